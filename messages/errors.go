@@ -2,6 +2,7 @@ package messages
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"rollcall/presence"
@@ -28,6 +29,13 @@ func (e *Error) With(text string) *Error { return &Error{e.Code, text, e.RetryAf
 
 // After is the same refusal with a time to wait.
 func (e *Error) After(d time.Duration) *Error { return &Error{e.Code, e.Text, d} }
+
+// RetryAfterMS is the time to wait as the wire has it. It is rounded up: a client
+// that obeys a shorter one is refused again, and 0 would tell it to give up.
+func (e *Error) RetryAfterMS() int64 {
+	const up = time.Millisecond - 1
+	return (min(e.RetryAfter, math.MaxInt64-up) + up).Milliseconds()
+}
 
 // Refusals that more than one part gives. Codes are part of the public
 // protocol.
@@ -96,7 +104,7 @@ func StatusOf(err error) *Status {
 		return nil
 	}
 	e := ErrorOf(err)
-	return &Status{Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfter.Milliseconds()}
+	return &Status{Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfterMS()}
 }
 
 // Err is the error that StatusOf made s from; nil for nil.

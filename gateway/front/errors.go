@@ -122,7 +122,7 @@ type ErrorBody struct {
 
 // Body gives a refusal the form of the wire.
 func Body(e *messages.Error) ErrorBody {
-	return ErrorBody{e.Code, e.Text, e.RetryAfter.Milliseconds()}
+	return ErrorBody{e.Code, e.Text, e.RetryAfterMS()}
 }
 
 // WriteError answers a request with an error.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
+	"rollcall/limit"
 	"rollcall/messages"
 )
 
@@ -67,5 +68,19 @@ func TestWriteError(t *testing.T) {
 				t.Errorf("WWW-Authenticate %q, want %q", got, tt.auth)
 			}
 		})
+	}
+}
+
+func TestAWaitIsRoundedUp(t *testing.T) {
+	for wait, want := range map[time.Duration]int64{
+		0: 0, 1: 1, time.Millisecond: 1, 99*time.Millisecond + 1: 100, limit.Never: limit.Never.Milliseconds(),
+	} {
+		e := ErrRate.After(wait)
+		if got := Body(e).RetryAfterMS; got != want {
+			t.Errorf("%v is told as %d ms, want %d", wait, got, want)
+		}
+		if got := messages.ErrorOf(messages.StatusOf(e).Err()).RetryAfter.Milliseconds(); got != want {
+			t.Errorf("%v comes from an actor as %d ms, want %d", wait, got, want)
+		}
 	}
 }

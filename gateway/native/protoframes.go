@@ -117,7 +117,7 @@ func (protoCodec) done(b []byte, id uint64, a *actors.Answer) []byte {
 
 func (protoCodec) failure(b []byte, id uint64, e *messages.Error) []byte {
 	return appendFrame(b, &messages.ServerFrame{Id: id, Frame: &messages.ServerFrame_Error{Error: &messages.Failure{
-		Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfter.Milliseconds(),
+		Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfterMS(),
 	}}})
 }
 

@@ -7,7 +7,8 @@ import { Tokens } from './tokens.js';
 import { nameOf, parts } from './users.js';
 
 const READ = 650; // users in one request
-const LATEST = 30_000; // ms that a refusal may ask to wait before it is told
+const LATEST = 30_000; // ms that a request waits in all before its refusal is told
+const SPREAD = 100; // ms more at most with each try, so that requests which were refused together come back apart
 
 export interface ApiOptions {
   /** The address that the node prints; several are nodes of one cluster. */
@@ -102,16 +103,27 @@ export class Api {
     return (await this.#request(method, path, body)).json() as Promise<T>;
   }
 
-  // A token that has ended is replaced, and what passes by itself is waited for, once.
+  // A token that has ended is replaced, and a fault that passes is waited for, once. A rate limit is waited for again:
+  // another request may have taken the turn, and timers can fire early.
   async #request(method: string, path: string, body?: object): Promise<Response> {
-    try {
-      return await this.#once(method, path, body);
-    } catch (err) {
-      const { code, retryAfterMs = Infinity } = errorOf(err, 'no_answer');
-      if (code === 'token_expired' || code === 'token_invalid') this.#tokens.spend();
-      else if (retryAfterMs > LATEST) throw err;
-      else await pause(retryAfterMs);
-      return this.#once(method, path, body);
+    for (let repeated = false, waited = 0, tries = 0; ; ) {
+      try {
+        return await this.#once(method, path, body);
+      } catch (err) {
+        const { code, retryAfterMs = Infinity } = errorOf(err, 'no_answer');
+        if (code !== 'rate_limited') {
+          if (repeated) throw err;
+          repeated = true;
+        }
+        if (code === 'token_expired' || code === 'token_invalid') {
+          this.#tokens.spend();
+          continue;
+        }
+        const wait = retryAfterMs + Math.random() * SPREAD * tries++;
+        waited += wait;
+        if (waited > LATEST) throw err;
+        await pause(wait);
+      }
     }
   }
 

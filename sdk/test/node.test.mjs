@@ -101,3 +101,9 @@ test('goes on at another node when its own goes away', async () => {
     await Promise.all([one.stop(), two.stop()]);
   }
 });
+
+test('reads beyond the rate limit wait for their turn', async () => {
+  const api = new Api({ server: node.url, token: () => node.token('--user', 'carol') });
+  const answers = await Promise.all(Array.from({ length: 30 }, () => api.read([ids.bob])));
+  assert.deepEqual(answers.map((list) => list.length), Array(30).fill(1));
+});
