@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -27,7 +27,7 @@ const asProgram = "ROLLCALL_TEST_AS_PROGRAM"
 
 func init() {
 	if os.Getenv(asProgram) != "" {
-		main()
+		Main("loadtest")
 		os.Exit(0)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -111,9 +111,9 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 	if err != nil {
 		return err
 	}
-	program := o.Node
-	if program == "" {
-		if program, err = os.Executable(); err != nil {
+	program := []string{o.Node}
+	if o.Node == "" {
+		if program, err = self(); err != nil {
 			return fmt.Errorf("this program cannot find itself, name a built node with --node: %w", err)
 		}
 	}
@@ -128,7 +128,7 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 	issuer := identity.NewIssuer(p.keys.URL, key, o.needs(p))
 	issuer.Life = s.Connect.Token
 	c := target.Config{
-		Command: []string{program}, Dir: dir, Nodes: s.Target.Nodes, Issuer: p.keys.URL, Audience: identity.Audience,
+		Command: program, Dir: dir, Nodes: s.Target.Nodes, Issuer: p.keys.URL, Audience: identity.Audience,
 		Sockets: sockets(p.config.People), NoFsync: o.NoFsync, Floor: o.Floor,
 	}
 	if devices, _ := p.config.People.Hosted(); devices > 0 {

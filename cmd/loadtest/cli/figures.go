@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -87,7 +87,7 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 // play carries out one test in a process of its own, so that none is slowed by what
 // another has left.
 func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into report.Measured, name string, flags ...string) error {
-	self, err := os.Executable()
+	program, err := self()
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 	if f.Duration > 0 {
 		args = append(args, "--duration", f.Duration.String())
 	}
-	cmd := exec.CommandContext(ctx, self, args...)
+	cmd := exec.CommandContext(ctx, program[0], append(program[1:], args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends its nodes
 	began := time.Now()
 	text, err := cmd.CombinedOutput()
