@@ -15,8 +15,8 @@ type Flags struct {
 	AdminListen string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
 	Data        string   `default:"./data" help:"Directory of the store."`
 	Dev         bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer."`
-	Issuer      []string `help:"URL of an OpenID Connect issuer whose tokens are believed."`
-	Audience    string   `help:"Audience that tokens must be for; required with --issuer."`
+	Issuer      []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are believed."`
+	Audience    string   `kong:"-"` // one more of Audiences, for programs that fill Flags themselves
 	PublicURL   string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
 	Origin      []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
 	NotifyHost  []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
@@ -32,6 +32,7 @@ type Flags struct {
 	MinCopies   int      `default:"1" help:"Nodes, of those that hold a user, below which changes are refused (503 min_copies): 1 to 3."`
 	ResetData   bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
 
+	IssuerFlags  `embed:"" group:"Tokens"`
 	ClusterFlags `embed:"" group:"Cluster"`
 }
 

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -22,14 +21,11 @@ import (
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
 	"rollcall/gateway"
-	"rollcall/gateway/auth"
-	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
 	"rollcall/limit"
 	"rollcall/persistence"
 	"rollcall/saved"
-	"rollcall/web"
 )
 
 // Main is a running program: what Start has started.
@@ -139,7 +135,7 @@ func (s *Flags) mode() (dev bool, err error) {
 		return dev, errors.New("--dev brings its own issuer: leave out --issuer, or --dev")
 	case !dev && len(s.Issuer) == 0:
 		return dev, fmt.Errorf("an --issuer is needed to listen on %s: without one the node cannot tell who calls", s.Listen)
-	case !dev && s.Audience == "":
+	case !dev && len(s.audiences()) == 0:
 		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
 	case (s.TLSCert == "") != (s.TLSKey == ""):
 		return dev, errors.New("--tls-cert and --tls-key belong together")
@@ -226,32 +222,6 @@ func (s *Flags) requirePublicURL(c *gateway.Config) error {
 		return nil
 	}
 	return fmt.Errorf("--public-url is needed in a cluster with --listen %s: other nodes send clients here", s.Listen)
-}
-
-// tokens sets who is believed: the operator's issuers, or in development mode
-// one of the node's own.
-func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err error) {
-	if !dev {
-		c.Verifier, err = auth.New(ctx, auth.Config{Issuers: s.Issuer, Audience: s.Audience})
-		return err
-	}
-	c.Page = web.Handler()
-	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: gateway.Audience}
-	if d.KeyFile == "" {
-		// Beside the store, which owns its directory.
-		d.KeyFile = filepath.Clean(s.Data) + ".dev-key"
-	}
-	if c.Cluster != nil { // whose nodes accept each other's tokens
-		d.Name = "urn:rollcall:development:" + c.Cluster.Name
-		if s.DevKey == "" {
-			d.KeyFile = filepath.Join(filepath.Dir(filepath.Clean(s.Data)), c.Cluster.Name+".dev-key")
-		}
-	}
-	if err := os.MkdirAll(filepath.Dir(d.KeyFile), 0o700); err != nil {
-		return fmt.Errorf("development key: %w", err)
-	}
-	c.Issuer, err = devissuer.New(d)
-	return err
 }
 
 func logger(form string, w io.Writer) *slog.Logger {

@@ -11,7 +11,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -46,6 +48,8 @@ type Config struct {
 	Keys map[string][]crypto.PublicKey
 	// Audience has to be in aud.
 	Audience string
+	// Audiences are accepted as well.
+	Audiences []string
 	// Client fetches documents; its Transport and a Timeout below 10 s are
 	// used, redirects are never followed. Nil is a client of the package's own.
 	Client *http.Client
@@ -55,9 +59,24 @@ type Config struct {
 
 // Verifier checks tokens. It is safe for concurrent use.
 type Verifier struct {
-	issuers map[string]issuer
 	now     func() time.Time
-	cache   cache
+	trusted atomic.Pointer[trusted]
+}
+
+// trusted is one configuration, with the tokens that were accepted under it.
+type trusted struct {
+	issuers   map[string]issuer
+	audiences []string
+	cache     cache
+}
+
+// Reload replaces issuers and audiences. After an error nothing has changed.
+func (v *Verifier) Reload(ctx context.Context, c Config) error {
+	next, err := New(ctx, c)
+	if err == nil {
+		v.trusted.Store(next.trusted.Load())
+	}
+	return err
 }
 
 type issuer struct {
@@ -69,7 +88,10 @@ type issuer struct {
 // cannot be reached before ctx ends, or when one is misconfigured: a service
 // that cannot tell who calls should not start.
 func New(ctx context.Context, c Config) (*Verifier, error) {
-	if c.Audience == "" {
+	if c.Audience != "" {
+		c.Audiences = append([]string{c.Audience}, c.Audiences...)
+	}
+	if len(c.Audiences) == 0 {
 		return nil, errors.New("auth: no audience is configured")
 	}
 	if len(c.Issuers)+len(c.Keys) == 0 {
@@ -78,7 +100,8 @@ func New(ctx context.Context, c Config) (*Verifier, error) {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	v := &Verifier{issuers: make(map[string]issuer), now: c.Now}
+	v := &Verifier{now: c.Now}
+	v.trusted.Store(&trusted{issuers: make(map[string]issuer), audiences: c.Audiences})
 	for iss, keys := range c.Keys {
 		if iss == "" {
 			return nil, errors.New("auth: an issuer without a name is configured")
@@ -90,7 +113,7 @@ func New(ctx context.Context, c Config) (*Verifier, error) {
 		v.trust(iss, set, c.Audience)
 	}
 	for _, iss := range c.Issuers {
-		if _, twice := v.issuers[iss]; twice {
+		if _, twice := v.trusted.Load().issuers[iss]; twice {
 			return nil, fmt.Errorf("auth: issuer %s is configured twice", iss)
 		}
 		set, err := discover(ctx, iss, c)
@@ -104,10 +127,10 @@ func New(ctx context.Context, c Config) (*Verifier, error) {
 
 // trust leaves the times to claims.window: go-oidc allows nbf five minutes and
 // exp none.
-func (v *Verifier) trust(iss string, set oidc.KeySet, audience string) {
-	v.issuers[iss] = issuer{
+func (v *Verifier) trust(iss string, set oidc.KeySet, _ string) {
+	v.trusted.Load().issuers[iss] = issuer{
 		verifier: oidc.NewVerifier(iss, set, &oidc.Config{
-			ClientID:             audience,
+			SkipClientIDCheck:    true,
 			SupportedSigningAlgs: algorithms,
 			SkipExpiryCheck:      true,
 		}),
@@ -185,16 +208,16 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 	if len(raw) > MaxToken {
 		return Identity{}, ErrTokenTooLarge
 	}
-	now := v.now()
+	now, cache := v.now(), &v.trusted.Load().cache
 	hash := sha256.Sum256([]byte(raw))
-	if id, ok := v.cache.get(hash, now); ok {
+	if id, ok := cache.get(hash, now); ok {
 		return id, nil
 	}
 	id, err := v.check(ctx, raw, now)
 	if err != nil {
 		return Identity{}, fmt.Errorf("token %x: %w", hash[:4], err)
 	}
-	v.cache.put(hash, id, now)
+	cache.put(hash, id, now)
 	return id, nil
 }
 
@@ -203,7 +226,7 @@ func (v *Verifier) check(ctx context.Context, raw string, now time.Time) (Identi
 	if err != nil {
 		return Identity{}, err
 	}
-	from, ok := v.issuers[iss]
+	from, ok := v.trusted.Load().issuers[iss]
 	if !ok {
 		return Identity{}, invalid("issuer %q is not configured", cut(iss, maxName))
 	}
@@ -214,6 +237,9 @@ func (v *Verifier) check(ctx context.Context, raw string, now time.Time) (Identi
 	}
 	if err != nil {
 		return Identity{}, invalid("%v", err)
+	}
+	if !slices.ContainsFunc(v.trusted.Load().audiences, func(a string) bool { return slices.Contains(token.Audience, a) }) {
+		return Identity{}, invalid("audience %q", token.Audience)
 	}
 	var payload json.RawMessage
 	if err := token.Claims(&payload); err != nil {
