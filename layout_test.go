@@ -54,7 +54,7 @@ var importRules = []importRule{
 	{paths: []string{"net/http"}, folders: []string{"gateway", "client", "web", "load", "cmd"}, everyTest: true},
 	{paths: []string{"github.com/alecthomas/kong"}, folders: []string{"cmd"}},
 	{paths: []string{"github.com/charmbracelet"}, folders: []string{"cmd", "load/view"}},
-	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario"}},
+	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd"}},
 	{paths: []string{"github.com/HdrHistogram"}, folders: []string{"load/measure"}},
 	{paths: []string{"github.com/cockroachdb/datadriven"}, inTests: []string{"replication/protocol"}},
 	{

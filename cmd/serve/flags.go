@@ -6,11 +6,14 @@ import (
 	"os"
 	"time"
 
+	"rollcall/cmd/settings"
 	"rollcall/persistence"
 )
 
 // Flags are those of a node that serves.
 type Flags struct {
+	ConfigFile string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
+
 	Listen      string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
 	AdminListen string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
 	Data        string   `default:"./data" help:"Directory of the store."`
@@ -34,6 +37,9 @@ type Flags struct {
 
 	IssuerFlags  `embed:"" group:"Tokens"`
 	ClusterFlags `embed:"" group:"Cluster"`
+
+	input    settings.Input    // to read again
+	settings settings.Settings // the fields above, with their sources
 }
 
 // Run serves until the context ends, which SIGTERM and SIGINT do, until the node

@@ -1,0 +1,173 @@
+package settings
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/alecthomas/kong"
+	"go.yaml.in/yaml/v3"
+
+	"rollcall/saved"
+)
+
+const (
+	maxFile     = 256 << 10
+	maxMistakes = 20
+)
+
+// readFile returns the entries that are in order, also beside an error.
+func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
+	if path == "" {
+		return nil, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file: %w", err)
+	}
+	defer func() { _ = f.Close() }() // only read
+	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	if err != nil {
+		return nil, fmt.Errorf("configuration file: %w", err)
+	}
+	if len(text) > maxFile {
+		return nil, fmt.Errorf("%s: a configuration file has at most %d KiB", path, maxFile>>10)
+	}
+	return parse(path, text, flags)
+}
+
+func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, error) {
+	pairs, err := mapping(path, text)
+	if err != nil {
+		return nil, err
+	}
+	entries, seen := map[string]entry{}, map[string]int{}
+	var mistakes []error
+	for pair := range slices.Chunk(pairs, 2) {
+		if len(mistakes) >= maxMistakes {
+			break
+		}
+		key, value := pair[0], resolved(pair[1])
+		source := fmt.Sprintf("%s:%d", path, key.Line)
+		f, err := lookUp(key.Value, flags)
+		if err != nil {
+			mistakes = append(mistakes, fmt.Errorf("%s: %w", source, err))
+			continue
+		}
+		texts, err := textsOf(f, value)
+		if line, twice := seen[f.Name]; twice {
+			err = fmt.Errorf("line %d has it too: keep one", line)
+		}
+		seen[f.Name] = key.Line
+		if err != nil {
+			mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", source, f.Name, err))
+		} else if !null(value) {
+			entries[f.Name] = entry{source: source, texts: texts}
+		}
+	}
+	return entries, errors.Join(mistakes...)
+}
+
+// mapping returns the keys and values of all documents in turn.
+func mapping(path string, text []byte) (pairs []*yaml.Node, err error) {
+	if text, err = saved.Text(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		if !utf8.Valid(line) {
+			return nil, fmt.Errorf("%s:%d: this is not UTF-8: save the file as UTF-8", path, i+1)
+		}
+	}
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document yaml.Node
+		if err := documents.Decode(&document); errors.Is(err, io.EOF) {
+			return pairs, nil
+		} else if err != nil {
+			return nil, syntaxError(path, text, err)
+		}
+		root := document.Content[0]
+		if root.Kind != yaml.MappingNode && !null(root) {
+			return nil, fmt.Errorf(`%s:%d: write one setting a line, with a colon and a space, as "listen: 127.0.0.1:8080"`, path, root.Line)
+		}
+		if root.Kind == yaml.MappingNode {
+			pairs = append(pairs, root.Content...)
+		}
+	}
+}
+
+var yamlPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+// syntaxError names the line after the longest beginning that is YAML. The library's own number is
+// often that of the enclosing block, or missing.
+func syntaxError(path string, text []byte, err error) error {
+	const searched = 1000 // lines; the search is quadratic
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	if len(lines) > searched || len(text) > maxFile/8 || yaml.Unmarshal(text, new(yaml.Node)) == nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	good := len(lines) - 1
+	for good > 0 && yaml.Unmarshal(bytes.Join(lines[:good], nil), new(yaml.Node)) != nil {
+		good--
+	}
+	cure := `write "name: value", and quote a value that begins with [, * or another sign`
+	if bytes.ContainsRune(lines[good], '\t') {
+		cure = "use spaces, not tabs"
+	}
+	return fmt.Errorf("%s:%d: this is not YAML (%s): %s", path, good+1, yamlPrefix.ReplaceAllString(err.Error(), ""), cure)
+}
+
+func lookUp(key string, flags []*kong.Flag) (*kong.Flag, error) {
+	name := normal(key)
+	if name == FileFlag {
+		return nil, errors.New("config: a file cannot name another one")
+	}
+	var known []string
+	for _, f := range flags {
+		if f.Name == name {
+			return f, nil
+		}
+		if f.IsBool() && name == "no-"+f.Name {
+			return nil, fmt.Errorf(`%s: write "%s: false"`, name, f.Name)
+		}
+		known = append(known, f.Name)
+	}
+	if meant := nearest(name, known); meant != "" {
+		return nil, fmt.Errorf("%q is no setting: did you mean %s?", key, meant)
+	}
+	return nil, fmt.Errorf("%.64q is no setting: the names are those of the flags in serve --help", key)
+}
+
+// textsOf takes values as they are written, so that "zone: 01" and "name: no" stay texts.
+func textsOf(f *kong.Flag, value *yaml.Node) (texts []string, err error) {
+	switch {
+	case value.Kind == yaml.ScalarNode:
+		return items(f, value.Value), nil
+	case value.Kind == yaml.MappingNode:
+		return nil, errors.New("it takes a value, and no settings below it")
+	case !f.IsCumulative():
+		return nil, errors.New("it takes one value, not a list")
+	}
+	for _, item := range value.Content {
+		if item = resolved(item); item.Kind != yaml.ScalarNode {
+			return nil, fmt.Errorf("the item in line %d is no plain value: quote it", item.Line)
+		}
+		if !null(item) {
+			texts = append(texts, item.Value)
+		}
+	}
+	return texts, nil
+}
+
+func resolved(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+func null(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
