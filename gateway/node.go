@@ -49,6 +49,9 @@ type Config struct {
 	Log      *slog.Logger
 	Now      func() time.Time // nil: time.Now
 	Fatal    func(error)      // ends the process in order, also for the store; must not wait; nil: it ends on the spot
+
+	Build       Build
+	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
 
 // Audience is what development tokens are for.
@@ -94,6 +97,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	n := &Node{log: c.Log, registry: prometheus.NewRegistry(), wheel: wheel.New(wheel.DefaultTick, wheel.DefaultSlots)}
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.registry.MustRegister(c.Build.metric())
 	background, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.guard(&c)
@@ -155,7 +159,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.Front = front.New(front.Config{
 		Webhooks: n.webhooks,
 		Actors:   n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
-		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins,
+		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, LogRequests: c.LogRequests,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)
 	n.feed.Join(changefeed.Peers{

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -12,6 +13,8 @@ import (
 
 // commands are the program's. serve is the one without a name.
 type commands struct {
+	Version serve.VersionFlag `help:"Print the version and exit."`
+
 	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what node does without a command."`
 	Token Token       `cmd:"" help:"Print an access token from a node in development mode."`
 
@@ -35,7 +38,9 @@ func main() {
 		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "node:", err)
+		if !errors.Is(err, serve.ErrLogged) {
+			fmt.Fprintln(os.Stderr, "node:", err)
+		}
 		os.Exit(1)
 	}
 }

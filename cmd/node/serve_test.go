@@ -37,7 +37,7 @@ func node(t *testing.T, args ...string) *exec.Cmd {
 
 func TestProcessServesUntilItIsTold(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "store")
-	c := node(t, "--listen", "127.0.0.1:0", "--admin-listen=", "--data", data, "--no-fsync", "--log", "json")
+	c := node(t, "--listen", "127.0.0.1:0", "--admin-listen=", "--data", data, "--no-fsync", "--log-level", "debug", "--log-requests")
 	var log bytes.Buffer
 	c.Stderr = &log
 	out, err := c.StdoutPipe()

@@ -35,6 +35,7 @@ type Flags struct {
 	MinCopies   int      `default:"1" help:"Nodes, of those that hold a user, below which changes are refused (503 min_copies): 1 to 3."`
 	ResetData   bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
 
+	LogFlags     `embed:""`
 	IssuerFlags  `embed:"" group:"Tokens"`
 	ClusterFlags `embed:"" group:"Cluster"`
 
@@ -44,12 +45,16 @@ type Flags struct {
 
 // Run serves until the context ends, which SIGTERM and SIGINT do, until the node
 // was drained, or until it fails.
-func (s *Flags) Run(ctx context.Context) error {
+func (s *Flags) Run(ctx context.Context) (err error) {
+	defer func() { err = logFailure(s.Log, os.Stderr, err) }()
 	m, err := Start(ctx, s, os.Stderr)
 	if err != nil {
 		return err
 	}
-	m.announce(os.Stdout)
+	m.logStart()
+	if !m.log.json {
+		m.announce(os.Stdout)
+	}
 	return m.wait(ctx)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/lmittmann/tint"
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
@@ -35,12 +33,17 @@ type Main struct {
 	Failed <-chan error
 
 	node   *gateway.Node
+	log    *nodeLog
 	dev    bool
 	drains bool // before it ends
 }
 
 // Start checks the flags, opens the store and serves. log gets the log.
 func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
+	logs := newLog(s.Log, log)
+	if err := logs.set(s.LogFlags); err != nil {
+		return nil, err
+	}
 	dev, err := s.mode()
 	if err != nil {
 		return nil, err
@@ -69,8 +72,8 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		}
 	}
 	c := gateway.Config{
-		Log: logger(s.Log, log), Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout,
-		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.NotifyHost,
+		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout,
+		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.NotifyHost, Build: Build(), LogRequests: logs.requests.Load,
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }
@@ -87,7 +90,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if err != nil {
 		return nil, errors.Join(err, closeAll(&c.Server))
 	}
-	m := &Main{URL: c.Base, Failed: failed, dev: dev, drains: cluster != nil && s.DrainTimeout > 0}
+	m := &Main{URL: c.Base, Failed: failed, log: logs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0}
 	if c.Server.Admin != nil {
 		m.Admin = "http://" + c.Server.Admin.Addr().String()
 	}
@@ -222,17 +225,4 @@ func (s *Flags) requirePublicURL(c *gateway.Config) error {
 		return nil
 	}
 	return fmt.Errorf("--public-url is needed in a cluster with --listen %s: other nodes send clients here", s.Listen)
-}
-
-func logger(form string, w io.Writer) *slog.Logger {
-	if form == "json" {
-		return slog.New(slog.NewJSONHandler(w, nil))
-	}
-	f, ok := w.(*os.File)
-	return slog.New(tint.NewTextHandler(w, &tint.Options{NoColor: !ok || !terminal(f)}))
-}
-
-func terminal(f *os.File) bool {
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }

@@ -22,7 +22,7 @@ import (
 	"rollcall/wheel"
 )
 
-// Config says what a Front stands on. All but Webhooks, Limits and Origins are required.
+// Config says what a Front stands on. All but Webhooks, Limits, Origins and LogRequests are required.
 type Config struct {
 	Actors     *actors.System
 	Webhooks   *webhooks.Notifier // nil: nobody can subscribe to calls
@@ -34,6 +34,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 	Limits     Limits
 	Origins    []string // other than the node's own whose pages may do as those, as https://host
+
+	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
 
 // Limits are those of one node; a field that is zero is the default. What a

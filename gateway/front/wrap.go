@@ -21,7 +21,7 @@ import (
 const MaxFields = 64
 
 // Wrap is around every surface: it names the request, bounds its header, turns
-// a panic into 500 and writes one line of log, without query and content.
+// a panic into 500, and counts, times and logs it.
 func (f *Front) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		began := time.Now()
@@ -32,8 +32,9 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 				f.panicked(rec, id, v)
 			}
 			f.metrics.requests.WithLabelValues(rec.class()).Inc()
-			f.Log.Log(r.Context(), level(r.URL.Path, rec.code()), "request", "method", r.Method, "path", cut(r.URL.Path), "status", rec.code(),
-				"ms", time.Since(began).Milliseconds(), "from", r.RemoteAddr, "id", id)
+			took := rec.answered().Sub(began)
+			f.metrics.latency.WithLabelValues(routeOf(r)).Observe(took.Seconds())
+			f.logRequest(r, id, rec.code(), took)
 		}()
 		if fields(r) > MaxFields {
 			WriteError(rec, ErrHeaders)
@@ -41,6 +42,29 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(rec, r)
 	})
+}
+
+// routeOf is the pattern that the innermost router has matched, never the client's own text.
+func routeOf(r *http.Request) string {
+	if r.Pattern == "" {
+		return "other"
+	}
+	return r.Pattern
+}
+
+// logRequest writes one line, without query and content, where the operator has asked for it, whatever
+// the log's level. Status 500 is a bug and always has its line, which a user finds by the request's id.
+func (f *Front) logRequest(r *http.Request, id string, status int, took time.Duration) {
+	at := level(r.URL.Path, status)
+	switch {
+	case status == http.StatusInternalServerError:
+		at = slog.LevelError
+	case f.LogRequests == nil, !f.LogRequests(), at == slog.LevelDebug && !f.Log.Enabled(r.Context(), at):
+		return
+	}
+	line := slog.NewRecord(time.Now(), at, "request", 0)
+	line.Add("method", cut(r.Method), "path", cut(r.URL.Path), "status", status, "ms", took.Milliseconds(), "from", r.RemoteAddr, "id", id)
+	_ = f.Log.Handler().Handle(r.Context(), line) // there is nowhere else to say it
 }
 
 // level keeps out of the usual log what machines ask every few seconds, and the
@@ -105,6 +129,15 @@ type recorder struct {
 	http.ResponseWriter
 	upgrade bool // was asked for
 	status  int
+	opened  time.Time // when the connection became a socket or stream
+}
+
+// answered is now, or the time at which a socket or stream was opened: its life is no latency.
+func (w *recorder) answered() time.Time {
+	if w.opened.IsZero() {
+		return time.Now()
+	}
+	return w.opened
 }
 
 func (w *recorder) WriteHeader(status int) {
@@ -124,6 +157,7 @@ func (w *recorder) Write(b []byte) (int, error) {
 // Hijack hands the connection to a socket or stream.
 func (w *recorder) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
+	w.opened = time.Now()
 	switch {
 	case err != nil:
 	case w.upgrade:

@@ -30,7 +30,7 @@ func TestTheLogHasWhatPeopleAskFor(t *testing.T) {
 		{"/metrics", http.StatusOK, false},
 	} {
 		var log bytes.Buffer
-		f := &Front{Config: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, metrics: newCounts(prometheus.NewRegistry())}
+		f := &Front{Config: Config{Log: slog.New(slog.NewTextHandler(&log, nil)), LogRequests: func() bool { return true }}, metrics: newCounts(prometheus.NewRegistry())}
 		answer := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(tt.status) }
 		f.Wrap(http.HandlerFunc(answer)).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, tt.path, nil))
 		if logged := strings.Contains(log.String(), "path="+tt.path); logged != tt.logged {
@@ -43,7 +43,7 @@ func TestTheLogHasWhatPeopleAskFor(t *testing.T) {
 func TestStatusOfSocketsAndStreams(t *testing.T) {
 	for upgrade, want := range map[string]string{"websocket": "status=101", "": "status=200"} {
 		var log bytes.Buffer
-		f := &Front{Config: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, metrics: newCounts(prometheus.NewRegistry())}
+		f := &Front{Config: Config{Log: slog.New(slog.NewTextHandler(&log, nil)), LogRequests: func() bool { return true }}, metrics: newCounts(prometheus.NewRegistry())}
 		take := func(w http.ResponseWriter, _ *http.Request) {
 			if _, _, err := http.NewResponseController(w).Hijack(); err != nil {
 				t.Error(err)

@@ -95,6 +95,9 @@ func (a *API) admit(c *call, r *http.Request) error {
 	}
 	c.version, c.base = version, a.front.Base+"/"+version
 	c.name, c.id = resolve(path)
+	if _, known := a.routes[c.name]; known {
+		r.Pattern = "/v1.0/" + c.name // the route in metrics, for both versions
+	}
 	if c.name == metadataRoute {
 		return nil // for everybody
 	}
