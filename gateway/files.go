@@ -2,9 +2,7 @@ package gateway
 
 import (
 	"errors"
-	"math"
 	"net"
-	"syscall"
 
 	"rollcall/gateway/front"
 )
@@ -16,15 +14,6 @@ const (
 	// fewestConnections are taken whatever the limit is.
 	fewestConnections = 16
 )
-
-// openFiles is the process' limit, which Go has raised as far as it may.
-func openFiles() int {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int(limit.Cur)
-}
 
 // connectionsFor is how many connections of clients there are files for, beside
 // a store with so many tables. Where that is little they get half.

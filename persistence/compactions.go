@@ -9,11 +9,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
-	"golang.org/x/sys/unix"
 )
 
 // What Badger says in the course of a compaction: before it makes a table, with
@@ -111,13 +111,13 @@ func (w *compactionGuard) synced() error {
 	if w.store.cfg.faults.sync != nil {
 		return w.store.cfg.faults.sync()
 	}
-	return unix.Syncfs(int(w.disk.Load().Fd()))
+	return syncfs(w.disk.Load())
 }
 
 // ofDisk tells an error of the disk from that of a system which cannot be asked, as
 // where a container may not.
 func ofDisk(err error) bool {
-	return errors.Is(err, unix.EIO) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // close is called when no compaction is left.

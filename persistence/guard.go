@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Badger writes through memory maps: on a full disk the process dies of
@@ -20,14 +18,6 @@ const (
 	scarceFree  = 128 << 20 // below: the ballast is released
 	guardPeriod = time.Second
 )
-
-func statfs(dir string) (free, total uint64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, err
-	}
-	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), nil
-}
 
 func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
 
@@ -152,8 +142,8 @@ func allocate(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	err = unix.Fallocate(int(f.Fd()), 0, 0, size)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
+	err = fallocate(f, size)
+	if errors.Is(err, errors.ErrUnsupported) {
 		err = writeZeros(f, size)
 	}
 	if err != nil {

@@ -11,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -134,35 +132,4 @@ func syncDir(dir string) error {
 		return fmt.Errorf("persistence: sync the directory: %w", err)
 	}
 	return errors.Join(f.Sync(), f.Close())
-}
-
-// lockDir makes a missing directory and holds an exclusive lock on it, which
-// ends with the process. It leaves no file behind.
-func lockDir(dir string) (*os.File, error) {
-	if dir == "" {
-		return nil, refuse(dir, ErrAccess, remedyDir, "no directory is named")
-	}
-	info, err := os.Stat(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		if err = os.MkdirAll(dir, 0o700); err == nil {
-			info, err = os.Stat(dir)
-		}
-	}
-	if err != nil {
-		return nil, refuse(dir, ErrAccess, remedyDir, "%v", err)
-	}
-	if !info.IsDir() {
-		return nil, refuse(dir, ErrAccess, remedyDir, "it is not a directory")
-	}
-	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
-		return nil, refuse(dir, ErrAccess, remedyOwner, "%v", err)
-	}
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, refuse(dir, ErrAccess, remedyDir, "%v", err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(refuse(dir, ErrLocked, "stop that process, or "+remedyDir, "%v", err), f.Close())
-	}
-	return f, nil
 }

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 )
 
 // keepOwner gives what root has made in the data directory to the directory's
@@ -46,9 +45,4 @@ func keepOwner(dir string) error {
 		err = errors.Join(err, filepath.WalkDir(filepath.Join(dir, ours), give))
 	}
 	return err
-}
-
-func owner(info fs.FileInfo) (uid, gid int) {
-	st := info.Sys().(*syscall.Stat_t) // as os.Stat gives it here
-	return int(st.Uid), int(st.Gid)
 }

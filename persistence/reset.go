@@ -6,9 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Reset moves a store that Open refuses aside, to <dir>.broken-<time>, and
@@ -34,7 +33,7 @@ func Reset(dir string) error {
 	}
 	aside := dir + ".broken-" + time.Now().UTC().Format("20060102T150405.000Z")
 	err = os.Rename(dir, aside)
-	if errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EXDEV) {
+	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) {
 		return refuse(dir, ErrAccess, "move its content away by hand", "it is a mount point: %v", err)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,6 +95,9 @@ func (o *output) end(err error) error {
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(o.name+partial))
+	}
+	if runtime.GOOS == "windows" {
+		return nil // it syncs no directory
 	}
 	dir, err := os.Open(filepath.Dir(o.name))
 	if err != nil {

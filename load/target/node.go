@@ -174,10 +174,10 @@ func (n *Node) end(s syscall.Signal, most time.Duration) error {
 }
 
 // Pause stops the process where it is; Resume lets it go on.
-func (n *Node) Pause() error { return n.signal(syscall.SIGSTOP) }
+func (n *Node) Pause() error { return n.signal(sigStop) }
 
 // Resume ends a Pause.
-func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
+func (n *Node) Resume() error { return n.signal(sigCont) }
 
 func (n *Node) signal(s syscall.Signal) error {
 	p := n.running(false)
@@ -273,7 +273,7 @@ func (n *Node) stop(hard bool) error {
 	if hard {
 		return n.Kill()
 	}
-	_ = p.cmd.Process.Signal(syscall.SIGCONT) // it may be paused
+	_ = p.cmd.Process.Signal(sigCont) // it may be paused
 	err := n.end(syscall.SIGTERM, stopTime)
 	if n.running(true) != nil {
 		err = errors.Join(err, n.Kill())

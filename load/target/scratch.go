@@ -4,8 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
 // Scratch is a temporary directory for the nodes of a test. It is locked while the
@@ -44,18 +42,6 @@ func NewScratch() (*Scratch, error) {
 		return nil, errors.Join(err, os.RemoveAll(s.Dir))
 	}
 	return s, nil
-}
-
-// locked opens a file that no living process has locked, and locks it.
-func locked(name string, flag int) (*os.File, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|flag, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }
 
 // Close removes the directory, or with keep leaves what is in it for good.

@@ -1,0 +1,27 @@
+//go:build unix
+
+package target
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	sigStop = unix.SIGSTOP
+	sigCont = unix.SIGCONT
+)
+
+// locked opens a file that no living process has locked, and locks it.
+func locked(name string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|flag, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

@@ -1,0 +1,11 @@
+package persistence
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+func fallocate(f *os.File, size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
+
+func syncfs(f *os.File) error { return unix.Syncfs(int(f.Fd())) }

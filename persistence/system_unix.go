@@ -1,0 +1,56 @@
+//go:build unix
+
+package persistence
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+func statfs(dir string) (free, total uint64, err error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, 0, err
+	}
+	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), nil
+}
+
+func owner(info fs.FileInfo) (uid, gid int) {
+	st := info.Sys().(*syscall.Stat_t) // as os.Stat gives it here
+	return int(st.Uid), int(st.Gid)
+}
+
+// lockDir makes a missing directory and holds an exclusive lock on it, which
+// ends with the process. It leaves no file behind.
+func lockDir(dir string) (*os.File, error) {
+	if dir == "" {
+		return nil, refuse(dir, ErrAccess, remedyDir, "no directory is named")
+	}
+	info, err := os.Stat(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		if err = os.MkdirAll(dir, 0o700); err == nil {
+			info, err = os.Stat(dir)
+		}
+	}
+	if err != nil {
+		return nil, refuse(dir, ErrAccess, remedyDir, "%v", err)
+	}
+	if !info.IsDir() {
+		return nil, refuse(dir, ErrAccess, remedyDir, "it is not a directory")
+	}
+	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
+		return nil, refuse(dir, ErrAccess, remedyOwner, "%v", err)
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, refuse(dir, ErrAccess, remedyDir, "%v", err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(refuse(dir, ErrLocked, "stop that process, or "+remedyDir, "%v", err), f.Close())
+	}
+	return f, nil
+}
