@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,11 +45,12 @@ type DrainStatus struct {
 // drain is a node's one drain.
 type drain struct {
 	timeout time.Duration
+	delay   time.Duration
 	over    chan struct{} // closed at the end
 
 	mu     sync.Mutex
-	begun  bool
-	closed bool // none may begin
+	begun  atomic.Bool // set under mu
+	closed bool        // none may begin
 	cancel context.CancelFunc
 	start  time.Time
 	users  int // handed over before it began
@@ -59,18 +61,25 @@ type drain struct {
 	wg          sync.WaitGroup
 }
 
-func (d *drain) init(timeout time.Duration) {
-	d.timeout, d.over = timeout, make(chan struct{})
+func (d *drain) init(timeout, delay time.Duration) {
+	d.timeout, d.delay, d.over = timeout, delay, make(chan struct{})
 	if timeout <= 0 {
 		d.timeout = drainDefault
 	}
 }
 
 // draining says whether a drain has begun.
-func (d *drain) draining() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.begun
+func (d *drain) draining() bool { return d.begun.Load() }
+
+// withoutKeepAlive makes each answer of a draining node the last on its connection. A
+// load balancer steers new connections only, and a kept one would break at the node's end.
+func (d *drain) withoutKeepAlive(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if d.draining() && r.Header.Get("Upgrade") == "" {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // stop ends a drain under way and lets none begin.
@@ -88,7 +97,7 @@ func (d *drain) stop() {
 // Drained is closed when a drain is over, however it went.
 func (n *Node) Drained() <-chan struct{} { return n.drain.over }
 
-// Drain moves what the node has to others: it gets no traffic any more, hands its
+// Drain moves what the node has to others: after Config.DrainDelay it hands its
 // shards over to other members and tells its clients, in waves, to connect to
 // other gateways. It returns when nothing is left or Config.Drain has
 // passed, then with ErrDrain. A second call joins the first; ctx bounds the
@@ -123,10 +132,10 @@ func (n *Node) BeginDrain() {
 	d := &n.drain
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.begun {
+	if d.begun.Swap(true) {
 		return
 	}
-	d.begun, d.start = true, time.Now()
+	d.start = time.Now()
 	if d.closed {
 		d.err = errClosed
 		d.end.Error = d.err.Error()
@@ -135,7 +144,7 @@ func (n *Node) BeginDrain() {
 	}
 	d.users = n.actors.Cluster().Status().Users
 	d.left.Store(int64(n.actors.Interest().Endpoints))
-	ctx, cancel := context.WithTimeout(context.Background(), d.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), d.delay+d.timeout)
 	d.cancel = cancel
 	d.wg.Go(func() {
 		defer cancel()
@@ -150,7 +159,13 @@ func (n *Node) runDrain(ctx context.Context) {
 	err := errDrainPanic
 	defer func() { n.endDrain(err) }()
 	defer n.panics.One("the drain")
-	n.log.Info("drain begins", "timeout", n.drain.timeout)
+	n.log.Info("drain begins", "timeout", n.drain.timeout, "delay", n.drain.delay)
+	select {
+	case <-time.After(n.drain.delay):
+	case <-ctx.Done():
+		err = ctx.Err()
+		return
+	}
 	n.native.Refuse()
 	if n.cluster != nil {
 		n.cluster.gossip.Update(func(m *topology.Member) { m.Leaving = true })

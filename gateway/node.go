@@ -50,6 +50,8 @@ type Config struct {
 	Now      func() time.Time // nil: time.Now
 	Fatal    func(error)      // ends the process in order, also for the store; must not wait; nil: it ends on the spot
 
+	DrainDelay time.Duration // before a drain, in which the node is not ready and serves all the same
+
 	Build       Build
 	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
@@ -101,7 +103,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	background, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.guard(&c)
-	n.drain.init(c.Drain)
+	n.drain.init(c.Drain, c.DrainDelay)
 	n.wheel.StartBy(context.Background(), n.keepTime(&c))
 	if err := n.start(ctx, &c); err != nil {
 		closeListeners(&c.Server)
@@ -216,16 +218,14 @@ func (n *Node) observe() {
 	}, func() float64 { return float64(n.native.Panics()) }))
 }
 
-// ready says why the node should get no traffic, nil when it should.
+// ready says why the node should get no traffic, nil when it should. A full disk is no
+// reason: the disks of a cluster fill together, and reads and watches go on.
 func (n *Node) ready() error {
 	if n.closing.Load() {
 		return errors.New("the node goes away")
 	}
 	if n.drain.draining() {
 		return errors.New("draining")
-	}
-	if !n.store.Writable() {
-		return errors.New("the store takes no writes")
 	}
 	if err := n.clockGuard.err(); err != nil {
 		return err

@@ -49,7 +49,7 @@ type server struct {
 
 func newServer(c *Config, n *Node) *server {
 	s := &server{node: n, config: c.Server, fatal: c.Fatal, policies: &policies{front: n.Front}}
-	s.public = &http.Server{Handler: n.Front.Wrap(n.Front.Pages(s.publicRoutes(c))), ConnState: n.Front.Conns.ConnState}
+	s.public = &http.Server{Handler: n.Front.Wrap(n.Front.Pages(n.drain.withoutKeepAlive(s.publicRoutes(c)))), ConnState: n.Front.Conns.ConnState}
 	s.admin = &http.Server{Handler: n.Front.Wrap(s.adminRoutes()), ConnState: n.Front.Conns.OperatorState}
 	for _, h := range []*http.Server{s.public, s.admin} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout

@@ -70,6 +70,9 @@ func (r resolver) resolve(ctx context.Context, seeds []seed) (addrs []netip.Addr
 			continue
 		}
 		ips, err := r.ips(ctx, s.host)
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+			err = fmt.Errorf("%s (a headless service of Kubernetes needs publishNotReadyAddresses)", dns.Err)
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("gossip: the seed %s: %w", s.host, err))
 		}

@@ -37,7 +37,8 @@ func (g *Gossip) Ready() error {
 		return fmt.Errorf("gossip: joining: no seed of %q was reached yet; a first node is started without seeds: %s",
 			g.config.Join, g.joinError())
 	case visible < g.config.Expect:
-		return fmt.Errorf("gossip: this node sees %d members and expects %d: %s", visible, g.config.Expect, g.joinError())
+		return fmt.Errorf("gossip: this node sees %d members and expects %d, so the others must start without waiting for it "+
+			"(Kubernetes: podManagementPolicy Parallel): %s", visible, g.config.Expect, g.joinError())
 	}
 	if newer, ok := g.roster.successor(); ok {
 		return fmt.Errorf("gossip: a newer process of this node's store is a member at %s: stop this one", newer.Addr)

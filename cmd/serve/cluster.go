@@ -23,9 +23,10 @@ type ClusterFlags struct {
 	Cluster      string        `default:"rollcall" help:"Name of the cluster; nodes of another are refused."`
 	Roles        []string      `default:"gateway,presence" help:"What the node does: gateway serves clients, presence keeps users."`
 	Zone         string        `help:"Where the node is, as a rack or a data centre; copies of a user go to different zones."`
-	Secrets      string        `placeholder:"DIR" help:"Certificates and gossip keys, as node certs makes them. Without them a cluster keeps to loopback addresses."`
+	Secrets      string        `placeholder:"DIR" help:"Certificates and gossip keys, as the command certs makes them. Without them a cluster keeps to loopback addresses."`
 	Expect       int           `help:"Members, this one included, below which the node is not ready, as 2 of 3; with all of them one dead node makes every other unready. Default: no such bound."`
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
+	DrainDelay   time.Duration `help:"How long the node goes on serving, with /readyz saying no, before it hands anything over: the time that a load balancer needs to notice, as 5s."`
 }
 
 const (
@@ -45,6 +46,12 @@ func (f *ClusterFlags) wanted() bool {
 func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, error) {
 	if f.DrainTimeout < 0 || f.DrainTimeout > maxDrain {
 		return nil, fmt.Errorf("--drain-timeout %s: use a time from 0s to %s", f.DrainTimeout, maxDrain)
+	}
+	if f.DrainDelay < 0 || f.DrainDelay > maxDrain {
+		return nil, fmt.Errorf("--drain-delay %s: use a time from 0s to %s", f.DrainDelay, maxDrain)
+	}
+	if f.DrainDelay > 0 && f.DrainTimeout == 0 {
+		return nil, errors.New("--drain-delay comes before a drain, and --drain-timeout 0s turns that off: leave one of them out")
 	}
 	roles, err := gateway.ParseRoles(f.Roles)
 	if err != nil {
@@ -217,14 +224,14 @@ func (f *ClusterFlags) checkSecrets(c *gateway.ClusterConfig) error {
 	if c.Secrets == "" {
 		for _, address := range []string{c.Gossip, c.Peer} {
 			if !loopback(address) {
-				return fmt.Errorf("%s is not a loopback address, so the cluster needs --secrets: make them with node certs", address)
+				return fmt.Errorf("%s is not a loopback address, so the cluster needs --secrets: make them with %s certs", address, Program())
 			}
 		}
 		return nil
 	}
 	for _, name := range SecretFiles {
 		if _, err := os.Stat(filepath.Join(c.Secrets, name)); err != nil {
-			return fmt.Errorf("--secrets %s has no %s, make it with node certs: %w", c.Secrets, name, err)
+			return fmt.Errorf("--secrets %s has no %s, make it with %s certs: %w", c.Secrets, name, Program(), err)
 		}
 	}
 	return nil

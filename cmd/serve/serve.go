@@ -72,7 +72,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		}
 	}
 	c := gateway.Config{
-		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout,
+		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.NotifyHost, Build: Build(), LogRequests: logs.requests.Load,
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
@@ -90,7 +90,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if err != nil {
 		return nil, errors.Join(err, closeAll(&c.Server))
 	}
-	m := &Main{URL: c.Base, Failed: failed, log: logs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0}
+	m := &Main{URL: c.Base, Failed: failed, log: logs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0}
 	if c.Server.Admin != nil {
 		m.Admin = "http://" + c.Server.Admin.Addr().String()
 	}
