@@ -15,12 +15,13 @@ import (
 type commands struct {
 	Version serve.VersionFlag `help:"Print the version and exit."`
 
-	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what node does without a command."`
+	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what the program does without a command."`
 	Token Token       `cmd:"" help:"Print an access token from a node in development mode."`
 
 	Publish Publish `cmd:"" help:"Publish a user's state or note."`
 	Watch   Watch   `cmd:"" help:"Watch users: a live table, or lines where the output is no terminal."`
 
+	Ready   Ready   `cmd:"" help:"Say whether a node serves; if not, say why and fail."`
 	Members Members `cmd:"" help:"Show the members of a cluster, as one of them sees it."`
 	Shards  Shards  `cmd:"" help:"Show which member has how many shards, and what is being handed over."`
 	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and end it."`
@@ -30,16 +31,23 @@ type commands struct {
 	Check   Check   `cmd:"" help:"Verify a store, or what running nodes have, and say what is wrong."`
 
 	Certs Certs `cmd:"" help:"Make an authority for a cluster without one, and a node's certificates and gossip key."`
+
+	Loadtest   struct{}   `cmd:"" help:"Load a node or a cluster with people who look real, and say what they saw."` // see runUnparsed
+	Completion Completion `cmd:"" help:"Print a shell's completion for rollcall."`
+	Man        Man        `cmd:"" hidden:"" help:"Print the man page."`
 }
 
 func main() {
+	if runUnparsed(os.Args[1:]) {
+		return
+	}
 	var c commands
-	k := kong.Parse(&c, kong.Name("node"), kong.UsageOnError(),
+	k := kong.Parse(&c, kong.Name(serve.Program()), kong.UsageOnError(),
 		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {
 		if !errors.Is(err, serve.ErrLogged) {
-			fmt.Fprintln(os.Stderr, "node:", err)
+			fmt.Fprintln(os.Stderr, serve.Program()+":", err)
 		}
 		os.Exit(1)
 	}

@@ -1,0 +1,75 @@
+// Package manual makes the man page and the shells' completions from the program's
+// own commands and flags, so that neither can be out of date.
+//
+// It owns their form, and never runs a command.
+package manual
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+//go:embed page.roff
+var frame string
+
+// Page is rollcall(1), in roff.
+func Page(root *kong.Node, version string) string {
+	var options, commands strings.Builder
+	writeFlags(&options, root)
+	for _, child := range root.Children {
+		writeCommand(&commands, "rollcall", child)
+	}
+	return strings.NewReplacer("@VERSION@", escape(version), "@OPTIONS@\n", options.String(), "@COMMANDS@\n", commands.String()).Replace(frame)
+}
+
+func writeCommand(b *strings.Builder, parent string, n *kong.Node) {
+	if n.Hidden {
+		return
+	}
+	path := parent + " " + n.Name
+	title := path
+	for _, argument := range n.Positional {
+		title += " " + argument.Summary()
+	}
+	fmt.Fprintf(b, ".SS %s\n%s\n", escape(title), escape(n.Help))
+	for _, argument := range n.Positional {
+		fmt.Fprintf(b, ".TP\n.I %s\n%s\n", escape(argument.Name), escape(argument.Help))
+	}
+	writeFlags(b, n)
+	for _, child := range n.Children {
+		writeCommand(b, path, child)
+	}
+}
+
+func writeFlags(b *strings.Builder, n *kong.Node) {
+	for _, f := range n.Flags {
+		if f.Hidden {
+			continue
+		}
+		title := strings.Join(spellings(f), ", ")
+		if !f.IsBool() {
+			title += "=" + f.FormatPlaceHolder()
+		}
+		fmt.Fprintf(b, ".TP\n.B %s\n%s\n", escape(title), escape(kong.DefaultHelpValueFormatter(f.Value)))
+	}
+}
+
+// spellings are the ways to write a flag.
+func spellings(f *kong.Flag) (names []string) {
+	if f.Short != 0 {
+		names = append(names, "-"+string(f.Short))
+	}
+	names = append(names, "--"+f.Name)
+	if f.Tag.Negatable != "" {
+		names = append(names, "--no-"+f.Name)
+	}
+	return names
+}
+
+var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, `"`, `\(dq`, "'", `\(aq`, "\n", " ")
+
+// escape keeps roff from reading text as a request.
+func escape(text string) string { return `\&` + roff.Replace(text) }

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Ready are the flags of node ready: a health check that needs no other program, as
+// the image has none.
+type Ready struct {
+	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	Wait  time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
+}
+
+const readyEvery = 250 * time.Millisecond
+
+// Run fails unless the node is ready, with the node's reason.
+func (r *Ready) Run(ctx context.Context) error {
+	until := time.Now().Add(r.Wait)
+	for {
+		err := r.ask(ctx)
+		if err == nil {
+			fmt.Println("ready")
+		}
+		if err == nil || !time.Now().Before(until) {
+			return err
+		}
+		select {
+		case <-time.After(readyEvery):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (r *Ready) ask(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTime)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(r.Admin, "/")+"/readyz", nil)
+	if err != nil {
+		return fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", r.Admin)
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return fmt.Errorf("no node answers at %s (%w)", r.Admin, err)
+	}
+	defer func() { _ = res.Body.Close() }() // it was read
+	var answer struct{ Status, Reason string }
+	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&answer) != nil || answer.Status == "" {
+		return fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, plain(res.Status))
+	}
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("not ready: %s", plain(answer.Reason))
+	}
+	return nil
+}
