@@ -38,7 +38,10 @@ type ClusterReport struct {
 // owns by this node's table.
 type MemberReport struct {
 	ID          string    `json:"id"`
-	State       string    `json:"state"` // alive, suspect, dead, left
+	Name        string    `json:"name"` // empty, as the next two, for a member of an earlier release
+	Version     string    `json:"version"`
+	GossipKeys  []string  `json:"gossipKeys"` // fingerprints; the first key encrypts
+	State       string    `json:"state"`      // alive, suspect, dead, left
 	Since       time.Time `json:"since"`
 	Incarnation uint64    `json:"incarnation"` // ms since 1970: when its process started
 	Zone        string    `json:"zone"`
@@ -141,7 +144,7 @@ func (n *Node) Report() *ClusterReport {
 	}
 	if n.cluster == nil {
 		for _, m := range c.Table.Members {
-			r.Members = append(r.Members, describe(m, "alive", started(m), c.Table))
+			r.Members = append(r.Members, describe(m, n.names.own, "alive", started(m), c.Table))
 		}
 		return r
 	}
@@ -165,7 +168,7 @@ func (n *Node) copied() CopyReport {
 func members(known []gossip.Peer, t *topology.Table) []MemberReport {
 	list := make([]MemberReport, 0, len(known))
 	for _, p := range known {
-		list = append(list, describe(p.Member, string(p.State), p.Since, t))
+		list = append(list, describe(p.Member, p.Profile, string(p.State), p.Since, t))
 	}
 	slices.SortFunc(list, func(a, b MemberReport) int { return cmp.Compare(a.ID, b.ID) })
 	return list
@@ -173,9 +176,10 @@ func members(known []gossip.Peer, t *topology.Table) []MemberReport {
 
 func started(m topology.Member) time.Time { return time.UnixMilli(int64(m.Incarnation)) }
 
-func describe(m topology.Member, state string, since time.Time, t *topology.Table) MemberReport {
+func describe(m topology.Member, p gossip.Profile, state string, since time.Time, t *topology.Table) MemberReport {
 	_, admitted := t.Member(m.ID)
 	return MemberReport{
+		Name: p.Name, Version: p.Version, GossipKeys: fingerprints(p),
 		ID: m.ID, State: state, Since: since.UTC(), Incarnation: m.Incarnation, Zone: m.Zone, Roles: RoleNames(m.Roles),
 		Leaving: m.Leaving, Protocol: m.Protocol, Addr: m.Addr, URL: m.URL, Admitted: admitted, Shards: t.Shards(m.ID),
 	}

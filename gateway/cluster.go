@@ -28,6 +28,8 @@ type ClusterConfig struct {
 	Expect  int              // members below which the node is not ready; 0: none
 	Roles   topology.Role    // 0: all
 	Zone    string
+
+	GossipAdvertise, PeerAdvertise string // host:port at which others reach Gossip and Peer; empty: those themselves
 }
 
 // everyRole is what a node does that is told nothing else.
@@ -43,6 +45,8 @@ type membership struct {
 	peers     *peers.Peers
 	gossip    *gossip.Gossip
 	admission *admission
+
+	credentials *peers.Credentials // nil: no encryption
 }
 
 // roles are what this node does.
@@ -112,12 +116,14 @@ func (n *Node) join(c *Config) error {
 	}
 	m.gossip, err = gossip.Start(gossip.Config{
 		Self: n.self, Cluster: c.Cluster.Name, Bind: c.Cluster.Gossip, Keys: keys,
+		Name: c.Name, Version: c.Build.Version, Advertise: c.Cluster.GossipAdvertise,
 		Join: c.Cluster.Join, Expect: c.Cluster.Expect, Met: c.Cluster.Met, MetFile: MetFile(c.Store.Dir),
 		Log: c.Log, Registerer: n.registry, Now: c.Now, Changed: m.admission.changed, Fatal: c.Fatal,
 	})
 	if err != nil {
 		return fmt.Errorf("gateway: %w", err)
 	}
+	n.names.gossip.Store(m.gossip)
 	c.Log.Info("member of a cluster", "cluster", m.name, "id", n.self.ID, "roles", RoleNames(n.self.Roles),
 		"zone", n.self.Zone, "gossip", m.gossip.Addr(), "peer", m.peers.Addr(), "next", "--join "+m.gossip.Addr())
 	return nil
@@ -131,10 +137,11 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 			return nil, err
 		}
 	}
+	n.cluster.credentials = secrets
 	return peers.Start(peers.Config{
 		System: n.actors.Cluster().System, Cluster: c.Cluster.Name, Self: n.self, Bind: c.Cluster.Peer, Credentials: secrets,
 		Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Fatal: c.Fatal,
-		Node: n.actors.Cluster(), Clock: n.clock, Met: n.cluster.admission.wake,
+		Node: n.actors.Cluster(), Clock: n.clock, Met: n.cluster.admission.wake, Advertise: c.Cluster.PeerAdvertise,
 	})
 }
 

@@ -186,7 +186,7 @@ func (n *Node) runDrain(ctx context.Context) {
 func (n *Node) moveEndpoints(ctx context.Context) error {
 	perSecond := actors.MovesPerSecond
 	if others := len(n.otherGateways()); others > 0 {
-		r := n.Front.Limits.Handshakes
+		r := n.Front.Conns.Limits().Handshakes
 		perSecond = min(perSecond, max(int(time.Duration(r.Count*others)*time.Second/max(r.Per, 1)), 1))
 	}
 	_, err := n.actors.MoveEndpoints(ctx, actors.Drain{

@@ -36,7 +36,7 @@ func (n *Node) keepFiles() {
 
 // sayFiles tells once what to raise.
 func (n *Node) sayFiles() {
-	wanted, tables := n.Front.Limits.Sockets, n.store.Tables()
+	wanted, tables := n.Front.Conns.Limits().Sockets, n.store.Tables()
 	if need := filesFor(wanted, tables); n.files < need-1 { // Go leaves one
 		n.log.Warn("the limit of open files allows fewer sockets than --max-sockets: raise it (LimitNOFILE= of a service, ulimit -n of a shell)",
 			"limit", n.files, "to", need, "connections", connectionsFor(n.files, tables), "max-sockets", wanted, "tables", tables)

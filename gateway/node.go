@@ -52,6 +52,7 @@ type Config struct {
 
 	DrainDelay time.Duration // before a drain, in which the node is not ready and serves all the same
 
+	Name        string // of the node, for operators
 	Build       Build
 	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
@@ -75,6 +76,7 @@ type Node struct {
 	registry *prometheus.Registry
 	self     topology.Member // as others see it
 	cluster  *membership     // nil: the node is alone
+	names    memberNames
 	log      *slog.Logger
 
 	clock *clock.Clock
@@ -102,6 +104,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.registry.MustRegister(c.Build.metric())
 	background, stop := context.WithCancel(context.Background())
 	n.stop = stop
+	n.nameMembers(&c)
 	n.guard(&c)
 	n.drain.init(c.Drain, c.DrainDelay)
 	n.wheel.StartBy(context.Background(), n.keepTime(&c))

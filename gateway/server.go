@@ -23,6 +23,10 @@ type ServerConfig struct {
 	Public net.Listener
 	Admin  net.Listener // metrics, pprof, policies; nil: none
 	TLS    *tls.Config  // of the public listener; nil: plain
+
+	AdminTokens func() []string                             // of which a caller of Admin needs one, unless it is on loopback; nil: none
+	Settings    func() []SettingReport                      // nil: they are not shown
+	Reload      func(context.Context) (ReloadReport, error) // nil: there is nothing to read again
 }
 
 // Times and sizes of HTTP.
@@ -93,6 +97,9 @@ func (s *server) adminRoutes() http.Handler {
 	mux.Handle("/admin/v1/tenants/", s.policies)
 	mux.HandleFunc("GET /admin/v1/cluster", s.cluster)
 	mux.HandleFunc("POST /admin/v1/drain", s.drain)
+	mux.HandleFunc("POST /admin/v1/forget", s.forget)
+	mux.HandleFunc("GET /admin/v1/config", s.settings)
+	mux.HandleFunc("POST /admin/v1/reload", s.reload)
 	store := &reading{node: s.node}
 	mux.HandleFunc("GET /admin/v1/backup", store.backup)
 	mux.HandleFunc("GET /admin/v1/check", store.check)
@@ -102,7 +109,7 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { front.Route(mux, w, r) })
+	return s.guarded(mux)
 }
 
 // live says that the process answers.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -134,8 +135,13 @@ func (delegate) AckPayload() []byte { return nil }
 // NodeMeta is part of memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte { return d.g.roster.description() }
 
-// NotifyMsg is part of memberlist.Delegate: there are no messages.
-func (delegate) NotifyMsg([]byte) {}
+// NotifyMsg is part of memberlist.Delegate. Messages of unknown kinds are of newer members.
+func (d delegate) NotifyMsg(b []byte) {
+	defer d.g.panics.One("the message of a member")
+	if ids, ok := strings.CutPrefix(string(b), forgetMessage); ok {
+		d.g.drop(strings.SplitN(ids, " ", maxMembers))
+	}
+}
 
 // GetBroadcasts is part of memberlist.Delegate: there are none.
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }

@@ -26,8 +26,11 @@ import (
 // Config of Start. Only Self, Cluster, Bind, Log, Registerer, Now and Changed are needed.
 type Config struct {
 	Self       topology.Member // with the address of its data port
+	Name       string          // of this member, for operators
+	Version    string          // of its program
 	Cluster    string
 	Bind       string           // host:port, UDP and TCP; port 0 is a free one
+	Advertise  string           // host:port at which others reach Bind, which may then be every address; port 0 is that of Bind
 	Keys       string           // file of base64 keys of 32 bytes, the one to use first; without it on loopback addresses only
 	Join       []string         // host:port, dns:name:port, or file:path with one of these on each line
 	Met        []netip.AddrPort // members of before: they are looked for as well, and a node without seeds that finds none is the first
@@ -48,6 +51,7 @@ type Gossip struct {
 	config   Config
 	tuning   tuning
 	name     string // memberlist's for this process
+	started  time.Time
 	addr     netip.AddrPort
 	seeds    []seed
 	met      []netip.AddrPort // members of before; of seek only, as written
@@ -61,6 +65,7 @@ type Gossip struct {
 	list     *memberlist.Memberlist
 
 	joined      atomic.Bool
+	forgot      atomic.Bool            // an operator has dropped a member
 	lastJoin    atomic.Pointer[string] // why a search for members failed last
 	dirty       chan struct{}          // the list may have changed
 	redescribed chan struct{}          // this member's own description has changed
@@ -84,11 +89,11 @@ func start(c Config, t tuning) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := bindTo(c.Bind, g.keys != nil, t.lookup)
+	at, advertise, err := g.addresses()
 	if err != nil {
 		return nil, err
 	}
-	if err := g.open(at); err != nil {
+	if err := g.open(at, advertise); err != nil {
 		return nil, err
 	}
 	g.metrics.register(c.Registerer)
@@ -114,7 +119,7 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 		return nil, err
 	}
 	g := &Gossip{
-		config: c, tuning: t, name: c.Self.Name(),
+		config: c, tuning: t, name: c.Self.Name(), started: c.Now(),
 		dirty: make(chan struct{}, 1), redescribed: make(chan struct{}, 1), announce: make(chan struct{}, 1),
 	}
 	for _, s := range c.Join {
@@ -127,23 +132,25 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 	g.met = slices.Clone(c.Met)
 	g.joined.Store(len(g.seeds)+len(g.met) == 0)
 	g.dice = rand.New(rand.NewPCG(cmp.Or(t.seed, rand.Uint64()), 0))
+	profile := Profile{Name: c.Name, Version: c.Version}
 	if c.Keys != "" {
 		if g.keys, err = openKeys(c.Keys); err != nil {
 			return nil, err
 		}
+		profile.Keys = g.keys.fingerprints()
 	}
 	g.warnings = ratelog.New(c.Log, c.Now)
 	g.panics = panics.New(c.Log, nil, c.Fatal)
 	g.roster = roster{
-		cluster: c.Cluster, now: c.Now, meta: meta, peers: map[string]*record{},
-		self: Peer{Member: c.Self, State: Alive, Since: c.Now()},
+		cluster: c.Cluster, now: c.Now, meta: profile.appendTo(meta), peers: map[string]*record{},
+		self: Peer{Member: c.Self, Profile: profile, State: Alive, Since: c.Now()},
 	}
 	g.metrics = newMetrics(g)
 	return g, nil
 }
 
 // open starts memberlist.
-func (g *Gossip) open(at netip.AddrPort) error {
+func (g *Gossip) open(at, advertise netip.AddrPort) error {
 	logs := &logs{
 		log: g.config.Log, panics: g.panics, refuse: g.refuse, suspected: g.suspected, streamed: g.streamed,
 		refuted: func() { g.metrics.refuted.Inc() },
@@ -154,9 +161,10 @@ func (g *Gossip) open(at netip.AddrPort) error {
 		if err != nil {
 			return err
 		}
-		transport, from = port, at.Addr()
+		transport, from, advertise = port, at.Addr(), withPort(advertise, port.GetAutoBindPort())
 	}
 	limited := limitTransport(transport, from, g.refuse, g.panics)
+	limited.advertise = advertise
 	logs.transport.Store(limited)
 	ip, port, err := limited.FinalAdvertiseAddr("", 0)
 	if err != nil {
@@ -307,6 +315,10 @@ func (g *Gossip) rereadKeys() {
 		last = ""
 		if err != nil {
 			last = err.Error()
+		}
+		if now := g.keys.fingerprints(); g.roster.setKeys(now) {
+			g.config.Log.Info("the gossip keys have changed: the first encrypts, all decrypt", "fingerprints", now)
+			g.Update(func(*topology.Member) {})
 		}
 	}
 }

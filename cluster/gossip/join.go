@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	sought     = 16              // addresses that one search tries, seeds and missing members each
-	searchers  = 4               // at a time
-	heartbeat  = time.Second     // how often seek looks at the clock
-	stoppedFor = 2 * time.Second // a heartbeat that much late means that the process, or the machine, stood still
+	sought     = 16               // addresses that one search tries, seeds and missing members each
+	searchers  = 4                // at a time
+	startTime  = 10 * time.Second // in which seeds that were started together with this node may be missing
+	heartbeat  = time.Second      // how often seek looks at the clock
+	stoppedFor = 2 * time.Second  // a heartbeat that much late means that the process, or the machine, stood still
 )
 
 // seek joins the seeds until one is reached, and again while members are out of
@@ -102,7 +103,12 @@ func (g *Gossip) search(stood bool, failures int) int {
 	g.metrics.joins.WithLabelValues("failed").Inc()
 	text := ratelog.Truncate(err.Error())
 	g.lastJoin.Store(&text)
-	if !g.joined.Load() || g.alone() {
+	starting := g.config.Now().Sub(g.started) < startTime
+	switch {
+	case g.joined.Load() && !g.alone():
+	case starting && failures == 0:
+		g.config.Log.Info("no seed can be reached yet; the search goes on", "error", text)
+	case !starting:
 		g.warnings.Warn("seeds", "no seed can be reached; the search goes on", "error", text)
 	}
 	return failures + 1

@@ -2,7 +2,9 @@ package gossip
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +46,23 @@ func openKeys(path string) (*keys, error) {
 		return nil, fmt.Errorf("gossip: keys: %w", err)
 	}
 	return &keys{path: path, ring: ring, file: list, came: map[string]time.Time{}, gone: map[string]time.Time{}}, nil
+}
+
+// CheckKeys says why a node could not start with a key file.
+func CheckKeys(path string) error {
+	_, err := readKeys(path)
+	return err
+}
+
+// fingerprints are those of Profile.Keys: the first four bytes of each key's SHA-256.
+func (k *keys) fingerprints() string {
+	var list []string
+	for _, key := range k.ring.GetKeys() {
+		sum := sha256.Sum256(key)
+		list = append(list, hex.EncodeToString(sum[:4]))
+	}
+	slices.Sort(list[1:])
+	return strings.Join(list, ",")
 }
 
 // reload brings the ring nearer to the file. After an error the keys stay.

@@ -29,7 +29,7 @@ func Met(file string) (addrs []netip.AddrPort) {
 // that has changed. Until anybody is met the file stays.
 func (g *Gossip) remember() {
 	peers := g.roster.known()
-	if g.config.MetFile == "" || len(peers) < 2 || g.leaving.Load() {
+	if g.config.MetFile == "" || len(peers) < 2 && !g.forgot.Load() || g.leaving.Load() {
 		return
 	}
 	var met []netip.AddrPort

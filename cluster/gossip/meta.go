@@ -19,7 +19,7 @@ import (
 // A member's description is a byte for the format and then fields: a tag, the
 // length as a varint, the bytes. Tags rise; those above the last known one are
 // skipped, so newer members may add some. With every field at its bound it has
-// 455 bytes of the 512 that memberlist allows.
+// 455 bytes of the 512 that memberlist allows, before those of the Profile.
 const (
 	metaFormat = 1
 
@@ -32,6 +32,9 @@ const (
 	tagFlags       = 7
 	tagProtocol    = 8
 	tagURL         = 9
+	tagName        = 10
+	tagVersion     = 11
+	tagKeys        = 12
 
 	flagLeaving = 1
 
@@ -89,26 +92,9 @@ func appendNumber(b []byte, tag byte, n uint64) []byte {
 // decode reads what encode wrote. The error is errMeta, errCluster or
 // errProtocol with the reason.
 func decode(cluster string, b []byte) (m topology.Member, err error) {
-	if len(b) > memberlist.MetaMaxSize {
-		return m, fmt.Errorf("%w: it has %d bytes", errMeta, len(b))
-	}
-	if len(b) == 0 || b[0] != metaFormat {
-		return m, fmt.Errorf("%w: it is not of format %d", errMeta, metaFormat)
-	}
 	var named string
-	last := byte(0)
-	for b = b[1:]; len(b) > 0; {
-		tag := b[0]
-		size, n := binary.Uvarint(b[1:])
-		if tag <= last || n <= 0 || size > uint64(len(b)-1-n) {
-			return m, fmt.Errorf("%w: a field after tag %d is broken", errMeta, last)
-		}
-		last = tag
-		value := b[1+n : 1+n+int(size)]
-		b = b[1+n+int(size):]
-		if err := setField(&m, &named, tag, value); err != nil {
-			return m, err
-		}
+	if err := eachField(b, func(tag byte, value []byte) error { return setField(&m, &named, tag, value) }); err != nil {
+		return m, err
 	}
 	switch {
 	case named != cluster:
@@ -120,6 +106,30 @@ func decode(cluster string, b []byte) (m topology.Member, err error) {
 		return topology.Member{}, fmt.Errorf("%w: %w", errMeta, err)
 	}
 	return m, nil
+}
+
+func eachField(b []byte, take func(tag byte, value []byte) error) error {
+	if len(b) > memberlist.MetaMaxSize {
+		return fmt.Errorf("%w: it has %d bytes", errMeta, len(b))
+	}
+	if len(b) == 0 || b[0] != metaFormat {
+		return fmt.Errorf("%w: it is not of format %d", errMeta, metaFormat)
+	}
+	last := byte(0)
+	for b = b[1:]; len(b) > 0; {
+		tag := b[0]
+		size, n := binary.Uvarint(b[1:])
+		if tag <= last || n <= 0 || size > uint64(len(b)-1-n) {
+			return fmt.Errorf("%w: a field after tag %d is broken", errMeta, last)
+		}
+		last = tag
+		value := b[1+n : 1+n+int(size)]
+		b = b[1+n+int(size):]
+		if err := take(tag, value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func setField(m *topology.Member, cluster *string, tag byte, value []byte) error {

@@ -39,9 +39,10 @@ const (
 // Peer is a member as this node knows it.
 type Peer struct {
 	topology.Member
-	Gossip string    // host:port of its gossip
-	State  State     // of this node itself: alive, or left
-	Since  time.Time // it is in this state
+	Profile Profile
+	Gossip  string    // host:port of its gossip
+	State   State     // of this node itself: alive, or left
+	Since   time.Time // it is in this state
 }
 
 func (p *Peer) live() bool { return p.State == Alive || p.State == Suspect }
@@ -94,7 +95,7 @@ func (r *roster) update(f func(*topology.Member)) error {
 	if err != nil {
 		return err
 	}
-	r.self.Member, r.meta = m, meta
+	r.self.Member, r.meta = m, r.self.Profile.appendTo(meta)
 	return nil
 }
 
@@ -150,7 +151,7 @@ func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 		}
 		p.State, p.Since = Alive, r.now()
 	}
-	p.Member, p.Gossip, p.meta = m, gossip, meta
+	p.Member, p.Profile, p.Gossip, p.meta = m, profileOf(meta), gossip, meta
 	r.forget()
 }
 

@@ -34,7 +34,8 @@ type limitedTransport struct {
 	memberlist.Transport
 	refuse    func(from, reason, why string)
 	panics    *panics.Log
-	from      netip.Addr // of outgoing streams; zero for transports of tests
+	from      netip.Addr     // of outgoing streams; zero for transports of tests
+	advertise netip.AddrPort // zero: the address of the port
 	streams   chan net.Conn
 	ctx       context.Context
 	stop      context.CancelFunc

@@ -79,7 +79,7 @@ func bindTo(bind string, encrypted bool, lookup resolver) (netip.AddrPort, error
 	defer cancel()
 	ips, err := lookup.ips(ctx, name)
 	if err != nil || len(ips) == 0 {
-		return none, fmt.Errorf("gossip: find the address %q to listen at: %w", bind, err)
+		return none, fmt.Errorf("gossip: find the address %q: %w", bind, err)
 	}
 	ip := ips[0].Unmap()
 	switch {

@@ -24,8 +24,9 @@ import (
 type Config struct {
 	System      *actor.ActorSystem // not started remotely before
 	Cluster     string
-	Self        topology.Member // Addr is ignored: it follows from Bind
+	Self        topology.Member // Addr is ignored: it follows from Bind and Advertise
 	Bind        string          // host:port; port 0 is a free one
+	Advertise   string          // host:port at which others reach Bind, which then needs a port and may be every address
 	Credentials *Credentials    // nil: no encryption, on loopback addresses only
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
@@ -340,5 +341,5 @@ func (c *Config) validate() error {
 	if err := validCluster(c.Cluster); err != nil {
 		return err
 	}
-	return validBind(c.Bind, c.Credentials != nil)
+	return validBind(c.Bind, c.Credentials != nil, c.Advertise != "")
 }

@@ -47,7 +47,9 @@ func openTransport(p *Peers) (*transport, error) {
 	t.streams = &streams{open: map[*clientStream]struct{}{}, opened: t.opened, failed: t.failed}
 	t.handshaker = newHandshaker(p)
 	c.System.ProcessRegistry.Add(ingress{p}, ingressName)
-	if t.cluster, err = startProtoCluster(c.System, c.Cluster, t.remoteConfig(host, int(port))); err != nil {
+	rc := t.remoteConfig(host, int(port))
+	rc.AdvertisedHost = c.Advertise
+	if t.cluster, err = startProtoCluster(c.System, c.Cluster, rc); err != nil {
 		return nil, err
 	}
 	t.addr = c.System.Address()
@@ -68,9 +70,13 @@ func openTransport(p *Peers) (*transport, error) {
 
 // selfCheck connects to the data port once and waits until the handshaker has seen it.
 func (t *transport) selfCheck() error {
-	conn, err := net.DialTimeout("tcp", t.addr, closeTime)
+	addr := t.addr
+	if c := &t.peers.config; c.Advertise != "" { // which need not be reachable from inside
+		addr = c.Bind
+	}
+	conn, err := net.DialTimeout("tcp", addr, closeTime)
 	if err != nil {
-		return fmt.Errorf("peers: the data port %s does not answer: %w", t.addr, err)
+		return fmt.Errorf("peers: the data port %s does not answer: %w", addr, err)
 	}
 	defer func() { _ = conn.Close() }()
 	late := time.NewTimer(closeTime)
@@ -79,7 +85,7 @@ func (t *transport) selfCheck() error {
 	case <-t.handshaker.used:
 		return nil
 	case <-late.C:
-		return fmt.Errorf("peers: the data port %s does not answer", t.addr)
+		return fmt.Errorf("peers: the data port %s does not answer", addr)
 	}
 }
 
@@ -180,14 +186,14 @@ func (t *transport) close() {
 }
 
 // validBind checks the address of the data port.
-func validBind(bind string, secure bool) error {
+func validBind(bind string, secure, advertised bool) error {
 	host, _, err := net.SplitHostPort(bind)
 	if err != nil {
 		return fmt.Errorf("peers: the data port's address %q is not host:port: %w", bind, err)
 	}
 	ip := net.ParseIP(host)
 	switch {
-	case host == "" || ip != nil && ip.IsUnspecified():
+	case !advertised && (host == "" || ip.IsUnspecified()):
 		return fmt.Errorf("peers: %q is no address that others can reach: give the one of the cluster's network", bind)
 	case !secure && host != "localhost" && (ip == nil || !ip.IsLoopback()):
 		return fmt.Errorf("peers: %q is not a loopback address: certificates are required (give a directory of secrets)", bind)

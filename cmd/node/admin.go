@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -19,7 +18,8 @@ import (
 
 // AdminClient is how an operator's tools reach a node.
 type AdminClient struct {
-	Admin string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	AdminToken `embed:""`
 }
 
 const (
@@ -29,27 +29,16 @@ const (
 
 // ask makes a request of the administration and returns the body of the answer.
 func (o *AdminClient) ask(ctx context.Context, method, path string) ([]byte, error) {
-	u, err := url.Parse(o.Admin)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", o.Admin)
-	}
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(o.Admin, "/")+path, nil)
+	answer, err := o.open(ctx, method, path, nil)
 	if err != nil {
-		return nil, fmt.Errorf("--admin: %w", err)
+		return nil, err
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("no node answers at %s, its --admin-listen is the address to give (%w)", o.Admin, err)
-	}
-	defer func() { _ = res.Body.Close() }() // it was read
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	defer func() { _ = answer.Close() }() // it was read
+	body, err := io.ReadAll(io.LimitReader(answer, maxAnswer))
 	if err != nil {
 		return nil, fmt.Errorf("answer of %s: %w", o.Admin, err)
-	}
-	if res.StatusCode != http.StatusOK {
-		return nil, refused(o.Admin, path, res.StatusCode, body)
 	}
 	return body, nil
 }
@@ -61,9 +50,13 @@ func refused(admin, path string, status int, body []byte) error {
 	}
 	if json.Unmarshal(body, &answer) != nil || answer.Error.Code == "" || answer.Error.Code == "not_found" {
 		path, _, _ = strings.Cut(path, "?")
-		return fmt.Errorf("%s has no %s (status %d): is it a node's --admin-listen, not its public address?", admin, path, status)
+		return fmt.Errorf("%s has no %s (status %d): is it a node's --admin-listen, not its public address, and the node of this version?", admin, path, status)
 	}
-	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, plain(answer.Error.Message))
+	lines := strings.Split(answer.Error.Message, "\n")
+	for i := range lines {
+		lines[i] = plain(lines[i])
+	}
+	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.Join(lines, "\n  "))
 }
 
 // ClusterView are the flags of what shows the cluster.

@@ -27,6 +27,8 @@ type Backup struct {
 	Data    string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
 	Cluster string   `help:"With --data: name of the cluster, to be noted in the backup."`
 	Output  string   `short:"o" required:"" placeholder:"FILE" help:"File to write, which must not exist; - is the standard output."`
+
+	AdminToken `embed:""`
 }
 
 // Run writes the backup; remarks go to the standard error.
@@ -135,9 +137,11 @@ type source struct {
 	report gateway.ClusterReport
 }
 
+func (s *source) label() string { return labelIn(&s.report, s.report.Self) }
+
 // fromNodes asks every node for its part, one after the other.
 func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *progressLine) error {
-	sources, err := findNodes(ctx, b.Admin)
+	sources, err := findNodes(ctx, b.Admin, b.AdminToken)
 	if err != nil {
 		return err
 	}
@@ -157,14 +161,14 @@ func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *progressLine) 
 }
 
 // findNodes asks nodes who they are; they must be different ones of one cluster.
-func findNodes(ctx context.Context, admins []string) ([]source, error) {
+func findNodes(ctx context.Context, admins []string, token AdminToken) ([]source, error) {
 	if len(admins) > persistence.MaxBackupParts {
 		return nil, fmt.Errorf("--admin: %d nodes are more than %d", len(admins), persistence.MaxBackupParts)
 	}
 	sources := make([]source, len(admins))
 	for i, admin := range admins {
 		s := &sources[i]
-		s.AdminClient.Admin = admin
+		s.AdminClient = AdminClient{admin, token}
 		body, err := s.ask(ctx, "GET", "/admin/v1/cluster")
 		if err != nil {
 			return nil, err
@@ -178,7 +182,7 @@ func findNodes(ctx context.Context, admins []string) ([]source, error) {
 		}
 		for j := range i {
 			if sources[j].report.Self == s.report.Self {
-				return nil, fmt.Errorf("%s and %s are the same node, %s", admins[j], admin, plain(s.report.Self))
+				return nil, fmt.Errorf("%s and %s are the same node, %s", admins[j], admin, s.label())
 			}
 		}
 	}
@@ -186,7 +190,7 @@ func findNodes(ctx context.Context, admins []string) ([]source, error) {
 }
 
 // missingMembers are the live members that keep users and are not among the sources.
-func missingMembers(sources []source) (ids []string) {
+func missingMembers(sources []source) (labels []string) {
 	asked := map[string]bool{}
 	for _, s := range sources {
 		asked[s.report.Self] = true
@@ -196,11 +200,11 @@ func missingMembers(sources []source) (ids []string) {
 			live := m.State == "alive" || m.State == "suspect"
 			if live && !asked[m.ID] && slices.Contains(m.Roles, "presence") {
 				asked[m.ID] = true
-				ids = append(ids, m.ID)
+				labels = append(labels, memberLabel(m.Name, m.ID))
 			}
 		}
 	}
-	return ids
+	return labels
 }
 
 // copy writes a node's part to out, and verifies it on the way.
@@ -214,18 +218,18 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *progr
 	r := persistence.NewBackupReader(io.TeeReader(bufio.NewReaderSize(body, outputBuffer), out))
 	head, err := r.NextPart(part, of)
 	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != s.report.Self {
-		return fmt.Errorf("%s was %s and is %s now: begin again", s.AdminClient.Admin, plain(s.report.Self), id)
+		return fmt.Errorf("%s was %s and is %s now: begin again", s.AdminClient.Admin, s.label(), id)
 	}
 	for err == nil {
 		if _, err = r.Read(); err == nil {
-			m.show("%s: %d users, %s", plain(s.report.Self), r.Count().Users, size(r.Count().Bytes))
+			m.show("%s: %d users, %s", s.label(), r.Count().Users, size(r.Count().Bytes))
 		}
 	}
 	if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s did not send its part whole: %w", s.AdminClient.Admin, err)
 	}
 	c := r.Count()
-	m.say("%s: %d users, %d policies, %s in %.1f s, as of %s", plain(s.report.Self), c.Users, c.Policies, size(c.Bytes),
+	m.say("%s: %d users, %d policies, %s in %.1f s, as of %s", s.label(), c.Users, c.Policies, size(c.Bytes),
 		time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"))
 	return nil
 }

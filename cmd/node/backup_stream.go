@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 )
 
@@ -16,21 +14,18 @@ const streamSilence = time.Minute
 
 // stream asks the administration for an answer of any length.
 func (o *AdminClient) stream(ctx context.Context, path string) (io.ReadCloser, error) {
-	u, err := url.Parse(o.Admin)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", o.Admin)
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	a := &answer{cancel: cancel}
 	a.silence = time.AfterFunc(streamSilence, func() {
 		cancel(fmt.Errorf("%s has sent nothing for %s", o.Admin, streamSilence))
 	})
-	if err := a.open(ctx, o.Admin, path); err != nil {
+	body, err := o.open(ctx, http.MethodGet, path, nil)
+	if err != nil {
 		a.silence.Stop()
 		cancel(nil)
 		return nil, err
 	}
-	a.ctx = ctx
+	a.ctx, a.body = ctx, body
 	return a, nil
 }
 
@@ -40,23 +35,6 @@ type answer struct {
 	body    io.ReadCloser
 	silence *time.Timer
 	cancel  context.CancelCauseFunc
-}
-
-func (a *answer) open(ctx context.Context, admin, path string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(admin, "/")+path, nil)
-	if err != nil {
-		return fmt.Errorf("--admin: %w", err)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("no node answers at %s, its --admin-listen is the address to give (%w)", admin, err)
-	}
-	if res.StatusCode == http.StatusOK {
-		a.body = res.Body
-		return nil
-	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	return errors.Join(refused(admin, path, res.StatusCode, text), err, res.Body.Close())
 }
 
 // Read is that of the body.

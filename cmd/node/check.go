@@ -22,6 +22,8 @@ type Check struct {
 	Data  string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
 	JSON  bool     `name:"json" help:"The findings in JSON."`
 
+	AdminToken `embed:""`
+
 	every time.Duration // between two rounds; 0: compareEvery
 }
 
@@ -37,7 +39,8 @@ type Findings struct {
 
 // StoreFindings are what is in one store.
 type StoreFindings struct {
-	Of     string                  `json:"of"` // a directory or a member's id
+	Of     string                  `json:"of"`             // a directory or a member's id
+	Name   string                  `json:"name,omitempty"` // of the member
 	Report persistence.CheckReport `json:"report"`
 }
 
@@ -91,13 +94,13 @@ func (c *Check) directory(ctx context.Context, f *Findings, m *progressLine) err
 	report, err := s.Check(ctx, persistence.CheckConfig{Progress: func(users int) {
 		m.show("%d users read, %s", users, m.since())
 	}})
-	f.Stores = []StoreFindings{{c.Data, report}}
+	f.Stores = []StoreFindings{{Of: c.Data, Report: report}}
 	return errors.Join(err, s.Close())
 }
 
 // nodes has every node read its store, then compares what they say.
 func (c *Check) nodes(ctx context.Context, f *Findings, m *progressLine) error {
-	sources, err := findNodes(ctx, c.Admin)
+	sources, err := findNodes(ctx, c.Admin, c.AdminToken)
 	if err != nil {
 		return err
 	}
@@ -112,7 +115,8 @@ func (c *Check) nodes(ctx context.Context, f *Findings, m *progressLine) error {
 		if err != nil {
 			return err
 		}
-		f.Stores = append(f.Stores, StoreFindings{sources[i].report.Self, report})
+		view := &sources[i].report
+		f.Stores = append(f.Stores, StoreFindings{Of: view.Self, Name: nameIn(view, view.Self), Report: report})
 	}
 	f.Compare, err = c.compare(ctx, sources, m)
 	return err
@@ -141,7 +145,7 @@ func (s *source) check(ctx context.Context, m *progressLine) (report persistence
 		case l.Report != nil:
 			return *l.Report, nil
 		}
-		m.show("%s: %d users read, %s", plain(s.report.Self), l.Users, m.since())
+		m.show("%s: %d users read, %s", s.label(), l.Users, m.since())
 	}
 	return report, errors.Join(fmt.Errorf("%s went silent before its check was over", s.AdminClient.Admin), lines.Err())
 }

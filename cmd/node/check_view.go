@@ -21,7 +21,7 @@ func (f *Findings) text() string {
 		for i := range f.Stores {
 			s := &f.Stores[i]
 			r := &s.Report
-			cells := []string{s.Of}
+			cells := []string{memberLabel(s.Name, s.Of)}
 			for _, n := range []int{r.Users, r.Sessions, r.Leased, r.Lists, r.Blocks, r.Expired, r.Cleared, r.Policies, r.Feed, r.Shards} {
 				cells = append(cells, strconv.Itoa(n))
 			}
@@ -31,7 +31,7 @@ func (f *Findings) text() string {
 		b.WriteString("\n")
 	}
 	for i := range f.Stores {
-		storeFaults(&b, f.Stores[i].Of, &f.Stores[i].Report)
+		storeFaults(&b, memberLabel(f.Stores[i].Name, f.Stores[i].Of), &f.Stores[i].Report)
 	}
 	if f.Compare != nil {
 		f.Compare.text(&b)

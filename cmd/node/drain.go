@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"rollcall/gateway"
@@ -33,7 +32,7 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	defer cancel()
 	silence := time.AfterFunc(drainSilence, cancel)
 	defer silence.Stop()
-	body, err := d.start(ctx)
+	body, err := d.open(ctx, http.MethodPost, "/admin/v1/drain?wait", nil)
 	if err != nil {
 		return err
 	}
@@ -61,24 +60,6 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 
 // over says whether a report is the last one.
 func over(s gateway.DrainStatus) bool { return s.Done || s.Error != "" }
-
-// start asks for the drain and returns the reports.
-func (d *Drain) start(ctx context.Context) (io.ReadCloser, error) {
-	const path = "/admin/v1/drain?wait"
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimRight(d.Admin, "/")+path, nil)
-	if err != nil {
-		return nil, fmt.Errorf("--admin must be as http://127.0.0.1:8081: %w", err)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("no node answers at %s, its --admin-listen is the address to give (%w)", d.Admin, err)
-	}
-	if res.StatusCode == http.StatusOK {
-		return res.Body, nil
-	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	return nil, errors.Join(refused(d.Admin, path, res.StatusCode, text), err, res.Body.Close())
-}
 
 // show writes a report: a line each, or in a terminal one line that changes.
 func (d *Drain) show(out io.Writer, s gateway.DrainStatus, raw string) error {

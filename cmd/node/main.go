@@ -25,6 +25,10 @@ type commands struct {
 	Members Members `cmd:"" help:"Show the members of a cluster, as one of them sees it."`
 	Shards  Shards  `cmd:"" help:"Show which member has how many shards, and what is being handed over."`
 	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and end it."`
+	Forget  Forget  `cmd:"" help:"Drop a member that will not come back from every node's list."`
+
+	Config Config `cmd:"" help:"Check or show a node's settings."`
+	Reload Reload `cmd:"" help:"Have a node read its configuration again, as SIGHUP does, and say what needs a restart."`
 
 	Backup  Backup  `cmd:"" help:"Write what a node has, or every node of a cluster, into a file."`
 	Restore Restore `cmd:"" help:"Make a new data directory from backups."`
@@ -42,7 +46,7 @@ func main() {
 		return
 	}
 	var c commands
-	k := kong.Parse(&c, kong.Name(serve.Program()), kong.UsageOnError(),
+	k := kong.Parse(&c, kong.Name(serve.Program()),
 		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {

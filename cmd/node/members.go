@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -30,19 +32,19 @@ func drawMembers(out io.Writer, r *gateway.ClusterReport, now time.Time) {
 	var b strings.Builder
 	b.WriteString(heading(r) + "\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	writeRow(w, "", "ID", "STATE", "SINCE", "ZONE", "ROLES", "PEER ADDRESS", "CLIENTS", "PROTOCOL", "SHARDS", "UP")
+	writeRow(w, "", "ID", "STATE", "SINCE", "ZONE", "ROLES", "PEER ADDRESS", "CLIENTS", "PROTOCOL", "SHARDS", "UP", "NAME", "VERSION")
 	for i := range r.Members {
 		writeRow(w, memberCells(r, &r.Members[i], now)...)
 	}
 	_ = w.Flush() // into memory
-	b.WriteString("\n* answers\n" + replicationLine(r) + warnings(r))
+	b.WriteString("\n* answers\n" + replicationLine(r) + keyLines(r) + warnings(r))
 	_, _ = io.WriteString(out, trimmed(b.String())) // into memory
 }
 
 // heading says whose view this is and which table it has.
 func heading(r *gateway.ClusterReport) string {
 	if r.Cluster == "" {
-		return fmt.Sprintf("node %s is alone (epoch %d)", r.Self, r.Epoch)
+		return fmt.Sprintf("node %s is alone (epoch %d)", labelIn(r, r.Self), r.Epoch)
 	}
 	live := 0
 	for _, m := range r.Members {
@@ -70,7 +72,7 @@ func memberCells(r *gateway.ClusterReport, m *gateway.MemberReport, now time.Tim
 	}
 	return []string{
 		mark, m.ID, state, ageOrTime(m.Since, now), m.Zone, strings.Join(m.Roles, ","), m.Addr, m.URL,
-		strconv.FormatUint(uint64(m.Protocol), 10), strconv.Itoa(m.Shards), up,
+		strconv.FormatUint(uint64(m.Protocol), 10), strconv.Itoa(m.Shards), up, m.Name, m.Version,
 	}
 }
 
@@ -89,7 +91,54 @@ func replicationLine(r *gateway.ClusterReport) string {
 		return ""
 	}
 	return fmt.Sprintf("copies of %s: durability %d; shards: %d unsettled, %d being fetched, %d kept for others\n",
-		plain(r.Self), c.Durability, c.Unsettled, c.Pulls, c.Extra)
+		labelIn(r, r.Self), c.Durability, c.Unsettled, c.Pulls, c.Extra)
+}
+
+// keyLines say which gossip keys the live members have: one line where all have the same.
+func keyLines(r *gateway.ClusterReport) string {
+	const unknown = "not told"
+	holders := map[string][]string{}
+	for _, m := range r.Members {
+		if m.State != "alive" && m.State != "suspect" {
+			continue
+		}
+		keys := unknown
+		if len(m.GossipKeys) > 0 {
+			keys = m.GossipKeys[0] + " encrypts"
+		}
+		if len(m.GossipKeys) > 1 {
+			keys += ", also accepted: " + strings.Join(m.GossipKeys[1:], " ")
+		}
+		holders[keys] = append(holders[keys], memberLabel(m.Name, m.ID))
+	}
+	var b strings.Builder
+	for _, keys := range slices.Sorted(maps.Keys(holders)) {
+		if len(holders) > 1 {
+			fmt.Fprintf(&b, "gossip keys of %s: %s\n", strings.Join(holders[keys], ", "), plain(keys))
+		} else if keys != unknown {
+			fmt.Fprintf(&b, "gossip keys of all members: %s\n", plain(keys))
+		}
+	}
+	return b.String()
+}
+
+// memberLabel is a member in a sentence. Names need not be unique, so it has the id too.
+func memberLabel(name, id string) string {
+	if name == "" {
+		return plain(id)
+	}
+	return plain(name + " (" + id + ")")
+}
+
+func labelIn(r *gateway.ClusterReport, id string) string { return memberLabel(nameIn(r, id), id) }
+
+func nameIn(r *gateway.ClusterReport, id string) string {
+	for _, m := range r.Members {
+		if m.ID == id {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // warnings are what an operator should look at.
@@ -97,23 +146,23 @@ func warnings(r *gateway.ClusterReport) string {
 	var b strings.Builder
 	for _, m := range r.Members {
 		if m.State == "suspect" {
-			fmt.Fprintf(&b, "! %s does not answer everybody: it is declared dead unless it does soon\n", plain(m.ID))
+			fmt.Fprintf(&b, "! %s does not answer everybody: it is declared dead unless it does soon\n", memberLabel(m.Name, m.ID))
 		}
 	}
 	for _, m := range r.Members {
 		if m.State == "alive" && !m.Admitted {
-			fmt.Fprintf(&b, "! %s takes no part for %s, which has not reached its data port %s yet\n", plain(m.ID), r.Self, plain(m.Addr))
+			fmt.Fprintf(&b, "! %s takes no part for %s, which has not reached its data port %s yet\n", memberLabel(m.Name, m.ID), labelIn(r, r.Self), plain(m.Addr))
 		}
 	}
 	if g := r.Gossip; g != nil && g.NotReady != "" {
-		fmt.Fprintf(&b, "! %s is not ready: %s\n", r.Self, plain(g.NotReady))
+		fmt.Fprintf(&b, "! %s is not ready: %s\n", labelIn(r, r.Self), plain(g.NotReady))
 	}
 	if g := r.Gossip; g != nil && g.LastJoin != "" {
 		fmt.Fprintf(&b, "! the last join of %s failed: %s\n", plain(strings.Join(g.Seeds, ", ")), plain(g.LastJoin))
 	}
 	for _, p := range r.Peers {
 		if p.Shed+p.Lost > 0 {
-			fmt.Fprintf(&b, "! to %s: %d messages shed, %d lost\n", plain(p.ID), p.Shed, p.Lost)
+			fmt.Fprintf(&b, "! to %s: %d messages shed, %d lost\n", labelIn(r, p.ID), p.Shed, p.Lost)
 		}
 	}
 	return b.String()

@@ -20,7 +20,7 @@ func report() *gateway.ClusterReport {
 		Cluster: "berlin", Self: "n1", Epoch: 7, TableHash: "00000000000000ff",
 		Members: []gateway.MemberReport{
 			{ID: "n1", State: "alive", Since: noon.Add(-time.Hour), Incarnation: at(time.Hour), Zone: "a", Roles: both, Protocol: 1, Addr: "10.0.0.1:9", URL: "http://n1", Shards: 2048, Admitted: true},
-			{ID: "n2", State: "suspect", Since: noon.Add(-2 * time.Second), Incarnation: at(time.Minute), Roles: both, Protocol: 1, Addr: "10.0.0.2:9", URL: "http://n2", Shards: 1024},
+			{ID: "n2", Name: "two", Version: "1.2.0", GossipKeys: []string{"aa", "bb"}, State: "suspect", Since: noon.Add(-2 * time.Second), Incarnation: at(time.Minute), Roles: both, Protocol: 1, Addr: "10.0.0.2:9", URL: "http://n2", Shards: 1024},
 			{ID: "n3", State: "alive", Since: noon, Incarnation: at(0), Leaving: true, Roles: []string{"presence"}, Protocol: 2, Addr: "10.0.0.3:9", Shards: 1024},
 			{ID: "n4\x1b[2J", State: "dead", Since: noon, Incarnation: at(0), Roles: []string{"gateway"}, Protocol: 1},
 		},
@@ -61,16 +61,18 @@ func TestMembersAreATable(t *testing.T) {
 	drawMembers(&b, report(), noon)
 	expectLines(t, b.String(),
 		"cluster berlin: 3 members, epoch 7, table 00000000000000ff, gossip 10.0.0.1:7946, 5 expected",
-		"ID STATE SINCE ZONE ROLES PEER ADDRESS CLIENTS PROTOCOL SHARDS UP",
-		"* n1 alive 1h a gateway,presence 10.0.0.1:9 http://n1 1 2048 1h",
-		"n2 suspect 2s - gateway,presence 10.0.0.2:9 http://n2 1 1024 1m",
-		"n3 leaving 0s - presence 10.0.0.3:9 - 2 1024 0s",
-		"n4[2J dead 0s - gateway - - 1 0 -",
-		"! n2 does not answer everybody: it is declared dead unless it does soon",
+		"ID STATE SINCE ZONE ROLES PEER ADDRESS CLIENTS PROTOCOL SHARDS UP NAME VERSION",
+		"* n1 alive 1h a gateway,presence 10.0.0.1:9 http://n1 1 2048 1h - -",
+		"n2 suspect 2s - gateway,presence 10.0.0.2:9 http://n2 1 1024 1m two 1.2.0",
+		"n3 leaving 0s - presence 10.0.0.3:9 - 2 1024 0s - -",
+		"n4[2J dead 0s - gateway - - 1 0 - - -",
+		"gossip keys of two (n2): aa encrypts, also accepted: bb",
+		"gossip keys of n1, n3: not told",
+		"! two (n2) does not answer everybody: it is declared dead unless it does soon",
 		"! n3 takes no part for n1, which has not reached its data port 10.0.0.3:9 yet",
 		"! n1 is not ready: 4 of 5",
 		"! the last join of 10.0.0.9:7946 failed: refused",
-		"! to n2: 5 messages shed, 0 lost",
+		"! to two (n2): 5 messages shed, 0 lost",
 	)
 	if strings.Contains(b.String(), "\x1b") {
 		t.Errorf("another node's name reaches the terminal: %q", b.String())
@@ -86,10 +88,10 @@ func TestShardsAreBars(t *testing.T) {
 	var b strings.Builder
 	drawShards(&b, report(), noon)
 	expectLines(t, b.String(),
-		"t/8:orgid:x is in shard 77: owner n3, replicas n1, n2",
-		"* n1 alive 2048 50.0 % 1.500 "+strings.Repeat("█", 30),
-		"n2 suspect 1024 25.0 % 0.750 "+strings.Repeat("█", 15),
-		"n4[2J dead 0 0.0 % 0.000",
+		"t/8:orgid:x is in shard 77: owner n3, replicas n1, two (n2)",
+		"* n1 alive 2048 50.0 % 1.500 - "+strings.Repeat("█", 30),
+		"n2 suspect 1024 25.0 % 0.750 two "+strings.Repeat("█", 15),
+		"n4[2J dead 0 0.0 % 0.000 -",
 		"largest share over the average: 1.500",
 		"n1: 2000 served, 0 awaited, 0 taking, 48 held, 0 yielding, 12 activations",
 		"moves from n1: 4 under way, 3 done with 2 users, 1 conflicts",

@@ -58,7 +58,7 @@ func drawShards(out io.Writer, r *gateway.ClusterReport, _ time.Time) {
 		}
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	writeRow(w, "", "ID", "STATE", "SHARDS", "SHARE", "TO AVERAGE", " ")
+	writeRow(w, "", "ID", "STATE", "SHARDS", "SHARE", "TO AVERAGE", "NAME", " ")
 	for _, m := range r.Members {
 		mark := " "
 		if m.ID == r.Self {
@@ -67,15 +67,15 @@ func drawShards(out io.Writer, r *gateway.ClusterReport, _ time.Time) {
 		share := fmt.Sprintf("%.1f %%", 100*float64(m.Shards)/float64(max(total, 1)))
 		ratio := fmt.Sprintf("%.3f", float64(m.Shards*owners)/float64(max(total, 1)))
 		bar := strings.Repeat("█", m.Shards*barWidth/most)
-		writeRow(w, mark, m.ID, m.State, strconv.Itoa(m.Shards), share, ratio, bar+" ")
+		writeRow(w, mark, m.ID, m.State, strconv.Itoa(m.Shards), share, ratio, m.Name, bar+" ")
 	}
 	_ = w.Flush() // into memory
 	s, v := &r.Shards, &r.Moves
 	fmt.Fprintf(&b, "\nlargest share over the average: %.3f\n", s.Imbalance)
 	fmt.Fprintf(&b, "%s: %d served, %d awaited, %d taking, %d held, %d yielding, %d activations\n",
-		r.Self, s.Served, s.Awaited, s.Taking, s.Held, s.Yielding, s.Activations)
+		labelIn(r, r.Self), s.Served, s.Awaited, s.Taking, s.Held, s.Yielding, s.Activations)
 	fmt.Fprintf(&b, "moves from %s: %d under way, %d done with %d users, %d conflicts\n",
-		r.Self, v.UnderWay, v.Done, v.Users, v.Conflicts)
+		labelIn(r, r.Self), v.UnderWay, v.Done, v.Users, v.Conflicts)
 	if !s.Settled {
 		b.WriteString("shards are on their way; every one of them is served meanwhile\n")
 	}
@@ -89,8 +89,12 @@ func drawHolders(b *strings.Builder, r *gateway.ClusterReport) {
 	case u.Owner == "":
 		b.WriteString("no member keeps users\n\n")
 	case len(u.Replicas) < 2:
-		fmt.Fprintf(b, "owner %s, no replica\n\n", plain(u.Owner))
+		fmt.Fprintf(b, "owner %s, no replica\n\n", labelIn(r, u.Owner))
 	default:
-		fmt.Fprintf(b, "owner %s, replicas %s\n\n", plain(u.Owner), plain(strings.Join(u.Replicas[1:], ", ")))
+		var replicas []string
+		for _, id := range u.Replicas[1:] {
+			replicas = append(replicas, labelIn(r, id))
+		}
+		fmt.Fprintf(b, "owner %s, replicas %s\n\n", labelIn(r, u.Owner), strings.Join(replicas, ", "))
 	}
 }

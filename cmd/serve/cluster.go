@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ type ClusterFlags struct {
 	Expect       int           `help:"Members, this one included, below which the node is not ready, as 2 of 3; with all of them one dead node makes every other unready. Default: no such bound."`
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
 	DrainDelay   time.Duration `help:"How long the node goes on serving, with /readyz saying no, before it hands anything over: the time that a load balancer needs to notice, as 5s."`
+
+	GossipAdvertise string `placeholder:"HOST[:PORT]" help:"Address at which other nodes reach --gossip-listen, where NAT or a published port makes it another one."`
+	PeerAdvertise   string `placeholder:"HOST[:PORT]" help:"The same for --peer-listen. Default: the host of --gossip-advertise."`
 }
 
 const (
@@ -81,6 +85,10 @@ func (f *ClusterFlags) alone() error {
 		flag = "--zone"
 	case f.Secrets != "":
 		flag = "--secrets"
+	case f.GossipAdvertise != "":
+		flag = "--gossip-advertise"
+	case f.PeerAdvertise != "":
+		flag = "--peer-advertise"
 	case f.Expect != 0:
 		flag = "--expect"
 	case len(f.Roles) == 1:
@@ -136,7 +144,11 @@ func checkAddress(flag, address string, leastPort int) error {
 	}
 	ip := net.ParseIP(host)
 	if host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("%s %q is no address that other nodes can reach: give this machine's address in the cluster's network", flag, address)
+		cure := "give this machine's address in the cluster's network"
+		if kind, listens := strings.CutSuffix(flag, "-listen"); listens {
+			cure += ", here or with " + kind + "-advertise"
+		}
+		return fmt.Errorf("%s %q is no address that other nodes can reach: %s", flag, address, cure)
 	}
 	if strings.ContainsAny(host, "/ \t\n") {
 		return fmt.Errorf("%s %q: %q is no host", flag, address, host)
@@ -154,19 +166,9 @@ func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) 
 		}
 		c.Gossip = net.JoinHostPort(host, "0")
 	}
-	for _, a := range []struct {
-		flag         string
-		value, other *string
-	}{{"--gossip-listen", &c.Gossip, &c.Peer}, {"--peer-listen", &c.Peer, &c.Gossip}} {
-		if *a.value == "" {
-			host, _, _ := net.SplitHostPort(*a.other) // "" is refused below
-			*a.value = net.JoinHostPort(host, "0")
-		}
-		if err := checkAddress(a.flag, *a.value, 0); err != nil {
-			return err
-		}
-	}
-	return nil
+	c.Gossip = cmp.Or(c.Gossip, net.JoinHostPort(hostOf(c.Peer), "0"))
+	c.Peer = cmp.Or(c.Peer, net.JoinHostPort(hostOf(c.Gossip), "0"))
+	return f.advertise(c)
 }
 
 const lookupTime = 5 * time.Second
@@ -222,16 +224,20 @@ var SecretFiles = []string{"ca.pem", "node.pem", "node-key.pem", "gossip.keys"}
 // checkSecrets demands encryption beyond this machine.
 func (f *ClusterFlags) checkSecrets(c *gateway.ClusterConfig) error {
 	if c.Secrets == "" {
-		for _, address := range []string{c.Gossip, c.Peer} {
-			if !loopback(address) {
-				return fmt.Errorf("%s is not a loopback address, so the cluster needs --secrets: make them with %s certs", address, Program())
+		for _, a := range [][2]string{
+			{"--gossip-listen", c.Gossip}, {"--peer-listen", c.Peer}, {"--gossip-advertise", c.GossipAdvertise}, {"--peer-advertise", c.PeerAdvertise},
+		} {
+			if flag, address := a[0], a[1]; address != "" && !loopback(address) {
+				return fmt.Errorf("%s %s is not a loopback address, so the cluster needs --secrets: make them with %s certs", flag, address, Program())
 			}
 		}
 		return nil
 	}
 	for _, name := range SecretFiles {
-		if _, err := os.Stat(filepath.Join(c.Secrets, name)); err != nil {
+		if _, err := readText(filepath.Join(c.Secrets, name)); errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("--secrets %s has no %s, make it with %s certs: %w", c.Secrets, name, Program(), err)
+		} else if err != nil {
+			return fmt.Errorf("--secrets: %w", err)
 		}
 	}
 	return nil

@@ -12,7 +12,9 @@ import (
 
 // Flags are those of a node that serves.
 type Flags struct {
-	ConfigFile string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
+	ConfigFile     string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
+	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
+	AdminTokenFile string `placeholder:"FILE" help:"Tokens, one a line, of which callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and health need none."`
 
 	Listen      string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
 	AdminListen string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
@@ -41,12 +43,14 @@ type Flags struct {
 
 	input    settings.Input    // to read again
 	settings settings.Settings // the fields above, with their sources
+	hangups  <-chan os.Signal  // nil: no signal reloads
 }
 
 // Run serves until the context ends, which SIGTERM and SIGINT do, until the node
 // was drained, or until it fails.
 func (s *Flags) Run(ctx context.Context) (err error) {
 	defer func() { err = logFailure(s.Log, os.Stderr, err) }()
+	s.hangups = hangups()
 	m, err := Start(ctx, s, os.Stderr)
 	if err != nil {
 		return err

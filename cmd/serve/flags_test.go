@@ -51,7 +51,6 @@ func TestModes(t *testing.T) {
 		"--issuer=https://i --audience=a --listen=0.0.0.0:8443": "served",
 		"--issuer=https://i --audience=a --dev":                 "leave out",
 		"--tls-cert=flags_test.go":                              "belong together",
-		"--max-handshakes=0":                                    "at least 1",
 	} {
 		s, err := flags(t, strings.Fields(args)...)
 		if err != nil {

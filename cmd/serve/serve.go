@@ -1,17 +1,17 @@
 package serve
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -23,7 +23,6 @@ import (
 	"rollcall/gateway/graph"
 	"rollcall/limit"
 	"rollcall/persistence"
-	"rollcall/saved"
 )
 
 // Main is a running program: what Start has started.
@@ -34,6 +33,7 @@ type Main struct {
 
 	node   *gateway.Node
 	log    *nodeLog
+	live   live
 	dev    bool
 	drains bool // before it ends
 }
@@ -41,7 +41,8 @@ type Main struct {
 // Start checks the flags, opens the store and serves. log gets the log.
 func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	logs := newLog(s.Log, log)
-	if err := logs.set(s.LogFlags); err != nil {
+	logs.Logger = logs.With("node", s.name())
+	if err := cmp.Or(s.Verify(ctx), logs.set(s.LogFlags)); err != nil {
 		return nil, err
 	}
 	dev, err := s.mode()
@@ -94,7 +95,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if c.Server.Admin != nil {
 		m.Admin = "http://" + c.Server.Admin.Addr().String()
 	}
-	if m.node, err = gateway.Start(ctx, c); err != nil {
+	if err = m.startNode(ctx, s, c); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -124,7 +125,10 @@ func (s *Flags) ack() (int, error) {
 }
 
 // Close ends the node gracefully.
-func (m *Main) Close() error { return m.node.Close() }
+func (m *Main) Close() error {
+	m.live.close()
+	return m.node.Close()
+}
 
 // mode decides whether this is a node for development.
 func (s *Flags) mode() (dev bool, err error) {
@@ -142,8 +146,6 @@ func (s *Flags) mode() (dev bool, err error) {
 		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
 	case (s.TLSCert == "") != (s.TLSKey == ""):
 		return dev, errors.New("--tls-cert and --tls-key belong together")
-	case s.MaxSockets < 1 || s.PerAddress < 1 || s.Handshakes < 1:
-		return dev, errors.New("--max-sockets, --max-sockets-per-address and --max-handshakes are at least 1")
 	}
 	return dev, nil
 }
@@ -158,39 +160,22 @@ func loopback(address string) bool {
 }
 
 func (s *Flags) listen() (c gateway.ServerConfig, err error) {
-	if s.TLSCert != "" {
-		cert, errCert := readText(s.TLSCert)
-		key, errKey := readText(s.TLSKey)
-		if err := errors.Join(errCert, errKey); err != nil {
-			return c, fmt.Errorf("TLS certificate: %w", err)
-		}
-		pair, err := tls.X509KeyPair(cert, key)
-		if err != nil {
-			return c, fmt.Errorf("TLS certificate: --tls-cert and --tls-key want PEM: %w", err)
-		}
-		c.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
-	}
 	if c.Public, err = gateway.Listen(s.Listen); err != nil {
-		return c, err
+		return c, s.errListen("--listen", err)
 	}
 	if s.AdminListen != "" {
 		if c.Admin, err = gateway.Listen(s.AdminListen); err != nil {
-			return c, errors.Join(err, c.Public.Close())
+			return c, errors.Join(s.errListen("--admin-listen", err), c.Public.Close())
 		}
 	}
 	return c, nil
 }
 
-// readText reads a file that a person or a program has saved.
-func readText(path string) ([]byte, error) {
-	b, err := os.ReadFile(path)
-	if err == nil {
-		b, err = saved.Text(b)
+func (s *Flags) errListen(flag string, err error) error {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		err = fmt.Errorf("%w; stop the program that listens there, or name another port", err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return b, nil
+	return s.settings.Locate(fmt.Errorf("%s: %w", flag, err))
 }
 
 func closeAll(c *gateway.ServerConfig) error {
@@ -224,5 +209,9 @@ func (s *Flags) requirePublicURL(c *gateway.Config) error {
 	if c.Cluster == nil || c.Cluster.Roles&topology.Gateway == 0 || s.PublicURL != "" || !net.ParseIP(host).IsUnspecified() {
 		return nil
 	}
+	return s.errPublicURL()
+}
+
+func (s *Flags) errPublicURL() error {
 	return fmt.Errorf("--public-url is needed in a cluster with --listen %s: other nodes send clients here", s.Listen)
 }

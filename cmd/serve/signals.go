@@ -21,3 +21,10 @@ func Signalled() context.Context {
 	}()
 	return ctx
 }
+
+// hangups gets SIGHUP for the rest of the process: it must not end a node that starts or drains.
+func hangups() <-chan os.Signal {
+	heard := make(chan os.Signal, 1)
+	signal.Notify(heard, syscall.SIGHUP)
+	return heard
+}

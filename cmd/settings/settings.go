@@ -31,6 +31,7 @@ const (
 // Setting is one flag with its value.
 type Setting struct {
 	Name   string
+	Group  string // of the flag in the help
 	Value  any
 	Source string // Default, CommandLine, FILE:LINE, or a variable's name
 }
@@ -95,7 +96,7 @@ func Load(target any, in Input) (Settings, error) {
 		default:
 			mistakes = append(mistakes, f.Reset())
 		}
-		all = append(all, Setting{Name: f.Name, Value: f.Target.Interface(), Source: source})
+		all = append(all, Setting{Name: f.Name, Group: f.Tag.Group, Value: f.Target.Interface(), Source: source})
 	}
 	return all, errors.Join(mistakes...)
 }

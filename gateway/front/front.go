@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -78,7 +79,7 @@ type Front struct {
 	tenants table[presence.TenantID, tenantBudget]
 	metrics *counts
 	refused *ratelog.Log
-	pages   pages
+	pages   atomic.Pointer[pages]
 }
 
 // New checks nothing: its parts were checked when they were made.
@@ -87,7 +88,7 @@ func New(c Config) *Front {
 	f := &Front{Config: c, Conns: newConnLimiter(c.Limits, c.Now), seed: maphash.MakeSeed(), metrics: newCounts(c.Registerer)}
 	f.Panics = panics.New(c.Log, f.metrics.panics.Inc, nil)
 	f.refused = ratelog.New(c.Log, c.Now)
-	f.pages = readPages(c.Origins, c.Log)
+	f.SetOrigins(c.Origins)
 	f.Conns.refused = func(why Refused) { f.RefuseConnection(why) }
 	f.callers.init()
 	f.tenants.init()

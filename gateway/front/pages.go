@@ -60,7 +60,7 @@ func origin(text string) (string, bool) {
 // Admits tells whether the operator has named the origin of a page.
 func (f *Front) Admits(page string) bool {
 	o, ok := origin(page)
-	return ok && f.pages[o]
+	return ok && (*f.pages.Load())[o]
 }
 
 // What browsers are told about answers to pages of other origins.
@@ -75,10 +75,11 @@ const (
 // asks without a token, so it is answered before next is. Where no origin is
 // named there is nothing but next.
 func (f *Front) Pages(next http.Handler) http.Handler {
-	if len(f.pages) == 0 {
-		return next
-	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(*f.pages.Load()) == 0 {
+			next.ServeHTTP(w, r)
+			return
+		}
 		h := w.Header()
 		h.Add("Vary", "Origin")
 		page := r.Header.Get("Origin")

@@ -20,7 +20,8 @@ func TestOriginsAsTypedAndAsSent(t *testing.T) {
 		"capacitor://localhost":            {"capacitor://localhost", "http://localhost"},
 	} {
 		var log strings.Builder
-		f := &Front{pages: readPages([]string{typed}, slog.New(slog.NewTextHandler(&log, nil)))}
+		f := &Front{Config: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		f.SetOrigins([]string{typed})
 		for _, o := range strings.Fields(want.yes) {
 			if !f.Admits(o) {
 				t.Errorf("--origin %q keeps out %s", typed, o)
@@ -42,7 +43,8 @@ func TestOriginsThatNoPageHas(t *testing.T) {
 		var log strings.Builder
 		got := readPages([]string{typed}, slog.New(slog.NewTextHandler(&log, nil)))
 		if typed == "null" { // may be the name of a machine; a page without an origin is not let in
-			if f := (&Front{pages: got}); f.Admits("null") {
+			f := new(Front)
+			if f.pages.Store(&got); f.Admits("null") {
 				t.Error("--origin null lets everybody in")
 			}
 			continue

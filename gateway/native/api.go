@@ -142,7 +142,7 @@ const (
 // spread is over what time n clients that lose the node together come back: no
 // faster than it takes new sockets, if that is not too long.
 func (a *API) spread(n int) time.Duration {
-	r := a.front.Limits.Handshakes
+	r := a.front.Conns.Limits().Handshakes
 	return min(max(r.Per*time.Duration(n)/time.Duration(max(r.Count, 1)), leastSpread), mostSpread)
 }
 

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"strings"
+
+	"rollcall/cmd/serve"
+	"rollcall/cmd/settings"
+	"rollcall/gateway"
+)
+
+// packageFile is the configuration of the service that the packages install.
+const packageFile = "/etc/rollcall/rollcall.yaml"
+
+// Config are the commands about settings.
+type Config struct {
+	Check ConfigCheck `cmd:"" help:"Say what is wrong with the file, the environment and the flags, without starting a node."`
+	Show  ConfigShow  `cmd:"" help:"Print each setting with its source: of a node started like this, or with --admin of a running one."`
+}
+
+// NodeSettings are those that serve would have.
+type NodeSettings struct {
+	File        string `arg:"" optional:"" help:"The same as --config. Default: /etc/rollcall/rollcall.yaml, where it exists."`
+	serve.Flags `embed:""`
+}
+
+func (n *NodeSettings) read() error {
+	if n.File != "" {
+		return n.ReadFile(n.File)
+	}
+	if _, err := os.Stat(packageFile); n.ConfigFile != "" || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return n.ReadFile(packageFile)
+}
+
+// ConfigCheck are the flags of node config check.
+type ConfigCheck struct {
+	NodeSettings `embed:""`
+}
+
+// Run fails with every mistake that it finds.
+func (c *ConfigCheck) Run(ctx context.Context) error {
+	if err := c.read(); err != nil {
+		return err
+	}
+	for _, text := range c.Warnings() {
+		fmt.Fprintln(os.Stderr, "warning:", text)
+	}
+	if err := c.Verify(ctx); err != nil {
+		return err
+	}
+	_, err := fmt.Printf("%s: nothing is wrong\n", cmp.Or(c.ConfigFile, "environment and flags, without a file"))
+	return err
+}
+
+// ConfigShow are the flags of node config show.
+type ConfigShow struct {
+	Admin        string `placeholder:"URL" help:"Ask the running node with this administration, as http://127.0.0.1:8081."`
+	NodeSettings `embed:""`
+}
+
+// Run prints YAML that can be used as a configuration file.
+func (c *ConfigShow) Run(ctx context.Context) error {
+	if c.Admin == "" {
+		if err := c.read(); err != nil {
+			return err
+		}
+		return showSettings(os.Stdout, c.Settings())
+	}
+	var inForce []gateway.SettingReport
+	node := AdminClient{Admin: c.Admin, AdminToken: AdminToken{c.AdminTokenFile}}
+	if err := node.askJSON(ctx, http.MethodGet, "/admin/v1/config", &inForce); err != nil {
+		return err
+	}
+	return showSettings(os.Stdout, inForce)
+}
+
+func showSettings(out io.Writer, all []gateway.SettingReport) error {
+	var b strings.Builder
+	for _, s := range all {
+		if s.Name == settings.FileFlag { // the sources name it
+			continue
+		}
+		value, err := json.Marshal(s.Value) // which is YAML
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(&b, "%-44s # %s\n", plain(s.Name+": "+string(value)), plain(s.Source))
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}

@@ -1,0 +1,160 @@
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/cmd/settings"
+	"rollcall/gateway"
+	"rollcall/panics"
+)
+
+// rereadEvery is how often the certificate and the admin tokens are compared with their files.
+const rereadEvery = 2 * time.Second
+
+// live is the part of the configuration that changes while the node runs.
+type live struct {
+	certificate atomic.Pointer[tls.Certificate] // nil: no TLS
+	adminTokens atomic.Pointer[[]string]
+	refused     atomic.Bool // the last reload
+
+	mu                           sync.Mutex // held by a reload
+	input                        settings.Input
+	settings                     settings.Settings // in force
+	certFile, keyFile, tokenFile string
+	complaint                    string // about the files, as logged last
+
+	stop     context.CancelFunc
+	watching sync.WaitGroup
+}
+
+// startNode starts the node, with the settings that can change connected to it.
+func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err error) {
+	l := &m.live
+	l.mu.Lock() // the admin listener answers before m.node is set
+	defer l.mu.Unlock()
+	l.input, l.settings = s.input, slices.Clone(s.settings)
+	l.certFile, l.keyFile, l.tokenFile = s.TLSCert, s.TLSKey, s.AdminTokenFile
+	certificate, errCert := readCertificate(l.certFile, l.keyFile)
+	tokens, errTokens := ReadAdminTokens(l.tokenFile)
+	if err := errors.Join(errCert, errTokens); err != nil {
+		return errors.Join(err, closeAll(&c.Server))
+	}
+	l.certificate.Store(certificate)
+	l.adminTokens.Store(&tokens)
+	if certificate != nil {
+		c.Server.TLS = &tls.Config{
+			MinVersion:     tls.VersionTLS12,
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return l.certificate.Load(), nil },
+		}
+	}
+	c.Name, c.Server.Settings, c.Server.Reload = s.name(), l.inForce, m.Reload
+	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
+	if m.node, err = gateway.Start(ctx, c); err != nil {
+		return err
+	}
+	l.observe(m.node.Registerer())
+	m.warn(s)
+	background, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	l.watching.Go(func() {
+		defer panics.New(c.Log, nil, c.Fatal).All("the reading of the configuration")
+		m.watch(background, s)
+	})
+	return nil
+}
+
+func (m *Main) warn(s *Flags) {
+	for _, text := range s.Warnings() {
+		m.log.Warn(text)
+	}
+}
+
+func (l *live) inForce() []gateway.SettingReport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return report(l.settings)
+}
+
+func (l *live) observe(r prometheus.Registerer) {
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "rollcall_config_last_reload_successful", Help: "0 if the last reload was refused: the next start would fail too. The log says why.",
+	}, func() float64 {
+		if l.refused.Load() {
+			return 0
+		}
+		return 1
+	}))
+	if l.certificate.Load() != nil {
+		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "rollcall_certificate_expiry_timestamp_seconds", Help: "When a certificate in use expires, in seconds since 1970.",
+			ConstLabels: prometheus.Labels{"certificate": "public"},
+		}, func() float64 { return float64(l.certificate.Load().Leaf.NotAfter.Unix()) }))
+	}
+}
+
+// close waits for a reload by signal that is under way.
+func (l *live) close() {
+	l.stop()
+	l.watching.Wait()
+}
+
+func (m *Main) watch(ctx context.Context, s *Flags) {
+	tick := time.NewTicker(rereadEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.hangups:
+			_, _ = m.Reload(ctx) // the log has the outcome
+		case <-tick.C:
+			m.reread()
+		}
+	}
+}
+
+// reread takes what has changed in the files. A broken one is logged once.
+func (m *Main) reread() {
+	l := &m.live
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	certificate, errCert := renewed(l.certificate.Load(), l.certFile, l.keyFile)
+	m.useCertificate(certificate)
+	tokens, errTokens := ReadAdminTokens(l.tokenFile)
+	if errTokens == nil {
+		m.useAdminTokens(tokens)
+	}
+	before := l.complaint
+	l.complaint = ""
+	if err := errors.Join(errCert, errTokens); err != nil {
+		if l.complaint = err.Error(); l.complaint != before {
+			m.log.Error("a changed file is not used, what it had before stays", "error", err)
+		}
+	}
+}
+
+// useCertificate does nothing with nil, and reports whether it did something.
+func (m *Main) useCertificate(c *tls.Certificate) bool {
+	if c != nil {
+		m.live.certificate.Store(c)
+		m.log.Info("the certificate for clients was read again", "expires", c.Leaf.NotAfter)
+	}
+	return c != nil
+}
+
+// useAdminTokens reports whether they are other ones.
+func (m *Main) useAdminTokens(tokens []string) bool {
+	changed := !slices.Equal(*m.live.adminTokens.Swap(&tokens), tokens)
+	if changed {
+		m.log.Info("the admin tokens were read again", "tokens", len(tokens))
+	}
+	return changed
+}

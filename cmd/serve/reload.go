@@ -1,0 +1,112 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"rollcall/cmd/settings"
+	"rollcall/gateway"
+)
+
+// reloadTime bounds a reload, below the time for which the command waits.
+const reloadTime = 8 * time.Second
+
+// tokensGroup is the group of the flags that make the verifier.
+const tokensGroup = "Tokens"
+
+// Reload reads the configuration again and puts in force what can change while the node runs. After an
+// error nothing has changed. The outcome is logged.
+func (m *Main) Reload(ctx context.Context) (gateway.ReloadReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, reloadTime)
+	defer cancel()
+	m.live.mu.Lock()
+	defer m.live.mu.Unlock()
+	r, err := m.reload(ctx)
+	m.live.refused.Store(err != nil)
+	if err != nil {
+		m.log.Error("the configuration was not reloaded, and stays as it was", "error", err)
+		return r, err
+	}
+	m.log.Info("the configuration was reloaded", "applied", r.Applied)
+	if len(r.NeedsRestart) > 0 {
+		m.log.Warn("changed settings need a restart", "settings", r.NeedsRestart)
+	}
+	return r, nil
+}
+
+func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
+	l := &m.live
+	if l.settings == nil {
+		return r, errors.New("the node's settings were filled by a program, and cannot be read again")
+	}
+	next, err := load(l.input)
+	if err == nil {
+		err = next.Verify(ctx)
+	}
+	if err != nil {
+		return r, err
+	}
+	certFile, keyFile := l.certFile, l.keyFile
+	if l.keepsTLS(next) {
+		certFile, keyFile = next.TLSCert, next.TLSKey
+	}
+	certificate, errCert := renewed(l.certificate.Load(), certFile, keyFile)
+	tokens, errTokens := ReadAdminTokens(next.AdminTokenFile)
+	if err := errors.Join(errCert, errTokens); err != nil {
+		return r, next.settings.Locate(err)
+	}
+	if err := m.reloadIssuers(ctx, next); err != nil { // the last step that can fail, and the first that changes
+		return r, next.settings.Locate(err)
+	}
+	_ = m.log.set(next.LogFlags) // verified
+	m.node.Reconfigure(next.limits(), next.Origin)
+	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
+	m.warn(next)
+	return m.record(next, map[string]bool{"tls-cert": m.useCertificate(certificate), "admin-token-file": m.useAdminTokens(tokens)}), nil
+}
+
+func (m *Main) reloadIssuers(ctx context.Context, next *Flags) error {
+	for i, s := range next.settings {
+		if s.Group == tokensGroup && m.reloadable(s, next) && !s.Same(m.live.settings[i]) {
+			trust, err := next.trust()
+			if err != nil {
+				return err
+			}
+			return m.node.Front.Verifier.Reload(ctx, trust)
+		}
+	}
+	return nil
+}
+
+// record notes the settings that are in force now. newContent names those whose file has changed.
+func (m *Main) record(next *Flags, newContent map[string]bool) gateway.ReloadReport {
+	r := gateway.ReloadReport{Applied: []string{}, NeedsRestart: []string{}}
+	for i, s := range next.settings {
+		changed := !s.Same(m.live.settings[i])
+		if changed && !m.reloadable(s, next) {
+			r.NeedsRestart = append(r.NeedsRestart, s.Name)
+			continue
+		}
+		if m.live.settings[i] = s; changed || newContent[s.Name] {
+			r.Applied = append(r.Applied, s.Name)
+		}
+	}
+	return r
+}
+
+// reloadable is false for a change between TLS and plain HTTP, and between development and production.
+func (m *Main) reloadable(s settings.Setting, next *Flags) bool {
+	switch {
+	case s.Group == tokensGroup:
+		return !m.dev && len(next.Issuer) > 0
+	case s.Name == "tls-cert" || s.Name == "tls-key":
+		return m.live.keepsTLS(next)
+	}
+	return slices.Contains([]string{
+		"log-level", "log-requests", "max-sockets", "max-sockets-per-address", "max-handshakes", "origin", "admin-token-file",
+	}, s.Name)
+}
+
+func (l *live) keepsTLS(next *Flags) bool { return l.certFile != "" && next.TLSCert != "" }

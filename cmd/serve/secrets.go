@@ -1,0 +1,80 @@
+package serve
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// readCertificate is nil without both files.
+func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
+	if certFile == "" || keyFile == "" {
+		return nil, nil
+	}
+	cert, err := readText(certFile)
+	if err != nil {
+		return nil, fmt.Errorf("--tls-cert: %w", err)
+	}
+	key, err := readText(keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("--tls-key: %w", err)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("--tls-cert and --tls-key want PEM, a certificate and its key: %w", err)
+	}
+	return &pair, nil
+}
+
+func expired(c *tls.Certificate) bool { return time.Now().After(c.Leaf.NotAfter) }
+
+// renewed is the files' certificate if that is another one than current, else nil.
+func renewed(current *tls.Certificate, certFile, keyFile string) (*tls.Certificate, error) {
+	next, err := readCertificate(certFile, keyFile)
+	switch {
+	case next == nil || slices.EqualFunc(current.Certificate, next.Certificate, bytes.Equal):
+		return nil, err
+	case expired(next):
+		return nil, errors.New("--tls-cert: the new certificate has expired")
+	}
+	return next, nil
+}
+
+// Bounds of admin tokens.
+const (
+	minAdminToken  = 16
+	maxAdminToken  = 512
+	maxAdminTokens = 16
+)
+
+// ReadAdminTokens reads a file of one token a line; without a path there are none. Empty lines and
+// those that begin with # are skipped. No error repeats a token.
+func ReadAdminTokens(path string) (tokens []string, err error) {
+	if path == "" {
+		return nil, nil
+	}
+	text, err := readText(path)
+	if err != nil {
+		return nil, fmt.Errorf("--admin-token-file: %w", err)
+	}
+	const cure = "make one with: head -c 32 /dev/urandom | base64"
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
+	for i, line := range lines {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		if len(line) < minAdminToken || len(line) > maxAdminToken || strings.ContainsFunc(line, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			return nil, fmt.Errorf("--admin-token-file: line %d of %s is no token of %d to %d ASCII characters without spaces; %s",
+				i+1, path, minAdminToken, maxAdminToken, cure)
+		}
+		tokens = append(tokens, line)
+	}
+	if len(tokens) == 0 || len(tokens) > maxAdminTokens {
+		return nil, fmt.Errorf("--admin-token-file: %s has %d tokens, not 1 to %d; %s", path, len(tokens), maxAdminTokens, cure)
+	}
+	return tokens, nil
+}

@@ -1,0 +1,82 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"rollcall/cluster/ratelog"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+)
+
+// tokenFree are the routes that need no admin token: they hold no people's data and change nothing, or,
+// as the policies, want the token of a tenant's administrator. A route that is not named here needs it.
+var tokenFree = []string{"GET /metrics", "/livez", "/readyz", "GET /admin/v1/cluster", "/admin/v1/tenants/"}
+
+// openUntilConfigured are the routes that earlier releases serve to everybody. Backups and upgrades
+// depend on them, so they stay open on a node without admin tokens.
+var openUntilConfigured = []string{
+	"POST /admin/v1/drain", "GET /admin/v1/backup", "GET /admin/v1/check", "GET /admin/v1/digests",
+	"/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/profile", "/debug/pprof/symbol", "/debug/pprof/trace",
+}
+
+var (
+	errNoAdminTokens = messages.ErrForbidden.With("the node has no --admin-token-file, so it does this for callers on loopback only")
+	errAdminMissing  = &messages.Error{Code: "token_missing", Text: "this needs the node's admin token: give --admin-token-file, or send it as a bearer token"}
+	errAdminInvalid  = &messages.Error{Code: "token_invalid", Text: "the token is not in the node's --admin-token-file"}
+)
+
+// guarded serves the admin listener's routes to the callers that may use them.
+func (s *server) guarded(mux *http.ServeMux) http.Handler {
+	refusals := ratelog.New(s.node.log, s.node.now)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var tokens []string
+		if s.config.AdminTokens != nil {
+			tokens = s.config.AdminTokens()
+		}
+		_, route := mux.Handler(r)
+		if err := admitOperator(r, route, tokens); err != nil {
+			host, _, _ := net.SplitHostPort(r.RemoteAddr)
+			refusals.Warn(host, "a request to the admin listener was refused", "route", route, "reason", err)
+			front.WriteError(w, err)
+			return
+		}
+		front.Route(mux, w, r)
+	})
+}
+
+// admitOperator lets a request without a route pass, to its 404 or 405.
+func admitOperator(r *http.Request, route string, tokens []string) error {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	switch {
+	case route == "", slices.Contains(tokenFree, route), overLoopback(r):
+		return nil
+	case len(tokens) == 0 && slices.Contains(openUntilConfigured, route):
+		return nil
+	case len(tokens) == 0:
+		return errNoAdminTokens
+	case !strings.EqualFold(scheme, "Bearer"):
+		return errAdminMissing
+	}
+	sent := sha256.Sum256([]byte(strings.TrimSpace(token))) // so that the time does not tell a token's length
+	for _, t := range tokens {
+		if known := sha256.Sum256([]byte(t)); subtle.ConstantTimeCompare(sent[:], known[:]) == 1 {
+			return nil
+		}
+	}
+	return errAdminInvalid
+}
+
+// overLoopback is false for a request that a proxy on this machine passes on, as far as that shows: by a
+// header, or because a sidecar connects from loopback to the machine's own address.
+func overLoopback(r *http.Request) bool {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	remote, err := netip.ParseAddrPort(r.RemoteAddr)
+	return ok && err == nil && local.IP.IsLoopback() && remote.Addr().IsLoopback() &&
+		r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == ""
+}
