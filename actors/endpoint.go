@@ -141,6 +141,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.client.onDetach(m)
 	case bye:
 		e.onBye(m)
+	case evict:
+		e.onEvict(m)
 	case endpointTick:
 		e.onTick()
 	case registrationLost:

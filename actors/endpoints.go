@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -34,7 +35,7 @@ type endpoints struct {
 	mu      sync.Mutex
 	byKey   map[EndpointKey]*endpoint
 	byURL   map[secret]*endpoint
-	perUser map[presence.UserID]int
+	perUser map[presence.UserID][]*endpoint // oldest first, without subscriptions
 	closed  bool
 
 	numbers [numberShards]numberShard
@@ -48,7 +49,7 @@ type numberShard struct {
 func (t *endpoints) init(s *System) {
 	t.sys = s
 	t.byKey, t.byURL = map[EndpointKey]*endpoint{}, map[secret]*endpoint{}
-	t.perUser = map[presence.UserID]int{}
+	t.perUser = map[presence.UserID][]*endpoint{}
 	for i := range t.numbers {
 		t.numbers[i].m = map[uint32]*endpoint{}
 	}
@@ -71,7 +72,7 @@ func (t *endpoints) open(k EndpointKey) (*endpoint, error) {
 	if e := t.byKey[k]; e != nil {
 		return e, nil
 	}
-	if !k.isSubscription() && t.perUser[k.User] >= t.sys.policies.of(k.User.Tenant).Quotas.Endpoints {
+	if !k.isSubscription() && len(t.perUser[k.User]) >= t.sys.policies.of(k.User.Tenant).Quotas.Endpoints {
 		return nil, messages.ErrEndpoints
 	}
 	e := newEndpoint(t.sys, k, t.next.Add(1))
@@ -84,7 +85,7 @@ func (t *endpoints) open(k EndpointKey) (*endpoint, error) {
 	}
 	t.byKey[k], t.byURL[e.secret] = e, e
 	if !k.isSubscription() {
-		t.perUser[k.User]++
+		t.perUser[k.User] = append(t.perUser[k.User], e)
 	}
 	s := &t.numbers[e.number%numberShards]
 	s.mu.Lock()
@@ -102,10 +103,8 @@ func (t *endpoints) forget(e *endpoint) {
 	}
 	delete(t.byKey, e.key)
 	delete(t.byURL, e.secret)
-	if !e.key.isSubscription() {
-		t.perUser[e.key.User]--
-	}
-	if t.perUser[e.key.User] == 0 {
+	t.perUser[e.key.User] = slices.DeleteFunc(t.perUser[e.key.User], func(x *endpoint) bool { return x == e })
+	if len(t.perUser[e.key.User]) == 0 {
 		delete(t.perUser, e.key.User)
 	}
 	s := &t.numbers[e.number%numberShards]

@@ -137,14 +137,17 @@ func (w *follower) turn() (done bool, err error) {
 	if slices.ContainsFunc(w.logs, func(c *cursor) bool { return !c.caughtUp }) {
 		return false, nil
 	}
+	if w.upToDate && now.Before(w.beat) {
+		return false, nil
+	}
+	if w.f.CaughtUp != nil && len(w.logs) <= maxLogs {
+		w.f.CaughtUp(Position{many: w.snapshot(), part: -1})
+	}
 	if !w.f.Live {
 		return true, nil
 	}
-	if !w.upToDate || !now.Before(w.beat) {
-		w.upToDate, w.beat = true, now.Add(w.f.Beat)
-		return false, w.f.Each(nil)
-	}
-	return false, nil
+	w.upToDate, w.beat = true, now.Add(w.f.Beat)
+	return false, w.f.Each(nil)
 }
 
 // localOnly says whether this node's own log is all that is read, and leaves the

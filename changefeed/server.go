@@ -86,6 +86,10 @@ type Follow struct {
 	Live   bool          // go on with what is still to come
 	Beat   time.Duration // when Live: how often Each is called with nothing while there is nothing, first at once
 	Each   func([]Change) error
+
+	// CaughtUp, if set, is given the position whenever there is nothing newer: before Each is
+	// called with nothing, and at the end.
+	CaughtUp func(Position)
 }
 
 // errSwitch ends one way of reading where the other has become right.
@@ -139,6 +143,9 @@ func (n *Server) followLocal(ctx context.Context, f *Follow, latest *latestVersi
 		}
 		f.After.one = next
 		if len(page) == 0 {
+			if f.CaughtUp != nil {
+				f.CaughtUp(f.After)
+			}
 			if !f.Live {
 				return nil
 			}

@@ -46,6 +46,6 @@ var CloseCodes = map[uint16]CloseCode{
 	CloseForbidden:  {ReconnectNever, "the token does not allow this, ask for one with the right scopes"},
 	CloseSlow:       {ReconnectLater, ""},
 	CloseSuperseded: {ReconnectNever, "the same endpoint id connected elsewhere, give each process its own"},
-	CloseRate:       {ReconnectWait, "too many frames"},
+	CloseRate:       {ReconnectWait, "a limit was reached"},
 	CloseGoingAway:  {ReconnectLater, ""},
 }

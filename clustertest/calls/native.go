@@ -21,17 +21,13 @@ var native = []func(*maker) Call{
 		return c
 	},
 	func(m *maker) Call {
-		list := []string{}
-		for range m.size(1, 650) {
-			list = append(list, MRI(m.IntN(m.users)))
-		}
-		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/presence", Body: encode(object{"users": list})})
+		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/presence", Body: encode(object{"users": m.colleagues(650)})})
 	},
 	func(m *maker) Call {
 		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/blocks"}
 	},
 	func(m *maker) Call {
-		return Call{Door: HTTP, User: m.IntN(m.users), Method: "POST", Path: "/v1/ticket"}
+		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/ticket"})
 	},
 	func(m *maker) Call {
 		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/settings"}
@@ -53,10 +49,21 @@ var native = []func(*maker) Call{
 		if m.often(3) {
 			q.Set("follow", "true")
 		}
+		if m.often(3) {
+			q.Set("checkpoints", "true")
+		}
+		c := Call{Door: HTTP, App: 1 + m.IntN(apps), Method: "GET"}
+		switch m.IntN(3) {
+		case 0:
+			q["user"] = m.colleagues(20)
+		case 1:
+			c.Method, c.Body = "POST", encode(object{"users": m.colleagues(650)})
+		}
 		if text := q.Encode(); text != "" {
 			path += string("?&"[strings.Count(path, "?")]) + text
 		}
-		return Call{Door: HTTP, App: 1 + m.IntN(apps), Method: "GET", Path: path}
+		c.Path = path
+		return c
 	},
 	func(m *maker) Call {
 		return Call{Door: HTTP, Method: "GET", Path: pick(m, []string{"/livez", "/readyz"})}
@@ -65,6 +72,14 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return Call{Door: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "GET", Path: policyPath}
 	},
+}
+
+// colleagues are some users of the caller's own tenant.
+func (m *maker) colleagues(most int) (list []string) {
+	for range m.size(1, most) {
+		list = append(list, MRI(m.IntN(m.users)))
+	}
+	return list
 }
 
 // publish says a source by HTTP.

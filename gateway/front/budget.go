@@ -23,6 +23,7 @@ type callerKey = presence.UserID
 // caller is what one caller has asked for lately.
 type caller struct {
 	queries   limit.Bucket
+	evictions limit.Bucket
 	hour, day limit.Window
 }
 

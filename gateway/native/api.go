@@ -58,6 +58,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("GET /v1/me/settings", a.serveSettings)
 	a.mux.HandleFunc("PUT /v1/me/settings", a.serveSettings)
 	a.mux.HandleFunc("GET /v1/changes", a.serveChanges)
+	a.mux.HandleFunc("POST /v1/changes", a.serveChanges)
 	return a
 }
 

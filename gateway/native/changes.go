@@ -2,9 +2,10 @@ package native
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/messages"
 	"rollcall/persistence"
+	"rollcall/presence"
 )
 
 // Heartbeat of a followed feed, and how long its reader may take nothing.
@@ -27,7 +29,14 @@ const feedType = "application/x-ndjson"
 // serveChanges writes a tenant's feed, one change a line, and with follow goes
 // on with what comes.
 func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
+	lines := &lines{w: w, rc: http.NewResponseController(w), now: a.front.Now}
 	id, f, err := a.follow(r)
+	if err == nil {
+		lines.checkpoints, err = boolParameter(r.URL.Query(), "checkpoints")
+	}
+	if err == nil {
+		lines.users, err = a.feedUsers(w, r, id)
+	}
 	if err != nil {
 		front.WriteError(w, err)
 		return
@@ -48,8 +57,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	right.begin(reading(cancel), a.front.Wheel, id.Expires)
 	right.live(id)
 	defer right.end()
-	lines := &lines{w: w, rc: http.NewResponseController(w)}
-	f.Each = lines.write
+	lines.follow(&f)
 	err = a.feed.Follow(ctx, f)
 	switch {
 	case lines.err != nil:
@@ -59,6 +67,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	case ctx.Err() != nil:
 	case err == nil:
 		lines.begin()
+		lines.send(lines.appendCheckpoint(nil))
 	case lines.begun:
 		lines.last(a.feedError(err))
 	default:
@@ -82,14 +91,12 @@ func (a *API) follow(r *http.Request) (id *auth.Identity, f changefeed.Follow, e
 		return nil, f, err
 	}
 	q := r.URL.Query()
-	if err := front.Query(q, "after", "follow"); err != nil {
+	if err := front.Query(q, "after", "follow", "user", "checkpoints"); err != nil {
 		return nil, f, err
 	}
 	f = changefeed.Follow{Tenant: id.Tenant, Beat: changesBeat}
-	if text := q.Get("follow"); text != "" {
-		if f.Live, err = strconv.ParseBool(text); err != nil {
-			return nil, f, messages.ErrBadRequest.With("follow: must be true or false")
-		}
+	if f.Live, err = boolParameter(q, "follow"); err != nil {
+		return nil, f, err
 	}
 	switch after := strings.TrimSpace(q.Get("after")); after {
 	case "":
@@ -104,6 +111,34 @@ func (a *API) follow(r *http.Request) (id *auth.Identity, f changefeed.Follow, e
 	return id, f, nil
 }
 
+func boolParameter(q url.Values, name string) (bool, error) {
+	text := q.Get(name)
+	on, err := strconv.ParseBool(text)
+	if err != nil && text != "" {
+		return false, messages.ErrBadRequest.With(name + ": must be true or false")
+	}
+	return on, nil
+}
+
+// feedUsers are the users whose changes a request asks for; nil is all of the tenant.
+func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identity) (map[presence.UserID]bool, error) {
+	if r.Method != http.MethodPost && !r.URL.Query().Has("user") {
+		return nil, nil
+	}
+	users, err := a.asked(w, r, id)
+	if err != nil {
+		return nil, err
+	}
+	wanted := make(map[presence.UserID]bool, len(users))
+	for i, u := range users {
+		if u.Tenant != id.Tenant {
+			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %d of the list is of another tenant, and not in this one's feed: watch them instead", i))
+		}
+		wanted[u] = true
+	}
+	return wanted, nil
+}
+
 func (a *API) feedError(err error) error {
 	switch {
 	case errors.Is(err, persistence.ErrResync):
@@ -114,60 +149,4 @@ func (a *API) feedError(err error) error {
 		return front.ErrFeedPart
 	}
 	return a.front.Actor(err)
-}
-
-// lines is the body under way.
-type lines struct {
-	w     http.ResponseWriter
-	rc    *http.ResponseController
-	begun bool
-	err   error // of writing
-}
-
-// begin sets the head, once.
-func (l *lines) begin() {
-	if l.begun {
-		return
-	}
-	l.begun = true
-	l.w.Header().Set("Content-Type", feedType)
-	l.w.Header().Set("Cache-Control", "no-store")
-	l.w.WriteHeader(http.StatusOK)
-}
-
-// write sends changes, or an empty line as a sign of life, and waits until the
-// reader has room: a slow one waits for itself alone.
-func (l *lines) write(changes []changefeed.Change) error {
-	l.begin()
-	b := []byte("\n")
-	if len(changes) > 0 {
-		b = b[:0]
-	}
-	for _, c := range changes {
-		line := plain(struct {
-			Token string            `json:"token"`
-			Late  bool              `json:"late,omitempty"`
-			Item  messages.ItemJSON `json:"item"`
-		}{c.Position.String(), c.Late, messages.Item(c.User.MRI, c.Version, c.State.Public())})
-		b = append(append(b, line...), '\n')
-	}
-	l.send(b)
-	return l.err
-}
-
-func (l *lines) send(b []byte) {
-	if l.err = l.rc.SetWriteDeadline(time.Now().Add(changesTimeout)); l.err != nil {
-		return
-	}
-	if _, l.err = l.w.Write(b); l.err == nil {
-		l.err = l.rc.Flush()
-	}
-}
-
-// last ends a feed that cannot go on.
-func (l *lines) last(err error) {
-	b, _ := json.Marshal(struct {
-		Error front.ErrorBody `json:"error"`
-	}{front.Body(front.Refusal(err))}) // strings and a number
-	l.send(append(b, '\n'))
 }

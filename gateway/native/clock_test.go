@@ -37,6 +37,9 @@ func (c *clocked) ahead(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.moved += d
+	if !c.still.IsZero() {
+		c.still = c.still.Add(d)
+	}
 }
 
 // pass is ahead, and fires what is due then.

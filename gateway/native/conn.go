@@ -78,6 +78,9 @@ func (s *stream) Ping() { s.ws.Ping() }
 // LastHeard is of actors.Conn.
 func (s *stream) LastHeard() time.Time { return s.ws.LastHeard() }
 
+// Closing lets the endpoint give up its place before the socket has ended.
+func (s *stream) Closing() bool { return s.ws.Closing() }
+
 // Move is of actors.Conn.
 func (s *stream) Move(h actors.Hint) {
 	s.queue(func(b []byte) []byte { return s.codec.notice(b, goingAway(h)) })

@@ -68,7 +68,7 @@ func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err e
 	if e.own, err = a.newWatching(e.id, q["watch"]); err != nil {
 		return nil, at, err
 	}
-	e.key = actors.EndpointKey{User: e.id.User, ID: rand.Text()}
+	e.key = actors.EndpointKey{User: front.EndpointOwner(e.id), ID: rand.Text()}
 	if e.brief = e.own != nil && !q.Has("endpoint"); !e.brief {
 		if e.key.ID, err = front.EndpointID(q.Get("endpoint")); err != nil {
 			return nil, at, err
@@ -94,7 +94,7 @@ func (a *API) eventsCaller(r *http.Request, ticket, last string) (*auth.Identity
 	}
 	id, err := a.front.Authenticate(r)
 	if err == nil {
-		err = streamer(id)
+		err = readsOthers(id)
 	}
 	return id, err
 }
@@ -107,7 +107,7 @@ func (e *events) serve(attach actors.Attach) {
 	defer e.api.front.Panics.One("an event stream")
 	defer e.out.Close()
 	ctx, cancel := context.WithTimeout(e.api.ctx, helloWithin)
-	link, err := e.api.front.Actors.Attach(ctx, attach)
+	link, err := e.api.front.Attach(ctx, attach)
 	if err == nil && e.own != nil {
 		err = e.own.list(link)
 	}

@@ -154,7 +154,6 @@ func TestEventsRefuse(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?endpoint=e", "", ""), 401, "token_missing")
-	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?endpoint=e", n.App(t), ""), 403, "forbidden")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events", token, ""), 400, "bad_id")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?endpoint=e&device=Fridge", token, ""), 400, "bad_request")
 	req, err := http.NewRequest(http.MethodGet, n.URL+"/v1/events?endpoint=e", nil)

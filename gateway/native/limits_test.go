@@ -76,9 +76,6 @@ var limitRows = map[string]limitRow{
 		expect(t, call(t, http.MethodGet, n.URL+"/v1/presence?user=8:x", "", ""), 401, "token_missing")
 	}},
 	"scope": {cross: func(t *testing.T, n *clocked) {
-		c := hello(t, n, map[string]any{"endpoint": "e", "token": n.App(t)})
-		c.refused("forbidden")
-		c.closedWith(4403)
 		expect(t, call(t, http.MethodGet, n.URL+"/v1/changes", n.User(t, "alice"), ""), 403, "forbidden")
 		expect(t, call(t, http.MethodPut, n.URL+"/v1/me/blocks/8:x", n.App(t), ""), 403, "forbidden")
 	}},

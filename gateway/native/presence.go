@@ -50,6 +50,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON,
 	return items, nil
 }
 
+// asked are the users that a request names, in its query or in the body of a POST.
 func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, error) {
 	names := r.URL.Query()["user"]
 	if r.Method == http.MethodPost {
@@ -71,7 +72,7 @@ func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (
 func readable(id *auth.Identity, users []presence.UserID) error {
 	for _, u := range users {
 		if u != id.User {
-			return front.Require(id, auth.PresenceReadAll|auth.PresenceReadWriteAll)
+			return readsOthers(id)
 		}
 	}
 	return front.Require(id, auth.PresenceRead|auth.PresenceReadAll)

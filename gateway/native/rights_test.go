@@ -43,15 +43,15 @@ func TestTokenWithoutTheRightToWatchEndsTheConnection(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	n := gatewaytest.Start(t, gatewaytest.Options{Dir: dir})
 	a := connect(t, n, "alice", "a")
-	a.send(map[string]any{"type": "token", "id": 1, "token": rescoped(t, dir+".dev-key", n.User(t, "alice"), "Presence.Read")})
+	a.send(map[string]any{"type": "token", "id": 1, "token": withClaim(t, dir+".dev-key", n.User(t, "alice"), "scp", "Presence.Read")})
 	a.refused("forbidden")
 	if code, reason := a.closed(); code != 4403 || reason != "forbidden" {
 		t.Errorf("closed with %d %q", code, reason)
 	}
 }
 
-// rescoped is the same token with other scopes, signed with the issuer's key.
-func rescoped(t *testing.T, keyFile, token, scopes string) string {
+// withClaim is the same token with another value of a claim, signed with the issuer's key.
+func withClaim(t *testing.T, keyFile, token, name string, value any) string {
 	t.Helper()
 	enc := base64.RawURLEncoding
 	parts := strings.Split(token, ".")
@@ -63,7 +63,7 @@ func rescoped(t *testing.T, keyFile, token, scopes string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims["scp"] = scopes
+	claims[name] = value
 	if body, err = json.Marshal(claims); err != nil {
 		t.Fatal(err)
 	}

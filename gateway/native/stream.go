@@ -145,20 +145,35 @@ func (s *stream) handle(f *frame) error {
 }
 
 func (s *stream) publish(f *frame) error {
-	_, p, err := s.api.front.Publication(s.lease.identity(), &f.Source, front.Origin{Endpoint: s.key.ID, Device: s.device})
+	user, p, err := s.api.front.Publication(s.lease.identity(), &f.Source, front.Origin{Endpoint: s.key.ID, Device: s.device})
 	if err != nil {
 		return err
 	}
 	if len(f.Refused) > 0 && f.ID != 0 {
 		s.refused.Store(f.ID, f.Refused)
 	}
-	if err := s.link.Publish(f.ID, p); err != nil {
+	if err := s.publishFor(user, f.ID, p); err != nil {
 		s.refused.Delete(f.ID)
 		return err
 	}
 	if len(f.Refused) > 0 && f.ID == 0 { // only errors are answered
 		return messages.ErrBadRequest.With("the rest is taken, but not " + strings.Join(f.Refused, "; "))
 	}
+	return nil
+}
+
+// publishFor hands a publish to the endpoint, if it is about the endpoint's own user. An
+// application's is about somebody else, and is waited for here, which keeps their order.
+func (s *stream) publishFor(user presence.UserID, id uint64, p actors.Publish) error {
+	if user == s.key.User {
+		return s.link.Publish(id, p)
+	}
+	stored, err := s.api.front.Actors.Publish(s.api.ctx, user, p)
+	if err != nil {
+		return err
+	}
+	s.Answer(id, actors.Answer{Version: uint64(stored.Version), Copies: stored.Copies})
+	s.Flush()
 	return nil
 }
 
@@ -224,9 +239,9 @@ func (s *stream) attach(f *frame) error {
 	if s.device, err = parseDevice(f.Device); err != nil {
 		return err
 	}
-	s.key = actors.EndpointKey{User: id.User, ID: f.Endpoint}
+	s.key = actors.EndpointKey{User: front.EndpointOwner(id), ID: f.Endpoint}
 	s.lease.live(id)
-	link, err := s.api.front.Actors.Attach(ctx, actors.Attach{
+	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, Conn: s,
 	})
 	if err != nil {
@@ -236,14 +251,14 @@ func (s *stream) attach(f *frame) error {
 	return nil
 }
 
-// identify checks a token for a stream: a user's, who may see everybody, since
+// identify checks a token for a stream: one that may read everybody, since
 // the endpoint's list is kept from one connection to the next.
 func (s *stream) identify(ctx context.Context, raw string) (*auth.Identity, error) {
 	id, err := s.verify(ctx, raw)
 	if err != nil {
 		return nil, err
 	}
-	return id, streamer(id)
+	return id, readsOthers(id)
 }
 
 func (s *stream) verify(ctx context.Context, raw string) (*auth.Identity, error) {
@@ -253,9 +268,11 @@ func (s *stream) verify(ctx context.Context, raw string) (*auth.Identity, error)
 	return s.api.front.Identify(ctx, raw)
 }
 
-func streamer(id *auth.Identity) error {
+// readsOthers refuses a token that may neither read nor watch other users. What it gets of each
+// of them is up to presence.Decide.
+func readsOthers(id *auth.Identity) error {
 	if id.Application {
-		return messages.ErrForbidden.With("a stream belongs to a user; an application reads /v1/changes")
+		return front.Require(id, auth.PresenceReadAll|auth.PresenceReadWriteAll)
 	}
 	return front.Require(id, auth.PresenceReadAll)
 }
@@ -269,10 +286,10 @@ func (s *stream) refresh(f *frame) error {
 	if err != nil {
 		return err
 	}
-	if id.User != s.key.User {
+	if front.EndpointOwner(id) != s.key.User {
 		return messages.ErrForbidden.With("the token is another user's")
 	}
-	if err := streamer(id); err != nil {
+	if err := readsOthers(id); err != nil {
 		return s.refuse(f.ID, err)
 	}
 	s.lease.live(id)

@@ -86,7 +86,7 @@ func (t *tickets) opened(text, session string) {
 func (a *API) serveTicket(w http.ResponseWriter, r *http.Request) {
 	id, err := a.front.Authenticate(r)
 	if err == nil {
-		err = streamer(id)
+		err = readsOthers(id)
 	}
 	if err == nil {
 		err = a.front.TakeQuery(id)

@@ -41,7 +41,7 @@ func (a *API) serveWatch(w http.ResponseWriter, r *http.Request) {
 func (a *API) watchByURL(w http.ResponseWriter, r *http.Request) (actors.Answer, error) {
 	id, err := a.front.Authenticate(r)
 	if err == nil {
-		err = streamer(id)
+		err = readsOthers(id)
 	}
 	if err != nil {
 		return actors.Answer{}, err
@@ -71,7 +71,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request) (actors.Answer,
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
-	return a.front.Actors.WatchAt(ctx, id.User, address, c)
+	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)
 }
 
 // address reads the URL of an endpoint, of this gateway or of another member.
@@ -97,7 +97,7 @@ func (a *API) endpoint(id *auth.Identity, url string) (*actors.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.front.Actors.Endpoint(id.User, address)
+	return a.front.Actors.Endpoint(front.EndpointOwner(id), address)
 }
 
 // serveTrouter takes what is posted to an endpoint's own URL: acknowledgements.
@@ -112,7 +112,7 @@ func (a *API) serveTrouter(w http.ResponseWriter, r *http.Request) {
 func (a *API) ack(w http.ResponseWriter, r *http.Request) error {
 	id, err := a.front.Authenticate(r)
 	if err == nil {
-		err = streamer(id)
+		err = readsOthers(id)
 	}
 	if err != nil {
 		return err

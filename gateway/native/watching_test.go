@@ -144,7 +144,6 @@ func TestTickets(t *testing.T) {
 func TestTicketsAreForWatchers(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	expect(t, call(t, http.MethodPost, n.URL+"/v1/ticket", "", ""), 401, "token_missing")
-	expect(t, call(t, http.MethodPost, n.URL+"/v1/ticket", n.App(t), ""), 403, "forbidden")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?ticket=none&watch=x", "", ""), 401, "token_invalid")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?watch=x", n.User(t, "bob"), ""), 400, "bad_id")
 	many := make([]string, 651)

@@ -49,6 +49,9 @@ func (c *Conn) Serve(onMessage func(op Op, payload []byte) error) error {
 	return c.why
 }
 
+// Closing reports whether either side has begun to end the connection.
+func (c *Conn) Closing() bool { return c.sealed.Load() }
+
 // claim reports true to the one caller that shall read.
 func (c *Conn) claim() bool {
 	c.mu.Lock()
