@@ -3,6 +3,7 @@ package persistence
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"rollcall/messages"
 )
@@ -66,7 +67,7 @@ func (e *RefusedError) Unwrap() error { return e.Err }
 
 const (
 	remedyReset  = "start once with --reset-data to move it aside and begin empty, or restore it from a copy"
-	remedyFormat = "use the version of Rollcall that wrote it, or with that make a backup and restore it with this one"
+	remedyFormat = "use the version of Rollcall that wrote it; or, where other nodes have the data, start once with --reset-data and they fill this one"
 	remedyDir    = "name another directory with --data"
 )
 
@@ -79,7 +80,8 @@ func refuse(dir string, reason error, remedy, format string, args ...any) error 
 			reason, remedy = o.reason, o.remedy
 		}
 	}
-	return &RefusedError{Dir: dir, Err: reason, Detail: fmt.Sprintf(format, args...), Remedy: remedy}
+	detail := strings.TrimPrefix(fmt.Sprintf(format, args...), reason.Error()+": ") // an error among args may wrap it
+	return &RefusedError{Dir: dir, Err: reason, Detail: detail, Remedy: remedy}
 }
 
 // ClientError gives a refusal of the store the code that clients see. Other errors pass.

@@ -141,7 +141,7 @@ func (s *Flags) mode() (dev bool, err error) {
 	case dev && len(s.Issuer) > 0:
 		return dev, errors.New("--dev brings its own issuer: leave out --issuer, or --dev")
 	case !dev && len(s.Issuer) == 0:
-		return dev, fmt.Errorf("an --issuer is needed to listen on %s: without one the node cannot tell who calls", s.Listen)
+		return dev, fmt.Errorf("an --issuer is needed with --listen %s: without one the node cannot tell who calls", s.Listen)
 	case !dev && len(s.audiences()) == 0:
 		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
 	case (s.TLSCert == "") != (s.TLSKey == ""):
