@@ -1,0 +1,156 @@
+package main
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+func saveIn(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// exits runs the program and wants a status, and output that matches a pattern.
+func exits(t *testing.T, status int, pattern string, args ...string) string {
+	t.Helper()
+	c := node(t, args...)
+	out, err := c.CombinedOutput()
+	if c.ProcessState.ExitCode() != status || !regexp.MustCompile(pattern).Match(out) {
+		t.Errorf("%s: %v, want status %d and %s in\n%s", args, err, status, pattern, out)
+	}
+	return string(out)
+}
+
+// awaitText waits until a text, read again and again, matches a pattern.
+func (m *member) awaitText(t *testing.T, text func() string, pattern string) {
+	t.Helper()
+	within(t, m, func() string {
+		if regexp.MustCompile(pattern).MatchString(text()) {
+			return ""
+		}
+		return "nothing matches " + pattern
+	})
+}
+
+func TestConfigCheckAndShow(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("ROLLCALL_MAX_SOCKETS", "7")
+	file := saveIn(t, dir, "c.yaml", "name: one\nmax-sockets: 5\nack: 1\n")
+	shown := exits(t, 0, `(?s)name: "one" +# \S+c.yaml:1\n.*max-sockets: 7 +# ROLLCALL_MAX_SOCKETS\n.*ack: "all" +# command line`,
+		"config", "show", "--config", file, "--ack=all")
+	exits(t, 0, "shown.yaml: nothing is wrong", "config", "check", saveIn(t, dir, "shown.yaml", shown))
+	exits(t, 1, "bad.yaml:2: --min-copies 7", "config", "check", saveIn(t, dir, "bad.yaml", "\nmin-copies: 7"))
+	exits(t, 80, `\A.*did you mean "--listen".*\n\z`, "serve", "--lisen=x")
+}
+
+func TestSIGHUPReloadsAndTheAdminTokenGuards(t *testing.T) {
+	dir := t.TempDir()
+	m := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--config", saveIn(t, dir, "c.yaml", ""))
+	target, err := url.Parse(m.admin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	afar := httptest.NewServer(httputil.NewSingleHostReverseProxy(target)) // its callers are not on loopback for the node
+	defer afar.Close()
+	answers := func(want int, paths ...string) {
+		t.Helper()
+		for _, path := range paths {
+			if status, body := request(t, http.MethodGet, afar.URL+path, "", ""); status != want {
+				t.Errorf("%s: %d %.80q, want %d", path, status, body, want)
+			}
+		}
+	}
+	hangUp := func(file, logged string) {
+		t.Helper()
+		saveIn(t, dir, "c.yaml", file)
+		if err := m.process.Process.Signal(syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitText(t, m.log.String, logged)
+	}
+	hangUp("lisen: x", "not reloaded.*c.yaml:1")
+	answers(http.StatusOK, "/admin/v1/digests", "/debug/pprof/cmdline")
+	answers(http.StatusForbidden, "/admin/v1/config")
+
+	tokens := saveIn(t, dir, "tokens", "0123456789abcdef\n0123456789/+ABC=\n")
+	hangUp("zone: b\nadmin-token-file: "+tokens, "need a restart.*zone")
+	answers(http.StatusOK, "/metrics", "/livez", "/admin/v1/cluster")
+	answers(http.StatusUnauthorized, "/admin/v1/backup", "/admin/v1/check", "/admin/v1/config", "/debug/pprof/heap", "/admin/v1/tenants/x/policy")
+	exits(t, 1, "give --admin-token-file", "drain", "--admin", afar.URL)
+	exits(t, 0, "nothing new\nneeds a restart: zone", "reload", "--admin", m.admin)
+	exits(t, 0, "0 users", "backup", "--admin", afar.URL, "--admin-token-file", tokens, "-o", filepath.Join(dir, "backup"))
+	t.Setenv("ROLLCALL_ADMIN_TOKEN", "0123456789/+ABC=")
+	exits(t, 0, `zone: "" +# default`, "config", "show", "--admin", afar.URL)
+}
+
+// forwardedPort returns a free address, and another one from which connections are forwarded to it.
+func forwardedPort(t *testing.T) (inside, outside string) {
+	t.Helper()
+	listen := func() net.Listener {
+		l, err := net.Listen("tcp", "127.0.77.1:0") // where no other test takes the port meanwhile
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	free, l := listen(), listen()
+	inside = free.Addr().String()
+	_ = free.Close()
+	var copying sync.WaitGroup
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}
+	copying.Go(func() {
+		for from, err := l.Accept(); err == nil; from, err = l.Accept() {
+			to, err := net.Dial("tcp", inside)
+			if err != nil {
+				_ = from.Close()
+				continue
+			}
+			copying.Go(func() { pass(to, from) })
+			copying.Go(func() { pass(from, to) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		copying.Wait()
+	})
+	return inside, l.Addr().String()
+}
+
+func TestANamedMemberAtAdvertisedAddressesJoinsAndIsForgotten(t *testing.T) {
+	dir := t.TempDir()
+	tool(t, "certs", "--dir", filepath.Join(dir, "secrets"), "n")
+	t.Setenv("ROLLCALL_SECRETS", filepath.Join(dir, "secrets", "n"))
+	inside, outside := forwardedPort(t)
+	far := joined(t, dir, "far", "--name=far", "--gossip-listen=:0", "--gossip-advertise=127.0.77.1", "--peer-listen", inside, "--peer-advertise", outside)
+	near := joined(t, dir, "near", "--name=near", "--join", far.gossip)
+	id := settled(t, far, near)[0].Self
+	metrics := func() string {
+		_, text := request(t, http.MethodGet, near.admin+"/metrics", "", "")
+		return text
+	}
+	near.awaitText(t, metrics, `(?s)gossip_key_primary\{fingerprint="\w{8}"\} 1.*member_info\{name="far",peer="`+id+`",version="\w`)
+	exits(t, 0, id+".* "+outside+` .* far +\w(?s).*gossip keys of all members: \w{8} encrypts`, "members", "--admin", near.admin)
+
+	far.end(t, syscall.SIGKILL)
+	near.awaitText(t, near.log.String, "a member is gone node=near .* member_name=far")
+	near.awaitText(t, metrics, "\nrollcall_gossip_missing 1")
+	exits(t, 0, `forgotten: far \(`+id, "forget", "far", "--admin", near.admin)
+	near.awaitText(t, metrics, "\nrollcall_gossip_missing 0")
+}

@@ -1,0 +1,85 @@
+package serve
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// save replaces a file at once, as a running node may read it.
+func save(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestVerifyNamesTheLine(t *testing.T) {
+	t.Chdir(t.TempDir())
+	save(t, "short", "# tokens\nhunter2\n")
+	save(t, "empty", "\n")
+	for file, want := range map[string]string{
+		"max-sockets: 1\nmax-handshakes: 0":                   "c:2: --max-handshakes is at least 1",
+		"name: my node\nmin-copies: 4":                        "0-9 . - _\nc:2: --min-copies 4",
+		"admin-listen: 8081":                                  `c:1: --admin-listen "8081" is not host:port`,
+		"listen: 8080":                                        `c:1: --listen "8080" is not host:port`,
+		"listen: 0.0.0.0:0":                                   "c:1: an --issuer is needed",
+		"log-level: loud":                                     "c:1: --log-level",
+		"\nissuer: https://login.example":                     "c:2: --audience is needed",
+		"tls-cert: short\ntls-key: short":                     "c:1: --tls-cert and --tls-key want PEM",
+		"admin-token-file: short":                             "c:1: --admin-token-file: line 2 of short",
+		"admin-token-file: empty":                             "has 0 tokens",
+		"gossip-advertise: 127.0.0.1":                         "belongs to a cluster",
+		"gossip-listen: :1":                                   "or with --gossip-advertise",
+		"gossip-listen: :1\ngossip-advertise: 127.0.0.1":      "c:2: --peer-listen needs a port",
+		"peer-listen: :1\ngossip-advertise: 0.0.0.0":          "c:2: --gossip-advertise",
+		"peer-listen: 127.0.0.1:1\npeer-advertise: 192.0.2.1": "c:2: --peer-advertise 192.0.2.1:1 is not a loopback address",
+		"gossip-listen: 127.0.0.1:0\nsecrets: short":          "c:2: --secrets: open short/ca.pem: not a directory",
+	} {
+		save(t, "c", file)
+		s, err := flags(t, "--config=c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v, want %q", file, err, want)
+		}
+	}
+}
+
+func TestWarningsAboutSettings(t *testing.T) {
+	t.Setenv("ROLLCALL_RESET_DATA", "true")
+	s, err := flags(t, "--admin-listen=:0")
+	if got := fmt.Sprint(s.Warnings()); err != nil || !strings.Contains(got, "give --admin-token-file") || !strings.Contains(got, "at every start") {
+		t.Error(got, err)
+	}
+}
+
+func TestEveryHostGivesAName(t *testing.T) {
+	for host, want := range map[string]string{"n1.example": "n1.example", "Büro PC": "B-ro-PC", strings.Repeat("h", 64): strings.Repeat("h", 63)} {
+		if got := hostName(host); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestAPipeIsReadOnce(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Close() }() // it was read
+	if _, err := w.WriteString("\ufeff0123456789abcdef \r\n"); err != nil || w.Close() != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if got, err := ReadAdminTokens(fmt.Sprint("/dev/fd/", r.Fd())); !slices.Equal(got, []string{"0123456789abcdef"}) {
+			t.Error(got, err)
+		}
+	}
+}
