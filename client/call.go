@@ -25,6 +25,9 @@ type call struct {
 	syncs bool      // the last of those that tell the node the whole list
 	left  bool      // nobody waits for the answer
 	done  chan answer
+
+	retries int  // after its user had moved
+	holds   bool // while it is put off, later calls wait
 }
 
 type answer struct {
@@ -61,8 +64,7 @@ func (c *Client) add(k *call) error {
 	if len(c.calls) >= maxCalls && !k.link {
 		return messages.ErrOverloaded.With("too many requests are waiting for the node, try again shortly")
 	}
-	c.lastCall++
-	k.id, k.frame.Id = c.lastCall, c.lastCall
+	c.number(k)
 	k.done = make(chan answer, 1)
 	c.calls = append(c.calls, k)
 	if k.tellsDevice() && !k.link {
@@ -70,6 +72,11 @@ func (c *Client) add(k *call) error {
 	}
 	nudge(c.wake)
 	return nil
+}
+
+func (c *Client) number(k *call) {
+	c.lastCall++
+	k.id, k.frame.Id = c.lastCall, c.lastCall
 }
 
 // ended is what calls return after the end; c.mu is held.
@@ -115,26 +122,12 @@ func (c *Client) answered(id uint64, a answer, now time.Time) {
 		return
 	}
 	k := c.calls[i]
-	if k.link && c.again(k, a.err, now) {
+	if c.again(k, a.err, now) {
 		return
 	}
 	c.calls = slices.Delete(c.calls, i, i+1)
 	c.settle(k, &a)
 	k.done <- a
-}
-
-// again puts off a request of this package's own that the node cannot serve
-// just now.
-func (c *Client) again(k *call, err error, now time.Time) bool {
-	var e *Error
-	if !errors.As(err, &e) || e.RetryAfter <= 0 {
-		if err != nil {
-			c.cfg.Log.Warn("a request of the client itself was refused", "error", err)
-		}
-		return false
-	}
-	k.sent, k.after = false, now.Add(e.RetryAfter)
-	return true
 }
 
 // settle draws the consequences of an answer for what the client remembers.
@@ -158,7 +151,7 @@ func (c *Client) settle(k *call, a *answer) {
 		c.session.inherits = c.session.inherits && !f.Watch.Replace
 		c.forget(a.done.Refused)
 		if refused := a.done.Refused; len(refused) > 0 {
-			a.err = &Refused{refused}
+			a.err, c.capacity = &Refused{refused}, int(a.done.Watching)
 		}
 	}
 }
@@ -195,6 +188,9 @@ func (c *Client) nextCall(now time.Time) (next *call, later time.Time) {
 		}
 		if later.IsZero() || k.after.Before(later) {
 			later = k.after
+		}
+		if k.holds {
+			break
 		}
 	}
 	return nil, later

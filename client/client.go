@@ -24,7 +24,7 @@ type Config struct {
 	// Servers are further addresses, of nodes of the same cluster. When one
 	// cannot be reached or ends the connection, the next has its turn.
 	Servers []string
-	// Token supplies an access token of one and the same user. It is asked for
+	// Token supplies an access token of one and the same user or application. It is asked for
 	// each connection and again before the token ends, and should return one
 	// with some life left. StaticToken wraps a fixed one.
 	Token func(ctx context.Context) (string, error)
@@ -33,6 +33,9 @@ type Config struct {
 	Endpoint string
 	// Device is the kind of device, by default Desktop.
 	Device presence.Device
+	// Connections is how many the client may open, by default one. Each watches 1,000 users
+	// and is one of the user's 20 endpoints. They are opened when Watch needs them.
+	Connections int
 	// Encoding is how frames travel.
 	Encoding Encoding
 	// OnChange gets every change, OnState the newest state of the connection.
@@ -59,16 +62,12 @@ func StaticToken(token string) func(context.Context) (string, error) {
 // Client is one endpoint's connection to Rollcall, kept up until Close. All
 // methods may be called at any time from any goroutine.
 type Client struct {
+	*pool
 	cfg      Config
 	gateways gateways
-	codec    codec
-	http     *http.Client
-	feed     *feed
-	changes  chan Presence
+	first    bool          // of the pool: its state is the one that the caller is told
 	wake     chan struct{} // the writer may have something to do
-	ctx      context.Context
-	stop     context.CancelFunc
-	wg       sync.WaitGroup
+	over     chan struct{} // closed when it connects no more
 
 	mu       sync.Mutex
 	state    State
@@ -78,6 +77,7 @@ type Client struct {
 	session  session
 	watched  map[string]bool     // wanted users, as the caller or the node calls them
 	latest   map[string]Presence // of watched users
+	capacity int                 // of the list at the node
 	calls    []*call             // not answered, oldest first
 	lastCall uint64
 	device   *messages.SourcePublish // the device's state, for reconnects
@@ -103,28 +103,21 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{
-		cfg: cfg, gateways: to, codec: protoCodec{}, http: cfg.HTTP,
-		feed: newFeed(), changes: make(chan Presence), wake: make(chan struct{}, 1),
-		state: State{Status: Connecting, Since: time.Now()}, moved: make(chan struct{}),
-		session: session{inherits: cfg.named}, watched: map[string]bool{}, latest: map[string]Presence{},
-	}
+	p := &pool{codec: protoCodec{}, http: cfg.HTTP, feed: newFeed(), changes: make(chan Presence)}
 	if cfg.Encoding == JSON {
-		c.codec = jsonCodec{}
+		p.codec = jsonCodec{}
 	}
-	if c.http == nil {
+	if p.http == nil {
 		transport := http.DefaultTransport.(*http.Transport).Clone()
-		c.http = &http.Client{Transport: transport}
+		p.http = &http.Client{Transport: transport}
 	}
-	c.ctx, c.stop = context.WithCancel(context.Background())
-	over := make(chan struct{})
-	c.wg.Go(func() {
-		defer close(over)
-		c.run()
-	})
-	c.wg.Go(func() {
-		defer close(c.changes)
-		c.feed.deliver(c.ctx, over, &c.cfg, c.changes)
+	var open context.Context
+	open, p.stop = context.WithCancel(context.Background())
+	p.ctx, p.halt = context.WithCancelCause(open)
+	c := p.start(cfg, to, presence.TenantID{})
+	p.wg.Go(func() {
+		defer close(p.changes)
+		p.feed.deliver(open, c.over, &c.cfg, p.changes)
 	})
 	return c, nil
 }
@@ -167,6 +160,9 @@ func (cfg *Config) complete() (to gateways, err error) {
 	if len(cfg.Endpoint) > 64 || strings.IndexFunc(cfg.Endpoint, notInEndpoint) >= 0 {
 		return to, fmt.Errorf("%w: Endpoint must be 1 to 64 of A-Z a-z 0-9 _ . : -", ErrConfig)
 	}
+	if most := presence.DefaultQuotas.Endpoints; cfg.Connections < 0 || cfg.Connections > most {
+		return to, fmt.Errorf("%w: Connections must be 1 to %d", ErrConfig, most)
+	}
 	if cfg.Device == presence.DeviceUnknown {
 		cfg.Device = presence.Desktop
 	}
@@ -197,6 +193,15 @@ func (c *Client) Changes() <-chan Presence { return c.changes }
 
 // Presence is the newest presence of a watched user; false before the first.
 func (c *Client) Presence(user string) (Presence, bool) {
+	for _, m := range c.connections() {
+		if p, ok := m.newest(user); ok {
+			return p, true
+		}
+	}
+	return Presence{}, false
+}
+
+func (c *Client) newest(user string) (Presence, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	name, err := canonical(user, c.home)
@@ -208,10 +213,13 @@ func (c *Client) Presence(user string) (Presence, bool) {
 }
 
 // Close ends the connection and waits for everything that the client started.
+// Its place among the user's endpoints is free at once.
 // The user's device stays present for the tenant's grace (15 s by default), so
 // that a restart does not show; use SignOut to leave at once.
 func (c *Client) Close() error {
+	c.lists.Lock() // no connection is added from here on
 	c.stop()
+	c.lists.Unlock()
 	c.wg.Wait()
 	if c.cfg.HTTP == nil {
 		c.http.CloseIdleConnections()
@@ -223,19 +231,30 @@ func (c *Client) Close() error {
 // node, and closes the client whatever the node says. It waits for the node's
 // answer as long as ctx lasts.
 func (c *Client) SignOut(ctx context.Context) error {
+	for _, m := range c.connections()[1:] {
+		if m.State().Status == Connected {
+			soon, cancel := context.WithTimeout(ctx, closing)
+			_ = m.bye(soon) // it has no device, and its list ends by itself
+			cancel()
+		}
+	}
+	return errors.Join(c.bye(ctx), c.Close())
+}
+
+func (c *Client) bye(ctx context.Context) error {
 	c.mu.Lock()
 	c.signOut = true
 	c.mu.Unlock()
 	_, err := c.do(ctx, &messages.ClientFrame{Frame: &messages.ClientFrame_Bye{Bye: &messages.Bye{}}})
 	if errors.Is(err, ErrClosed) && c.State().signedOut() {
-		err = nil
+		return nil
 	}
-	return errors.Join(err, c.Close())
+	return err
 }
 
 // Publish tells the node what a source says now and returns when it is stored,
-// with the version of the user's presence. If the answer gets lost it is asked
-// for again; when ctx ends first the outcome is not known, and publishing the
+// with the version of the user's presence. If the answer gets lost or the user has
+// moved it is sent again; when ctx ends first the outcome is not known, and publishing the
 // same again is right. A Device goes on to show what it was asked for last unless
 // the node refuses it.
 func (c *Client) Publish(ctx context.Context, s Source) (presence.Version, error) {

@@ -1,7 +1,8 @@
-// Package client is the Go SDK: it keeps one endpoint of one user connected to
-// Rollcall, publishes what that user does and follows whom it watches.
+// Package client is the Go SDK: a Client keeps a user or an application connected
+// to Rollcall, publishes, and follows whom it watches. An API makes single requests:
+// reads, the change feed, blocks, settings and policies.
 //
-// It owns the connection, the retries, the token's renewal, the list of watched
+// A Client owns the connection, the retries, the token's renewal, the list of watched
 // users and the acknowledgements. The caller says what it wants once; a lost
 // connection, a restarted node or an expired token are not its business, though
 // State and Config.OnState tell.

@@ -55,7 +55,7 @@ func (e *Refused) Error() string {
 	if more := len(e.Users) - shown; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
-	return "client: the endpoint watches as many users as it may, unwatch some first; refused: " + text
+	return "client: the endpoint watches as many users as it may, unwatch some first or raise Config.Connections; refused: " + text
 }
 
 // Unwrap makes errors.As find the node's own refusal.
@@ -71,6 +71,10 @@ type ending struct {
 }
 
 const maxFailures = 3
+
+// usersOnly is how a node of the first release refuses an application. Another node of its
+// cluster may be newer.
+const usersOnly = "a stream belongs to a user"
 
 // endingOfCode is what follows a close code.
 func endingOfCode(code int) ending {
@@ -93,6 +97,8 @@ func endingOf(err error) ending {
 	var c *Closed
 	var e *Error
 	switch {
+	case errors.As(err, &e) && strings.HasPrefix(e.Text, usersOnly):
+		return ending{}
 	case errors.As(err, &c):
 		then := endingOfCode(c.Code)
 		if errors.As(err, &e) {

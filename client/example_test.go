@@ -52,6 +52,77 @@ func ExampleDial() {
 	// Offline Offline
 }
 
+// A bot watches with an application's token: it needs no person's account.
+func ExampleClient_Watch_application() {
+	server, token, stop := exampleNode()
+	defer stop()
+	ctx := context.Background()
+
+	bot := must(client.Dial(ctx, client.Config{Server: server, Token: token("bot")}))
+	defer func() { _ = bot.Close() }() // never fails
+	check(bot.Watch(ctx, alice))
+	fmt.Println(shownBy(<-bot.Changes()))
+
+	must(bot.Publish(ctx, client.For{User: alice, Source: onThePhone}))
+	fmt.Println(shownBy(<-bot.Changes()))
+	// Output:
+	// Offline Offline
+	// Busy InACall
+}
+
+// One connection watches 1,000 users.
+func ExampleClient_Watch_thousands() {
+	server, token, stop := exampleNode()
+	defer stop()
+	ctx := context.Background()
+
+	bot := must(client.Dial(ctx, client.Config{Server: server, Token: token("bot"), Connections: 5}))
+	defer func() { _ = bot.Close() }() // never fails
+	users := staff(2100)
+	check(bot.Watch(ctx, users...))
+	known := map[string]bool{}
+	for p := range bot.Changes() {
+		if known[p.User] = true; len(known) == len(users) {
+			break
+		}
+	}
+	fmt.Println(len(known))
+	// Output: 2100
+}
+
+// A user has 20 endpoints. Those of closed clients give way to new ones.
+func ExampleClient_Close() {
+	server, token, stop := exampleNode()
+	defer stop()
+	runs := 0
+	for ; runs < 30; runs++ {
+		c := must(client.Dial(context.Background(), client.Config{Server: server, Token: token("alice")}))
+		check(c.Close())
+	}
+	fmt.Println(runs)
+	// Output: 30
+}
+
+var onThePhone = client.App{Key: "phone", Availability: presence.Busy, Activity: presence.ActInACall}
+
+func staff(count int) (users []string) {
+	for i := range count {
+		users = append(users, fmt.Sprintf("8:orgid:57aff000-0000-4000-8000-%012d", i))
+	}
+	return users
+}
+
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
 func shownBy(p client.Presence) string { return fmt.Sprint(p.Availability, " ", p.Activity) }
 
 // A refusal has a code, a text that says what to do, and a time to wait where
@@ -68,7 +139,8 @@ func ExampleError() {
 	// Output: bad_duration 0s
 }
 
-// exampleNode starts a node that ends with stop.
+// exampleNode starts a node that ends with stop. It has tokens of the demo users, and for
+// "bot" one of an application.
 func exampleNode() (url string, token func(login string) func(context.Context) (string, error), stop func()) {
 	dir, err := os.MkdirTemp("", "rollcall-example")
 	if err != nil {
@@ -91,7 +163,12 @@ func exampleNode() (url string, token func(login string) func(context.Context) (
 		log.Panic(err)
 	}
 	token = func(login string) func(context.Context) (string, error) {
-		return func(context.Context) (string, error) { return issuer.UserToken(login, time.Hour) }
+		return func(context.Context) (string, error) {
+			if login == "bot" {
+				return issuer.AppToken(devissuer.HomeTenant, time.Hour)
+			}
+			return issuer.UserToken(login, time.Hour)
+		}
 	}
 	return url, token, func() {
 		if err := errors.Join(n.Close(), os.RemoveAll(dir)); err != nil {

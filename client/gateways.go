@@ -34,6 +34,12 @@ func newGateway(server string) (gateway, error) {
 	return gateway{server: server, stream: u.String()}, nil
 }
 
+// base is the URL that the paths of plain requests are added to.
+func (g *gateway) base() string {
+	rest := strings.TrimPrefix(strings.TrimPrefix(g.stream, "http"), "ws")
+	return "http" + strings.TrimSuffix(rest, "/v1/stream")
+}
+
 // private says whether nobody on the way can read what is said.
 func (g *gateway) private() bool {
 	return strings.HasPrefix(g.stream, "https:") || strings.HasPrefix(g.stream, "wss:")

@@ -29,11 +29,12 @@ type link struct {
 	hint     *hint // touched by the reader alone
 
 	// Guarded by c.mu.
-	heard   time.Time
-	pinged  bool
-	refused *Error // the last error about no request in particular
-	frames  limit.Bucket
-	acks    limit.Bucket
+	heard     time.Time
+	heardWall time.Time // the same by the wall clock, which goes on while the machine sleeps
+	pinged    bool
+	refused   *Error // the last error about no request in particular
+	frames    limit.Bucket
+	acks      limit.Bucket
 }
 
 const (
@@ -216,6 +217,7 @@ func (l *link) hear() {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
 	l.heard, l.pinged = time.Now(), false
+	l.heardWall = l.heard.Round(0)
 }
 
 func (l *link) handle(f *messages.ServerFrame) {

@@ -35,8 +35,11 @@ func (c *Client) run() {
 	tries, failures := 0, 0
 	for {
 		lasted, h, err := c.connect()
-		if c.ctx.Err() != nil {
-			c.end(nil)
+		if cause := context.Cause(c.ctx); cause != nil {
+			if errors.Is(cause, context.Canceled) { // by Close
+				cause = nil
+			}
+			c.end(cause)
 			return
 		}
 		if lasted >= settled {
@@ -87,12 +90,7 @@ func (c *Client) pause(d time.Duration, err error) {
 	c.failures++
 	c.move(State{Status: Waiting, Err: err, Retry: time.Now().Add(d)})
 	c.mu.Unlock()
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.ctx.Done():
-	}
+	sleep(c.ctx, d)
 }
 
 // end is final: whoever waits for an answer gets the reason.
@@ -175,21 +173,23 @@ func unreached(server string, err error) error {
 	return fmt.Errorf("no connection to %s: %w", server, err)
 }
 
-// refused reads why a handshake was answered with anything but a switch of
-// protocols.
+// jsonError is a refusal in the answer to a request.
+type jsonError struct {
+	Code, Message string
+	RetryAfterMs  int64
+}
+
+func (j *jsonError) refusal() *Error {
+	return &Error{Code: j.Code, Text: j.Message, RetryAfter: time.Duration(j.RetryAfterMs) * time.Millisecond}
+}
+
+// refused reads why a request or a handshake has failed.
 func refused(resp *http.Response) error {
-	var body struct {
-		Error struct {
-			Code         string `json:"code"`
-			Message      string `json:"message"`
-			RetryAfterMs int64  `json:"retryAfterMs"`
-		} `json:"error"`
-	}
+	var body struct{ Error jsonError }
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxFrame)) // what is missing is not understood
 	e := &Error{Code: "http_" + strconv.Itoa(resp.StatusCode), Text: "the answer was " + resp.Status}
 	if json.Unmarshal(text, &body) == nil && body.Error.Code != "" {
-		e.Code, e.Text = body.Error.Code, body.Error.Message
-		e.RetryAfter = time.Duration(body.Error.RetryAfterMs) * time.Millisecond
+		e = body.Error.refusal()
 	}
 	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && e.RetryAfter == 0 {
 		e.RetryAfter = time.Duration(s) * time.Second

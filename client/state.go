@@ -42,7 +42,7 @@ func (s State) signedOut() bool {
 	return s.Status == Ended && errors.As(s.Err, &c) && c.Code == 1000
 }
 
-// State tells how the connection is now.
+// State tells how the connection is now; of several, the first.
 func (c *Client) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,5 +66,7 @@ func (c *Client) move(s State) {
 	c.state = s
 	close(c.moved)
 	c.moved = make(chan struct{})
-	c.feed.putState(s)
+	if c.first {
+		c.feed.putState(s)
+	}
 }

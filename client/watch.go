@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,29 +23,48 @@ const (
 // Watch follows users, named by MRI (8:orgid:<guid>), by GUID alone, or, in
 // another tenant, by <tenant>/<mri>. Each one's presence comes as a change, at
 // once what it is and then what becomes of it. Those watched already are left
-// as they are.
+// as they are. More than 1,000 need Config.Connections.
 //
 // It returns when the node has stored the list. Refused tells whom it has no
 // room for; after another error of the node the list is as before. When ctx
 // ends first the wish stands, and is carried out when the node can be reached.
 func (c *Client) Watch(ctx context.Context, users ...string) error {
-	return c.watch(ctx, users, func(names []string) ([]*call, error) {
-		var fresh []string
-		for _, u := range names {
-			if !c.watched[u] {
-				fresh = append(fresh, u)
-			}
+	users, err := canonicals(users, c.homeTenant())
+	if err != nil {
+		return err
+	}
+	var w watchCalls
+	for round := 0; round < max(c.cfg.Connections, 1) && len(users) > 0; round++ {
+		c.lists.Lock()
+		rest := c.place(users, &w)
+		if round == 0 { // the node has the last word on what fits
+			c.addUsers(rest, &w)
+			rest = nil
 		}
-		if len(fresh) > 0 && c.session.synced && c.session.inherits {
-			c.sync(nil) // so that whoever is new to us is new to the node
-		}
-		for _, u := range fresh {
-			c.watched[u] = true
-		}
-		return c.addAll(fresh, func(part []string) *call {
-			return &call{frame: watchFrame(&messages.WatchRequest{Add: part}), wish: part}
-		})
+		c.lists.Unlock()
+		users = append(w.wait(ctx), rest...) // a policy may allow shorter lists than was known
+	}
+	if len(users) > 0 {
+		w.errs = append(w.errs, &Refused{users})
+	}
+	return errors.Join(w.errs...)
+}
+
+// addUsers puts users on this connection's list.
+func (c *Client) addUsers(users []string, w *watchCalls) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	users, _ = canonicals(users, c.home) // they are valid; the home tenant may be known by now
+	if len(users) > 0 && c.session.synced && c.session.inherits {
+		c.sync(nil) // so that whoever is new to us is new to the node
+	}
+	for _, u := range users {
+		c.watched[u] = true
+	}
+	calls, err := c.addAll(users, func(part []string) *call {
+		return &call{frame: watchFrame(&messages.WatchRequest{Add: part}), wish: part}
 	})
+	w.add(c, calls, err)
 }
 
 // Unwatch ends following users: after it there is no change of theirs, save one
@@ -52,61 +72,77 @@ func (c *Client) Watch(ctx context.Context, users ...string) error {
 // the node has answered. Where there is no room for the request (overloaded) they
 // are followed as before.
 func (c *Client) Unwatch(ctx context.Context, users ...string) error {
-	return c.watch(ctx, users, func(names []string) ([]*call, error) {
-		calls, err := c.addAll(names, func(part []string) *call {
-			return &call{frame: watchFrame(&messages.WatchRequest{Remove: part})}
-		})
-		for _, k := range calls {
-			c.forget(k.frame.GetWatch().Remove)
-		}
-		return calls, err
+	users, err := canonicals(users, c.homeTenant())
+	if err != nil {
+		return err
+	}
+	var w watchCalls
+	c.lists.Lock()
+	for _, m := range c.members[1:] {
+		var own []string
+		own, users = m.split(users)
+		m.removeUsers(own, &w)
+	}
+	c.removeUsers(users, &w)
+	c.lists.Unlock()
+	w.wait(ctx)
+	return errors.Join(w.errs...)
+}
+
+// removeUsers takes users off this connection's list.
+func (c *Client) removeUsers(users []string, w *watchCalls) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	calls, err := c.addAll(users, func(part []string) *call {
+		return &call{frame: watchFrame(&messages.WatchRequest{Remove: part})}
 	})
+	for _, k := range calls {
+		c.forget(k.frame.GetWatch().Remove)
+	}
+	w.add(c, calls, err)
 }
 
 // Watching lists the wanted users, in no order.
 func (c *Client) Watching() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	users := make([]string, 0, len(c.watched))
-	for u := range c.watched {
-		users = append(users, u)
+	users := []string{}
+	for _, m := range c.connections() {
+		m.mu.Lock()
+		users = slices.AppendSeq(users, maps.Keys(m.watched))
+		m.mu.Unlock()
 	}
 	return users
 }
 
-// watch makes calls under the lock and waits for all of them.
-func (c *Client) watch(ctx context.Context, users []string, make func([]string) ([]*call, error)) error {
-	c.mu.Lock()
-	names, err := canonicals(users, c.home)
-	if err != nil {
-		c.mu.Unlock()
-		return err
-	}
-	calls, err := make(names)
-	c.mu.Unlock()
-	errs := []error{err}
-	for _, k := range calls {
-		a, err := c.await(ctx, k)
-		errs = append(errs, err, a.err)
-	}
-	return joinRefused(errs)
+// watchCalls are the calls of one Watch or Unwatch, over all connections.
+type watchCalls struct {
+	pending []watchCall
+	errs    []error
 }
 
-// joinRefused makes one Refused of several.
-func joinRefused(errs []error) error {
-	var all Refused
-	var others []error
-	for _, err := range errs {
-		if r := (*Refused)(nil); errors.As(err, &r) {
-			all.Users = append(all.Users, r.Users...)
-		} else if err != nil {
-			others = append(others, err)
+type watchCall struct {
+	over *Client
+	call *call
+}
+
+func (w *watchCalls) add(over *Client, calls []*call, err error) {
+	for _, k := range calls {
+		w.pending = append(w.pending, watchCall{over, k})
+	}
+	w.errs = append(w.errs, err)
+}
+
+// wait takes the answers, and returns the users that found no room.
+func (w *watchCalls) wait(ctx context.Context) (refused []string) {
+	for _, p := range w.pending {
+		a, err := p.over.await(ctx, p.call)
+		if r := (*Refused)(nil); errors.As(a.err, &r) {
+			refused = append(refused, r.Users...)
+		} else {
+			w.errs = append(w.errs, err, a.err)
 		}
 	}
-	if len(all.Users) > 0 {
-		others = append(others, &all)
-	}
-	return errors.Join(others...)
+	w.pending = nil
+	return refused
 }
 
 func (c *Client) addAll(users []string, make func([]string) *call) ([]*call, error) {

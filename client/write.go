@@ -23,6 +23,10 @@ var (
 // ending on the node, with something to spare.
 const graceLeft = 10 * time.Second
 
+// sleepCheck is how soon a machine that has slept finds its connection dead: timers stand still
+// in a sleep.
+const sleepCheck = 5 * time.Second
+
 // writeAll sends whatever is due until the connection or the client ends.
 func (l *link) writeAll() {
 	t := time.NewTimer(0)
@@ -42,7 +46,7 @@ func (l *link) writeAll() {
 		case b != nil:
 			continue
 		}
-		t.Reset(wait)
+		t.Reset(min(wait, sleepCheck))
 		select {
 		case <-t.C:
 		case <-l.c.wake:
@@ -74,7 +78,7 @@ func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wake := l.heard.Add(2 * l.ping)
-	if !now.Before(wake) {
+	if !now.Before(wake) || now.Sub(l.heardWall) >= 2*l.ping {
 		return nil, 0, ErrSilent
 	}
 	for _, source := range []func(time.Time) ([]byte, time.Time, error){l.nextAck, l.nextRequest, l.nextPing} {

@@ -1,0 +1,141 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// API makes single requests, without a connection. It needs no Close, and its methods may be
+// called from any goroutine.
+//
+// A request goes to the next address when a node cannot be reached or goes away, and is sent
+// again when a user has moved, the token has ended, or reads come too fast. Other refusals are
+// an *Error, whose RetryAfter says when to try again.
+type API struct {
+	cfg   Config
+	nodes []gateway
+	turn  atomic.Int64 // the node that is asked first, modulo their number
+
+	mu      sync.Mutex
+	token   string
+	renewAt time.Time
+}
+
+// NewAPI uses Server, Servers, Token, HTTP and Log of the Config. Errors are ErrConfig.
+func NewAPI(cfg Config) (*API, error) {
+	to, err := cfg.complete()
+	if err != nil {
+		return nil, err
+	}
+	cfg.HTTP = cmp.Or(cfg.HTTP, http.DefaultClient)
+	return &API{cfg: cfg, nodes: to.all}, nil
+}
+
+// Post is NewAPI and Publish in one, for a script that publishes once.
+func Post(ctx context.Context, cfg Config, s Source) (presence.Version, error) {
+	a, err := NewAPI(cfg)
+	if err != nil {
+		return 0, err
+	}
+	return a.Publish(ctx, s)
+}
+
+// Publish returns when the source is stored. An application names the user with For. A Device
+// lives with its connection and cannot be published here.
+func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
+	var done struct{ Version string }
+	body := sourceJSON(s.frame())
+	if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/publish", body: body}, &done); err != nil {
+		return 0, fmt.Errorf("publish %s: %w", body.Source, err)
+	}
+	v, err := version(done.Version)
+	return presence.Version(v), err
+}
+
+// maxNamed is the number of users in one request: the longest names still fit into 64 KiB.
+const maxNamed = 380
+
+type userList struct {
+	Users []string `json:"users"`
+}
+
+// Read returns the presence of any number of users, one for each and in their order. They are
+// named as for Client.Watch.
+func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
+	names := make([]string, len(users))
+	for i, u := range users {
+		var err error
+		if names[i], err = canonical(u, presence.TenantID{}); err != nil {
+			return nil, err
+		}
+	}
+	all := make([]Presence, 0, len(names))
+	for part := range slices.Chunk(names, maxNamed) {
+		var got struct{ Items []messages.ItemJSON }
+		if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/presence", body: userList{part}}, &got); err != nil {
+			return nil, fmt.Errorf("read presence: %w", err)
+		}
+		if len(got.Items) != len(part) {
+			return nil, fmt.Errorf("%w: %d items for %d users", ErrProtocol, len(got.Items), len(part))
+		}
+		for i := range got.Items {
+			it, err := itemOf(&got.Items[i])
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, shown(it, time.Now()))
+		}
+	}
+	return all, nil
+}
+
+// Blocked lists whom the token's user has blocked.
+func (a *API) Blocked(ctx context.Context) ([]string, error) {
+	var got userList
+	err := a.call(ctx, request{method: http.MethodGet, path: "/v1/me/blocks"}, &got)
+	return got.Users, err
+}
+
+// Block makes the token's user appear Offline to another.
+func (a *API) Block(ctx context.Context, user string) error {
+	return a.block(ctx, http.MethodPut, user)
+}
+
+// Unblock takes a Block back.
+func (a *API) Unblock(ctx context.Context, user string) error {
+	return a.block(ctx, http.MethodDelete, user)
+}
+
+func (a *API) block(ctx context.Context, method, user string) error {
+	name, err := canonical(user, presence.TenantID{})
+	if err != nil {
+		return err
+	}
+	return a.call(ctx, request{method: method, path: "/v1/me/blocks/" + url.PathEscape(name)}, nil)
+}
+
+// Settings are what people decide about themselves.
+type Settings struct {
+	LastSeen bool `json:"lastSeen"` // others are shown Presence.LastActive
+}
+
+// Settings returns those of the token's user.
+func (a *API) Settings(ctx context.Context) (s Settings, err error) {
+	err = a.call(ctx, request{method: http.MethodGet, path: "/v1/me/settings"}, &s)
+	return s, err
+}
+
+// SetSettings replaces those of the token's user.
+func (a *API) SetSettings(ctx context.Context, s Settings) error {
+	return a.call(ctx, request{method: http.MethodPut, path: "/v1/me/settings", body: s}, nil)
+}

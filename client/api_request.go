@@ -1,0 +1,160 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"rollcall/messages"
+)
+
+// Refusals that an API deals with by itself.
+var (
+	errRate         = &Error{Code: "rate_limited"}
+	errTokenExpired = &Error{Code: "token_expired"}
+	errTokenInvalid = &Error{Code: "token_invalid"}
+	errMethod       = &Error{Code: "method_not_allowed"}
+	errConflict     = &Error{Code: "version_conflict"}
+)
+
+// maxAnswer is far above what the answer to a request can take, in bytes.
+const maxAnswer = 16 << 20
+
+type request struct {
+	method, path string
+	body         any // nil: none
+	ifMatch      string
+}
+
+// call makes a request and reads the JSON of its answer, unless into is nil.
+func (a *API) call(ctx context.Context, r request, into any) error {
+	return a.retry(ctx, func(to *gateway, token string) error {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		body, err := a.send(ctx, to, token, r)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = body.Close() }() // it was read
+		text, err := io.ReadAll(io.LimitReader(body, maxAnswer))
+		if err != nil {
+			return unreached(to.server, err)
+		}
+		if into == nil {
+			return nil
+		}
+		return decodeJSON(text, into)
+	})
+}
+
+func decodeJSON(text []byte, into any) error {
+	if err := json.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("%w: %w", ErrProtocol, err)
+	}
+	return nil
+}
+
+// retry repeats an attempt as the comment of API says.
+func (a *API) retry(ctx context.Context, attempt func(to *gateway, token string) error) error {
+	at, others, retries, renewed := int(a.turn.Load())%len(a.nodes), len(a.nodes)-1, 0, false
+	for {
+		token, err := a.bearer(ctx)
+		if err != nil {
+			return err
+		}
+		switch err = attempt(&a.nodes[at], token); {
+		case err == nil || ctx.Err() != nil:
+			return err
+		case needsToken(err):
+			if a.dropToken(); renewed {
+				return err
+			}
+			renewed = true
+		case perhapsElsewhere(err) && others > 0:
+			at, others = (at+1)%len(a.nodes), others-1
+			a.turn.Store(int64(at))
+		case (errors.Is(err, messages.ErrMoved) || errors.Is(err, errRate)) && retries < maxRetries:
+			wait := retryIn(err, retries)
+			if !sleep(ctx, wait+a.cfg.jitter(wait/2)) {
+				return fmt.Errorf("%w: %w", err, ctx.Err())
+			}
+			retries++
+		default:
+			return err
+		}
+	}
+}
+
+func needsToken(err error) bool {
+	return errors.Is(err, errTokenExpired) || errors.Is(err, errTokenInvalid)
+}
+
+// perhapsElsewhere says whether another node may do what one has not. A 5xx without a code is
+// that of a proxy which does not reach its node.
+func perhapsElsewhere(err error) bool {
+	var e *Error
+	if errors.As(err, &e) {
+		return errors.Is(e, messages.ErrClosing) || strings.HasPrefix(e.Code, "http_5")
+	}
+	return !errors.Is(err, ErrProtocol)
+}
+
+// bearer is the token in use, or a new one shortly before its end.
+func (a *API) bearer(ctx context.Context) (string, error) {
+	now := time.Now()
+	a.mu.Lock()
+	token, fresh := a.token, now.Before(a.renewAt)
+	a.mu.Unlock()
+	if fresh {
+		return token, nil
+	}
+	token, err := a.cfg.Token(ctx)
+	if err != nil {
+		return "", fmt.Errorf("get a token: %w", err)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.token, a.renewAt = token, now.Add(renewIn(token, now))
+	return token, nil
+}
+
+func (a *API) dropToken() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.renewAt = time.Time{}
+}
+
+// send makes one attempt and returns the body of a success, which the caller closes.
+func (a *API) send(ctx context.Context, to *gateway, token string, r request) (body io.ReadCloser, err error) {
+	var text []byte
+	header := http.Header{"Authorization": {"Bearer " + token}}
+	if r.body != nil {
+		if text, err = json.Marshal(r.body); err != nil {
+			return nil, err
+		}
+		header.Set("Content-Type", "application/json")
+	}
+	if r.ifMatch != "" {
+		header.Set("If-Match", `"`+r.ifMatch+`"`)
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, to.base()+r.path, bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	req.Header = header
+	resp, err := a.cfg.HTTP.Do(req)
+	if err != nil {
+		return nil, unreached(to.server, err)
+	}
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
+		defer func() { _ = resp.Body.Close() }() // it was read
+		return nil, refused(resp)
+	}
+	return resp.Body, nil
+}

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"rollcall/presence"
+)
+
+// Policy is what a tenant's administrator decides; docs/protocol.md has the details.
+type Policy struct {
+	Version        presence.Version    // set by the node
+	Org            string              // the name in endpoint URLs
+	Federation     presence.Federation // how Tenants is read
+	Tenants        []string            // GUIDs
+	PrivacyMode    bool                // nobody outside the tenant sees its users
+	LastSeen       bool                // others are shown Presence.LastActive
+	IdleAfter      time.Duration       // without use of a device
+	AwayAfter      time.Duration       // the same
+	Grace          time.Duration       // for which a device without a connection still counts
+	ChangeInterval time.Duration       // the least between two changes shown of one user
+	Quotas         map[string]int      // by the protocol's names, such as "endpoints"
+}
+
+// Policy returns that of a tenant, named by its GUID. It needs a token of one of the tenant's
+// applications with Presence.Policy.ReadWrite.All.
+func (a *API) Policy(ctx context.Context, tenant string) (Policy, error) {
+	p, _, err := a.policy(ctx, tenant, request{method: http.MethodGet})
+	return p, err
+}
+
+// UpdatePolicy reads a tenant's policy, lets change alter it, and returns it as stored. Where
+// the node has a newer one by then, change is called again with that.
+func (a *API) UpdatePolicy(ctx context.Context, tenant string, change func(*Policy)) (Policy, error) {
+	for retries := 0; ; retries++ {
+		p, fields, err := a.policy(ctx, tenant, request{method: http.MethodGet})
+		if err != nil {
+			return Policy{}, err
+		}
+		put := request{method: http.MethodPut, body: fields, ifMatch: p.Version.String()}
+		change(&p)
+		p.write(fields)
+		if p, _, err = a.policy(ctx, tenant, put); !errors.Is(err, errConflict) || retries == maxRetries {
+			return p, err
+		}
+	}
+}
+
+// policy also returns all fields of the answer: a PUT resets those that it leaves out, and a
+// newer node may have more than Policy.
+func (a *API) policy(ctx context.Context, tenant string, r request) (p Policy, fields map[string]any, err error) {
+	var text json.RawMessage
+	r.path = "/admin/v1/tenants/" + url.PathEscape(tenant) + "/policy"
+	if err := a.call(ctx, r, &text); err != nil {
+		return p, nil, fmt.Errorf("policy of tenant %.64q: %w", tenant, err)
+	}
+	if p, err = readPolicy(text); err != nil {
+		return Policy{}, nil, fmt.Errorf("%w: %w", ErrProtocol, err)
+	}
+	err = decodeJSON(text, &fields)
+	return p, fields, err
+}
+
+func readPolicy(text []byte) (Policy, error) {
+	j := struct {
+		Policy
+		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval string
+	}{Policy: Policy{LastSeen: true}} // the first release has no such field
+	errs := []error{json.Unmarshal(text, &j), nil, nil}
+	p := j.Policy
+	p.Version, errs[1] = presence.ParseVersion(j.Version)
+	p.Federation, errs[2] = presence.ParseFederation(j.Federation)
+	duration := func(text string) time.Duration {
+		d, err := presence.ParseDuration(text)
+		if text != presence.FormatDuration(0) { // which is not parsed
+			errs = append(errs, err)
+		}
+		return d
+	}
+	p.IdleAfter, p.AwayAfter = duration(j.IdleAfter), duration(j.AwayAfter)
+	p.Grace, p.ChangeInterval = duration(j.Grace), duration(j.ChangeInterval)
+	return p, errors.Join(errs...)
+}
+
+// write puts the policy into the fields that it was read from.
+func (p *Policy) write(fields map[string]any) {
+	fields["org"], fields["privacyMode"], fields["quotas"] = p.Org, p.PrivacyMode, p.Quotas
+	fields["federation"], fields["tenants"] = p.Federation.String(), p.Tenants
+	fields["idleAfter"], fields["awayAfter"] = presence.FormatDuration(p.IdleAfter), presence.FormatDuration(p.AwayAfter)
+	fields["grace"], fields["changeInterval"] = presence.FormatDuration(p.Grace), presence.FormatDuration(p.ChangeInterval)
+	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses the name
+		fields["lastSeen"] = p.LastSeen
+	}
+}

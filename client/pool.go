@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"rollcall/presence"
+)
+
+// pool is what the connections of one client share. Each connection is a Client with an
+// endpoint and a list of its own. The first is the caller's; the others only watch.
+type pool struct {
+	codec   codec
+	http    *http.Client
+	feed    *feed
+	changes chan Presence
+	ctx     context.Context         // of the connections
+	halt    context.CancelCauseFunc // ends them
+	stop    context.CancelFunc      // ends them, and the delivery to the caller
+	wg      sync.WaitGroup
+
+	lists   sync.Mutex // held while users are given to members; taken before a member's mu
+	members []*Client
+}
+
+// start adds a connection. Its end for good is that of all, so that no user
+// goes unwatched without the caller's knowledge.
+func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
+	c := &Client{
+		pool: p, cfg: cfg, gateways: to, first: len(p.members) == 0, wake: make(chan struct{}, 1), over: make(chan struct{}),
+		state: State{Status: Connecting, Since: time.Now()}, moved: make(chan struct{}), home: home, capacity: presence.MaxTargets,
+		session: session{inherits: cfg.named}, watched: map[string]bool{}, latest: map[string]Presence{},
+	}
+	p.members = append(p.members, c)
+	p.wg.Go(func() {
+		defer close(c.over)
+		c.run()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.first || !c.signOut {
+			p.halt(c.state.Err)
+		}
+	})
+	return c
+}
+
+func (p *pool) connections() []*Client {
+	p.lists.Lock()
+	defer p.lists.Unlock()
+	return slices.Clone(p.members)
+}
+
+// grow adds a connection if Config.Connections allows it; c.lists is held. Its endpoint id
+// follows from the first one's, so that a restarted program has the same.
+func (c *Client) grow() bool {
+	if len(c.members) >= c.cfg.Connections || c.ctx.Err() != nil {
+		return false
+	}
+	cfg := c.cfg
+	cfg.Endpoint = fmt.Sprintf("go-%.16x-%d", sha256.Sum256([]byte(cfg.Endpoint)), len(c.members))
+	to, _ := cfg.gateways() // New has read the same
+	c.start(cfg, to, c.homeTenant())
+	return true
+}
+
+// place gives users to the connections that have room, and returns the rest; c.lists is held.
+func (c *Client) place(users []string, w *watchCalls) (rest []string) {
+	for _, m := range c.members {
+		_, users = m.split(users)
+	}
+	for i := 0; len(users) > 0 && (i < len(c.members) || c.grow()); i++ {
+		m := c.members[i]
+		m.mu.Lock()
+		n := min(max(m.capacity-len(m.watched), 0), len(users))
+		m.mu.Unlock()
+		m.addUsers(users[:n], w)
+		users = users[n:]
+	}
+	return users
+}
+
+// split divides users into those that this connection watches and the others.
+func (c *Client) split(users []string) (own, others []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, u := range users {
+		if name, _ := canonical(u, c.home); c.watched[name] {
+			own = append(own, u)
+		} else {
+			others = append(others, u)
+		}
+	}
+	return own, others
+}
+
+func (c *Client) homeTenant() presence.TenantID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.home
+}

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"rollcall/messages"
+)
+
+// A caller's request about a user that has moved is sent again after 0.1, 0.2 .. 3.2 s.
+const (
+	maxRetries = 6
+	firstRetry = 100 * time.Millisecond
+)
+
+// retryIn is the wait after a refusal, when the request was sent again so often.
+func retryIn(err error, retries int) time.Duration {
+	return max(messages.ErrorOf(err).RetryAfter, firstRetry<<retries)
+}
+
+// sleep is false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// again puts off a refused call, and reports whether it has: one of this package's own whenever
+// waiting helps, a caller's when the user has moved; c.mu is held.
+func (c *Client) again(k *call, err error, now time.Time) bool {
+	if err == nil {
+		return false
+	}
+	wait := messages.ErrorOf(err).RetryAfter
+	switch {
+	case k.link && wait <= 0:
+		c.cfg.Log.Warn("a request of the client itself was refused", "error", err)
+		return false
+	case k.link:
+		k.holds = k.frame.GetWatch() != nil && wait <= maxBackoff
+	case errors.Is(err, messages.ErrMoved) && k.retries < maxRetries:
+		wait, k.holds = retryIn(err, k.retries), true
+		k.retries++
+	default:
+		return false
+	}
+	k.sent, k.after = false, now.Add(wait)
+	if k.holds {
+		c.repeatAfter(k)
+	}
+	return true
+}
+
+// repeatAfter makes the later calls due again that k would undo. They get new numbers, so that
+// answers which are under way are ignored.
+func (c *Client) repeatAfter(k *call) {
+	for _, later := range c.calls[slices.Index(c.calls, k)+1:] {
+		if k.overlaps(later) {
+			c.number(later)
+			later.sent = false
+		}
+	}
+}
+
+// overlaps reports whether two calls change the list, or the same kind of source.
+func (k *call) overlaps(other *call) bool {
+	if p := k.frame.GetPublish(); p != nil {
+		return p.Source == other.frame.GetPublish().GetSource()
+	}
+	return k.frame.GetWatch() != nil && other.frame.GetWatch() != nil
+}
