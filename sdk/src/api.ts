@@ -7,6 +7,7 @@ import { Tokens } from './tokens.js';
 import { nameOf, parts } from './users.js';
 
 const READ = 650; // users in one request
+const NAMED = 60; // users in a URL; of more, the others' changes are left out here
 const LATEST = 30_000; // ms that a request waits in all before its refusal is told
 const SPREAD = 100; // ms more at most with each try, so that requests which were refused together come back apart
 
@@ -74,26 +75,28 @@ export class Api {
   }
 
   /**
-   * Every visible change of the tenant, for an application: from now on, from `after`, or from the oldest kept with
+   * Every visible change of the tenant or of its `users`, for an application: from now on, from `after`, or from the oldest kept with
    * `after: 'start'`. It goes on over lost connections; it ends with the error `resync` where changes may be missing.
    */
-  async *changes({ after, signal }: { after?: string; signal?: AbortSignal } = {}): AsyncGenerator<FeedChange, void> {
+  async *changes({ users, after, signal }: { users?: readonly string[]; after?: string; signal?: AbortSignal } = {}): AsyncGenerator<FeedChange, void> {
+    const names = users && new Set(users.map((user) => nameOf(user)));
+    if (users?.some((user) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed are named without a tenant' });
     for (let tries = 0; !signal?.aborted; ) {
       try {
-        const query = new URLSearchParams({ follow: 'true', ...(after && { after }) });
+        const query = new URLSearchParams({ follow: 'true', checkpoints: 'true', ...(after && { after }) });
+        if (names && names.size <= NAMED) for (const name of names) query.append('user', name);
         const answer = await this.#once('GET', `/v1/changes?${query}`, undefined, signal);
         for await (const line of lines(answer.body!)) {
           tries = 0;
           if (line.error) throw new PresenceError(line.error);
           after = line.token;
-          yield line;
+          if (line.item && (!names || names.has(line.item.user))) yield line as FeedChange;
         }
       } catch (err) {
         if (signal?.aborted) return;
         const { code, retryAfterMs = 0 } = errorOf(err, 'no_answer');
         if (code === 'token_expired') this.#tokens.spend();
         else if (code !== 'no_answer' && !retryAfterMs && code !== 'moved') throw err;
-        if (code === 'no_answer' && !after) after = undefined;
         await pause(Math.max(retryAfterMs, backoff(tries++)), signal);
       }
     }
@@ -143,7 +146,7 @@ export class Api {
   }
 }
 
-type Line = FeedChange & { error?: Failure };
+type Line = Partial<FeedChange> & { error?: Failure };
 
 async function* lines(body: ReadableStream<Uint8Array>): AsyncGenerator<Line, void> {
   const reader = body.getReader();

@@ -87,6 +87,20 @@ test('follows the changes of the tenant as an application', async () => {
   assert.equal((await end).done, true);
 });
 
+test('an application watches and follows some users', async () => {
+  const bot = client('bot', { token: () => node.token('--app') });
+  bot.watch(ids.carol, () => {});
+  for (const user of [ids.bob, ids.carol]) await bot.publish({ source: 'note', note: 'by the bot', user });
+  await until(() => bot.get(ids.carol)?.note?.content === 'by the bot');
+  for (const others of [0, 500]) {
+    const users = [ids.carol, ...Array.from({ length: others }, (_, i) => `8:other${i}`)];
+    for await (const { item } of bot.api.changes({ users, after: 'start' })) {
+      assert.equal(item.user, ids.carol);
+      if (item.note?.content === 'by the bot') break;
+    }
+  }
+});
+
 test('goes on at another node when its own goes away', async () => {
   const [one, two] = await Promise.all([Node.start('--dev-key', key.file), Node.start('--dev-key', key.file)]);
   try {
