@@ -22,6 +22,7 @@ var layers = map[string]int{
 	"persistence":          3,
 	"messages":             2,
 	"wheel":                2,
+	"tracing":              2,
 	"panics":               2,
 	"presence":             1,
 	"trouter":              1,
@@ -55,6 +56,7 @@ var importRules = []importRule{
 	{paths: []string{"github.com/alecthomas/kong"}, folders: []string{"cmd"}},
 	{paths: []string{"github.com/charmbracelet"}, folders: []string{"cmd", "load/view"}},
 	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd"}},
+	{paths: []string{"go.opentelemetry.io"}, folders: []string{"tracing", "cmd/serve"}, everyTest: true},
 	{paths: []string{"github.com/HdrHistogram"}, folders: []string{"load/measure"}},
 	{paths: []string{"github.com/cockroachdb/datadriven"}, inTests: []string{"replication/protocol"}},
 	{

@@ -10,6 +10,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/tracing"
 )
 
 // Snapshot is one user's presence as a viewer may see it. Version is 0 where
@@ -32,7 +33,9 @@ const retries = 3
 // limits. received is when the front end got it, for the latency histogram.
 // Errors are *messages.Error.
 func (s *System) Publish(ctx context.Context, u presence.UserID, p Publish) (Snapshot, error) {
+	s.tracePublish(ctx, u, &p)
 	a, err := ask[*messages.Published](ctx, s, cluster.User(u), p.message())
+	endSpan(p.span, a, err)
 	if err == nil {
 		err = a.Error.Err()
 	}
@@ -57,11 +60,13 @@ type Publish struct {
 	id          uint64            // rises per device and gateway
 	republished bool              // said before: it counts only if the device has no session, or an older one than said
 	session     *publishedSession // the session that this publishes or renews, as its endpoint knows it
+	span        *tracing.Span
 }
 
 func (p *Publish) message() *messages.Publish {
 	m := &messages.Publish{
 		Device: p.Device, Received: p.Received.UnixNano(), Gateway: p.gateway, Attached: p.attached, Id: p.id, Again: p.republished,
+		Trace: p.span.ID(),
 	}
 	if p.session != nil {
 		m.Stamp, m.StampNode = uint64(p.session.stamp.Version), p.session.stamp.Node

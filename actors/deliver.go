@@ -24,7 +24,7 @@ func (t *endpoints) deliver(gateway string, u *Update, to []uint32) {
 	}
 	t.sys.node.Notify(gateway, &messages.Notify{
 		Publisher: messages.FromUser(u.Publisher), Version: uint64(u.Version),
-		State: state, Endpoints: to, Received: u.received,
+		State: state, Endpoints: to, Received: u.received, Due: u.due, Trace: u.trace,
 	})
 }
 
@@ -56,7 +56,7 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 	}
 	t.fanOut(&Update{
 		Publisher: publisher, Version: presence.Version(n.Version),
-		State: messages.ToState(&state), received: n.Received,
+		State: messages.ToState(&state), cause: cause{n.Received, n.Trace}, due: n.Due,
 	}, n.Endpoints)
 }
 
@@ -64,6 +64,10 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 // full is told by a flag that it has to catch up.
 func (t *endpoints) fanOut(u *Update, to []uint32) {
 	u.of = t.sys.watchedUsers.onVersion(u.Publisher, u.Version)
+	if u.trace != "" {
+		u.span = t.sys.tracer.Child(u.trace, spanDeliver, t.sys.now())
+		u.span.SetInt("rollcall.watchers", len(to))
+	}
 	for len(to) > relaySize {
 		chunk := to[:relaySize]
 		t.sys.node.Go(func() { t.post(u, u.Publisher, chunk) })

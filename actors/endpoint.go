@@ -47,6 +47,7 @@ type endpoint struct {
 	limits  *trouter.Limits
 	queue   trouter.Queue[*Update]
 	counted counted
+	due     int64 // of the first update that the coming write has; 0: none, or it has waited for the client
 	timer   wheel.Timer
 }
 
@@ -185,6 +186,9 @@ func (e *endpoint) onUpdate(u *Update) {
 		return
 	}
 	w.setVersion(u.Version)
+	if e.due == 0 {
+		e.due = u.due
+	}
 	e.queue.Put(trouter.Item[*Update]{
 		Publisher: u.of.number, Version: uint64(u.Version), Size: u.size(), Value: u,
 	}, e.sys.now(), e.limits)
@@ -214,6 +218,7 @@ func (e *endpoint) settle() {
 		e.mailbox.Flush()
 		return
 	}
+	e.due = 0
 	e.arm(now)
 }
 
@@ -229,10 +234,15 @@ func (e *endpoint) flush() {
 			e.sys.metrics.batches.Inc()
 			e.sys.metrics.deliveries.Add(float64(len(b.Items)))
 			e.send(b)
+			if e.due != 0 {
+				e.sys.metrics.delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9) // by two nodes' clocks
+				e.due = 0
+			}
 		}
 		e.client.conn.Flush()
 		e.client.unwritten = false
 	}
+	e.due = 0
 	e.count()
 	e.arm(now)
 }
@@ -255,6 +265,7 @@ func (e *endpoint) send(b trouter.Batch[*Update]) {
 	updates := make([]*Update, len(b.Items))
 	for i := range b.Items {
 		updates[i] = b.Items[i].Value
+		updates[i].span.End()
 	}
 	e.client.conn.SendBatch(b.Seq, updates)
 	e.client.unwritten = true

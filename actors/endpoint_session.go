@@ -144,6 +144,7 @@ func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
 	e := d.endpoint
 	if len(d.queue.waiting) >= maxPublishes {
 		d.onOutcome(publishDone{said: p.session, refused: !p.republished})
+		p.span.Fail(messages.ErrOverloaded.Code)
 		done(nil, messages.ErrOverloaded.With("too many publishes of this endpoint wait for an answer"))
 		return
 	}
@@ -154,6 +155,7 @@ func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
 		d.queue.busy = true
 		e.sys.node.Ask(cluster.User(e.key.User), p.message(), RequestTimeout, func(a any, err error) {
 			answer, _ := a.(*messages.Published)
+			endSpan(p.span, answer, err)
 			done(answer, err)
 			e.mailbox.PostOwn(p.outcome(answer, err))
 		})

@@ -67,6 +67,7 @@ func (l *Link) Key() EndpointKey { return l.endpoint.key }
 // Publish sends a publish of the endpoint's own user; the answer goes over the
 // connection under id.
 func (l *Link) Publish(id uint64, p Publish) error {
+	l.endpoint.sys.tracePublish(context.Background(), l.endpoint.key.User, &p)
 	return l.endpoint.mailbox.Post(&publish{epoch: l.epoch, id: id, Publish: p})
 }
 
@@ -77,6 +78,7 @@ func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
 		err       error
 	}
 	got := make(chan answer, 1)
+	l.endpoint.sys.tracePublish(ctx, l.endpoint.key.User, &p)
 	err := l.endpoint.mailbox.Post(&publish{Publish: p, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
 	if err != nil {
 		return Snapshot{}, err

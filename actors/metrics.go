@@ -7,7 +7,7 @@ type metrics struct {
 	publishes, visible, deliveries, batches, acks, resends prometheus.Counter
 	stale, resyncs, dropped, storeErrors, stalls           prometheus.Counter
 	publisherFull, clockAhead, slow, panics                prometheus.Counter
-	committed, acknowledged                                prometheus.Histogram
+	committed, delivered, acknowledged                     prometheus.Histogram
 	connected, endpoints                                   prometheus.Gauge
 	queued, inFlight                                       prometheus.Gauge
 }
@@ -47,7 +47,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		panics:        counter("request_panics_total", "Requests of other nodes, and moves of users, that ended in a panic: bugs."),
 		slow:          counter("slow_clients_total", "Connections closed because the client was too slow."),
 		committed:     histogram("publish_commit_seconds", "From a publish's arrival to its commit."),
-		acknowledged:  histogram("publish_ack_seconds", "From a publish's arrival to a watcher's acknowledgement."),
+		acknowledged:  histogram("publish_ack_seconds", "From a publish's arrival to a watcher's acknowledgement, with pacing and the client's own delay."),
+		delivered:     histogram("publish_delivery_seconds", "From a publish's arrival to the write to a watcher, once for each write. Pacing and waiting for the client are left out."),
 		connected:     gauge("connections", "Client connections."),
 		endpoints:     gauge("endpoints", "Endpoints, connected or within their grace."),
 		queued:        gauge("queue_items", "Items waiting in endpoint queues."),

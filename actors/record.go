@@ -84,7 +84,7 @@ func (r *record) become(l persistence.Loaded, now time.Time) {
 	r.clock.Observe(max(r.Newest(), r.version))
 	u.watchers.recheck()
 	if r.version > before {
-		u.watchers.announce(0)
+		u.watchers.announce(cause{})
 	}
 }
 

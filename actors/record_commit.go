@@ -10,6 +10,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
+	"rollcall/tracing"
 )
 
 // pendingCommit is one commit and everybody who waits for it. While one is under way
@@ -26,12 +27,13 @@ type pendingCommit struct {
 	announceAlways bool  // announced even if it looks the same
 	wholeRecord    bool  // elements has all of the record
 	byTime         bool  // it stores what time has changed, nothing that somebody has said
-	receivedAt     int64 // unix ns of the oldest publish in it
+	cause          cause // the oldest publish in it
 }
 
 type waiter struct {
 	sender   *actor.PID
 	received int64
+	span     *tracing.Span
 	stamp    presence.Stamp // of the device's session, if an endpoint waits
 }
 
@@ -53,7 +55,7 @@ func (r *record) unchanged(ctx actor.Context, m *messages.Publish, w waiter) {
 	case r.pending != nil:
 		r.pending.waiters = append(r.pending.waiters, w)
 	default:
-		r.user.answer(ctx, w.sender, w.answer(r.version, r.state, 0))
+		r.user.answerPublish(ctx, w, w.answer(r.version, r.state, 0))
 	}
 }
 
@@ -73,8 +75,8 @@ func (r *record) commit(f *pendingCommit) {
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
 		r.queued.byTime = r.queued.byTime && f.byTime
-		if r.queued.receivedAt == 0 {
-			r.queued.receivedAt = f.receivedAt
+		if r.queued.cause.received == 0 {
+			r.queued.cause = f.cause
 		}
 		return
 	}
@@ -115,7 +117,7 @@ func (r *record) onCommitted(ctx actor.Context, m commitDone) {
 	}
 	if f.announced {
 		u.sys.metrics.visible.Inc()
-		u.watchers.announce(f.receivedAt)
+		u.watchers.announce(f.cause)
 	}
 	if next := r.queued; next != nil {
 		r.queued = nil
@@ -133,7 +135,7 @@ func (r *record) acknowledge(ctx actor.Context, f *pendingCommit, copies int) {
 		if w.received > 0 {
 			u.sys.metrics.committed.Observe(now.Sub(time.Unix(0, w.received)).Seconds())
 		}
-		u.answer(ctx, w.sender, w.answer(f.version, f.state, copies))
+		u.answerPublish(ctx, w, w.answer(f.version, f.state, copies))
 	}
 }
 
@@ -156,7 +158,7 @@ func (r *record) undo(ctx actor.Context, f *pendingCommit, err error) {
 	}
 	refusal := &messages.Published{Error: messages.StatusOf(persistence.ClientError(err))}
 	for _, w := range waiters {
-		u.answer(ctx, w.sender, refusal)
+		u.answerPublish(ctx, w, refusal)
 	}
 	u.sys.wheel.Stop(&u.timer)
 	u.load(loading{afterFailure: true})

@@ -68,7 +68,7 @@ func (r *record) follow(c persistence.Commit, now time.Time) {
 		return // settle says what both have said
 	}
 	r.state, r.version = c.State, c.Version
-	r.user.watchers.announce(0)
+	r.user.watchers.announce(cause{})
 }
 
 // refreshed merges the record as the store and other nodes have it. A process that was stopped

@@ -16,11 +16,12 @@ import (
 	"rollcall/panics"
 	"rollcall/presence"
 	"rollcall/replication"
+	"rollcall/tracing"
 	"rollcall/trouter"
 	"rollcall/wheel"
 )
 
-// Config of a System. All fields but Joining, Copies and Fatal are required.
+// Config of a System. All fields but Joining, Copies, Tracer and Fatal are required.
 type Config struct {
 	Self       topology.Member // this node: id, incarnation and roles
 	Joining    bool            // serves nothing before the first list of members
@@ -31,6 +32,7 @@ type Config struct {
 	Wheel      *wheel.Wheel
 	Now        func() time.Time
 	Registerer prometheus.Registerer
+	Tracer     *tracing.Tracer
 	Limits     trouter.Limits
 	Fatal      func(error) // ends the process in order; nil: a panic does it
 }
@@ -49,6 +51,7 @@ type System struct {
 	now          func() time.Time
 	limits       trouter.Limits
 	metrics      *metrics
+	tracer       *tracing.Tracer
 	panics       *panics.Log
 	policies     policies
 	policySync   policySync
@@ -72,7 +75,7 @@ func New(c Config) (*System, error) {
 		return nil, err
 	}
 	s := &System{
-		seed: c.Seed, store: c.Store, copies: c.Copies, log: c.Log, wheel: c.Wheel, now: c.Now,
+		seed: c.Seed, store: c.Store, copies: c.Copies, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
 		limits: c.Limits, metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
 	}
 	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)

@@ -5,6 +5,7 @@ import (
 
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/tracing"
 )
 
 // Update is one publisher's state on its way to clients. One is shared by all
@@ -13,10 +14,12 @@ type Update struct {
 	Publisher presence.UserID
 	Version   presence.Version
 	State     presence.State
-	received  int64 // unix ns of the publish that caused it, 0 if none
-	of        *watchedUser
-	renders   [4]render
-	wire      render
+	cause
+	due     int64         // received, plus the time for which pacing has held it back; 0: not known
+	span    *tracing.Span // of its delivery by this gateway
+	of      *watchedUser
+	renders [4]render
+	wire    render
 }
 
 // render is nil until it is needed.

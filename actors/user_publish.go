@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -17,9 +18,10 @@ const LeaseTime = 60 * time.Second
 // onPublish merges what a source says. The answer comes when it is stored.
 func (u *user) onPublish(ctx actor.Context, m *messages.Publish, sender *actor.PID) {
 	now := u.sys.now()
+	w := waiter{sender: sender, span: u.sys.tracer.Child(m.Trace, spanCommit, now)}
 	v := u.devices.judge(m, now)
 	if v == repeatedPublish {
-		u.record.unchanged(ctx, m, waiter{sender: sender})
+		u.record.unchanged(ctx, m, w)
 		return
 	}
 	ms, err := mutations(m)
@@ -38,23 +40,29 @@ func (u *user) onPublish(ctx actor.Context, m *messages.Publish, sender *actor.P
 		changed, err = u.record.apply(m, ms, v, now)
 	}
 	if err != nil {
-		u.answer(ctx, sender, &messages.Published{Error: messages.StatusOf(persistence.ClientError(err))})
+		u.answerPublish(ctx, w, &messages.Published{Error: messages.StatusOf(persistence.ClientError(err))})
 		return
 	}
 	u.devices.note(m)
-	w := waiter{sender: sender, received: m.Received}
+	w.received = m.Received
 	if m.Gateway != "" {
 		w.stamp = u.record.stampOf(m.Device)
 	}
 	if len(changed) > 0 {
 		changed = append(changed, u.record.endSurplus(now)...)
 		u.record.commit(&pendingCommit{
-			waiters: []waiter{w}, elements: changed, blocks: blocksOf(changed), replaced: replaced, receivedAt: m.Received,
+			waiters: []waiter{w}, elements: changed, blocks: blocksOf(changed), replaced: replaced,
+			cause: cause{received: m.Received, trace: cmp.Or(w.span.ID(), m.Trace)},
 		})
 	} else {
 		u.record.unchanged(ctx, m, w)
 	}
 	u.record.settle(now)
+}
+
+func (u *user) answerPublish(ctx actor.Context, w waiter, a *messages.Published) {
+	endSpan(w.span, a, nil)
+	u.answer(ctx, w.sender, a)
 }
 
 func mutations(m *messages.Publish) ([]presence.Mutation, error) {

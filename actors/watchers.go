@@ -1,7 +1,9 @@
 package actors
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -233,13 +235,22 @@ func (w *watchers) count() (n int) {
 }
 
 // fanOut sends the committed state to everybody who may see it: one update per
-// gateway, whatever the number of its endpoints.
-func (w *watchers) fanOut(received int64) {
+// gateway, whatever the number of its endpoints. held is how long pacing has kept it.
+func (w *watchers) fanOut(c cause, held time.Duration) {
 	u := w.user
 	if u.record.version > w.deferred {
 		w.deferred = 0
 	}
-	up := &Update{Publisher: u.id, Version: u.record.version, State: u.record.state.Public(), received: received}
+	up := &Update{Publisher: u.id, Version: u.record.version, State: u.record.state.Public(), cause: c}
+	if c.received > 0 {
+		up.due = c.received + int64(held)
+	}
+	if c.trace != "" {
+		span := u.sys.tracer.Child(c.trace, spanFanOut, u.sys.now().Add(-held))
+		defer span.End()
+		span.SetInt("rollcall.held_ms", int(held.Milliseconds()))
+		up.trace = cmp.Or(span.ID(), c.trace)
+	}
 	for i := range w.gateways {
 		g := &w.gateways[i]
 		to := make([]uint32, 0, len(g.watchers))

@@ -12,23 +12,24 @@ import (
 // pacing holds back the announcements of a user that changes all the time.
 type pacing struct {
 	paceTimer
-	tokens   paceBucket
-	waiting  bool
-	received int64
-	urgent   bool // an urgent state went out ahead of its turn, and no other has had one since
+	tokens  paceBucket
+	waiting bool
+	urgent  bool  // an urgent state went out ahead of its turn, and no other has had one since
+	cause   cause // of the oldest change that waits
+	since   int64 // unix ns, from when it does
 }
 
 // announce fans out at once unless the user has changed too often; then the
 // newest state goes out when its turn comes. A call or do-not-disturb that
 // comes up in the meantime does not wait.
-func (w *watchers) announce(received int64) {
+func (w *watchers) announce(c cause) {
 	u := w.user
 	if len(w.gateways) == 0 {
 		return
 	}
 	every := w.interval()
 	if every == 0 {
-		w.fanOut(received)
+		w.fanOut(c, 0)
 		return
 	}
 	if w.pace == nil {
@@ -40,11 +41,11 @@ func (w *watchers) announce(received int64) {
 	if ok || ahead {
 		p.urgent = ahead
 		p.release(u.sys.wheel)
-		w.fanOut(received)
+		w.fanOut(c, 0)
 		return
 	}
 	if !p.waiting {
-		p.waiting, p.received = true, received
+		p.waiting, p.cause, p.since = true, c, u.sys.now().UnixNano()
 		u.sys.wheel.Schedule(&p.timer, u.sys.now().Add(wait))
 	}
 }
@@ -68,7 +69,7 @@ func (w *watchers) onPaceTick() {
 		return
 	}
 	p.waiting, p.urgent = false, false
-	w.fanOut(p.received)
+	w.fanOut(p.cause, time.Duration(u.sys.now().UnixNano()-p.since))
 }
 
 // slowInterval is the least time between two fan-outs of a user with very many

@@ -33,12 +33,17 @@ type admission struct {
 	older    topology.Member   // one of these
 	since    time.Time         // when the first list came
 	admitted bool              // members were admitted: this node takes part
-	warned   string            // name of the member that was warned of last
+	warned   string            // name of the older member that was warned of last
+
+	unreached map[string]time.Time // by a member's name, when to warn of it; zero: that was done
 }
 
 // meetTime is how long a node that joins waits for all members before it goes on
 // with those that it has reached.
 const meetTime = 3 * time.Second
+
+// reachTime is how long the first connection to a member may take before it is worth a warning.
+const reachTime = 10 * time.Second
 
 var (
 	errMeeting = errors.New("the node meets the other members of its cluster")
@@ -102,6 +107,7 @@ func (a *admission) run(ctx context.Context, c peersView) {
 		select {
 		case <-a.kick:
 		case <-tick.C:
+			a.warn(c.reached)
 			if a.ready() == nil {
 				continue
 			}
@@ -135,7 +141,6 @@ func (a *admission) admit(list []topology.Member, c *peersView) ([]topology.Memb
 		return nil, false
 	}
 	a.admitted = true
-	a.warn(list, c.reached)
 	return admitted, true
 }
 
@@ -150,13 +155,24 @@ func (a *admission) mustWait(all int, admitted []topology.Member, c *peersView) 
 	return len(admitted) < all && len(admitted) == 1 || timed < all && a.now().Sub(a.since) < meetTime
 }
 
-// warn names a member that was not reached, once.
-func (a *admission) warn(list []topology.Member, reached func(string) bool) {
-	for _, m := range list {
-		if m.ID != a.self && !reached(m.ID) && a.warned != m.Name() {
-			a.warned = m.Name()
+// warn names each member that has not been reached within reachTime, once.
+func (a *admission) warn(reached func(string) bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before := a.unreached
+	a.unreached = map[string]time.Time{}
+	for _, m := range a.list {
+		if m.ID == a.self || reached(m.ID) {
+			continue
+		}
+		due, known := before[m.Name()]
+		if !known {
+			due = a.now().Add(reachTime)
+		} else if !due.IsZero() && !a.now().Before(due) {
+			due = time.Time{}
 			a.log.Warn("a member takes no part before its data port is reached", "id", m.ID, "addr", m.Addr)
 		}
+		a.unreached[m.Name()] = due
 	}
 }
 

@@ -166,6 +166,7 @@ type Publish struct {
 	Again         bool                   `protobuf:"varint,7,opt,name=again,proto3" json:"again,omitempty"`       // said before: it counts only if the device has no session, or one older than the stamp
 	Stamp         uint64                 `protobuf:"fixed64,8,opt,name=stamp,proto3" json:"stamp,omitempty"`      // of the session that the device's endpoint knows to be stored; 0: of none
 	StampNode     uint64                 `protobuf:"fixed64,9,opt,name=stamp_node,json=stampNode,proto3" json:"stamp_node,omitempty"`
+	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"` // W3C traceparent; empty: it is not traced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +262,13 @@ func (x *Publish) GetStampNode() uint64 {
 		return x.StampNode
 	}
 	return 0
+}
+
+func (x *Publish) GetTrace() string {
+	if x != nil {
+		return x.Trace
+	}
+	return ""
 }
 
 type Published struct {
@@ -1446,6 +1454,8 @@ type Notify struct {
 	Endpoints     []uint32               `protobuf:"varint,4,rep,packed,name=endpoints,proto3" json:"endpoints,omitempty"`
 	Received      int64                  `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"` // unix ns when the publish that caused it came in, 0 if by time
 	Released      bool                   `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"` // no state: the owner's list of endpoints is gone, register again
+	Due           int64                  `protobuf:"varint,8,opt,name=due,proto3" json:"due,omitempty"`           // received, plus the time for which pacing has held the state back; 0: not known
+	Trace         string                 `protobuf:"bytes,9,opt,name=trace,proto3" json:"trace,omitempty"`        // W3C traceparent; empty: it is not traced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1520,6 +1530,20 @@ func (x *Notify) GetReleased() bool {
 		return x.Released
 	}
 	return false
+}
+
+func (x *Notify) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *Notify) GetTrace() string {
+	if x != nil {
+		return x.Trace
+	}
+	return ""
 }
 
 // Routed carries one message to a virtual actor or to a node itself, or an
@@ -2841,7 +2865,7 @@ const file_node_proto_rawDesc = "" +
 	"\aelement\x18\x02 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12\x1d\n" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
-	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\x83\x02\n" +
+	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\x99\x02\n" +
 	"\aPublish\x123\n" +
 	"\tmutations\x18\x01 \x03(\v2\x15.rollcall.v1.MutationR\tmutations\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -2852,7 +2876,9 @@ const file_node_proto_rawDesc = "" +
 	"\x05again\x18\a \x01(\bR\x05again\x12\x14\n" +
 	"\x05stamp\x18\b \x01(\x06R\x05stamp\x12\x1d\n" +
 	"\n" +
-	"stamp_node\x18\t \x01(\x06R\tstampNode\"\xc7\x01\n" +
+	"stamp_node\x18\t \x01(\x06R\tstampNode\x12\x14\n" +
+	"\x05trace\x18\n" +
+	" \x01(\tR\x05trace\"\xc7\x01\n" +
 	"\tPublished\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12(\n" +
@@ -2934,14 +2960,16 @@ const file_node_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"c\n" +
 	"\tPolicySet\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12+\n" +
-	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\xc3\x01\n" +
+	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\xeb\x01\n" +
 	"\x06Notify\x12/\n" +
 	"\tpublisher\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\tpublisher\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\fR\x05state\x12 \n" +
 	"\tendpoints\x18\x04 \x03(\rB\x02\x10\x01R\tendpoints\x12\x1a\n" +
 	"\breceived\x18\x06 \x01(\x03R\breceived\x12\x1a\n" +
-	"\breleased\x18\a \x01(\bR\breleased\"\xa6\x02\n" +
+	"\breleased\x18\a \x01(\bR\breleased\x12\x10\n" +
+	"\x03due\x18\b \x01(\x03R\x03due\x12\x14\n" +
+	"\x05trace\x18\t \x01(\tR\x05trace\"\xa6\x02\n" +
 	"\x06Routed\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n" +

@@ -39,6 +39,8 @@ type guard struct {
 	store   *Store
 	low     atomic.Bool
 	tables  atomic.Int64
+	free    atomic.Uint64 // bytes, as seen last
+	limit   atomic.Uint64 // free bytes below which commits are refused
 	ballast string
 	held    bool // the ballast lies on the disk; only the guard's goroutine looks
 }
@@ -91,6 +93,8 @@ func (g *guard) check() {
 		return
 	}
 	limit := lowLimit(total)
+	g.free.Store(free)
+	g.limit.Store(limit)
 	switch {
 	case free < limit:
 		g.set(true, "free", free, "limit", limit)

@@ -45,7 +45,9 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 func (m *metrics) publish(s *Store) error {
 	return m.register(m.commits, m.failures, m.refused, m.loads, m.aside, m.panics, m.batches, m.seconds,
 		gauge("queued", "Commits waiting for the writer.", func() float64 { return float64(s.writer.depth()) }),
-		gauge("writable", "1 while commits are taken.", func() float64 { return truth(s.Writable()) }),
+		gauge("writable", "1 while commits are taken, 0 while the disk is full.", func() float64 { return truth(s.Writable()) }),
+		gauge("disk_free_bytes", "Free space on the disk of the data directory.", func() float64 { return float64(s.guard.free.Load()) }),
+		gauge("disk_min_free_bytes", "Free space below which commits are refused.", func() float64 { return float64(s.guard.limit.Load()) }),
 		gauge("feed_bytes", "Bytes of change feed kept, about.", func() float64 {
 			total, _ := s.feeds.sizes()
 			return float64(total)

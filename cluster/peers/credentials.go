@@ -37,8 +37,9 @@ type Credentials struct {
 }
 
 type material struct {
-	authority   *x509.CertPool
-	certificate tls.Certificate
+	authority       *x509.CertPool
+	authorityExpiry time.Time
+	certificate     tls.Certificate
 }
 
 // maxSecret bounds each file.
@@ -143,9 +144,11 @@ func (c *Credentials) parse(f secretFiles) (*material, error) {
 		return nil, fmt.Errorf("peers: node.pem in %s: %w", c.dir, err)
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
-		if err := c.verify(m, chain, use); err != nil {
+		chains, err := c.verify(m, chain, use)
+		if err != nil {
 			return nil, fmt.Errorf("peers: node.pem in %s would be refused by other nodes: %w", c.dir, err)
 		}
+		m.authorityExpiry = authorityExpiry(chains)
 	}
 	return m, nil
 }
@@ -162,33 +165,34 @@ func certificates(raw [][]byte) (chain []*x509.Certificate, err error) {
 }
 
 // verify checks a peer's chain, leaf first, and that it names the cluster.
-func (c *Credentials) verify(m *material, chain []*x509.Certificate, use x509.ExtKeyUsage) error {
+func (c *Credentials) verify(m *material, chain []*x509.Certificate, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return errors.New("no certificate was shown")
+		return nil, errors.New("no certificate was shown")
 	}
 	between := x509.NewCertPool()
 	for _, cert := range chain[1:] {
 		between.AddCert(cert)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{
+	chains, err := chain[0].Verify(x509.VerifyOptions{
 		Roots: m.authority, Intermediates: between, CurrentTime: c.now(), KeyUsages: []x509.ExtKeyUsage{use},
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, u := range chain[0].URIs {
 		if u.String() == c.identity {
-			return nil
+			return chains, nil
 		}
 	}
-	return fmt.Errorf("the certificate does not name %s", c.identity)
+	return nil, fmt.Errorf("the certificate does not name %s", c.identity)
 }
 
 // transport is TLS 1.3 with certificates on both sides, for either end.
 func (c *Credentials) transport() credentials.TransportCredentials {
 	check := func(use x509.ExtKeyUsage) func(tls.ConnectionState) error {
 		return func(s tls.ConnectionState) error {
-			return c.verify(c.current.Load(), s.PeerCertificates, use)
+			_, err := c.verify(c.current.Load(), s.PeerCertificates, use)
+			return err
 		}
 	}
 	return credentials.NewTLS(&tls.Config{

@@ -138,6 +138,9 @@ func Start(c Config) (*Peers, error) {
 	p.config.Self.Addr = t.addr
 	p.transport = t
 	p.metrics.register(c.Registerer)
+	if c.Credentials != nil {
+		c.Credentials.register(c.Registerer)
+	}
 	return p, nil
 }
 

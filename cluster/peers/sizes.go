@@ -27,7 +27,7 @@ func routedSize(r *messages.Routed) int {
 }
 
 func notifySize(n *messages.Notify) int {
-	return 96 + len(n.Publisher.GetTenant()) + len(n.Publisher.GetMri()) + len(n.State) + 5*len(n.Endpoints)
+	return 96 + len(n.Publisher.GetTenant()) + len(n.Publisher.GetMri()) + len(n.State) + len(n.Trace) + 5*len(n.Endpoints)
 }
 
 // countItems counts the messages in an encoded envelope before anything is made

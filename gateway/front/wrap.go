@@ -27,6 +27,9 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 		began := time.Now()
 		rec := &recorder{ResponseWriter: w, upgrade: r.Header.Get("Upgrade") != ""}
 		id := requestID(rec, r)
+		if parent := r.Header.Get("Traceparent"); parent != "" {
+			r = r.WithContext(f.Actors.WithTraceParent(r.Context(), parent))
+		}
 		defer func() {
 			if v := recover(); v != nil {
 				f.panicked(rec, id, v)
@@ -166,6 +169,12 @@ func (w *recorder) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		w.status = http.StatusOK
 	}
 	return c, rw, err
+}
+
+// FlushError is for http.ResponseController: an answer that is flushed is a stream.
+func (w *recorder) FlushError() error {
+	w.opened = w.answered()
+	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
 // Unwrap is for http.ResponseController.

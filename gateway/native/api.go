@@ -22,6 +22,7 @@ type API struct {
 	feed    *changefeed.Server
 	sockets *wsconn.Config
 	mux     *http.ServeMux
+	closes  closes
 	tickets tickets
 
 	ctx    context.Context // ends with Close
@@ -40,6 +41,7 @@ type closer interface{ goAway(h actors.Hint) }
 // New makes the surface; Close ends its connections.
 func New(f *front.Front, feed *changefeed.Server) *API {
 	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[closer]struct{})}
+	a.closes = newCloses(f.Registerer)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,

@@ -80,7 +80,7 @@ func (s *stream) serve() {
 			s.link.Closed()
 		}
 	}()
-	_ = s.ws.Serve(s.onMessage) // why it ended concerns the client, who was told
+	s.api.closes.count(s.ws.Serve(s.onMessage))
 }
 
 // received holds frames for reuse: nothing keeps one after it was handled.

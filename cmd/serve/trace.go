@@ -1,0 +1,64 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/go-logr/logr"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+
+	"rollcall/cluster/ratelog"
+	"rollcall/tracing"
+)
+
+// TraceFlags say where traces go.
+type TraceFlags struct {
+	OTLPEndpoint string  `name:"otlp-endpoint" placeholder:"URL" help:"OpenTelemetry collector that gets traces of publishes by OTLP over HTTP, as http://localhost:4318. Empty: no tracing."`
+	TraceRatio   float64 `default:"1" help:"Share of publishes that are traced, from 0 to 1. A request with a traceparent header decides for itself."`
+}
+
+// collector is the URL that spans are posted to; empty: none.
+func (f TraceFlags) collector() (string, error) {
+	if !(f.TraceRatio >= 0 && f.TraceRatio <= 1) { // also NaN
+		return "", fmt.Errorf("--trace-ratio %v: use a number from 0 to 1, as 0.01 for one publish in a hundred", f.TraceRatio)
+	}
+	text := strings.TrimSpace(f.OTLPEndpoint)
+	if text == "" {
+		return "", nil
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+		return "", errors.New("--otlp-endpoint must be the URL of a collector's HTTP port, as http://localhost:4318")
+	case u.User != nil || u.RawQuery != "":
+		return "", errors.New("--otlp-endpoint takes no password or query: put credentials into OTEL_EXPORTER_OTLP_HEADERS")
+	case u.Path == "" || u.Path == "/":
+		u.Path = "/v1/traces"
+	}
+	return u.String(), nil
+}
+
+// traces makes the exporter, which connects when there is something to send.
+func (f TraceFlags) traces(ctx context.Context, log *slog.Logger) (tracing.Config, error) {
+	to, err := f.collector()
+	if to == "" {
+		return tracing.Config{}, err
+	}
+	// The library has these for the process only, and would write plain lines without.
+	warnings := ratelog.New(log, time.Now)
+	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+		warnings.Warn(to, "spans were not exported: is --otlp-endpoint a collector's HTTP port?", "error", ratelog.Truncate(err.Error()))
+	}))
+	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(to))
+	if err != nil {
+		return tracing.Config{}, fmt.Errorf("--otlp-endpoint: %w", err)
+	}
+	return tracing.Config{Exporter: exporter, Ratio: f.TraceRatio}, nil
+}
