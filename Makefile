@@ -17,6 +17,25 @@ help: ## print this list
 build: ## build the programs of cmd/ into bin/
 	@$(STEP) build go build -o bin/ ./cmd/...
 
+PREFIX ?= /usr/local
+
+.PHONY: install
+install: ## install the program as rollcall, with man page and completions, below PREFIX (/usr/local)
+	@$(STEP) build go build -ldflags '-s -w' -o bin/rollcall ./cmd/node
+	@$(STEP) install tools/stage bin/rollcall "$(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))"
+
+.PHONY: packages
+packages: ## archives, deb, rpm, images and the chart into dist/; PLATFORMS=linux/amd64 for one platform
+	@$(STEP) packages tools/packages dist
+
+.PHONY: deploy-test
+deploy-test: ## this machine's packages, the image, the chart and the compose file; most of it needs root
+	@$(STEP) deploy-test tools/deploytest
+
+.PHONY: trial
+trial: ## the steps of docs/operations.md with the deb, in a virtual machine; needs root
+	@$(STEP) trial tools/trial
+
 .PHONY: quick
 quick: build vet lint ## the daily round: build, vet, linter, Go tests without the race detector; three minutes, less after small changes
 	@$(STEP) test-quick go test -vet=off ./...
@@ -136,7 +155,7 @@ generate-check: $(GENERATORS) ## fail when the generated code is not up to date
 
 .PHONY: clean
 clean: ## remove what was built, installed and printed by tests; keeps Go's own caches
-	rm -rf bin e2e/node_modules e2e/test-results sdk/dist sdk/node_modules tools/node_modules
+	rm -rf bin dist e2e/node_modules e2e/test-results sdk/dist sdk/node_modules tools/node_modules
 
 # Tools: built or installed only when missing or when their pins changed.
 

@@ -11,6 +11,7 @@ import (
 // A folder's sub-packages belong to it unless they have a line of their own.
 var layers = map[string]int{
 	"cmd":                  9,
+	"deploy":               10,
 	"clustertest":          8,
 	"load":                 8,
 	"gateway":              7,
@@ -55,7 +56,7 @@ var importRules = []importRule{
 	{paths: []string{"net/http"}, folders: []string{"gateway", "client", "web", "load", "cmd"}, everyTest: true},
 	{paths: []string{"github.com/alecthomas/kong"}, folders: []string{"cmd"}},
 	{paths: []string{"github.com/charmbracelet"}, folders: []string{"cmd", "load/view"}},
-	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd"}},
+	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd", "deploy"}},
 	{paths: []string{"go.opentelemetry.io"}, folders: []string{"tracing", "cmd/serve"}, everyTest: true},
 	{paths: []string{"github.com/HdrHistogram"}, folders: []string{"load/measure"}},
 	{paths: []string{"github.com/cockroachdb/datadriven"}, inTests: []string{"replication/protocol"}},

@@ -1,0 +1,85 @@
+//go:build linux
+
+package deploy_test
+
+import (
+	"strings"
+	"testing"
+)
+
+const required = "image.repository=rollcall,config.issuer=https://login.example.com,config.audience=" + audience +
+	",config.public-url=http://presence.example.com"
+
+func template(t *testing.T, values string) []string {
+	return []string{"helm", "template", "rollcall", built(t, ".tgz"), "--set", required, "--set", values}
+}
+
+// render returns the chart's objects by kind/name.
+func render(t *testing.T, values string) map[string]doc {
+	objects := map[string]doc{}
+	for text := range strings.SplitSeq(run(t, template(t, values)...), "\n---\n") {
+		d := parse(t, text)
+		objects[d.text("kind")+"/"+d.text("metadata.name")] = d
+	}
+	return objects
+}
+
+func TestChart(t *testing.T) {
+	begin(t)
+	run(t, "helm", "lint", "--strict", built(t, ".tgz"), "--set", required)
+	objects := render(t, "podMonitor.enabled=true,drain.timeoutSeconds=100")
+	set := objects["StatefulSet/rollcall"].at("spec")
+	pod := set.at("template.spec")
+	apart := pod.at("affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution").list()[0]
+	for what, selector := range map[string]doc{
+		"set":              set.at("selector.matchLabels"),
+		"anti-affinity":    apart.at("labelSelector.matchLabels"),
+		"service":          objects["Service/rollcall"].at("spec.selector"),
+		"headless service": objects["Service/"+set.text("serviceName")].at("spec.selector"),
+		"budget":           objects["PodDisruptionBudget/rollcall"].at("spec.selector.matchLabels"),
+		"policy":           objects["NetworkPolicy/rollcall"].at("spec.podSelector.matchLabels"),
+		"monitor":          objects["PodMonitor/rollcall"].at("spec.selector.matchLabels"),
+	} {
+		if !selects(selector, set) {
+			t.Errorf("the %s selects %v, not the pods", what, selector)
+		}
+	}
+	node := pod.at("containers").named("rollcall")
+	for _, c := range []struct{ what, got, want string }{
+		{"grace, beyond delay and drain", pod.text("terminationGracePeriodSeconds"), "120"},
+		{"budget", objects["PodDisruptionBudget/rollcall"].text("spec.maxUnavailable"), "1"},
+		{"image", node.text("image"), "rollcall:" + strings.ReplaceAll(version(t), "+", "_")},
+		{"memory limit, which the node reads", node.text("resources.limits.memory"), "1Gi"},
+		{"service's port", node.at("ports").named(objects["Service/rollcall"].at("spec.ports").list()[0].text("targetPort")).text("containerPort"), "8080"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: %q, want %q", c.what, c.got, c.want)
+		}
+	}
+	if render(t, "drain.timeoutSeconds=100,config.log=text")["StatefulSet/rollcall"].text("spec.template") == set.text("template") {
+		t.Error("a new configuration does not replace the pods")
+	}
+}
+
+func selects(selector, set doc) bool {
+	for label, value := range selector.fields() {
+		if set.at("template.metadata.labels").fields()[label] != value {
+			return false
+		}
+	}
+	return len(selector.fields()) > 0
+}
+
+func TestChartRefusesWrongValues(t *testing.T) {
+	begin(t)
+	for values, says := range map[string]string{
+		"config.issuer=":             "config.issuer is required",
+		"image.repository=":          "image.repository is required",
+		"config.listen=:80":          "set by the chart",
+		"config.expect=3":            "less than replicas",
+		"config.expect=2,replicas=1": "less than replicas",
+		"replicaCount=5":             "replicaCount",
+	} {
+		fails(t, says, template(t, values)...)
+	}
+}

@@ -1,0 +1,64 @@
+//go:build linux
+
+package deploy_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+func TestComposeNamesWhatIsMissing(t *testing.T) {
+	begin(t)
+	fails(t, "OpenID Connect issuer", "env", "IMAGE=rollcall", "ROLLCALL_ISSUER=", "ROLLCALL_AUDIENCE=a", "docker-compose", "config")
+}
+
+func TestComposeMakesACluster(t *testing.T) {
+	beginAsRoot(t)
+	n, volumes := newNetwork(t), t.TempDir()
+	services := parse(t, run(t, "env", "IMAGE=rollcall", "ROLLCALL_ISSUER="+n.issuer, "ROLLCALL_AUDIENCE="+audience, "docker-compose", "config")).at("services")
+	create := func(service doc) *container {
+		c := n.container()
+		c.trustIssuer()
+		for name, value := range service.at("environment").fields() {
+			c.env = append(c.env, fmt.Sprint(name, "=", value))
+		}
+		for _, v := range service.at("volumes").list() {
+			dir := filepath.Join(volumes, v.text("source"))
+			if _, err := os.Stat(dir); err != nil { // a new volume is a copy of its place in the image
+				run(t, "cp", "-a", n.rootfs+v.text("target"), dir)
+			}
+			c.mount(dir, v.text("target"), v.text("read_only") == "true")
+		}
+		return c
+	}
+	certs := create(services.at("certs"))
+	certs.start(services.texts("certs.command")...)
+	certs.awaitEnd()
+
+	nodes, hosts := map[string]*container{}, ""
+	for _, name := range []string{"n1", "n2", "n3"} {
+		nodes[name] = create(services.at(name))
+		hosts += nodes[name].ip + " " + name + "\n"
+	}
+	for name, c := range nodes {
+		write(t, c.root+"/etc/hosts", hosts)
+		c.start(services.texts(name + ".command")...)
+		if found := run(t, "find", c.root+"/etc", "-name", "ca-key.pem"); found != "" {
+			t.Error("a node sees the authority's key:", found)
+		}
+		port := services.at(name + ".ports").list()[0]
+		has(t, services.text(name+".command"), "--public-url=http://localhost:"+port.text("published"))
+		await(t, "200 OK", func() string { return c.call(port.text("target")+"/livez", "", "") })
+	}
+	for name, c := range nodes {
+		await(t, "succeeded", func() string { return c.exec(services.texts(name + ".healthcheck.test")[1:]...) })
+		await(t, `"durability":3`, func() string { return c.exec("rollcall", "members", "--json") })
+	}
+	nodes["n1"].publishes("composed", "200 OK")
+	check(t, nodes["n1"].process.Signal(syscall.SIGTERM))
+	nodes["n1"].awaitEnd()
+	await(t, "composed", nodes["n3"].readAlice)
+}

@@ -1,0 +1,14 @@
+{{- if .Values.podMonitor.enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "rollcall.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rollcall.labels" . | nindent 4 }}
+    {{- with .Values.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: admin
+{{- end }}

@@ -1,0 +1,123 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "rollcall.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rollcall.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "rollcall.name" . }}-nodes
+  podManagementPolicy: Parallel # the first pod is not ready without a second
+  minReadySeconds: 15 # to fetch what it has missed, before an update takes the next
+  selector:
+    matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "rollcall.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds .Values.drain.timeoutSeconds 15 }}
+      automountServiceAccountToken: false
+      enableServiceLinks: false # their variables would begin with ROLLCALL_
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
+      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
+      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
+      priorityClassName: {{ .Values.priorityClassName | quote }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "rollcall.selector" . | nindent 18 }}
+          {{- end }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ . }}
+                labelSelector:
+                  matchLabels: {{- include "rollcall.selector" $ | nindent 20 }}
+            {{- end }}
+      containers:
+        - name: rollcall
+          image: "{{ required "image.repository is required" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | replace "+" "_" }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [serve]
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: ROLLCALL_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: ROLLCALL_GOSSIP_LISTEN, value: "[$(POD_IP)]:7946"}
+            - {name: ROLLCALL_PEER_LISTEN, value: "[$(POD_IP)]:7947"}
+            - {name: ROLLCALL_CONFIG, value: /etc/rollcall/config/rollcall.yaml}
+            # For commands that ask the other pods, as backup does.
+            - {name: ROLLCALL_ADMIN_TOKEN_FILE, value: /etc/rollcall/secrets/admin-token}
+            {{- if .Values.caConfigMap }}
+            - {name: SSL_CERT_DIR, value: /etc/rollcall/ca}
+            {{- end }}
+          ports:
+            - {name: clients, containerPort: 8080}
+            - {name: admin, containerPort: 8081}
+            - {name: gossip, containerPort: 7946}
+            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            - {name: peer, containerPort: 7947}
+          # Probes ask the admin port, where no client takes their place. /livez depends on nothing but the process.
+          startupProbe:
+            httpGet: {path: /livez, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: admin}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/rollcall}
+            - {name: config, mountPath: /etc/rollcall/config, readOnly: true}
+            - {name: secrets, mountPath: /etc/rollcall/secrets, readOnly: true}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /etc/rollcall/tls, readOnly: true}
+            {{- end }}
+            {{- if .Values.caConfigMap }}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap: {name: {{ include "rollcall.name" . }}}
+        - name: secrets
+          secret: {secretName: {{ .Values.clusterSecret | quote }}}
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with .Values.caConfigMap }}
+        - name: ca
+          configMap: {name: {{ quote . }}}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size | quote }}}

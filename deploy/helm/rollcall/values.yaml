@@ -1,0 +1,62 @@
+replicas: 3
+
+image:
+  repository: "" # required: where you have pushed the image
+  tag: "" # default: the chart's version
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The nodes' configuration file: any flag of "rollcall serve" but addresses, paths and the drain, which the chart sets.
+# issuer, audience and public-url are required. With three replicas or more, expect is 2 unless it is set here.
+config:
+  log: json
+
+# Secret with ca.pem, node.pem, node-key.pem and gossip.keys of "rollcall certs", and admin-token.
+clusterSecret: rollcall
+# Secret of type kubernetes.io/tls. Without one clients are served plain HTTP, for an ingress.
+tlsSecret: ""
+# ConfigMap of further authorities in PEM, for an issuer or a receiver of notifications with a private certificate.
+caConfigMap: ""
+
+drain:
+  delaySeconds: 5 # a pod that is to end serves so long, until no Service or load balancer sends anybody to it
+  timeoutSeconds: 30
+
+storage:
+  size: 10Gi
+  className: "" # default: the cluster's
+
+# A node takes nine tenths of the memory limit as its own. A CPU limit pauses it, and the others then suspect it.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+service:
+  type: ClusterIP
+  port: 8080
+  annotations: {}
+
+# required: never two pods on one machine. preferred: for a cluster with fewer machines than replicas.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+networkPolicy:
+  enabled: true
+  # Who may reach the admin port, which has the metrics. Default: every pod.
+  adminFrom:
+    - namespaceSelector: {}
+
+# For the Prometheus operator.
+podMonitor:
+  enabled: false
+  labels: {}

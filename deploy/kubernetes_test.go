@@ -1,0 +1,198 @@
+//go:build linux
+
+package deploy_test
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"rollcall/client"
+)
+
+func TestPodsOutliveFaults(t *testing.T) {
+	beginAsRoot(t)
+	r := install(t, "replicas=3")
+	r.startWithoutIssuer()
+	r.administer()
+	r.crowd()
+	r.fillDisks()
+
+	t.Log("all pods are lost at once, and come back with new addresses while the issuer is away")
+	r.pods[0].publishes("before the outage", "200 OK")
+	for _, c := range r.pods {
+		c.kill()
+	}
+	r.issuerAway.Store(true)
+	r.start(0, 1, 2)
+	r.awaitCluster()
+	await(t, "before the outage", r.pods[2].readAlice)
+}
+
+func (r *release) startWithoutIssuer() {
+	r.t.Log("the issuer is away at the first start")
+	r.issuerAway.Store(true)
+	r.start(0, 1, 2)
+	for _, c := range r.pods {
+		await(r.t, "200 OK", r.probe(c, "startup"))
+		await(r.t, "issuer", r.probe(c, "readiness"))
+		has(r.t, r.probe(c, "liveness")(), "200 OK")
+	}
+	r.issuerAway.Store(false)
+	r.awaitCluster()
+}
+
+func (r *release) administer() {
+	r.t.Log("a backup needs the token, which commands in a pod have")
+	has(r.t, r.pods[0].call("8081/admin/v1/backup", "", ""), "401 Unauthorized")
+	backup := []string{"rollcall", "backup", "--all", "-o", "-"}
+	for _, c := range r.pods {
+		backup = append(backup, "--admin", "http://"+c.ip+":8081")
+	}
+	run(r.t, r.pods[0].command(backup...)...)
+	has(r.t, r.pods[0].exec("rollcall", "members"), "rollcall-2")
+}
+
+func (r *release) crowd() {
+	r.t.Log("clients hold more idle connections from the kubelet's address than one address may")
+	c := r.pods[2]
+	for range 230 {
+		if conn, err := net.Dial("tcp", c.ip+":8080"); err == nil { // the last ones may be refused
+			defer func() { _ = conn.Close() }()
+			_, _ = fmt.Fprint(conn, "GET /livez HTTP/1.1\r\nHost: pod\r\n\r\n")
+			_, _ = conn.Read(make([]byte, 1024))
+		}
+	}
+	has(r.t, r.probe(c, "liveness")(), "200 OK")
+	await(r.t, "200 OK", r.probe(c, "readiness"))
+}
+
+func (r *release) fillDisks() {
+	r.t.Log("all disks fill together")
+	resize := func(size, writable string) {
+		for i := range r.pods {
+			run(r.t, "mount", "-o", "remount,size="+size, r.volume(i))
+		}
+		for _, c := range r.pods {
+			r.metric(c, "rollcall_store_writable "+writable)
+		}
+	}
+	r.pods[0].publishes("with space", "200 OK")
+	resize("700m", "0")
+	for _, c := range r.pods {
+		await(r.t, "200 OK", r.probe(c, "readiness"))
+		await(r.t, "with space", c.readAlice)
+	}
+	r.pods[1].watchAlice("with space")
+	r.pods[0].publishes("without", "507 Insufficient Storage")
+	resize("2g", "1")
+}
+
+// watchAlice connects as a new client and waits for her note.
+func (c *container) watchAlice(note string) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	watcher, err := client.Dial(ctx, client.Config{
+		Server: "http://" + c.ip + ":8080", Token: client.StaticToken(c.token(alice)), HTTP: &http.Client{Transport: &http.Transport{}},
+	})
+	check(c.t, err)
+	defer func() { _ = watcher.Close() }()
+	check(c.t, watcher.Watch(ctx, alice))
+	await(c.t, note, func() string {
+		p, _ := watcher.Presence(alice)
+		return fmt.Sprint(p.Note)
+	})
+}
+
+// A Service goes on sending clients to a pod for a while after SIGTERM.
+func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
+	beginAsRoot(t)
+	const delay = 3 * time.Second
+	r := install(t, "drain.delaySeconds=3")
+	r.start(0, 1, 2)
+	r.awaitCluster()
+	for i, old := range r.pods {
+		note := fmt.Sprint("update ", i)
+		old.publishes(note, "200 OK")
+		told := time.Now()
+		check(t, old.process.Signal(syscall.SIGTERM))
+		// An answer that a slow machine has held up beyond the delay proves nothing.
+		inTime := func() bool { return time.Since(told) < delay }
+		for !strings.Contains(r.probe(old, "readiness")(), "draining") && inTime() {
+			time.Sleep(50 * time.Millisecond)
+		}
+		for inTime() {
+			if answer, err := old.readAlice(), old.connect(told.Add(delay)); inTime() {
+				has(t, answer, "200 OK", "close=true", note)
+				check(t, err)
+			}
+			time.Sleep(time.Second)
+		}
+		old.awaitEnd()
+		r.start(i)
+		r.awaitCluster()
+		await(t, note, r.pods[i].readAlice)
+	}
+}
+
+// connect opens a socket, with one attempt.
+func (c *container) connect(until time.Time) error {
+	ctx, cancel := context.WithDeadline(context.Background(), until)
+	defer cancel()
+	ws, res, err := websocket.Dial(ctx, "ws://"+c.ip+":8080/v1/stream", &websocket.DialOptions{HTTPClient: &http.Client{Transport: &http.Transport{}}})
+	if err != nil {
+		return err
+	}
+	if res.Body != nil {
+		_ = res.Body.Close() // the handshake's, empty
+	}
+	return ws.CloseNow()
+}
+
+func TestPodsThatCannotMeetAreNotReady(t *testing.T) {
+	beginAsRoot(t)
+	r := install(t, "replicas=3")
+	first := r.create(0)
+	first.start(r.node.texts("args")...)
+	await(t, "publishNotReadyAddresses", r.probe(first, "readiness"))
+	r.resolve()
+	await(t, "podManagementPolicy", r.probe(first, "readiness"))
+	fails(t, "not ready: gossip: this node sees 1 members", first.command("rollcall", "ready")...)
+	has(t, r.probe(first, "liveness")(), "200 OK")
+}
+
+// A pod that is cut off would show the others' users as offline.
+func TestPodThatIsCutOffLeavesTheService(t *testing.T) {
+	beginAsRoot(t)
+	r := install(t, "replicas=3")
+	r.start(0, 1, 2)
+	r.awaitCluster()
+	lone := r.pods[0]
+	run(t, "nsenter", "--net="+lone.netns, "nft", "insert rule ip pod in ip saddr != "+r.subnet+"1 drop")
+	await(t, "expects 2", r.probe(lone, "readiness"))
+	has(t, r.probe(lone, "liveness")(), "200 OK")
+	await(t, "200 OK", r.probe(r.pods[1], "readiness"))
+	r.pods[1].publishes("meanwhile", "200 OK")
+	r.admit(lone)
+	r.awaitCluster()
+	await(t, "meanwhile", lone.readAlice)
+}
+
+func TestOnePodWithTLS(t *testing.T) {
+	beginAsRoot(t)
+	r := install(t, "replicas=1,tlsSecret=public")
+	r.start(0)
+	r.awaitCluster()
+	conn, err := tls.Dial("tcp", r.pods[0].ip+":8080", &tls.Config{InsecureSkipVerify: true})
+	check(t, err)
+	has(t, conn.ConnectionState().PeerCertificates[0].Subject.CommonName, "issuer")
+	check(t, conn.Close())
+}

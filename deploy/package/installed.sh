@@ -1,0 +1,11 @@
+#!/bin/sh
+# After an installation or an upgrade, of the deb and the rpm. Only a node that runs is restarted: a new one has no issuer yet.
+set -e
+getent group rollcall >/dev/null || groupadd --system rollcall
+getent passwd rollcall >/dev/null ||
+  useradd --system --gid rollcall --home-dir /var/lib/rollcall --shell /usr/sbin/nologin --comment Rollcall rollcall
+[ -d /var/lib/rollcall ] || install -d -o rollcall -g rollcall -m 0700 /var/lib/rollcall
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload
+  systemctl try-restart rollcall.service || echo "rollcall has not started again: see journalctl -u rollcall" >&2
+fi

@@ -1,0 +1,21 @@
+# Each key is a flag of "rollcall serve": see man rollcall.
+# After a change: rollcall config check, then systemctl reload rollcall. The log says what needs a restart.
+
+data: /var/lib/rollcall/data
+listen: 0.0.0.0:8443
+
+# Whose tokens are accepted. The node does not start without these.
+#issuer: https://login.example.com
+#audience: api://rollcall
+
+# How clients reach this node. Without a certificate it speaks plain HTTP, for a proxy that has one.
+#public-url: https://n1.presence.example.com:8443
+#tls-cert: /etc/rollcall/tls/chain.pem
+#tls-key: /etc/rollcall/tls/key.pem
+
+# A cluster: this machine's address, all of them, and what "rollcall certs" has made for this node.
+#gossip-listen: 10.0.0.1:7946
+#peer-listen: 10.0.0.1:7947
+#join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]
+#expect: 2
+#secrets: /etc/rollcall/secrets

@@ -1,0 +1,109 @@
+//go:build linux
+
+package deploy_test
+
+import (
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestChecksums(t *testing.T) {
+	begin(t)
+	has(t, shell(t, `cd "$1"; sha256sum --strict -c SHA256SUMS`, *packages), ".deb: OK", ".rpm: OK", ".tar.gz: OK", ".oci.tar: OK", ".tgz: OK")
+}
+
+func TestArchive(t *testing.T) {
+	begin(t)
+	prefix := t.TempDir()
+	run(t, "tar", "-C", prefix, "--strip-components=1", "-xf", built(t, "linux_"+runtime.GOARCH+".tar.gz"))
+	program := prefix + "/bin/rollcall"
+	has(t, run(t, program, "--version"), version(t))
+	has(t, run(t, program, "--help"), "Usage: rollcall", "loadtest")
+	has(t, run(t, program, "loadtest", "--help"), "Usage: rollcall loadtest", "smoke")
+	page := shell(t, `LC_ALL=C MANWIDTH=120 man --warnings -M $1/share/man rollcall 2>&1`, prefix)
+	has(t, page, "--drain-delay", "--no-fsync", "rollcall loadtest run", version(t))
+	if strings.Contains(page, "troff:") {
+		t.Error("the man page has mistakes:\n", page)
+	}
+	has(t, shell(t, `PATH=$1/bin; . $1/share/bash-completion/completions/rollcall
+		COMP_WORDS=(rollcall loadtest "") COMP_CWORD=2; _rollcall; echo "${COMPREPLY[@]}"`, prefix), "smoke")
+
+	// The load tester starts this program again as its node. Status 1, a missed objective, is the machine's matter.
+	if *isolated {
+		run(t, "ip", "link", "set", "lo", "up")
+	}
+	shell(t, `cd $1; bin/rollcall loadtest smoke --users 20 --duration 2s --report report || [ $? = 1 ]; test -s report.json`, prefix)
+}
+
+// system is a root with this machine's programs, and no user, package or service of it.
+func system(t *testing.T) string {
+	root, layers := t.TempDir(), t.TempDir()
+	run(t, "mount", "-t", "tmpfs", "layers", layers)
+	unmountLater(t, layers)
+	shell(t, `cd $1; mkdir -p usr etc dev tmp var/tmp var/lib/dpkg $2/upper $2/work; touch dev/null
+		for d in bin sbin lib lib64; do ln -s usr/$d; done
+		echo root:x:0:0::/:/bin/sh >etc/passwd; echo root:x:0: >etc/group
+		mount -t overlay -o lowerdir=/usr,upperdir=$2/upper,workdir=$2/work usr usr`, root, layers)
+	unmountLater(t, root+"/usr")
+	return root
+}
+
+func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
+	for kind, tt := range map[string]struct{ file, install, remove string }{
+		"deb": {runtime.GOARCH + ".deb", `dpkg --root=$1 --log=/dev/null --force-depends -i "$2"`, `dpkg --root=$1 --log=/dev/null --purge rollcall`},
+		"rpm": {
+			map[string]string{"amd64": "x86_64.rpm", "arm64": "aarch64.rpm"}[runtime.GOARCH],
+			`rpm --root=$1 --nodeps --replacepkgs -U "$2"`, `rpm --root=$1 -e rollcall`,
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			beginAsRoot(t)
+			root := system(t)
+			shell(t, tt.install, root, built(t, tt.file))
+			has(t, run(t, "chroot", root, "stat", "-c", "%U %a", "/var/lib/rollcall"), "rollcall 700")
+			unit := root + "/usr/lib/systemd/system/rollcall.service"
+			if said := shell(t, `systemd-analyze verify --root=$1 --man=no --recursive-errors=no $2 2>&1`, root, unit); strings.Contains(said, "rollcall") {
+				t.Error(said)
+			}
+			run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unit)
+
+			// As it comes it must not be a node for development, which gives tokens to everybody.
+			fails(t, "issuer is needed", "chroot", root, "rollcall", "config", "check")
+			config := root + "/etc/rollcall/rollcall.yaml"
+			write(t, config, regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(read(t, config), "$1"))
+			run(t, "chroot", root, "sh", "-ec", `cd /etc/rollcall; rollcall certs --dir . secrets tls; cd tls; mv node.pem chain.pem; mv node-key.pem key.pem`)
+			shell(t, tt.install, root, built(t, tt.file))
+			run(t, "chroot", root, "rollcall", "config", "check")
+
+			write(t, root+"/var/lib/rollcall/data/identity", "kept")
+			shell(t, tt.remove, root)
+			has(t, read(t, root+"/var/lib/rollcall/data/identity"), "kept")
+			if _, err := os.Stat(unit); err == nil {
+				t.Error("the unit is still there")
+			}
+		})
+	}
+}
+
+// TestInstallFromGit runs the commands of the docs, with a bare clone of HEAD behind their URL.
+func TestInstallFromGit(t *testing.T) {
+	begin(t)
+	_, section, _ := strings.Cut(read(t, "../docs/install.md"), "## From a git URL")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 2)
+	dir := t.TempDir()
+	shell(t, `git clone -q --bare --shared .. $1/rollcall.git; git -C $1/rollcall.git update-ref refs/heads/main $(git rev-parse HEAD)
+		git -C $1/rollcall.git symbolic-ref HEAD refs/heads/main; mkdir $1/git; mv $1/rollcall.git $1/git
+		git config --file $1/.gitconfig url.file://$1/git/.insteadOf https://git.example.com/`, dir)
+	const user = `export GOCACHE=$(go env GOCACHE) GOMODCACHE=$(go env GOMODCACHE) PATH=$(go env GOROOT)/bin:$PATH
+		export HOME=$1 GIT_ALLOW_PROTOCOL=file:https GOSUMDB=off GOPROXY=file://$GOMODCACHE/cache/download; unset MAKEFLAGS; go telemetry off; cd
+		`
+	has(t, shell(t, user+blocks[0][1]+".local/bin/rollcall loadtest list", dir), "smoke")
+
+	write(t, dir+"/app/main.go", `package main
+		import "rollcall/client"
+		func main() { println(client.ErrClosed.Error()) }`)
+	has(t, shell(t, user+"export GOMODCACHE=$1/modules GOFLAGS='-modcacherw -trimpath'; cd app; go mod init app\n"+blocks[1][1]+"go run . 2>&1", dir), "client: closed")
+}
