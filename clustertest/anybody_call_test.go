@@ -49,15 +49,15 @@ func (a *anybody) make(c *calls.Call, number int) answer {
 
 // connect sees to it that the user has the connection that a call needs.
 func (a *anybody) connect(t *talk, c *calls.Call) answer {
-	first := calls.Call{Node: c.Node, Door: c.Door, Tenant: c.Tenant, User: c.User}
+	first := calls.Call{Node: c.Node, Door: c.Door, Tenant: c.Tenant, User: c.User, App: c.App}
 	switch whole := c.Whole(); {
 	case c.Door == calls.JSON || c.Door == calls.Proto:
-		if strings.Contains(string(c.Body), `"type":"hello"`) || t.at(c.Node, c.Door) {
+		if strings.Contains(string(c.Body), `"type":"hello"`) || t.at(c, c.Door) {
 			return answer{status: http.StatusOK}
 		}
 		first.Body = calls.Hello()
 	case c.Door == calls.HTTP && (strings.Contains(whole, "{{endpoint}}") || strings.Contains(whole, "{{url}}")):
-		if t.at(c.Node, calls.Events) {
+		if t.at(c, calls.Events) {
 			return answer{status: http.StatusOK}
 		}
 		first.Door, first.Method, first.Path = calls.Events, http.MethodGet, "/v1/events?endpoint=e"

@@ -30,6 +30,7 @@ type talk struct {
 	doubt bool       // an answer has left open what is there; anybody.mu guards it
 	door  calls.Door // of the connection
 	node  int
+	app   int             // that has made it; 0: the user has
 	ws    *websocket.Conn // nil: an event stream
 	end   func()          // closes it; nil: there is none
 	dead  bool            // it has ended by itself
@@ -73,11 +74,11 @@ func (t *talk) leave() {
 	t.end = nil
 }
 
-// at is whether the user has a connection of that kind at a node.
-func (t *talk) at(node int, door calls.Door) bool {
+// at is whether the maker of a call has a connection of that kind at its node.
+func (t *talk) at(c *calls.Call, door calls.Door) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.end != nil && !t.dead && t.node == node && t.door == door
+	return t.end != nil && !t.dead && t.node == c.Node && t.app == c.App && t.door == door
 }
 
 // say sends a frame, and waits for its answer.
@@ -234,6 +235,7 @@ func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 	said := make(chan told, 64)
 	t.mu.Lock()
 	t.door, t.node, t.end, t.said, t.dead, t.ever = c.Door, c.Node, end, said, false, true
+	t.app = c.App
 	t.mu.Unlock()
 	go func() { // ends with the connection, which leave closes and waits for
 		defer close(said)

@@ -73,6 +73,12 @@ type release struct {
 // firstRelease starts the node, with the program of the first release.
 func firstRelease(t *testing.T) *release {
 	t.Helper()
+	return firstReleaseAmong(t, 1)
+}
+
+// firstReleaseAmong starts so many nodes, of which the others have today's program.
+func firstReleaseAmong(t *testing.T, nodes int) *release {
+	t.Helper()
 	needsOld(t)
 	net := newNetwork()
 	c, err := newCluster(net, t.TempDir(), &script{})
@@ -90,7 +96,7 @@ func firstRelease(t *testing.T) *release {
 		}
 	})
 	c.old["n1"] = true
-	if err := c.form(1); err != nil {
+	if err := c.form(nodes); err != nil {
 		t.Fatal(err)
 	}
 	return &release{c, c.nodes[0]}

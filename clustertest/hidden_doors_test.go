@@ -133,11 +133,7 @@ var openings = []opening{
 		return a.items("/v1/presence?"+q.Encode(), nil)
 	}},
 	{"POST /v1/presence", false, false, readers, func(a *asker, people []*someone) ([]*shownItem, error) {
-		var names []string
-		for _, p := range people {
-			names = append(names, p.nameFor(a.who))
-		}
-		return a.items("/v1/presence", map[string]any{"users": names})
+		return a.items("/v1/presence", map[string]any{"users": a.names(people)})
 	}},
 	{"Graph's users/{id}/presence", true, true, readers, func(a *asker, people []*someone) ([]*shownItem, error) {
 		return a.single("/v1.0/users/" + userGUID(people[0].number) + "/presence")
@@ -152,6 +148,8 @@ var openings = []opening{
 		return a.many("/v1.0/communications/presences?$filter="+url.QueryEscape("id in ('"+strings.Join(guids(people), "','")+"')"), nil)
 	}},
 	{"Graph's $batch", true, false, readers, batched},
+	{namedEvents, false, false, readers, firstEvents},
+	{namedChanges, true, false, []string{"Presence.Changes.Read.All"}, newestChanges},
 }
 
 func guids(people []*someone) (ids []string) {

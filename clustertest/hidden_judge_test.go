@@ -145,6 +145,22 @@ func (h *hidden) ask(after string) {
 
 // open asks at a door, and compares.
 func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after string) {
+	var problems []string
+	_ = poll(patience, func() error { // what stays is in problems
+		if problems = h.compare(n, o, v, people); o.follows() && v.allows(o.all...) {
+			return few(problems)
+		}
+		return nil
+	})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, problem := range problems {
+		h.found = append(h.found, fmt.Sprintf("%s at %s, for %s, after %s: %s", o.name, n.name, v, after, problem))
+	}
+}
+
+// compare says what is wrong with a door's answer.
+func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []string {
 	a := &asker{h.t.Context(), h.cluster.http, h.address(n), v, h.token(v)}
 	var items []*shownItem
 	err := h.patiently(func() (err error) {
@@ -165,16 +181,12 @@ func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after 
 		problems = []string{fmt.Sprintf("%d answers about %d people: %v", len(items), len(people), err)}
 	default:
 		for i, p := range people {
-			if problem := h.wrong(h.world, v, p, items[i], true); problem != "" {
+			if problem := h.wrong(h.world, v, p, items[i], !o.follows()); problem != "" {
 				problems = append(problems, problem)
 			}
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, problem := range problems {
-		h.found = append(h.found, fmt.Sprintf("%s at %s, for %s, after %s: %s", o.name, n.name, v, after, problem))
-	}
+	return problems
 }
 
 // feeds compares each tenant's feed of changes: the newest of every person, whoever

@@ -99,14 +99,13 @@ func (h *hidden) play() {
 		h.take(h.world.decreeing(tenant, terms{Federation: "open"}))
 	}
 	for i, p := range h.world.people {
-		for j, door := range []string{jsonStream, protoStream, eventStream} {
-			l := &lookout{who: p, token: h.token(p), door: door, id: fmt.Sprintf("look-%d", j), http: h.http, newest: map[string]*shownItem{}}
-			if err := errors.Join(l.connect(h.t.Context(), (i+j)%3, h.address(h.cluster.nodes[(i+j)%3])), l.watch(h.t.Context(), h.world.people)); err != nil {
-				h.t.Fatal(err)
-			}
-			h.lookouts = append(h.lookouts, l)
-		}
+		h.lookOut(i, p)
 		h.take(h.world.noting(p, h.count))
+	}
+	for i, v := range h.viewers {
+		if v.application && v.allows(readers...) {
+			h.lookOut(i, v)
+		}
 	}
 	for _, part := range []func(){
 		h.turns, h.late, h.turns, func() { h.without(syscall.SIGTERM) }, h.turns, h.late, func() { h.without(syscall.SIGKILL) }, h.turns,
@@ -117,6 +116,17 @@ func (h *hidden) play() {
 		part()
 	}
 	h.feeds()
+}
+
+// lookOut lets the i-th viewer watch everybody through every door.
+func (h *hidden) lookOut(i int, p *someone) {
+	for j, door := range []string{jsonStream, protoStream, eventStream} {
+		l := &lookout{who: p, token: h.token(p), door: door, id: fmt.Sprintf("look-%d", j), http: h.http, newest: map[string]*shownItem{}}
+		if err := errors.Join(l.connect(h.t.Context(), (i+j)%3, h.address(h.cluster.nodes[(i+j)%3])), l.watch(h.t.Context(), h.world.people)); err != nil {
+			h.t.Fatal(err)
+		}
+		h.lookouts = append(h.lookouts, l)
+	}
 }
 
 func (h *hidden) token(s *someone) string { return h.cluster.issuer.sign(s.tenant, s.number, s.claims) }

@@ -50,6 +50,9 @@ func Hello() []byte {
 // stream with its requests.
 func (m *maker) conversation() []Call {
 	c := Call{Node: m.IntN(Nodes), User: m.IntN(m.users)}
+	if m.often(2) {
+		c.App = apps + 1 + c.User // one for each user, or they would supersede each other's connections
+	}
 	switch m.IntN(3) {
 	case 0:
 		return m.events(c)
@@ -74,6 +77,10 @@ func (m *maker) socket(c Call) []Call {
 			continue
 		}
 		body, keeps := frames[kind](m)
+		if c.App > 0 && kind == "publish" {
+			body, keeps = m.source(pick(m, kinds[1:]))
+			body["user"] = "{{user}}"
+		}
 		list = append(list, frame(c, kind, body, keeps, i+1))
 	}
 	switch m.IntN(3) {
@@ -108,9 +115,12 @@ func (m *maker) events(c Call) []Call {
 	c.Door, c.Path = Events, "/v1/events?"+q.Encode()
 	list := []Call{c}
 	for range m.size(1, 5) {
-		r := Call{Door: HTTP, Node: c.Node, User: c.User, Method: "POST"}
+		r := Call{Door: HTTP, Node: c.Node, User: c.User, App: c.App, Method: "POST"}
 		switch m.IntN(3) {
 		case 0:
+			if c.App > 0 {
+				continue // it has no device
+			}
 			says, _ := m.source("client")
 			says["endpoint"] = "{{endpoint}}"
 			m.maybe(says, "device", m.word(pick(m, devices)))
