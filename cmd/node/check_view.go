@@ -77,7 +77,7 @@ func (c *Comparison) text(b *strings.Builder) {
 	fmt.Fprintf(b, "%d nodes, %d rounds: %d shards compared (%d of them not with every holder), %d with one holder asked; %d old copies wait to be dropped\n",
 		c.Nodes, c.Rounds, c.Compared, c.Partly, c.Alone, c.Leftover)
 	if len(c.Tables) > 0 {
-		b.WriteString("! the nodes do not agree on who holds what, so nothing was compared: a node is joining or leaving, or they do not see each other; see node members at each\n")
+		b.WriteString("! the nodes do not agree on who holds what, so nothing was compared: a node is joining or leaving, or they do not see each other; see the command members at each\n")
 		for _, id := range slices.Sorted(maps.Keys(c.Tables)) {
 			fmt.Fprintf(b, "    %s: table %s\n", plain(id), plain(c.Tables[id]))
 		}

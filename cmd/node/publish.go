@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/cmd/serve"
 	"rollcall/presence"
 )
 
@@ -219,7 +220,7 @@ func advice(err error, server string) error {
 	switch {
 	case !errors.As(err, &e):
 	case strings.HasPrefix(e.Code, "token_"):
-		return fmt.Errorf("%w; get a token with: node token --server %s --user alice", err, server)
+		return fmt.Errorf("%w; get a token with: %s token --server %s --user alice", err, serve.Program(), server)
 	case e.Code == "bad_state":
 		return fmt.Errorf("%w; docs/protocol.md lists what each source may say", err)
 	case e.RetryAfter > 0:

@@ -18,7 +18,7 @@ type Restore struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
 	Cluster string   `help:"Cluster that the backups must be of. Default: any, but all of them of one."`
 	JSON    bool     `name:"json" help:"The outcome in JSON on the standard output."`
-	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as node backup writes them. Copies of a user in several of them are merged."`
+	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
 }
 
 // Run makes the directory; remarks go to the standard error.
