@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 )
@@ -16,7 +18,7 @@ func Bearer(r *http.Request) (string, error) {
 		return "", ErrMissing
 	}
 	if len(values) > 1 {
-		return "", invalid("%d Authorization headers", len(values))
+		return "", refuse(ReasonFormat, fmt.Errorf("%d Authorization headers, want one", len(values)))
 	}
 	scheme, token, _ := strings.Cut(values[0], " ")
 	token = strings.Trim(token, " ")
@@ -24,13 +26,15 @@ func Bearer(r *http.Request) (string, error) {
 		return "", ErrMissing
 	}
 	if len(token) > MaxToken {
-		return "", ErrTokenTooLarge
+		return "", tooLarge(token)
 	}
 	if !tokenBytes(token) {
-		return "", invalid("the Authorization header has bytes outside a token's alphabet")
+		return "", refuse(ReasonFormat, errAlphabet)
 	}
 	return token, nil
 }
+
+var errAlphabet = errors.New("the token has characters that no JWT has")
 
 // tokenBytes is true when s has only base64url digits and dots, which is all
 // that a compact JWS is made of (RFC 7515 section 7.1).

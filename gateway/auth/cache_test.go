@@ -20,8 +20,7 @@ func TestCacheHitChecksNoSignature(t *testing.T) {
 	}
 	v, err := auth.New(context.Background(), conf)
 	must(t, v, err)
-	checked, err := auth.CountStatic(v, "dev", audience, conf)
-	must(t, checked, err)
+	checked := auth.CountSignatures(v, "dev")
 	raw := key.sign(t, userClaims("dev", start), nil)
 	first := accept(t, v, raw)
 	for range 100 {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
 )
 
 // Limits that tests step over.
@@ -20,21 +20,20 @@ const (
 )
 
 type countingKeys struct {
-	oidc.KeySet
+	keySource
 	calls *atomic.Int64
 }
 
-func (k countingKeys) VerifySignature(ctx context.Context, raw string) ([]byte, error) {
+func (k countingKeys) verify(ctx context.Context, token *jose.JSONWebSignature) error {
 	k.calls.Add(1)
-	return k.KeySet.VerifySignature(ctx, raw)
+	return k.keySource.verify(ctx, token)
 }
 
-// CountStatic trusts iss with keys and counts the signatures looked at.
-func CountStatic(v *Verifier, iss, audience string, c Config) (*atomic.Int64, error) {
-	set, err := staticKeys(c.Keys[iss])
-	calls := new(atomic.Int64)
-	v.trust(iss, countingKeys{set, calls}, audience)
-	return calls, err
+// CountSignatures counts the signatures of an issuer that are looked at.
+func CountSignatures(v *Verifier, iss string) *atomic.Int64 {
+	from, calls := v.trusted.Load().issuers[iss], new(atomic.Int64)
+	from.keys = countingKeys{from.keys, calls}
+	return calls
 }
 
 // Cache is the token cache by itself.

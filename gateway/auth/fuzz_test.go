@@ -30,6 +30,9 @@ func FuzzVerify(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw string) {
 		id, err := v.Verify(context.Background(), raw)
+		if e := v.Explain(t.Context(), raw); e.Accepted != (err == nil) {
+			t.Fatalf("verified with %v, explained as %+v", err, e)
+		}
 		if err == nil {
 			// Base64 has spare bits and ECDSA a mirrored signature, but nobody
 			// without the key can sign other claims.

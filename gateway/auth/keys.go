@@ -1,189 +1,176 @@
 package auth
 
 import (
-	"bytes"
 	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rsa"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
+	"golang.org/x/sync/singleflight"
 )
 
 const (
-	// keyLife is the age at which keys are fetched anew, so that a withdrawn key stops working.
+	// keyLife is the age at which a token has the keys fetched anew, so that a withdrawn key stops working.
 	keyLife = time.Hour
-	// keyInterval is the shortest time between two fetches: tokens signed with
-	// unknown keys must not become a flood of requests to the issuer.
+	// keyInterval is the shortest time between two fetches for tokens: those signed
+	// with unknown keys must not become a flood of requests to the issuer.
 	keyInterval = 5 * time.Second
-	// fetchTimeout and maxDocument bound one answer of the issuer.
-	fetchTimeout = 10 * time.Second
-	maxDocument  = 256 << 10
 )
 
-// remoteKeys are an issuer's rotating keys. oidc.RemoteKeySet fetches when it
-// meets an unknown key but keeps a known one for good; remoteKeys replaces the
-// whole set after keyLife and keeps the old one while the issuer is away.
+// keySource checks signatures with the keys of one issuer.
+type keySource interface {
+	verify(ctx context.Context, token *jose.JSONWebSignature) error
+}
+
+// keySet are public keys at hand.
+type keySet []jose.JSONWebKey
+
+func (s keySet) verify(_ context.Context, token *jose.JSONWebSignature) error {
+	kid := token.Signatures[0].Header.KeyID
+	var ids []string
+	for _, key := range s {
+		if kid == "" || key.KeyID == "" || key.KeyID == kid {
+			if _, err := token.Verify(key.Key); err == nil {
+				return nil
+			}
+		}
+		ids = append(ids, key.KeyID)
+	}
+	return fmt.Errorf("the signature, with kid %.64q, fits none of the issuer's keys %q", kid, ids)
+}
+
+func staticKeys(keys []crypto.PublicKey) (set keySet, err error) {
+	if len(keys) == 0 {
+		return nil, errors.New("no key")
+	}
+	for _, key := range keys {
+		switch k := key.(type) {
+		case ed25519.PublicKey:
+		case *ecdsa.PublicKey:
+			if k.Params().BitSize < 256 {
+				return nil, errors.New("an ECDSA key is not on P-256, P-384 or P-521")
+			}
+		case *rsa.PublicKey:
+			if k.N.BitLen() < 2048 {
+				return nil, errors.New("an RSA key is shorter than 2,048 bits")
+			}
+		default:
+			return nil, fmt.Errorf("a key is of type %T", key)
+		}
+		set = append(set, jose.JSONWebKey{Key: key})
+	}
+	return set, nil
+}
+
+// UnmarshalJSON leaves out keys of unknown types (RFC 7517 section 5) and those for encryption.
+func (s *keySet) UnmarshalJSON(data []byte) error {
+	var list []json.RawMessage
+	if err := json.Unmarshal(data, &list); err != nil {
+		return err
+	}
+	*s = keySet{}
+	for _, raw := range list {
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Use != "enc" {
+			*s = append(*s, key)
+		}
+	}
+	return nil
+}
+
+// remoteKeys are an issuer's rotating keys. The last ones stay while the issuer is away.
 type remoteKeys struct {
-	url    string
+	issuer string
 	client *http.Client
 	now    func() time.Time
 
-	refreshing sync.Mutex // held by the one caller that replaces the set
+	renewing sync.Mutex // held by the one caller that waits for aged keys to be replaced
+	flight   singleflight.Group
+	asked    time.Time // when a token last caused a fetch; used inside flight
 
 	mu    sync.Mutex
-	set   *oidc.RemoteKeySet
+	state keyState
+}
+
+type keyState struct {
+	url   string // of the keys; empty: discovery comes first
+	keys  keySet
 	since time.Time
+	err   error // of the last attempt
 }
 
-func newRemoteKeys(url string, client *http.Client, now func() time.Time) *remoteKeys {
-	k := &remoteKeys{url: url, client: client, now: now, since: now()}
-	k.set = k.fetcher()
-	return k
-}
-
-func (k *remoteKeys) fetcher() *oidc.RemoteKeySet {
-	return oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), k.client), k.url)
-}
-
-// VerifySignature implements oidc.KeySet. go-oidc turns its error to text, so
-// a failed fetch is also left in the fault that the context carries.
-func (k *remoteKeys) VerifySignature(ctx context.Context, raw string) ([]byte, error) {
-	payload, err := k.verify(ctx, raw)
-	if f, ok := ctx.Value(faultKey{}).(*fault); ok && unavailable(err) {
-		f.err = err
-	}
-	return payload, err
-}
-
-func (k *remoteKeys) verify(ctx context.Context, raw string) ([]byte, error) {
-	set, aged := k.current()
-	if aged && k.refreshing.TryLock() {
-		defer k.refreshing.Unlock()
-		next := k.fetcher()
-		payload, err := next.VerifySignature(ctx, raw)
-		if !unavailable(err) {
-			k.replace(next)
-			return payload, err
-		}
-	}
-	return set.VerifySignature(ctx, raw)
-}
-
-func (k *remoteKeys) current() (set *oidc.RemoteKeySet, aged bool) {
+func (k *remoteKeys) current() keyState {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.set, k.now().Sub(k.since) >= keyLife
+	return k.state
 }
 
-func (k *remoteKeys) replace(set *oidc.RemoteKeySet) {
+func (k *remoteKeys) verify(ctx context.Context, token *jose.JSONWebSignature) error {
+	if s := k.current(); len(s.keys) > 0 && k.now().Sub(s.since) >= keyLife && k.renewing.TryLock() {
+		_ = k.await(ctx) // aged keys are better than none
+		k.renewing.Unlock()
+	}
+	if k.current().keys.verify(ctx, token) == nil {
+		return nil
+	}
+	if err := k.await(ctx); errors.Is(err, ErrUnavailable) {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return k.current().keys.verify(ctx, token)
+}
+
+// await fetches the keys, or within keyInterval repeats the last outcome. The fetch
+// outlives a caller that gives up, since others wait for it too.
+func (k *remoteKeys) await(ctx context.Context) error {
+	done := k.flight.DoChan("", func() (any, error) {
+		if now := k.now(); now.Sub(k.asked).Abs() >= keyInterval {
+			k.asked = now
+			k.fetch(context.WithoutCancel(ctx))
+		}
+		return nil, k.current().err
+	})
+	select {
+	case r := <-done:
+		return r.Err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (k *remoteKeys) fetch(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	url, keys, err := k.download(ctx, k.current().url)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.set, k.since = set, k.now()
+	if err != nil {
+		k.state.url, k.state.err = "", err // the keys may have moved
+		return
+	}
+	k.state = keyState{url: url, keys: keys, since: k.now()}
 }
 
-type faultKey struct{}
-
-type fault struct{ err error }
-
-func unavailable(err error) bool {
-	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-}
-
-// guard is the transport to one document of one issuer. It fetches at most
-// once per keyInterval and repeats the last outcome in between, reads at most
-// maxDocument bytes, and takes nothing but 200 with JSON for an answer: as a
-// redirect is an error too, the configured issuer itself has to answer.
-type guard struct {
-	base  http.RoundTripper
-	plain bool // http to a loopback address is allowed
-	now   func() time.Time
-
-	mu   sync.Mutex
-	at   time.Time
-	body []byte
-	err  error
-}
-
-// newClient makes a client for one document.
-func newClient(base *http.Client, plain bool, now func() time.Time) *http.Client {
-	g := &guard{plain: plain, now: now}
-	timeout := fetchTimeout
-	if base != nil {
-		g.base = base.Transport
-		if base.Timeout > 0 && base.Timeout < timeout {
-			timeout = base.Timeout
+func (k *remoteKeys) download(ctx context.Context, url string) (_ string, _ keySet, err error) {
+	if url == "" {
+		if url, err = discover(ctx, k.client, k.issuer); err != nil {
+			return "", nil, err
 		}
 	}
-	if g.base == nil {
-		// One request an hour is not worth a kept connection.
-		g.base = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	var doc struct {
+		Keys keySet `json:"keys"`
 	}
-	return &http.Client{Transport: g, Timeout: timeout}
-}
-
-// RoundTrip implements http.RoundTripper. Its errors wrap ErrUnavailable.
-func (g *guard) RoundTrip(req *http.Request) (*http.Response, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := g.now()
-	if age := now.Sub(g.at); g.at.IsZero() || age < 0 || age >= keyInterval {
-		g.at = now
-		g.body, g.err = g.fetch(req)
+	if err = getJSON(ctx, k.client, url, &doc); err == nil && doc.Keys == nil {
+		err = fmt.Errorf("%s gives no list of keys", url)
 	}
-	if g.err != nil {
-		return nil, g.err
-	}
-	return &http.Response{
-		StatusCode: http.StatusOK,
-		Proto:      "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header:        http.Header{"Content-Type": {"application/json"}},
-		Body:          io.NopCloser(bytes.NewReader(g.body)),
-		ContentLength: int64(len(g.body)),
-		Request:       req,
-	}, nil
-}
-
-func (g *guard) fetch(req *http.Request) ([]byte, error) {
-	if err := secure(req.URL, g.plain); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
-	}
-	resp, err := g.base.RoundTrip(req)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
-	}
-	defer func() { _ = resp.Body.Close() }() // read only: nothing can be lost
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%w: %s answers %s", ErrUnavailable, req.URL.Redacted(), resp.Status)
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument+1))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
-	}
-	if len(body) > maxDocument || !json.Valid(body) {
-		return nil, fmt.Errorf("%w: %s gives no JSON document of at most %d bytes", ErrUnavailable, req.URL.Redacted(), maxDocument)
-	}
-	return body, nil
-}
-
-// secure refuses a URL over which keys could be swapped on their way.
-func secure(u *url.URL, plain bool) error {
-	if u.Scheme == "https" && u.Host != "" {
-		return nil
-	}
-	if u.Scheme == "http" && plain && loopback(u.Hostname()) {
-		return nil
-	}
-	return fmt.Errorf("%s is neither https nor a loopback address", u.Redacted())
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return url, doc.Keys, err
 }

@@ -1,11 +1,9 @@
 package auth_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -64,8 +62,7 @@ func TestUnknownKeysCannotFloodTheIssuer(t *testing.T) {
 		t.Fatalf("50 tokens of unknown keys made %d fetches, want 1", n)
 	}
 	c.advance(auth.KeyInterval)
-	// go-oidc lets callers share a fetch that has just ended: the next one counts.
-	for deadline := time.Now().Add(10 * time.Second); p.fetched() < 2 && time.Now().Before(deadline); {
+	for range 2 {
 		if _, err := v.Verify(context.Background(), unknown.sign(t, userClaims(p.URL, start), nil)); err == nil {
 			t.Fatal("accepted")
 		}
@@ -163,14 +160,8 @@ func TestCallerGivesUpWhileKeysAreFetched(t *testing.T) {
 	wantErr(t, err, auth.ErrUnavailable, raw)
 }
 
-// accept returns when go-oidc has put away the keys that it fetched for the token:
-// until then it shares them with all who ask, however old they are.
 func accept(t *testing.T, v *auth.Verifier, raw string) auth.Identity {
 	t.Helper()
 	id, err := v.Verify(context.Background(), raw)
-	stacks := make([]byte, 1<<20)
-	for bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("RemoteKeySet).keysFromRemote")) {
-		<-time.After(time.Millisecond)
-	}
 	return must(t, id, err)
 }

@@ -2,59 +2,28 @@ package auth
 
 import (
 	"context"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/ed25519"
-	"crypto/rsa"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/coreos/go-oidc/v3/oidc"
-	"github.com/go-jose/go-jose/v4/json"
 
 	"rollcall/presence"
 )
 
 // MaxToken is the size of the largest token looked at, in bytes.
-const MaxToken = 8 << 10
-
-var algorithms = []string{oidc.ES256, oidc.EdDSA, oidc.RS256}
+const MaxToken = 16 << 10
 
 // Identity is what a verified token says about its caller.
 type Identity struct {
 	User        presence.UserID // zero for an application
 	Tenant      presence.TenantID
-	App         string // appid or azp: the client application; may be empty for a user
+	App         string // the client application; may be empty for a user
 	Application bool   // the application acts for itself, with no user
 	Scopes      Scope
 	Name        string    // display name, at most 128 bytes; may be empty
 	Expires     time.Time // from this moment on the token is refused: exp and 60 s of leeway
-}
-
-// Config says whose tokens are believed.
-type Config struct {
-	// Issuers are OpenID Connect issuers by URL, exactly as in iss. New asks
-	// each for its discovery document. https, or http on a loopback address.
-	Issuers []string
-	// Keys are issuers whose public keys are at hand, by the exact iss: P-256
-	// ECDSA, Ed25519 or RSA of at least 2,048 bits. Nothing is fetched for them.
-	Keys map[string][]crypto.PublicKey
-	// Audience has to be in aud.
-	Audience string
-	// Audiences are accepted as well.
-	Audiences []string
-	// Client fetches documents; its Transport and a Timeout below 10 s are
-	// used, redirects are never followed. Nil is a client of the package's own.
-	Client *http.Client
-	// Now is the clock; nil is time.Now.
-	Now func() time.Time
+	UserName    string    // the name from which User's GUID is derived; empty where the issuer gave a GUID
+	ByName      bool      // the issuer has a Mapping, so the caller may call users by name
 }
 
 // Verifier checks tokens. It is safe for concurrent use.
@@ -65,136 +34,46 @@ type Verifier struct {
 
 // trusted is one configuration, with the tokens that were accepted under it.
 type trusted struct {
-	issuers   map[string]issuer
+	issuers   map[string]*issuer
+	remote    map[string]*remoteKeys // of the issuers whose keys are fetched
 	audiences []string
+	keyFile   string
 	cache     cache
 }
 
-// Reload replaces issuers and audiences. After an error nothing has changed.
-func (v *Verifier) Reload(ctx context.Context, c Config) error {
-	next, err := New(ctx, c)
-	if err == nil {
-		v.trusted.Store(next.trusted.Load())
-	}
-	return err
-}
-
-type issuer struct {
-	verifier *oidc.IDTokenVerifier
-	tenant   presence.TenantID // the only one it may speak for; zero for any
-}
-
-// New learns the configured issuers. It fails when there is none, when one
-// cannot be reached before ctx ends, or when one is misconfigured: a service
-// that cannot tell who calls should not start.
+// New learns the configured issuers. It fails when there is none, when one is
+// misconfigured, and without Config.KeyFile when one cannot be reached.
 func New(ctx context.Context, c Config) (*Verifier, error) {
-	if c.Audience != "" {
-		c.Audiences = append([]string{c.Audience}, c.Audiences...)
-	}
-	if len(c.Audiences) == 0 {
-		return nil, errors.New("auth: no audience is configured")
-	}
-	if len(c.Issuers)+len(c.Keys) == 0 {
-		return nil, errors.New("auth: no issuer is configured")
-	}
-	if c.Now == nil {
-		c.Now = time.Now
-	}
 	v := &Verifier{now: c.Now}
-	v.trusted.Store(&trusted{issuers: make(map[string]issuer), audiences: c.Audiences})
-	for iss, keys := range c.Keys {
-		if iss == "" {
-			return nil, errors.New("auth: an issuer without a name is configured")
-		}
-		set, err := staticKeys(keys)
-		if err != nil {
-			return nil, fmt.Errorf("auth: issuer %s: %w", iss, err)
-		}
-		v.trust(iss, set, c.Audience)
+	if v.now == nil {
+		v.now = time.Now
 	}
-	for _, iss := range c.Issuers {
-		if _, twice := v.trusted.Load().issuers[iss]; twice {
-			return nil, fmt.Errorf("auth: issuer %s is configured twice", iss)
-		}
-		set, err := discover(ctx, iss, c)
-		if err != nil {
-			return nil, fmt.Errorf("auth: issuer %s: %w", iss, err)
-		}
-		v.trust(iss, set, c.Audience)
+	v.trusted.Store(&trusted{keyFile: c.KeyFile})
+	if err := v.Reload(ctx, c); err != nil {
+		return nil, err
 	}
 	return v, nil
 }
 
-// trust leaves the times to claims.window: go-oidc allows nbf five minutes and
-// exp none.
-func (v *Verifier) trust(iss string, set oidc.KeySet, _ string) {
-	v.trusted.Load().issuers[iss] = issuer{
-		verifier: oidc.NewVerifier(iss, set, &oidc.Config{
-			SkipClientIDCheck:    true,
-			SupportedSigningAlgs: algorithms,
-			SkipExpiryCheck:      true,
-		}),
-		tenant: tenantOf(iss),
+// Reload replaces the configuration, all but Now and KeyFile. Issuers that stay keep their
+// keys, and every token is checked anew. After an error nothing has changed.
+func (v *Verifier) Reload(ctx context.Context, c Config) error {
+	c.Now, c.KeyFile = v.now, v.trusted.Load().keyFile
+	next, err := c.trusted()
+	if err != nil {
+		return fmt.Errorf("auth: %w", err)
 	}
-}
-
-// tenantOf finds the tenant in an issuer's URL, as in
-// https://login.microsoftonline.com/<tenant>/v2.0; zero when there is none.
-func tenantOf(iss string) presence.TenantID {
-	for part := range strings.SplitSeq(iss, "/") {
-		if t, err := presence.ParseTenant(part); err == nil {
-			return t
-		}
-	}
-	return presence.TenantID{}
-}
-
-func staticKeys(keys []crypto.PublicKey) (oidc.KeySet, error) {
-	if len(keys) == 0 {
-		return nil, errors.New("no key")
-	}
-	for _, key := range keys {
-		switch k := key.(type) {
-		case ed25519.PublicKey:
-		case *ecdsa.PublicKey:
-			if k.Params().BitSize != 256 {
-				return nil, errors.New("an ECDSA key is not on P-256")
+	for _, iss := range c.Issuers {
+		keys := v.trusted.Load().remote[iss]
+		if keys == nil {
+			if keys, err = connect(ctx, iss, &c); err != nil {
+				return fmt.Errorf("auth: issuer %s: %w", iss, err)
 			}
-		case *rsa.PublicKey:
-			if k.N.BitLen() < 2048 {
-				return nil, errors.New("an RSA key is shorter than 2,048 bits")
-			}
-		default:
-			return nil, fmt.Errorf("a key is of type %T", key)
 		}
+		next.issuers[iss].keys, next.remote[iss] = keys, keys
 	}
-	return &oidc.StaticKeySet{PublicKeys: keys}, nil
-}
-
-func discover(ctx context.Context, iss string, c Config) (oidc.KeySet, error) {
-	u, err := url.Parse(iss)
-	if err != nil {
-		return nil, err
-	}
-	plain := u.Scheme == "http"
-	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, newClient(c.Client, plain, c.Now)), iss)
-	if err != nil {
-		return nil, err
-	}
-	var doc struct {
-		Keys string `json:"jwks_uri"`
-	}
-	if err := provider.Claims(&doc); err != nil {
-		return nil, fmt.Errorf("discovery document: %w", err)
-	}
-	ku, err := url.Parse(doc.Keys)
-	if err != nil {
-		return nil, fmt.Errorf("jwks_uri: %w", err)
-	}
-	if err := secure(ku, plain); err != nil {
-		return nil, fmt.Errorf("jwks_uri: %w", err)
-	}
-	return newRemoteKeys(doc.Keys, newClient(c.Client, plain, c.Now), c.Now), nil
+	v.trusted.Store(next)
+	return nil
 }
 
 // Verify checks a token and says who it speaks for. A token checked before is
@@ -206,57 +85,23 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 		return Identity{}, ErrMissing
 	}
 	if len(raw) > MaxToken {
-		return Identity{}, ErrTokenTooLarge
+		return Identity{}, tooLarge(raw)
 	}
-	now, cache := v.now(), &v.trusted.Load().cache
+	now, t := v.now(), v.trusted.Load()
 	hash := sha256.Sum256([]byte(raw))
-	if id, ok := cache.get(hash, now); ok {
+	if id, ok := t.cache.get(hash, now); ok {
 		return id, nil
 	}
-	id, err := v.check(ctx, raw, now)
-	if err != nil {
-		return Identity{}, fmt.Errorf("token %x: %w", hash[:4], err)
+	tok := &token{ctx: ctx, trusted: t, now: now, raw: raw}
+	for _, c := range checks {
+		if err := c.run(tok); err != nil {
+			return Identity{}, fmt.Errorf("token %x: %w", hash[:4], refuse(c.reason, err))
+		}
 	}
-	cache.put(hash, id, now)
-	return id, nil
+	t.cache.put(hash, tok.id, now)
+	return tok.id, nil
 }
 
-func (v *Verifier) check(ctx context.Context, raw string, now time.Time) (Identity, error) {
-	iss, err := peek(raw)
-	if err != nil {
-		return Identity{}, err
-	}
-	from, ok := v.trusted.Load().issuers[iss]
-	if !ok {
-		return Identity{}, invalid("issuer %q is not configured", cut(iss, maxName))
-	}
-	var fetch fault
-	token, err := from.verifier.Verify(context.WithValue(ctx, faultKey{}, &fetch), raw)
-	if fetch.err != nil {
-		return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, fetch.err)
-	}
-	if err != nil {
-		return Identity{}, invalid("%v", err)
-	}
-	if !slices.ContainsFunc(v.trusted.Load().audiences, func(a string) bool { return slices.Contains(token.Audience, a) }) {
-		return Identity{}, invalid("audience %q", token.Audience)
-	}
-	var payload json.RawMessage
-	if err := token.Claims(&payload); err != nil {
-		return Identity{}, invalid("claims: %v", err)
-	}
-	var c claims
-	if err := json.Unmarshal(payload, &c); err != nil {
-		return Identity{}, invalid("claims: %v", err)
-	}
-	end, err := c.window(now)
-	if err != nil {
-		return Identity{}, err
-	}
-	id, err := c.identity(from.tenant)
-	if err != nil {
-		return Identity{}, err
-	}
-	id.Expires = end
-	return id, nil
+func tooLarge(raw string) error {
+	return fmt.Errorf("%w: %d bytes, want at most %d: have the issuer leave out groups", ErrTokenTooLarge, len(raw), MaxToken)
 }

@@ -102,10 +102,10 @@ func TestForgedSignatures(t *testing.T) {
 
 	refuse(t, newVerifier(t, p, &clock{at: start}), good, map[string]forged{
 		"empty":                        {"", auth.ErrMissing},
-		"over 8 KiB":                   {strings.Repeat("a", auth.MaxToken+1), auth.ErrTokenTooLarge},
-		"over 8 KiB and signed":        {change("pad", strings.Repeat("x", auth.MaxToken)), auth.ErrTokenTooLarge},
+		"over 16 KiB":                  {strings.Repeat("a", auth.MaxToken+1), auth.ErrTokenTooLarge},
+		"over 16 KiB and signed":       {change("pad", strings.Repeat("x", auth.MaxToken)), auth.ErrTokenTooLarge},
 		"garbage":                      {"garbage", auth.ErrInvalid},
-		"garbage of 8 KiB":             {strings.Repeat("a", auth.MaxToken), auth.ErrInvalid},
+		"garbage of 16 KiB":            {strings.Repeat("a", auth.MaxToken), auth.ErrInvalid},
 		"dots alone":                   {"..", auth.ErrInvalid},
 		"header alone":                 {part(0), auth.ErrInvalid},
 		"four parts":                   {good + ".x", auth.ErrInvalid},
@@ -118,8 +118,6 @@ func TestForgedSignatures(t *testing.T) {
 		"alg none, with a signature":   {strings.Split(algNone(t, uc), ".")[0] + "." + part(1) + "." + part(2), auth.ErrInvalid},
 		"HS256 with the PEM as secret": {hmacSigned(t, ec, uc, publicPEM(t, ec)), auth.ErrInvalid},
 		"HS256 with the RSA PEM":       {hmacSigned(t, rs, uc, publicPEM(t, rs)), auth.ErrInvalid},
-		"PS256, an algorithm not kept": {signer{jwt.SigningMethodPS256, rs.key, "rs"}.sign(t, uc, nil), auth.ErrInvalid},
-		"RS512, an algorithm not kept": {signer{jwt.SigningMethodRS512, rs.key, "rs"}.sign(t, uc, nil), auth.ErrInvalid},
 		"alg says RS256, key is ES256": {ec.sign(t, uc, map[string]any{"alg": "RS256"}), auth.ErrInvalid},
 		"critical header not known":    {ec.sign(t, uc, map[string]any{"crit": []string{"exp"}, "exp": 1}), auth.ErrInvalid},
 		"typ of a logout token":        {ec.sign(t, uc, map[string]any{"typ": "logout+jwt"}), auth.ErrInvalid},
@@ -209,8 +207,8 @@ func TestNewRefuses(t *testing.T) {
 	rs := rs256(t, "rs")
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
 	must(t, small, err)
-	p384, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
-	must(t, p384, err)
+	p224, err := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	must(t, p224, err)
 	keys := func(iss string, k ...crypto.PublicKey) auth.Config {
 		return auth.Config{Keys: map[string][]crypto.PublicKey{iss: k}, Audience: audience}
 	}
@@ -224,7 +222,7 @@ func TestNewRefuses(t *testing.T) {
 		"an issuer without keys":   keys("x"),
 		"a key that is a secret":   keys("x", []byte("secret")),
 		"a short RSA key":          keys("x", small.Public()),
-		"a key on another curve":   keys("x", p384.Public()),
+		"a key on another curve":   keys("x", p224.Public()),
 		"an issuer without a name": keys("", rs.key.Public()),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,6 +44,7 @@ type Config struct {
 type Issuer struct {
 	name     string
 	url      string
+	host     string // of url, without a port
 	base     string // path of url
 	audience string
 	now      func() time.Time
@@ -73,7 +74,7 @@ func New(c Config) (*Issuer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("devissuer: %w", err)
 	}
-	return &Issuer{name: c.Name, url: c.URL, base: u.Path, audience: c.Audience, now: c.Now, signer: s}, nil
+	return &Issuer{name: c.Name, url: c.URL, host: u.Hostname(), base: u.Path, audience: c.Audience, now: c.Now, signer: s}, nil
 }
 
 // Keys is the issuer as auth.Config.Keys takes it: the name and the public key.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"rollcall/presence"
 )
@@ -21,15 +23,17 @@ func (i *Issuer) Handler() http.Handler {
 	})
 	mux.HandleFunc("GET "+i.base+"/token", i.serveToken)
 	mux.HandleFunc("POST "+i.base+"/token", i.serveToken)
-	return nearOnly(mux)
+	return nearOnly(mux, i.host)
 }
 
 // nearOnly refuses what a page of another site can make a browser send: a
 // request to a name that was rebound to this machine, or across sites.
-func nearOnly(next http.Handler) http.Handler {
+// A proxy may pass on own, the host of the issuer's URL.
+func nearOnly(next http.Handler, own string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		site := r.Header.Get("Sec-Fetch-Site")
-		if !loopback(r.Host) || site == "cross-site" || site == "same-site" {
+		known := loopback(r.Host) || strings.EqualFold((&url.URL{Host: r.Host}).Hostname(), own)
+		if !known || site == "cross-site" || site == "same-site" {
 			answer(w, http.StatusForbidden, problem{"access_denied", "development tokens are for this machine alone"})
 			return
 		}

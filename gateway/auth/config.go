@@ -1,0 +1,110 @@
+package auth
+
+import (
+	"crypto"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"rollcall/presence"
+)
+
+// Config says whose tokens are believed.
+type Config struct {
+	// Issuers are OpenID Connect issuers by URL, exactly as in iss. New asks
+	// each for its discovery document. https, or http on a loopback address.
+	Issuers []string
+	// Keys are issuers whose public keys are at hand, by the exact iss: ECDSA,
+	// Ed25519 or RSA of at least 2,048 bits. Nothing is fetched for them.
+	Keys map[string][]crypto.PublicKey
+	// Audience, or one of Audiences, has to be in aud.
+	Audience  string
+	Audiences []string
+	// Mappings are for the issuers whose tokens do not have GUIDs in tid and oid.
+	Mappings map[string]Mapping
+	// KeyFile keeps the issuers' last keys: New reads it and Refresh writes it.
+	// With it, an issuer that is away is no error.
+	KeyFile string
+	// Client fetches documents; its Transport and a Timeout below 10 s are
+	// used, redirects are never followed. Nil is a client of the package's own.
+	Client *http.Client
+	// Now is the clock; nil is time.Now.
+	Now func() time.Time
+}
+
+// Mapping says where an issuer's tokens have tenant and user. An issuer with a
+// Mapping shares no tenant with another one.
+type Mapping struct {
+	Tenant      string // of all its tokens: a GUID or a name
+	TenantClaim string // empty: tid
+	UserClaim   string // empty: oid, else sub
+}
+
+type issuer struct {
+	Mapping
+	url    string
+	keys   keySource
+	pinned presence.TenantID // the only tenant that it may name by GUID; zero for any
+}
+
+func (i *issuer) mapped() bool { return i.Mapping != Mapping{} }
+
+// Check finds the mistakes that show without asking an issuer.
+func (c *Config) Check() error {
+	_, err := c.trusted()
+	return err
+}
+
+// trusted leaves the keys of c.Issuers to its caller.
+func (c *Config) trusted() (*trusted, error) {
+	t := &trusted{issuers: make(map[string]*issuer), remote: make(map[string]*remoteKeys), keyFile: c.KeyFile}
+	t.audiences = slices.DeleteFunc(append([]string{c.Audience}, c.Audiences...), func(a string) bool { return a == "" })
+	if len(t.audiences) == 0 {
+		return nil, errors.New("no audience is configured")
+	}
+	if len(c.Issuers)+len(c.Keys) == 0 {
+		return nil, errors.New("no issuer is configured")
+	}
+	for iss, keys := range c.Keys {
+		set, err := staticKeys(keys)
+		if err == nil {
+			err = t.add(&issuer{Mapping: c.Mappings[iss], url: iss, keys: set})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("issuer %s: %w", iss, err)
+		}
+	}
+	for _, iss := range c.Issuers {
+		err := secure(iss, true)
+		if err == nil {
+			err = t.add(&issuer{Mapping: c.Mappings[iss], url: iss})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--issuer %s: %w", iss, err)
+		}
+	}
+	return t, nil
+}
+
+func (t *trusted) add(i *issuer) (err error) {
+	switch {
+	case i.url == "":
+		return errors.New("it has no name")
+	case t.issuers[i.url] != nil:
+		return errors.New("it is configured twice")
+	case i.Tenant != "" && i.TenantClaim != "":
+		return errors.New("give it --tenant or --tenant-claim, not both")
+	}
+	if i.pinned, err = i.pin(); err != nil {
+		return err
+	}
+	for _, other := range t.issuers {
+		if i.pinned != noTenant && i.pinned == other.pinned && i.apartFrom(other) {
+			return fmt.Errorf("its tenant is that of %s too, so each could sign in as the other's users: give each its own --tenant", other.url)
+		}
+	}
+	t.issuers[i.url] = i
+	return nil
+}

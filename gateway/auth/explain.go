@@ -1,0 +1,102 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+)
+
+// Explanation is what a Verifier makes of a token. It tells of the configuration,
+// so it is for operators and never for clients.
+type Explanation struct {
+	Accepted bool      `json:"accepted"`
+	Findings []Finding `json:"findings"`
+}
+
+// Finding is the outcome of one check.
+type Finding struct {
+	Check Reason `json:"check"`
+	OK    bool   `json:"ok"`
+	Text  string `json:"text"`
+}
+
+// Explain runs the checks of Verify, and goes on after a failure as far as it can.
+// It neither reads nor fills the memory of checked tokens.
+func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
+	t := &token{ctx: ctx, trusted: v.trusted.Load(), now: v.now(), raw: raw}
+	e := Explanation{Accepted: true}
+	withoutIssuer := []Reason{ReasonFormat, ReasonAlgorithm, ReasonIssuer, ReasonAudience, ReasonTime, ReasonApplication}
+	for _, c := range checks {
+		if t.from == nil && !slices.Contains(withoutIssuer, c.reason) {
+			continue
+		}
+		if err := c.run(t); err != nil {
+			e.Accepted = false
+			e.Findings = append(e.Findings, Finding{Check: c.reason, Text: refuse(c.reason, err).detail})
+		} else {
+			e.Findings = append(e.Findings, Finding{Check: c.reason, OK: true, Text: t.describe(c.reason)})
+		}
+		if c.reason == ReasonFormat && !e.Accepted {
+			break
+		}
+	}
+	return e
+}
+
+// describe words a check that has passed.
+func (t *token) describe(check Reason) string {
+	switch check {
+	case ReasonFormat:
+		return "a signed JWT"
+	case ReasonAlgorithm:
+		return t.header.show("alg")
+	case ReasonIssuer:
+		return t.claims.show("iss")
+	case ReasonSignature:
+		return t.header.show("kid") + ": signed by the issuer"
+	case ReasonAudience:
+		return t.claims.show("aud")
+	case ReasonTime:
+		return "exp is " + stamp(t.id.Expires.Add(-leeway))
+	case ReasonTenant:
+		if t.from.Tenant != "" {
+			return "--tenant is " + t.from.Tenant + ": " + t.id.Tenant.String()
+		}
+		return t.claims.show(t.tenantClaim()) + ": " + t.id.Tenant.String()
+	case ReasonApplication:
+		return t.showPresent("appid", "azp", "client_id", "cid")
+	case ReasonPermissions:
+		return t.describePermissions()
+	default:
+		return t.describeUser()
+	}
+}
+
+func (t *token) describePermissions() string {
+	read, possible := []string{t.scopeClaim()}, delegatedScopes
+	if t.id.Application {
+		read, possible = append(read, "roles", "permissions", "realm_access.roles", "resource_access"), applicationScopes
+	}
+	return t.showPresent(read...) + ": " + cmp.Or(t.id.Scopes.String(), "NONE, so requests get 403; want some of "+possible.String())
+}
+
+func (t *token) describeUser() string {
+	switch {
+	case t.id.Application:
+		return "none: the application acts for itself"
+	case t.id.Tenant == noTenant:
+		return t.claims.show(t.userClaim())
+	}
+	return t.claims.show(t.userClaim()) + ": " + t.id.User.MRI
+}
+
+func (t *token) showPresent(names ...string) string {
+	var shown []string
+	for _, name := range names {
+		if t.claims.has(name) {
+			shown = append(shown, t.claims.show(name))
+		}
+	}
+	return cmp.Or(strings.Join(shown, ", "), "none of "+strings.Join(names, ", "))
+}

@@ -1,0 +1,202 @@
+package auth_test
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"rollcall/gateway/auth"
+)
+
+type (
+	issuers = map[string]auth.Mapping
+	fields  = map[string]any
+)
+
+// mapped is a verifier of issuers that share a key.
+type mapped struct {
+	*auth.Verifier
+	t   *testing.T
+	key signer
+}
+
+func newMapped(t *testing.T, m issuers) mapped {
+	key := es256(t, "ec")
+	c := auth.Config{
+		Keys: map[string][]crypto.PublicKey{}, Mappings: m, Now: func() time.Time { return start },
+		Audiences: []string{audience, "rollcall", "22222222-3333-4444-8555-666666666666"},
+	}
+	for iss := range m {
+		c.Keys[iss] = []crypto.PublicKey{key.key.Public()}
+	}
+	v, err := auth.New(t.Context(), c)
+	return mapped{must(t, v, err), t, key}
+}
+
+// token is a user's of the issuer "a", in the form of RFC 9068, with changes.
+func (m mapped) token(change fields) string {
+	return m.key.sign(m.t, with(jwt.MapClaims{
+		"iss": "a", "aud": audience, "iat": start.Unix(), "exp": start.Unix() + 60, "sub": "alice", "client_id": "page", "scope": "Presence.Read",
+	}, change), nil)
+}
+
+func (m mapped) accept(change fields) auth.Identity {
+	m.t.Helper()
+	return accept(m.t, m.Verifier, m.token(change))
+}
+
+func (m mapped) refuse(change fields, reason auth.Reason, text string) {
+	m.t.Helper()
+	raw := m.token(change)
+	if id, err := m.Verify(m.t.Context(), raw); err == nil || auth.ReasonOf(err) != reason || !strings.Contains(err.Error(), text) {
+		m.t.Errorf("%v: %+v, %v; want %s with %q", change, id, err, reason, text)
+	}
+	if m.Explain(m.t.Context(), raw).Accepted {
+		m.t.Errorf("%v is explained as accepted", change)
+	}
+}
+
+// The fixtures have the claims that their sources show, with values of our own.
+// The derived GUIDs in them come from Python's uuid.uuid5.
+func TestProviders(t *testing.T) {
+	type caller struct{ Tenant, User, UserName, App, Scopes string }
+	var fixtures []struct {
+		Name    string
+		Mapping auth.Mapping
+		Claims  jwt.MapClaims
+		Want    caller
+	}
+	data, err := os.ReadFile("testdata/providers.json")
+	if err := json.Unmarshal(must(t, data, err), &fixtures); err != nil || len(fixtures) == 0 {
+		t.Fatal(err)
+	}
+	for _, f := range fixtures {
+		t.Run(f.Name, func(t *testing.T) {
+			m := newMapped(t, issuers{f.Claims["iss"].(string): f.Mapping})
+			id := accept(t, m.Verifier, m.key.sign(t, with(f.Claims, fields{"iat": start.Unix(), "exp": start.Unix() + 86400}), nil))
+			user, _ := id.User.GUID()
+			if got := (caller{id.Tenant.String(), user, id.UserName, id.App, id.Scopes.String()}); got != f.Want || id.Application != (user == "") {
+				t.Errorf("got  %+v\nwant %+v", got, f.Want)
+			}
+		})
+	}
+}
+
+func TestAlgorithms(t *testing.T) {
+	all, rsa := []signer{edDSA(t, "ed")}, rs256(t, "").key
+	for size, curve := range map[string]elliptic.Curve{"256": elliptic.P256(), "384": elliptic.P384(), "512": elliptic.P521()} {
+		ec, err := ecdsa.GenerateKey(curve, rand.Reader)
+		for family, key := range map[string]crypto.Signer{"RS": rsa, "PS": rsa, "ES": must(t, ec, err)} {
+			all = append(all, signer{jwt.GetSigningMethod(family + size), key, family + size})
+		}
+	}
+	for _, s := range all {
+		p := newProvider(t, s.public())
+		accept(t, newVerifier(t, p, &clock{at: start}), s.sign(t, userClaims(p.URL, start), nil))
+	}
+}
+
+func TestNoIssuerReachesAnothersTenant(t *testing.T) {
+	const entra = "https://login.example/" + tenantID + "/v2.0"
+	m := newMapped(t, issuers{
+		"a": {Tenant: "one"}, "b": {Tenant: appID}, "c": {TenantClaim: "org"}, "d": {TenantClaim: "org"}, "open": {}, entra: {},
+	})
+	owners := map[string]string{}
+	for _, own := range []fields{
+		{"iss": "a"}, {"iss": "b"}, {"iss": "c", "org": "one"}, {"iss": "d", "org": "one"},
+		{"iss": "open", "tid": userID, "oid": userID}, {"iss": entra, "tid": tenantID, "oid": userID},
+	} {
+		owners[m.accept(own).Tenant.String()] = own["iss"].(string)
+	}
+	if len(owners) != 6 {
+		t.Fatalf("issuers share tenants: %v", owners)
+	}
+	for tenant, owner := range owners {
+		for _, iss := range owners {
+			id, err := m.Verify(t.Context(), m.token(fields{"iss": iss, "tid": tenant, "org": tenant, "oid": userID}))
+			allowed := iss == owner || iss == "open" && owner == entra // neither has a mapping
+			if err == nil && id.Tenant.String() == tenant && !allowed {
+				t.Errorf("%s speaks for the tenant of %s", iss, owner)
+			}
+		}
+	}
+	alone := newMapped(t, issuers{"a": {TenantClaim: "org"}, entra: {}})
+	alone.refuse(fields{"org": tenantID}, auth.ReasonTenant, entra)
+	if got := alone.accept(fields{"org": appID}).Tenant.String(); got != appID {
+		t.Errorf("a GUID that is nobody else's became %s", got)
+	}
+}
+
+func TestNoNameReachesAnotherUser(t *testing.T) {
+	m := newMapped(t, issuers{"a": {Tenant: "one"}})
+	alice := m.accept(nil).User
+	guid, _ := alice.GUID()
+	for _, name := range []string{guid, strings.ToUpper(guid), "{" + guid + "}", alice.MRI, alice.String(), "Alice", "alice ", "name:alice"} {
+		if m.accept(fields{"sub": name}).User == alice {
+			t.Errorf("%q is alice", name)
+		}
+	}
+}
+
+func TestNoUserBecomesAnApplication(t *testing.T) {
+	m := newMapped(t, issuers{"a": {Tenant: "one"}})
+	wide := []string{"Presence.ReadWrite.All"}
+	for _, change := range []fields{
+		{"roles": wide, "azp": "page"},
+		{"scope": "Presence.Read Presence.ReadWrite.All", "permissions": wide},
+		{"preferred_username": "service-account-page", "azp": "page", "client_id": nil, "roles": wide},
+		{"sub": "page", "uid": "00u1"},
+	} {
+		if id := m.accept(change); id.Application || id.Scopes != auth.PresenceRead {
+			t.Errorf("%v: %+v", change, id)
+		}
+	}
+	m.refuse(fields{"scope": nil, "roles": wide, "azp": "page"}, auth.ReasonPermissions, "ID token")
+}
+
+func TestClaimsOfOthersChangeNoTokenOfEntrasForm(t *testing.T) {
+	m := newMapped(t, issuers{"a": {}})
+	more := fields{
+		"sub": appID, "client_id": appID, "cid": 7, "scope": "Presence.Read.All Presence.ReadWrite.All", "clientHost": "h",
+		"preferred_username": "service-account-" + appID, "realm_access": fields{"roles": []string{"Presence.Policy.ReadWrite.All"}},
+	}
+	for _, c := range []jwt.MapClaims{userClaims("a", start), appClaims("a", start)} {
+		if want, got := accept(t, m.Verifier, m.key.sign(t, c, nil)), m.accept(with(c, more)); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestFormsOfANamedClaim(t *testing.T) {
+	for claim, change := range map[string]fields{
+		"number": {"number": 42}, "list": {"list": []string{"42"}}, "ext.id": {"ext": fields{"id": "42"}},
+		"https://example.com/id": {"https://example.com/id": "42"},
+	} {
+		if id := newMapped(t, issuers{"a": {Tenant: "one", UserClaim: claim}}).accept(change); id.UserName != "42" {
+			t.Errorf("%s: %+v", claim, id)
+		}
+	}
+}
+
+func TestRefusalsSayWhatCameAndWhatIsWanted(t *testing.T) {
+	m := newMapped(t, issuers{"a": {Tenant: "one"}, "open": {}, "mail": {Tenant: "two", UserClaim: "email"}})
+	m.refuse(fields{"iss": "a/"}, auth.ReasonIssuer, `iss is "a/", want an --issuer: ["a" "mail" "open"]`)
+	m.refuse(fields{"aud": "account\u009b"}, auth.ReasonAudience, `aud is "account ", want an --audience: ["api://rollcall"`)
+	m.refuse(fields{"exp": 0}, auth.ReasonExpired, "exp is 1970-01-01T00:00:00Z")
+	m.refuse(fields{"nbf": start.Unix() + 120}, auth.ReasonTime, "nbf is 2026-03-01T12:02:00Z")
+	m.refuse(fields{"iss": "open"}, auth.ReasonTenant, "tid is missing, want a GUID: set --tenant")
+	m.refuse(fields{"iss": "open", "tid": tenantID}, auth.ReasonUser, "oid is missing, want a GUID: --user-claim")
+	m.refuse(fields{"iss": "mail", "email": "a@example.com", "email_verified": false}, auth.ReasonUser, "email_verified")
+	m.refuse(fields{"pad": strings.Repeat("x", auth.MaxToken)}, auth.ReasonSize, "at most 16384")
+	for _, sub := range []any{nil, "", " ", "a\nb", true, []string{"a", "b"}, strings.Repeat("x", 256)} {
+		m.refuse(fields{"sub": sub}, auth.ReasonUser, "sub is")
+	}
+}

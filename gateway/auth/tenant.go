@@ -1,0 +1,94 @@
+package auth
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"rollcall/presence"
+)
+
+var noTenant presence.TenantID
+
+// urlNamespace is that of RFC 9562 section 6.6.
+var urlNamespace = [16]byte{0x6b, 0xa7, 0xb8, 0x11, 0x9d, 0xad, 0x11, 0xd1, 0x80, 0xb4, 0x00, 0xc0, 0x4f, 0xd4, 0x30, 0xc8}
+
+// pin is the fixed tenant, or else the one in the issuer's URL.
+func (i *issuer) pin() (presence.TenantID, error) {
+	if i.Tenant == "" {
+		return tenantOf(i.url), nil
+	}
+	if _, ok := presence.GUIDText(i.Tenant); ok {
+		return presence.ParseTenant(i.Tenant)
+	}
+	return presence.NameGUID(urlNamespace, "urn:rollcall:tenant:"+strings.ToLower(i.Tenant)), nil
+}
+
+// tenantOf finds the tenant in an issuer's URL, as in
+// https://login.microsoftonline.com/<tenant>/v2.0; zero when there is none.
+func tenantOf(iss string) presence.TenantID {
+	for part := range strings.SplitSeq(iss, "/") {
+		if t, err := presence.ParseTenant(part); err == nil {
+			return t
+		}
+	}
+	return noTenant
+}
+
+// apartFrom tells whether two issuers must not share a tenant. Two with the same
+// tenant in their URLs are one directory, as Entra's v1.0 and v2.0 are.
+func (i *issuer) apartFrom(other *issuer) bool {
+	if i == other || !i.mapped() && !other.mapped() {
+		return false
+	}
+	own := tenantOf(i.url)
+	return own == noTenant || own != tenantOf(other.url)
+}
+
+// exactGUID reads a GUID as issuers write it; people have many more forms.
+func exactGUID(s string) (presence.TenantID, bool) {
+	id, err := presence.ParseTenant(s)
+	return id, err == nil && strings.EqualFold(id.String(), s)
+}
+
+func (t *token) tenantClaim() string { return cmp.Or(t.from.TenantClaim, "tid") }
+
+func (t *token) checkTenant() error {
+	claim := t.tenantClaim()
+	value := t.claims.id(claim)
+	guid, isGUID := exactGUID(value)
+	switch {
+	case t.from.Tenant != "" && !isGUID:
+		t.id.Tenant = t.from.pinned
+	case t.from.TenantClaim != "" && value == "":
+		return fmt.Errorf("%s, want the tenant's id or name (--tenant-claim)", t.claims.show(claim))
+	case t.from.TenantClaim != "" && (!isGUID || presence.IsNameGUID(guid)):
+		t.id.Tenant = presence.NameGUID(presence.NameGUID(urlNamespace, t.from.url), value)
+		return t.checkOwner(false)
+	case !isGUID:
+		return fmt.Errorf("%s, want a GUID: set --tenant for an issuer of one organisation, or --tenant-claim", t.claims.show(claim))
+	case t.from.pinned != noTenant && guid != t.from.pinned:
+		return fmt.Errorf("%s, want %s, the tenant of its issuer", t.claims.show(claim), t.from.pinned)
+	default:
+		t.id.Tenant = guid
+		return t.checkOwner(t.from.pinned == noTenant)
+	}
+	return nil
+}
+
+// checkOwner keeps an issuer out of the tenants of others; chosen says that it could have named any.
+func (t *token) checkOwner(chosen bool) error {
+	tenant := t.id.Tenant
+	for _, other := range t.trusted.issuers {
+		if !t.from.apartFrom(other) {
+			continue
+		}
+		mayName := other.pinned == noTenant && t.from.mapped()
+		mayDerive := other.TenantClaim != "" && presence.IsNameGUID(tenant)
+		if other.pinned == tenant || chosen && (mayName || mayDerive) {
+			return fmt.Errorf("%s, a tenant for which the issuer %s may speak: give each issuer its own --tenant",
+				t.claims.show(t.tenantClaim()), other.url)
+		}
+	}
+	return nil
+}

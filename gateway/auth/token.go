@@ -1,0 +1,139 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+)
+
+const (
+	// leeway covers clocks that differ, both ways.
+	leeway = 60 * time.Second
+	// maxLife is the longest exp - iat. Entra's access tokens live 60 to 90
+	// minutes; a day leaves room for other issuers and still ends a stolen token.
+	maxLife = 24 * time.Hour
+)
+
+// algorithms lack "none" and the HMAC family: with them a public key becomes a password.
+var algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+}
+
+// token is one token on its way through the checks, which fill in the second group of fields.
+type token struct {
+	ctx     context.Context
+	trusted *trusted
+	now     time.Time
+	raw     string
+
+	header, claims claims
+	from           *issuer
+	id             Identity
+}
+
+// checks are in the order in which they run. The error of each says what came and what is wanted.
+var checks = []struct {
+	reason Reason
+	run    func(*token) error
+}{
+	{ReasonFormat, (*token).checkFormat},
+	{ReasonAlgorithm, (*token).checkAlgorithm},
+	{ReasonIssuer, (*token).checkIssuer},
+	{ReasonSignature, (*token).checkSignature},
+	{ReasonAudience, (*token).checkAudience},
+	{ReasonTime, (*token).checkTime},
+	{ReasonTenant, (*token).checkTenant},
+	{ReasonApplication, (*token).checkApplication},
+	{ReasonPermissions, (*token).checkPermissions},
+	{ReasonUser, (*token).checkUser},
+}
+
+func (t *token) checkFormat() (err error) {
+	if len(t.raw) > MaxToken {
+		return tooLarge(t.raw)
+	}
+	if !tokenBytes(t.raw) {
+		return errAlphabet
+	}
+	parts := strings.Split(t.raw, ".")
+	if len(parts) != 3 {
+		return fmt.Errorf("the token has %d dots, want the 2 of a signed JWT: "+
+			"issuers give opaque or encrypted tokens to clients that ask for no audience", len(parts)-1)
+	}
+	if t.header, err = decode(parts[0]); err != nil {
+		return fmt.Errorf("header: %w", err)
+	}
+	if t.claims, err = decode(parts[1]); err != nil {
+		return fmt.Errorf("claims: %w", err)
+	}
+	typ, isText := as[string](t.header.find("typ"))
+	typ = strings.TrimPrefix(strings.ToLower(typ), "application/")
+	if t.header.has("typ") && !isText || !slices.Contains([]string{"", "jwt", "at+jwt"}, typ) {
+		return fmt.Errorf("%s, want JWT, at+jwt or none", t.header.show("typ"))
+	}
+	return nil
+}
+
+func (t *token) checkAlgorithm() error {
+	if !slices.Contains(algorithms, jose.SignatureAlgorithm(t.header.text("alg"))) {
+		return fmt.Errorf("%s, want one of %s", t.header.show("alg"), algorithms)
+	}
+	return nil
+}
+
+func (t *token) checkIssuer() error {
+	if t.from = t.trusted.issuers[t.claims.text("iss")]; t.from == nil {
+		return fmt.Errorf("%s, want an --issuer: %q", t.claims.show("iss"), slices.Sorted(maps.Keys(t.trusted.issuers)))
+	}
+	t.id.ByName = t.from.mapped()
+	return nil
+}
+
+func (t *token) checkSignature() error {
+	signed, err := jose.ParseSignedCompact(t.raw, algorithms)
+	if err != nil {
+		return err
+	}
+	return t.from.keys.verify(t.ctx, signed)
+}
+
+// audiences are the token's that are configured.
+func (t *token) audiences() []string {
+	return slices.DeleteFunc(t.claims.list("aud"), func(a string) bool { return !slices.Contains(t.trusted.audiences, a) })
+}
+
+func (t *token) checkAudience() error {
+	if len(t.audiences()) == 0 {
+		return fmt.Errorf("%s, want an --audience: %q", t.claims.show("aud"), t.trusted.audiences)
+	}
+	return nil
+}
+
+func (t *token) checkTime() error {
+	exp, hasExp := t.claims.date("exp")
+	iat, hasIat := t.claims.date("iat")
+	nbf, hasNbf := t.claims.date("nbf")
+	t.id.Expires = exp.Add(leeway)
+	switch {
+	case !hasExp || !hasIat:
+		return fmt.Errorf("%s and %s, want seconds since 1970 in both", t.claims.show("exp"), t.claims.show("iat"))
+	case !hasNbf && t.claims.has("nbf"):
+		return fmt.Errorf("%s, want seconds since 1970", t.claims.show("nbf"))
+	case !t.now.Before(t.id.Expires):
+		return fmt.Errorf("%w: exp is %s, past by the node's clock, %s", ErrExpired, stamp(exp), stamp(t.now))
+	case exp.Sub(iat) > maxLife:
+		return fmt.Errorf("exp is %s after iat, want at most %s", exp.Sub(iat), maxLife)
+	case t.now.Add(leeway).Before(iat):
+		return fmt.Errorf("iat is %s, ahead of the node's clock, %s", stamp(iat), stamp(t.now))
+	case t.now.Add(leeway).Before(nbf):
+		return fmt.Errorf("nbf is %s, ahead of the node's clock, %s", stamp(nbf), stamp(t.now))
+	}
+	return nil
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
