@@ -54,6 +54,7 @@ var importRules = []importRule{
 	{paths: []string{"github.com/hashicorp/memberlist"}, folders: []string{"cluster"}},
 	{paths: []string{"github.com/asynkron/protoactor-go"}, folders: []string{"actors", "cluster", "cmd"}},
 	{paths: []string{"net/http"}, folders: []string{"gateway", "client", "web", "load", "cmd"}, everyTest: true},
+	{paths: []string{"github.com/pires/go-proxyproto"}, folders: []string{"gateway/front"}},
 	{paths: []string{"github.com/alecthomas/kong"}, folders: []string{"cmd"}},
 	{paths: []string{"github.com/charmbracelet"}, folders: []string{"cmd", "load/view"}},
 	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd", "deploy"}},

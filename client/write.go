@@ -123,7 +123,7 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 		if err != nil {
 			return nil, now, err
 		}
-		if len(b) > l.most {
+		if len(b) > l.most && k.frame.GetToken() == nil { // a token has a limit of its own
 			c.answered(k.sending(), answer{err: tooLarge(len(b), l.most)}, now)
 			continue
 		}

@@ -82,7 +82,7 @@ type Node struct {
 	clock *clock.Clock
 	now   func() time.Time // the clock's
 	stop  context.CancelFunc
-	wg    sync.WaitGroup // the wake-up sweep
+	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys
 	once  sync.Once
 	err   error // of Close
 
@@ -113,6 +113,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		return nil, errors.Join(err, n.Close())
 	}
 	n.wg.Go(func() { n.wakeUp(background) })
+	n.wg.Go(func() { n.refreshKeys(background) })
 	return n, nil
 }
 
@@ -164,7 +165,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.Front = front.New(front.Config{
 		Webhooks: n.webhooks,
 		Actors:   n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
-		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, LogRequests: c.LogRequests,
+		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)
 	n.feed.Join(changefeed.Peers{

@@ -24,6 +24,9 @@ type ServerConfig struct {
 	Admin  net.Listener // metrics, pprof, policies; nil: none
 	TLS    *tls.Config  // of the public listener; nil: plain
 
+	Proxies       front.Proxies // before the public listener
+	ProxyProtocol bool          // their connections may begin with a PROXY header
+
 	AdminTokens func() []string                             // of which a caller of Admin needs one, unless it is on loopback; nil: none
 	Settings    func() []SettingReport                      // nil: they are not shown
 	Reload      func(context.Context) (ReloadReport, error) // nil: there is nothing to read again
@@ -54,6 +57,7 @@ type server struct {
 func newServer(c *Config, n *Node) *server {
 	s := &server{node: n, config: c.Server, fatal: c.Fatal, policies: &policies{front: n.Front}}
 	s.public = &http.Server{Handler: n.Front.Wrap(n.Front.Pages(n.drain.withoutKeepAlive(s.publicRoutes(c)))), ConnState: n.Front.Conns.ConnState}
+	s.public.Handler = c.Server.Proxies.Forwarded(s.public.Handler)
 	s.admin = &http.Server{Handler: n.Front.Wrap(s.adminRoutes()), ConnState: n.Front.Conns.OperatorState}
 	for _, h := range []*http.Server{s.public, s.admin} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout
@@ -100,6 +104,7 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("POST /admin/v1/forget", s.forget)
 	mux.HandleFunc("GET /admin/v1/config", s.settings)
 	mux.HandleFunc("POST /admin/v1/reload", s.reload)
+	mux.HandleFunc("POST /admin/v1/token", s.explainToken)
 	store := &reading{node: s.node}
 	mux.HandleFunc("GET /admin/v1/backup", store.backup)
 	mux.HandleFunc("GET /admin/v1/check", store.check)
@@ -119,7 +124,7 @@ func live(w http.ResponseWriter, _ *http.Request) {
 
 // ready says whether the node should get traffic.
 func (s *server) ready(w http.ResponseWriter, _ *http.Request) {
-	if err := s.node.ready(); err != nil {
+	if err := s.node.readyForClients(); err != nil {
 		front.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not ready", "reason": err.Error()})
 		return
 	}
@@ -131,6 +136,9 @@ func (s *server) start() error {
 		return errors.New("gateway: no public listener")
 	}
 	public := net.Listener(accepting{s.config.Public, s.node.Front})
+	if s.config.ProxyProtocol {
+		public = s.node.Front.ProxyProtocol(public, headerTimeout)
+	}
 	if s.config.TLS != nil {
 		public = tls.NewListener(public, s.config.TLS)
 	}

@@ -16,7 +16,7 @@ type commands struct {
 	Version serve.VersionFlag `help:"Print the version and exit."`
 
 	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what the program does without a command."`
-	Token Token       `cmd:"" help:"Print an access token from a node in development mode."`
+	Token Token       `cmd:"" help:"Print an access token from a node in development mode; token explain says why a node accepts or refuses one."`
 
 	Publish Publish `cmd:"" help:"Publish a user's state or note."`
 	Watch   Watch   `cmd:"" help:"Watch users: a live table, or lines where the output is no terminal."`

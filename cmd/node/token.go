@@ -9,20 +9,42 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/signal"
 	"strings"
 	"time"
 )
 
 // Token are the flags of node token.
 type Token struct {
+	Action      string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and say what the node at --admin makes of it."`
+	AdminClient `embed:""`
+
 	Server string `default:"http://127.0.0.1:8080" help:"URL of a node in development mode."`
-	User   string `help:"Demo user: alice, bob, carol or dave." xor:"who" required:""`
-	App    bool   `help:"Instead of a user the demo application, with all its permissions." xor:"who" required:""`
+	User   string `help:"Demo user: alice, bob, carol or dave." xor:"who"`
+	App    bool   `help:"Instead of a user the demo application, with all its permissions." xor:"who"`
 	Tenant string `help:"With --app: the tenant, by default that of alice."`
 }
 
-// Run prints the token and nothing else.
+// Validate is called by kong.
+func (t *Token) Validate() error {
+	switch who := t.User != "" || t.App; {
+	case t.Action == "" && !who:
+		return errors.New("missing flags: --user=STRING or --app")
+	case t.Action != "" && (t.Action != "explain" || who):
+		return errors.New("want one of --user, --app and the word explain, which reads the token from standard input")
+	}
+	return nil
+}
+
+// Run prints the token and nothing else, or explains one.
 func (t *Token) Run(ctx context.Context) error {
+	if t.Action != "" {
+		signal.Reset(os.Interrupt) // no context ends a read of standard input
+		if terminal(os.Stdin) {
+			fmt.Fprintln(os.Stderr, "Paste the token, then press Enter and Ctrl-D.")
+		}
+		return t.explain(ctx, os.Stdin, os.Stdout)
+	}
 	token, err := t.fetch(ctx)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ type Flags struct {
 	Origin      []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
 	NotifyHost  []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
 	MaxSockets  int      `default:"15000" help:"Sockets and event streams in total."`
-	PerAddress  int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; raise it behind a proxy."`
+	PerAddress  int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
 	Handshakes  int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
 	TLSCert     string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
 	TLSKey      string   `type:"existingfile" help:"Private key in PEM."`
@@ -39,6 +39,7 @@ type Flags struct {
 
 	LogFlags     `embed:""`
 	IssuerFlags  `embed:"" group:"Tokens"`
+	ProxyFlags   `embed:"" group:"Proxies"`
 	ClusterFlags `embed:"" group:"Cluster"`
 
 	input    settings.Input    // to read again

@@ -160,6 +160,10 @@ func loopback(address string) bool {
 }
 
 func (s *Flags) listen() (c gateway.ServerConfig, err error) {
+	c.ProxyProtocol = s.ProxyProtocol
+	if c.Proxies, err = s.proxies(); err != nil {
+		return c, err
+	}
 	if c.Public, err = gateway.Listen(s.Listen); err != nil {
 		return c, s.errListen("--listen", err)
 	}

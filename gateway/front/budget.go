@@ -64,7 +64,7 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 	}
 	users := make([]presence.UserID, len(names))
 	for i, name := range names {
-		u, err := presence.ParseTarget(name, id.Tenant)
+		u, err := ParseUser(id, name)
 		if err != nil {
 			return nil, messages.ErrBadID.With(fmt.Sprintf("user %d of the list is not a valid id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", i))
 		}

@@ -17,8 +17,9 @@ import (
 // ConnLimiter counts connections: those of HTTP requests as the server reports them,
 // and the sockets and streams that live on by themselves.
 type ConnLimiter struct {
-	limits Limits
-	now    func() time.Time
+	limits  Limits
+	proxies Proxies
+	now     func() time.Time
 
 	refused func(Refused) // is told of connections that are closed unheard
 
@@ -27,7 +28,7 @@ type ConnLimiter struct {
 	total    int // sockets
 	http     requestConns
 	sockets  map[netip.Addr]int
-	requests map[netip.Addr]int
+	requests addressConns
 	rate     limit.Bucket
 	memory   int64
 	measured time.Time
@@ -45,7 +46,7 @@ func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
 	}
 	return &ConnLimiter{
 		limits: l, now: now, measure: memoryInUse, refused: func(Refused) {}, most: math.MaxInt, http: newRequestConns(),
-		sockets: make(map[netip.Addr]int), requests: make(map[netip.Addr]int),
+		sockets: make(map[netip.Addr]int), requests: newAddressConns(),
 	}
 }
 
@@ -151,22 +152,35 @@ func (l *ConnLimiter) SetMax(connections int) {
 	l.most = connections
 }
 
-// ConnState counts the server's connections by source and closes a new one that
-// is beyond the limit: http.Server.ConnState.
+// ConnState counts the server's connections by source and closes those beyond
+// the limit: http.Server.ConnState.
 func (l *ConnLimiter) ConnState(c net.Conn, s http.ConnState) {
-	from := source64(c.RemoteAddr().String())
+	c = bare(c) // its RemoteAddr never waits
+	if s == http.StateNew && !l.attribute(c, c.RemoteAddr()) {
+		return
+	}
+	now := l.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch s {
-	case http.StateNew:
-		if l.requests[from]++; l.requests[from] > l.limits.PerAddress {
-			l.refused(RefusedAddress)
-			hangUp(c)
-		}
-	case http.StateHijacked, http.StateClosed:
-		drop(l.requests, from)
-	}
+	l.requests.track(c, s, now)
 	l.count(c, s)
+}
+
+// attribute counts a connection for its source; false means that it was closed.
+// Those of a trusted proxy carry the requests of many, and are not counted.
+func (l *ConnLimiter) attribute(c net.Conn, source net.Addr) bool {
+	remote, now := source.String(), l.now()
+	if l.proxies.trusts(hostAddr(remote)) {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	surplus := l.requests.add(c, source64(remote), l.limits.PerAddress, now)
+	if surplus != nil {
+		l.refused(RefusedAddress)
+		hangUp(surplus)
+	}
+	return surplus != c
 }
 
 // OperatorState is ConnState for the administration, where addresses do not

@@ -1,12 +1,10 @@
 package front
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"log/slog"
-	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +21,7 @@ import (
 	"rollcall/wheel"
 )
 
-// Config says what a Front stands on. All but Webhooks, Limits, Origins and LogRequests are required.
+// Config says what a Front stands on. All but Webhooks, Limits, Origins, Proxies and LogRequests are required.
 type Config struct {
 	Actors     *actors.System
 	Webhooks   *webhooks.Notifier // nil: nobody can subscribe to calls
@@ -35,6 +33,7 @@ type Config struct {
 	Registerer prometheus.Registerer
 	Limits     Limits
 	Origins    []string // other than the node's own whose pages may do as those, as https://host
+	Proxies    Proxies
 
 	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
@@ -80,6 +79,8 @@ type Front struct {
 	metrics *counts
 	refused *ratelog.Log
 	pages   atomic.Pointer[pages]
+
+	tokenRefusals *prometheus.CounterVec
 }
 
 // New checks nothing: its parts were checked when they were made.
@@ -90,30 +91,11 @@ func New(c Config) *Front {
 	f.refused = ratelog.New(c.Log, c.Now)
 	f.SetOrigins(c.Origins)
 	f.Conns.refused = func(why Refused) { f.RefuseConnection(why) }
+	f.Conns.proxies = c.Proxies
+	f.tokenRefusals = newTokenRefusals(c.Registerer)
 	f.callers.init()
 	f.tenants.init()
 	return f
-}
-
-// Authenticate says who makes a request.
-func (f *Front) Authenticate(r *http.Request) (*auth.Identity, error) {
-	raw, err := auth.Bearer(r)
-	if err != nil {
-		return nil, err
-	}
-	return f.Identify(r.Context(), raw)
-}
-
-// Identify says whose a token is. A refusal is logged with its reason, which
-// the caller is not told.
-func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error) {
-	id, err := f.Verifier.Verify(ctx, raw)
-	if err != nil {
-		f.metrics.tokens.WithLabelValues(Refusal(err).Code).Inc()
-		f.Log.Debug("token refused", "reason", err)
-		return nil, err
-	}
-	return &id, nil
 }
 
 // Require refuses with ErrForbidden an identity that has none of the scopes.

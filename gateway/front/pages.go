@@ -57,10 +57,12 @@ func origin(text string) (string, bool) {
 	return u.Scheme + "://" + host, true
 }
 
-// Admits tells whether the operator has named the origin of a page.
+// Admits tells whether the operator has named the origin of a page, also by the
+// public URL: behind a proxy Host need not be that.
 func (f *Front) Admits(page string) bool {
 	o, ok := origin(page)
-	return ok && (*f.pages.Load())[o]
+	own, _ := origin(f.Base)
+	return ok && (o == own || (*f.pages.Load())[o])
 }
 
 // What browsers are told about answers to pages of other origins.

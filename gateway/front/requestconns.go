@@ -2,7 +2,6 @@ package front
 
 import (
 	"container/list"
-	"crypto/tls"
 	"net"
 	"net/http"
 )
@@ -49,10 +48,15 @@ func (c *requestConns) closeIdlest() {
 
 // hangUp closes a connection without a word that might have to wait.
 func hangUp(nc net.Conn) {
-	if t, ok := nc.(*tls.Conn); ok {
-		nc = t.NetConn()
+	_ = bare(nc).Close() // the server sees it and reports StateClosed
+}
+
+// bare is the connection under TLS and the PROXY protocol.
+func bare(nc net.Conn) net.Conn {
+	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		return bare(outer.NetConn())
 	}
-	_ = nc.Close() // the server sees it and reports StateClosed
+	return nc
 }
 
 // Refused is why a connection was closed before anybody was heard.
@@ -60,15 +64,17 @@ type Refused string
 
 // The reasons, as the metric has them.
 const (
-	RefusedAddress Refused = "address"
-	RefusedFiles   Refused = "files"
-	RefusedError   Refused = "error"
+	RefusedAddress     Refused = "address"
+	RefusedFiles       Refused = "files"
+	RefusedError       Refused = "error"
+	RefusedProxyHeader Refused = "proxy_header"
 )
 
 var unheard = map[Refused]string{
-	RefusedAddress: "connections of one address are closed: there are too many (--max-sockets-per-address)",
-	RefusedFiles:   "connections that say nothing are closed for new ones: raise the limit of open files",
-	RefusedError:   "connections cannot be accepted",
+	RefusedAddress:     "connections of one address are closed: there are too many (--max-sockets-per-address)",
+	RefusedFiles:       "connections that say nothing are closed for new ones: raise the limit of open files",
+	RefusedError:       "connections cannot be accepted",
+	RefusedProxyHeader: "a connection of a trusted proxy is closed: its PROXY header cannot be read",
 }
 
 // RefuseConnection counts a connection that was closed unheard or not accepted,

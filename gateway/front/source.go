@@ -117,7 +117,7 @@ func publisher(id *auth.Identity, named string, app auth.Scope) (presence.UserID
 		if named == "" {
 			return id.User, nil
 		}
-		u, err := presence.ParseTarget(named, id.Tenant)
+		u, err := ParseUser(id, named)
 		if err == nil && u != id.User {
 			return u, messages.ErrForbidden.With("a user's token publishes for that user only")
 		}
@@ -129,7 +129,7 @@ func publisher(id *auth.Identity, named string, app auth.Scope) (presence.UserID
 	if err := Require(id, app); err != nil {
 		return presence.UserID{}, err
 	}
-	u, err := presence.ParseTarget(named, id.Tenant)
+	u, err := ParseUser(id, named)
 	if err != nil {
 		return u, messages.ErrBadID.With("user must name whom the application publishes for")
 	}

@@ -10,8 +10,19 @@ import (
 	"rollcall/presence"
 )
 
-// subject is the user that the path names. An id that is no GUID names nobody:
-// Graph's presence takes no user principal name.
+// user reads an id. One that is no GUID names nobody, unless the caller's issuer
+// has names for users: Graph's presence takes no user principal name.
+func (c *call) user(id string) (presence.UserID, error) {
+	u, err := presence.OrgUser(c.caller.Tenant, id)
+	if err != nil && c.caller.ByName {
+		if named, name, err := presence.ParseNamed(id, c.caller.Tenant); err == nil && name != "" && named.Tenant == c.caller.Tenant {
+			return named, nil
+		}
+	}
+	return u, err
+}
+
+// subject is the user that the path names.
 func (c *call) subject() (presence.UserID, error) {
 	if c.me() {
 		if c.caller.Application {
@@ -22,7 +33,7 @@ func (c *call) subject() (presence.UserID, error) {
 		}
 		return c.caller.User, nil
 	}
-	u, err := presence.OrgUser(c.caller.Tenant, c.id)
+	u, err := c.user(c.id)
 	if err != nil {
 		return u, noUser(c.id)
 	}

@@ -172,7 +172,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	value := make([]any, len(ids))
 	for i, id := range ids {
 		s := unknown
-		if u, err := presence.OrgUser(c.caller.Tenant, id); err == nil {
+		if u, err := c.user(id); err == nil {
 			s = snapshots[u]
 		}
 		value[i] = selected.of(resourceOf(id, s))
@@ -198,10 +198,11 @@ func (c *call) users(ids []string) ([]presence.UserID, error) {
 	seen := make(map[presence.UserID]bool, len(ids))
 	users := make([]presence.UserID, 0, len(ids))
 	for i, id := range ids {
-		if id == "" || len(id) > presence.MaxSessionID {
+		u, err := c.user(id)
+		if err != nil && (id == "" || len(id) > presence.MaxSessionID) {
 			return nil, bad("ids", "entry %d is empty or longer than %d bytes", i, presence.MaxSessionID)
 		}
-		if u, err := presence.OrgUser(c.caller.Tenant, id); err == nil && !seen[u] {
+		if err == nil && !seen[u] {
 			seen[u] = true
 			users = append(users, u)
 		}

@@ -229,7 +229,7 @@ func (c *call) watched(resource string) ([]presence.UserID, error) {
 	targets := make([]presence.UserID, len(ids))
 	for i, id := range ids {
 		var err error
-		if targets[i], err = presence.OrgUser(c.caller.Tenant, id); err != nil {
+		if targets[i], err = c.user(id); err != nil {
 			return nil, bad("resource", "%q is no user's GUID", clip(id))
 		}
 	}

@@ -44,7 +44,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.closes = newCloses(f.Registerer)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
-		MaxMessage: maxMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
+		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
 	}
 	a.mux.HandleFunc("GET /v1/stream", a.serveStream)
 	a.mux.HandleFunc("GET /v1/events", a.serveEvents)

@@ -125,7 +125,7 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	if r.Method != http.MethodPost && !r.URL.Query().Has("user") {
 		return nil, nil
 	}
-	users, err := a.asked(w, r, id)
+	users, _, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,9 @@ func (s *stream) send(build func(b []byte) []byte) {
 
 // Welcome is of actors.Conn.
 func (s *stream) Welcome(a actors.Attached) {
-	s.queue(func(b []byte) []byte { return s.codec.welcome(b, newWelcome(s.api.front, s.key, &a)) })
+	s.queue(func(b []byte) []byte {
+		return s.codec.welcome(b, newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User)))
+	})
 	s.welcomed.Store(true)
 	s.warn(s.queue)
 }

@@ -23,6 +23,7 @@ type events struct {
 	slot    front.ConnSlot
 	key     actors.EndpointKey
 	id      *auth.Identity
+	names   *userNames
 	session string    // for the ids of events; set by Welcome
 	lease   lease     // of the token from Welcome on: nothing comes before that
 	ticket  string    // that opened it; empty: a token did
@@ -74,7 +75,7 @@ func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err e
 			return nil, at, err
 		}
 	}
-	at.Key = e.key
+	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return nil, at, err
 	}
@@ -155,14 +156,14 @@ func (e *events) Welcome(a actors.Attached) {
 	if e.own != nil {
 		_ = e.out.Queue(e.own.retry()) // with the next line at the latest it is found out
 	}
-	e.event("welcome", id, plain(newWelcome(e.api.front, e.key, &a)))
+	e.event("welcome", id, plain(newWelcome(e.api.front, e.key, &a, e.id.UserName)))
 	e.lease.live(e.id)
 }
 
 // SendBatch is of actors.Conn.
 func (e *events) SendBatch(seq uint64, updates []*actors.Update) {
 	_ = built(func(b []byte) []byte {
-		return append(appendBatch(append(b, '{'), seq, e.key.User.Tenant, updates), '}')
+		return append(appendBatch(append(b, '{'), seq, e.key.User.Tenant, updates, e.names), '}')
 	}, func(data []byte) error {
 		e.event("batch", e.session+"/"+strconv.FormatUint(seq, 10), data)
 		return nil

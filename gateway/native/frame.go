@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
@@ -103,12 +104,16 @@ type welcome struct {
 	Resumed    bool   `json:"resumed"`
 	Watching   int    `json:"watching"`
 	User       string `json:"user"`
+	UserName   string `json:"userName,omitempty"`
 	PingMS     int64  `json:"pingMs"`
 	MaxMessage int    `json:"maxMessage"`
 }
 
 // maxMessage bounds a client's message, in bytes.
 const maxMessage = 16 << 10
+
+// maxTokenMessage leaves room for the largest token in a hello or token frame.
+const maxTokenMessage = auth.MaxToken + 1<<10
 
 // notice warns of something that will end the connection. URL and DelayMS say
 // where and when to come back; without a URL it is where the client is now.
@@ -139,9 +144,9 @@ type codec interface {
 	pong(b []byte) []byte
 }
 
-func newWelcome(f *front.Front, k actors.EndpointKey, a *actors.Attached) *welcome {
+func newWelcome(f *front.Front, k actors.EndpointKey, a *actors.Attached, userName string) *welcome {
 	return &welcome{
 		Endpoint: k.ID, Session: a.Session, URL: a.Address.URL(f.Base), Resumed: a.Resumed, Watching: a.Watching,
-		User: k.User.MRI, PingMS: actors.PingEvery.Milliseconds(), MaxMessage: maxMessage,
+		User: k.User.MRI, UserName: userName, PingMS: actors.PingEvery.Milliseconds(), MaxMessage: maxMessage,
 	}
 }

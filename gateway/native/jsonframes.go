@@ -14,7 +14,7 @@ import (
 )
 
 // jsonCodec is the subprotocol rollcall.v1.json.
-type jsonCodec struct{}
+type jsonCodec struct{ names *userNames }
 
 func (jsonCodec) op() wsconn.Op { return wsconn.Text }
 
@@ -57,14 +57,14 @@ func (jsonCodec) welcome(b []byte, w *welcome) []byte {
 	return appendTyped(b, "welcome", w)
 }
 
-func (jsonCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte {
+func (c jsonCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte {
 	b = append(b, `{"type":"batch",`...)
-	return append(appendBatch(b, seq, viewer, updates), '}')
+	return append(appendBatch(b, seq, viewer, updates, c.names), '}')
 }
 
 // appendBatch appends the members of a batch from what the updates have
 // rendered already.
-func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte {
+func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update, names *userNames) []byte {
 	b = append(b, `"seq":`...)
 	b = strconv.AppendUint(b, seq, 10)
 	b = append(b, `,"items":[`...)
@@ -72,7 +72,7 @@ func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*acto
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = append(b, u.JSON(viewer)...)
+		b = names.appendTo(append(b, u.JSON(viewer)...), u.Publisher)
 	}
 	return append(b, ']')
 }

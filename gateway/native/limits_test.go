@@ -57,7 +57,10 @@ func TestLimits(t *testing.T) {
 
 var limitRows = map[string]limitRow{
 	"token-size": {cross: func(t *testing.T, n *clocked) {
-		long := strings.Repeat("x", 8<<10+1)
+		most := strings.Repeat("x", 16<<10)
+		hello(t, n, map[string]any{"token": most, "endpoint": "e"}).refused("token_invalid")
+		expect(t, call(t, http.MethodGet, n.URL+"/v1/presence?user=8:x", most, ""), 401, "token_invalid")
+		long := most + "x"
 		c := hello(t, n, map[string]any{"token": long, "endpoint": "e"})
 		c.refused("token_too_large")
 		c.closedWith(4401)

@@ -18,16 +18,16 @@ func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
-		Items []messages.ItemJSON `json:"items"`
+		Items []namedItem `json:"items"`
 	}{items})
 }
 
-func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON, error) {
+func (a *API) read(w http.ResponseWriter, r *http.Request) ([]namedItem, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err
 	}
-	users, err := a.asked(w, r, id)
+	users, names, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
@@ -43,29 +43,34 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON,
 	if err != nil {
 		return nil, err
 	}
-	items := make([]messages.ItemJSON, len(snapshots))
+	items := make([]namedItem, len(snapshots))
 	for i, s := range snapshots {
-		items[i] = messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State)
+		items[i] = namedItem{messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), names[s.User]}
 	}
 	return items, nil
 }
 
-// asked are the users that a request names, in its query or in the body of a POST.
-func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, error) {
+// asked are the users that a request names, in its query or in the body of a POST,
+// and the names of those that it calls by name.
+func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, map[presence.UserID]string, error) {
 	names := r.URL.Query()["user"]
 	if r.Method == http.MethodPost {
 		var body struct {
 			Users []string `json:"users"`
 		}
 		if err := front.DecodeJSON(w, r, &body); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		names = body.Users
 	}
 	if len(names) == 0 {
-		return nil, messages.ErrBadRequest.With("name at least one user")
+		return nil, nil, messages.ErrBadRequest.With("name at least one user")
 	}
-	return a.front.Targets(id, names, front.MaxRead, front.ErrTooManyIDs)
+	users, err := a.front.Targets(id, names, front.MaxRead, front.ErrTooManyIDs)
+	if err != nil {
+		return nil, nil, err
+	}
+	return users, front.UserNames(id, names), nil
 }
 
 // readable checks the scopes of a read: one's own, or everybody's.

@@ -38,6 +38,7 @@ type stream struct {
 
 	key      actors.EndpointKey // set before the endpoint knows the connection
 	device   presence.Device
+	names    userNames
 	lease    lease
 	welcomed atomic.Bool
 	warning  atomic.Int64 // ns until the token ends; 0: nothing to say
@@ -56,17 +57,18 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 		a.give(slot)
 		return
 	}
-	s := &stream{api: a, ws: ws, codec: codecOf(ws.Subprotocol()), slot: slot}
+	s := &stream{api: a, ws: ws, slot: slot}
+	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
 	a.register(s)
 	go s.serve()
 }
 
-func codecOf(subprotocol string) codec {
+func codecOf(subprotocol string, names *userNames) codec {
 	if subprotocol == protocolProto {
 		return protoCodec{}
 	}
-	return jsonCodec{}
+	return jsonCodec{names}
 }
 
 // serve is the connection's goroutine.
@@ -96,6 +98,9 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 		return &wsconn.CloseError{Code: 1003, Reason: "JSON travels in text frames, protobuf in binary ones"}
 	}
 	err := s.codec.decode(payload, f)
+	if len(payload) > maxMessage && f.Type != typeHello && f.Type != typeToken {
+		return &wsconn.CloseError{Code: 1009, Reason: "message too large"}
+	}
 	if err != nil {
 		err = s.limits.broken(err, now)
 	} else if err = s.limits.admit(f.Type, now); err == nil {
@@ -182,6 +187,7 @@ func (s *stream) watch(f *frame) error {
 	if err != nil {
 		return err
 	}
+	s.names.watch(s.lease.identity(), c, f.Add)
 	return s.link.Watch(f.ID, c)
 }
 
@@ -240,6 +246,7 @@ func (s *stream) attach(f *frame) error {
 		return err
 	}
 	s.key = actors.EndpointKey{User: front.EndpointOwner(id), ID: f.Endpoint}
+	s.names.watch(id, actors.WatchChange{}, nil)
 	s.lease.live(id)
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, Conn: s,

@@ -38,10 +38,10 @@ type socket struct {
 // which OutboxLimit does not see.
 const sendBuffer = 64 << 10
 
-// bare is the socket under a TLS connection, or nc itself.
+// bare is the socket under TLS and the PROXY protocol, or nc itself.
 func bare(nc net.Conn) net.Conn {
 	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {
-		return outer.NetConn()
+		return bare(outer.NetConn())
 	}
 	return nc
 }

@@ -1,0 +1,109 @@
+package front
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Proxies are the networks of reverse proxies whose word on a client's address is believed.
+type Proxies []netip.Prefix
+
+// ParseProxies reads addresses and networks in CIDR notation.
+func ParseProxies(typed []string) (Proxies, error) {
+	var p Proxies
+	for _, text := range strings.Fields(strings.Join(typed, " ")) {
+		network, err := netip.ParsePrefix(text)
+		if a, errAddr := netip.ParseAddr(strings.Trim(text, "[]")); errAddr == nil {
+			network, err = netip.PrefixFrom(a, a.BitLen()), nil
+		}
+		if network.Addr().Is4In6() {
+			network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-96)
+		}
+		if err != nil || !network.IsValid() {
+			return nil, fmt.Errorf("want an address or a network, as 10.0.0.5 or 10.0.0.0/8, not %q", text)
+		}
+		p = append(p, network)
+	}
+	return p, nil
+}
+
+func (p Proxies) trusts(a netip.Addr) bool {
+	return slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(a) })
+}
+
+// Forwarded gives the requests of trusted proxies their client's address as RemoteAddr.
+func (p Proxies) Forwarded(next http.Handler) http.Handler {
+	if len(p) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		peer := hostAddr(r.RemoteAddr)
+		if client := p.client(peer, r.Header); client != peer {
+			r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// client believes neither header where the two disagree: most proxies write one, and
+// pass the other on as the client has sent it.
+func (p Proxies) client(peer netip.Addr, h http.Header) netip.Addr {
+	plain, standard := h.Values("X-Forwarded-For"), h.Values("Forwarded")
+	byPlain, byStandard := p.firstStranger(peer, plain, hostAddr), p.firstStranger(peer, standard, forwardedFor)
+	switch {
+	case len(plain) == 0:
+		return byStandard
+	case len(standard) == 0 || byPlain == byStandard:
+		return byPlain
+	}
+	return peer
+}
+
+// firstStranger follows the hops back while they are trusted. What stands further left is the
+// client's own text, so it is not parsed: an open quotation mark there hides nothing.
+func (p Proxies) firstStranger(at netip.Addr, lines []string, parse func(string) netip.Addr) netip.Addr {
+	for hops := strings.Join(lines, ","); p.trusts(at); {
+		hops = strings.TrimRight(hops, ", \t")
+		last := strings.LastIndexByte(hops, ',') + 1
+		before := parse(hops[last:])
+		if !before.IsValid() {
+			break
+		}
+		at, hops = before, hops[:last]
+	}
+	return at
+}
+
+// forwardedFor reads one element of Forwarded (RFC 7239 section 4).
+func forwardedFor(element string) (a netip.Addr) {
+	if strings.Count(element, `"`)%2 != 0 { // the comma before it came inside the client's Host
+		return a
+	}
+	seen := false
+	for pair := range strings.SplitSeq(element, ";") {
+		name, value, _ := strings.Cut(strings.TrimSpace(pair), "=")
+		if !strings.EqualFold(name, "for") {
+			continue
+		}
+		if seen { // one of the two came inside the client's Host
+			return netip.Addr{}
+		}
+		a, seen = hostAddr(strings.Trim(value, `"`)), true
+	}
+	return a
+}
+
+// hostAddr reads an address with or without a port; what is none gives the zero value.
+func hostAddr(text string) netip.Addr {
+	text = strings.TrimSpace(text)
+	if inner, ok := strings.CutPrefix(text, "["); ok {
+		text, _, _ = strings.Cut(inner, "]")
+	} else if strings.Count(text, ":") == 1 {
+		text, _, _ = strings.Cut(text, ":")
+	}
+	a, _ := netip.ParseAddr(text)
+	return a.Unmap().WithZone("")
+}
