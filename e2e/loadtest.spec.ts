@@ -2,7 +2,7 @@
 // them there is nothing to do here.
 import { expect, test, type Page } from '@playwright/test';
 import { spawn } from 'node:child_process';
-import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { screen } from './terminal';
@@ -48,7 +48,9 @@ test('the pictures of the load tester', async ({ page }) => {
     const bar = now.find((l) => /^load .*of about/.test(l));
     if (bar && (bar.match(/█/g) ?? []).length <= 22) live = now;
   });
-  expect([0, 1], 'the test was carried out').toContain(code);
+  // 2 is also the status of a finished run on a machine that was too busy.
+  expect([0, 1, 2]).toContain(code);
+  expect(JSON.parse(await readFile(`${directory}/out.json`, 'utf8')).values, 'the test came to its end').toHaveProperty('lost');
   expect(live.join('\n')).toContain('delivered');
   await drawTerminal(page, live.slice(live.findIndex((l) => l.startsWith('Rollcall load test'))), `${pictures}/loadtest-live.png`);
 

@@ -1,18 +1,21 @@
 package identity
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"time"
+
+	"rollcall/saved"
 )
 
-// Command are users whose tokens a program of the operator's supplied.
+// Command are users whose tokens the operator has supplied.
 type Command struct {
 	users  []User
 	tokens []cachedToken
@@ -32,44 +35,75 @@ func RunCommand(ctx context.Context, command string, n Needs) (*Command, error) 
 		fmt.Fprintf(&in, "%s %s\n", u.Tenant, strings.TrimPrefix(u.MRI, "8:orgid:"))
 	}
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
+	if runtime.GOOS == "windows" {
+		cmd = exec.CommandContext(ctx, "cmd", "/C", command)
+	}
 	cmd.Stdin, cmd.Stderr = &in, os.Stderr
 	cmd.WaitDelay = time.Second // what the shell has started may live on, with the pipe
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("--token-command: %w", errors.Join(err, ctx.Err()))
 	}
-	return readTokens(out, len(n.Tenant))
+	return n.supplied(ctx, out, "--token-command", " of its output", asToken)
 }
 
-func readTokens(out []byte, want int) (*Command, error) {
-	c := &Command{}
-	seen := map[User]int{}
-	lines := bufio.NewScanner(bytes.NewReader(out))
-	for n := 1; lines.Scan(); n++ {
-		token := strings.TrimSpace(lines.Text())
-		if token == "" {
-			continue
+// ReadFile reads a token a line, each of another user.
+func ReadFile(ctx context.Context, file string, n Needs) (*Command, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("--token-file: %w", err)
+	}
+	return n.supplied(ctx, text, "--token-file", " of "+file, asToken)
+}
+
+func asToken(line string) (string, error) {
+	return strings.TrimPrefix(strings.Trim(line, `"`), "Bearer "), nil
+}
+
+// maxToken is far above what a node takes, in bytes.
+const maxToken = 64 << 10
+
+// supplied makes a token of each line of a text, until there are enough. flag and where name it in errors.
+func (n Needs) supplied(ctx context.Context, text []byte, flag, where string, tokenOf func(line string) (string, error)) (*Command, error) {
+	for word := range bytes.FieldsSeq(text) {
+		if len(word) > maxToken {
+			return nil, fmt.Errorf("%s: token too long: %d bytes", flag, len(word))
 		}
-		u, ends, err := claims(token)
+	}
+	text, err := saved.Text(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: the text%s %w", flag, where, err)
+	}
+	c, seen := &Command{}, map[User]int{}
+	for number, line := range lines(string(text)) {
+		var u User
+		var t cachedToken
+		if t.token, err = tokenOf(line); err == nil {
+			u, t.ends, err = n.identify(ctx, t.token)
+		}
+		if err == nil && seen[u] > 0 {
+			err = fmt.Errorf("a token of the same user as line %d", seen[u])
+		}
 		if err != nil {
-			return nil, fmt.Errorf("--token-command, line %d of its output: %w", n, err)
+			return nil, fmt.Errorf("%s, line %d%s: %w", flag, number, where, err)
 		}
-		if first, again := seen[u]; again {
-			return nil, fmt.Errorf("--token-command, line %d of its output: a token of the same user as line %d", n, first)
+		seen[u], c.users, c.tokens = number, append(c.users, u), append(c.tokens, t)
+		if len(c.users) == len(n.Tenant) {
+			return c, nil
 		}
-		seen[u] = n
-		c.users = append(c.users, u)
-		c.tokens = append(c.tokens, cachedToken{token, ends})
 	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("--token-command: %w", err)
+	return nil, fmt.Errorf("%s: %w: %d tokens for %d users: it takes a line for each, or lower --users", flag, ErrFew, len(c.users), len(n.Tenant))
+}
+
+// lines are those that are neither empty nor a comment, by their numbers.
+func lines(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
+			if line = strings.TrimSpace(line); line != "" && line[0] != '#' && !yield(i+1, line) {
+				return
+			}
+		}
 	}
-	if len(c.users) < want {
-		return nil, fmt.Errorf("--token-command: %w: %d tokens for %d users: print one a line for each line read, or lower --users",
-			ErrFew, len(c.users), want)
-	}
-	c.users, c.tokens = c.users[:want], c.tokens[:want]
-	return c, nil
 }
 
 // Users are those of the tokens.

@@ -36,6 +36,8 @@ type People interface {
 type Needs struct {
 	Seed   uint64
 	Tenant []int32
+	// Whose asks a node for the MRI of a supplied token without tid and oid; nil: such a token is an error.
+	Whose func(ctx context.Context, token string) (string, error)
 }
 
 // ErrFew says that there are fewer identities than users.
@@ -64,23 +66,55 @@ func NameOf(token string) (User, error) {
 	return u, err
 }
 
-// claims are those that tell whose a token is. They are read without a check: it
-// is the node that must believe them.
-func claims(token string) (u User, ends time.Time, err error) {
+// payload is a token's claims. They are read without a check: it is the node that must
+// believe them.
+type payload struct {
+	Tid, Oid, Iss string
+	Aud           any
+	Exp           float64
+}
+
+func payloadOf(token string) (c payload, err error) {
 	part := strings.Split(token, ".")
 	if len(part) != 3 {
-		return u, ends, errors.New("no token: want three parts with dots between")
+		return c, errors.New("no token: want three parts with dots between")
 	}
 	text, err := base64.RawURLEncoding.DecodeString(part[1])
 	if err != nil {
-		return u, ends, fmt.Errorf("no token: its claims are no base64url: %w", err)
-	}
-	var c struct {
-		Tid, Oid string
-		Exp      float64
+		return c, fmt.Errorf("no token: its claims are no base64url: %w", err)
 	}
 	if err := json.Unmarshal(text, &c); err != nil {
-		return u, ends, fmt.Errorf("no token: its claims are no JSON: %w", err)
+		return c, fmt.Errorf("no token: its claims are no JSON: %w", err)
+	}
+	return c, nil
+}
+
+// Describe names a token's issuer and audience, and nothing secret.
+func Describe(token string) string {
+	c, err := payloadOf(token)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("of the issuer %q for the audience %q", c.Iss, fmt.Sprint(c.Aud))
+}
+
+// identify is claims, or the node's word where those name nobody. Such users count as of one tenant.
+func (n Needs) identify(ctx context.Context, token string) (u User, ends time.Time, err error) {
+	if u, ends, err = claims(token); err == nil || n.Whose == nil {
+		return u, ends, err
+	}
+	c, err := payloadOf(token)
+	if err == nil {
+		u.MRI, err = n.Whose(ctx, token)
+	}
+	return u, time.Unix(int64(c.Exp), 0), err
+}
+
+// claims tells whose a token is, and when it ends.
+func claims(token string) (u User, ends time.Time, err error) {
+	c, err := payloadOf(token)
+	if err != nil {
+		return u, ends, err
 	}
 	tenant, err := presence.ParseTenant(c.Tid)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"rollcall/saved"
 )
 
-// Audience is what the issuer's tokens are for: a node's --audience.
+// Audience is what the issuer's tokens are for by default: a node's --audience.
 const Audience = "api://rollcall-loadtest"
 
 // life of a token: longer than most loads.
@@ -28,15 +28,16 @@ const life = 23 * time.Hour
 // Issuer signs tokens of made-up users. A node believes them when it was started
 // with --issuer URL --audience Audience while a KeyServer was up at URL.
 type Issuer struct {
-	URL    string
-	Life   time.Duration // of a token; not changed once one was signed
-	signer *signer.Signer
-	users  []User
+	URL      string
+	Life     time.Duration // of a token; not changed once one was signed
+	Audience string        // of its tokens; as Life
+	signer   *signer.Signer
+	users    []User
 }
 
 // NewIssuer signs with a key for as many users as are needed.
 func NewIssuer(url string, key ed25519.PrivateKey, n Needs) *Issuer {
-	return &Issuer{URL: url, Life: life, signer: signerOf(key), users: n.generate()}
+	return &Issuer{URL: url, Life: life, Audience: Audience, signer: signerOf(key), users: n.generate()}
 }
 
 func signerOf(key ed25519.PrivateKey) *signer.Signer {
@@ -130,5 +131,5 @@ func (i *Issuer) Administrator(tenant string) (string, error) {
 }
 
 func (i *Issuer) sign(claims map[string]any) (string, error) {
-	return i.signer.Sign(signer.Token{Issuer: i.URL, Audience: Audience, Issued: time.Now(), Life: i.Life}, claims)
+	return i.signer.Sign(signer.Token{Issuer: i.URL, Audience: i.Audience, Issued: time.Now(), Life: i.Life}, claims)
 }

@@ -36,6 +36,7 @@ type publisher struct {
 	oldest       uint8
 	open         bool // a publish is under way
 	inFlight     Publish
+	before       uint64 // newest, when inFlight began
 	queue        []Publish
 }
 
@@ -58,7 +59,7 @@ func (l *Ledger) Begin(user int32, p Publish) (send, dropped bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.open {
-		u.open, u.inFlight = true, p
+		u.open, u.inFlight, u.before = true, p, u.newest
 		return true, false
 	}
 	if len(u.queue) >= maxQueue {
@@ -137,7 +138,7 @@ func (u *publisher) advance() *Publish {
 	if len(u.queue) == 0 {
 		return nil
 	}
-	u.open, u.inFlight = true, u.queue[0]
+	u.open, u.inFlight, u.before = true, u.queue[0], u.newest
 	u.queue = append(u.queue[:0], u.queue[1:]...)
 	p := u.inFlight
 	return &p
@@ -164,6 +165,7 @@ func (u *publisher) answered() uint64 {
 // Delivery is what a watcher's new version of somebody means.
 type Delivery struct {
 	Due     time.Time // of the publish that it shows, or of a later one where that is forgotten; zero: no publish explains it
+	First   time.Time // of the oldest publish that the watcher lacked, skipped or not; zero: none
 	Skipped int       // answered publishes between the watcher's last version and this one
 }
 
@@ -187,7 +189,13 @@ func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte)
 			s.Due = l.base.Add(p.due)
 		default:
 			s.Skipped++
+			if due := l.base.Add(p.due); s.First.IsZero() || due.Before(s.First) {
+				s.First = due
+			}
 		}
+	}
+	if s.First.IsZero() {
+		s.First = s.Due
 	}
 	u.newest = max(u.newest, version)
 	return s
@@ -215,6 +223,43 @@ func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Durat
 		}
 	}
 	return oldest
+}
+
+// Lacking is when the publishes of a user were due that a watcher with a version does not
+// have, answered or not. One without an answer is due at online at the earliest: the user
+// had no network before.
+func (l *Ledger) Lacking(user int32, has uint64, online time.Time) (due []time.Time) {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, p := range u.answeredRing {
+		if p.version > has {
+			due = append(due, l.base.Add(p.due))
+		}
+	}
+	if u.open && has <= u.before {
+		due = append(due, Later(u.inFlight.Due, online))
+	}
+	for _, p := range u.queue {
+		due = append(due, Later(p.Due, online))
+	}
+	return due
+}
+
+// Later is the later of two times.
+func Later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Stored is the version of a user's newest answered publish, 0 for none.
+func (l *Ledger) Stored(user int32) uint64 {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.answered()
 }
 
 // Unanswered is when the publishes were due that are under way or wait.

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,15 +21,16 @@ const (
 	Resumed                  // from when a lost device tries again until it is back
 	Staleness                // how far behind a watcher was, of pairs looked at once a second
 	Lag                      // how late the load tester itself was with an event
+	Timer                    // how late a timer of the load tester was that waits for nothing else
 	latencies
 )
 
 func (l Latency) String() string {
-	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag"}[l]
+	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer"}[l]
 }
 
 // All are the histograms in order.
-func All() []Latency { return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag} }
+func All() []Latency { return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer} }
 
 // Counter names a count; its string is what objectives call it.
 type Counter uint8
@@ -69,6 +71,9 @@ var counterNames = [counters]string{
 
 func (c Counter) String() string { return counterNames[c] }
 
+// Counters are the names of all counts.
+func Counters() []string { return slices.Clone(counterNames[:]) }
+
 // stripes of the busy histograms, so that receivers do not wait for one another.
 const stripes = 4
 
@@ -82,13 +87,15 @@ type Recorder struct {
 	counts  [counters]atomic.Int64
 	current [latencies][]stripe
 
-	mu     sync.Mutex // after a stripe's
-	total  [latencies]*hdrhistogram.Histogram
-	began  time.Time
-	last   time.Time
-	before [counters]int64 // at last
-	base   [counters]int64 // at began
-	codes  map[string]int64
+	mu       sync.Mutex // before a stripe's
+	total    [latencies]*hdrhistogram.Histogram
+	interval [latencies]*hdrhistogram.Histogram // since last
+	spare    *hdrhistogram.Histogram            // empty; changes places with that of a stripe
+	began    time.Time
+	last     time.Time
+	before   [counters]int64 // at last
+	base     [counters]int64 // at began
+	codes    map[string]int64
 }
 
 type stripe struct {
@@ -99,7 +106,7 @@ type stripe struct {
 
 // NewRecorder begins at now.
 func NewRecorder(now time.Time) *Recorder {
-	r := &Recorder{began: now, last: now, codes: map[string]int64{}}
+	r := &Recorder{began: now, last: now, spare: histogram(), codes: map[string]int64{}}
 	for l := range r.current {
 		n := 1
 		if Latency(l) == Acked || Latency(l) == Received {
@@ -109,7 +116,7 @@ func NewRecorder(now time.Time) *Recorder {
 		for i := range r.current[l] {
 			r.current[l][i].h = histogram()
 		}
-		r.total[l] = histogram()
+		r.total[l], r.interval[l] = histogram(), histogram()
 	}
 	return r
 }
@@ -149,9 +156,9 @@ func (r *Recorder) Codes() map[string]int64 {
 // Restart forgets the latencies and counts from now on: what was before was the
 // run-up. Connecting is kept: Ready and the counts of connections.
 func (r *Recorder) Restart(now time.Time) {
-	r.gather(nil)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.gather()
 	for l, h := range r.total {
 		if Latency(l) != Ready {
 			h.Reset()
@@ -167,32 +174,28 @@ func (r *Recorder) Restart(now time.Time) {
 	r.began = now
 }
 
-// gather empties the stripes into the totals and calls each with what was new.
-func (r *Recorder) gather(each func(l Latency, fresh *hdrhistogram.Histogram)) {
+// gather empties the stripes into the totals and the interval; r.mu is held.
+func (r *Recorder) gather() {
 	for l := range r.current {
-		fresh := histogram()
 		for i := range r.current[l] {
 			s := &r.current[l][i]
 			s.mu.Lock()
-			fresh.Merge(s.h)
-			s.h.Reset()
+			s.h, r.spare = r.spare, s.h
 			s.mu.Unlock()
-		}
-		r.mu.Lock()
-		r.total[l].Merge(fresh)
-		r.mu.Unlock()
-		if each != nil {
-			each(Latency(l), fresh)
+			r.total[l].Merge(r.spare)
+			r.interval[l].Merge(r.spare)
+			r.spare.Reset()
 		}
 	}
 }
 
 // Point is one interval of a run.
 type Point struct {
-	At      time.Time
-	Seconds float64
-	Counts  map[string]int64
-	Quant   map[string]Quantiles // of the histograms in which something was recorded
+	At         time.Time
+	Seconds    float64
+	Counts     map[string]int64
+	Quant      map[string]Quantiles // of the histograms in which something was recorded
+	Histograms Histograms
 }
 
 // Quantiles of a histogram, in ns.
@@ -233,14 +236,16 @@ func quantiles(h *hdrhistogram.Histogram) Quantiles {
 
 // Tick ends an interval.
 func (r *Recorder) Tick(now time.Time) Point {
-	p := Point{At: now, Counts: make(map[string]int64, counters), Quant: map[string]Quantiles{}}
-	r.gather(func(l Latency, fresh *hdrhistogram.Histogram) {
-		if fresh.TotalCount() > 0 {
-			p.Quant[l.String()] = quantiles(fresh)
-		}
-	})
+	p := Point{At: now, Counts: make(map[string]int64, counters), Quant: map[string]Quantiles{}, Histograms: Histograms{}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.gather()
+	for l, h := range r.interval {
+		if name := Latency(l).String(); h.TotalCount() > 0 {
+			p.Quant[name], p.Histograms[name] = quantiles(h), pack(h)
+			h.Reset()
+		}
+	}
 	for c := range r.counts {
 		n := r.counts[c].Load()
 		p.Counts[Counter(c).String()] = n - r.before[c]
@@ -253,10 +258,11 @@ func (r *Recorder) Tick(now time.Time) Point {
 
 // Totals is a run as a whole, from Restart on.
 type Totals struct {
-	Seconds float64
-	Counts  map[string]int64
-	Quant   map[string]Quantiles
-	Bars    map[string][]Bar
+	Seconds    float64
+	Counts     map[string]int64
+	Quant      map[string]Quantiles
+	Bars       map[string][]Bar
+	Histograms Histograms
 }
 
 // Bar is one bar of a histogram: how many took up to To, in ns, and longer than
@@ -268,12 +274,12 @@ type Bar struct {
 
 // Total is what there is at now.
 func (r *Recorder) Total(now time.Time) Totals {
-	r.gather(nil)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.gather()
 	t := Totals{
 		Seconds: now.Sub(r.began).Seconds(),
-		Counts:  make(map[string]int64, counters), Quant: map[string]Quantiles{}, Bars: map[string][]Bar{},
+		Counts:  make(map[string]int64, counters), Quant: map[string]Quantiles{}, Bars: map[string][]Bar{}, Histograms: Histograms{},
 	}
 	for c := range r.counts {
 		t.Counts[Counter(c).String()] = r.counts[c].Load() - r.base[c]
@@ -282,6 +288,7 @@ func (r *Recorder) Total(now time.Time) Totals {
 		if h.TotalCount() > 0 {
 			t.Quant[Latency(l).String()] = quantiles(h)
 			t.Bars[Latency(l).String()] = bars(h)
+			t.Histograms[Latency(l).String()] = pack(h)
 		}
 	}
 	return t

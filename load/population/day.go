@@ -10,7 +10,7 @@ import (
 
 // change is something in somebody's day.
 type change struct {
-	at     time.Duration // time of the day
+	at     time.Duration // since the midnight before the load
 	action Action
 	state  State
 }
@@ -25,9 +25,11 @@ const (
 	arrivalSigma = 18 * time.Minute
 	lunch        = 12*time.Hour + 15*time.Minute
 	leaving      = 17*time.Hour + 30*time.Minute
-	meetings     = 0.30 // chance that a full hour begins with one
-	calls        = 0.20 // chance that an hour has a call at its half
-	breaks       = 0.60 // chance that an hour has a moment of idling
+	leavingSigma = 35 * time.Minute
+	lingering    = 20 * time.Minute // from leaving to the logout, at most
+	meetings     = 0.30             // chance that a full hour begins with one
+	calls        = 0.20             // chance that an hour has a call at its half
+	breaks       = 0.60             // chance that an hour has a moment of idling
 )
 
 // day is the same for the same user and seed, so it need not be kept.
@@ -37,7 +39,7 @@ func (p *People) day(user int32) schedule {
 		return t + time.Duration(min(max(r.NormFloat64(), -3), 3)*float64(sigma))
 	}
 	between := func(a, b time.Duration) time.Duration { return a + time.Duration(r.Int64N(int64(b-a))) }
-	come, eat, leave := around(arrival, arrivalSigma), around(lunch, 15*time.Minute), around(leaving, 35*time.Minute)
+	come, eat, leave := around(arrival, arrivalSigma), around(lunch, 15*time.Minute), around(leaving, leavingSigma)
 	back := eat + between(25*time.Minute, 60*time.Minute)
 	var s schedule
 	span := func(from, to time.Duration, state State) {
@@ -64,7 +66,7 @@ func (p *People) day(user int32) schedule {
 		}
 	}
 	s = append(s, change{come, Login, Available}, change{eat, Publish, Away}, change{back, Publish, Available},
-		change{leave, Publish, Away}, change{leave + between(time.Minute, 20*time.Minute), Logout, Away})
+		change{leave, Publish, Away}, change{leave + between(time.Minute, lingering), Logout, Away})
 	slices.SortStableFunc(s, func(a, b change) int { return cmp.Compare(a.at, b.at) })
 	return s
 }
@@ -86,11 +88,14 @@ type workday struct {
 	a      Activity
 	length time.Duration
 	due    eventHeap // order is the user, e the next change, at its time in the load
-	turn   []int32
+	places []place   // by user
 }
 
+// place is the next change of a user: the day, counted from firstDay, and the index in it.
+type place struct{ day, turn int32 }
+
 func (p *People) workday(a Activity, length time.Duration) stream {
-	w := &workday{people: p, a: a, length: length, turn: make([]int32, p.Config.Users)}
+	w := &workday{people: p, a: a, length: length, places: make([]place, p.Config.Users)}
 	for u := range p.Config.Users {
 		if h, ok := w.after(int32(u)); ok {
 			w.due = append(w.due, h)
@@ -102,14 +107,15 @@ func (p *People) workday(a Activity, length time.Duration) stream {
 
 // after is the next change of a user that lies in the load.
 func (w *workday) after(user int32) (nextEvent, bool) {
-	for s := w.people.day(user); int(w.turn[user]) < len(s); {
-		c := s[w.turn[user]]
-		w.turn[user]++
-		if c.at <= w.a.Start {
-			continue
+	for p := &w.places[user]; firstDay+int(p.day) <= w.a.lastDay(w.length); p.day, p.turn = p.day+1, 0 {
+		for _, c := range w.people.scheduleOf(w.a, user, firstDay+int(p.day))[p.turn:] {
+			p.turn++
+			if c.at <= w.a.Start {
+				continue
+			}
+			at := time.Duration(float64(c.at-w.a.Start) / w.a.Speed)
+			return nextEvent{e: Event{At: at, Action: c.action, User: user, State: c.state}, order: int(user)}, at < w.length
 		}
-		at := time.Duration(float64(c.at-w.a.Start) / w.a.Speed)
-		return nextEvent{e: Event{At: at, Action: c.action, User: user, State: c.state}, order: int(user)}, at < w.length
 	}
 	return nextEvent{}, false
 }

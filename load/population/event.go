@@ -34,14 +34,22 @@ type Event struct {
 
 // Activity is what people do during the load.
 type Activity struct {
-	Kind     string        // KindRate, KindClosed, KindDay or KindNone
-	Rate     float64       // of KindRate: publishes/s of all people together
+	Kind     string        // KindRate, KindRamp, KindClosed, KindDay or KindNone
+	Rate     float64       // of KindRate, and of the first step of KindRamp: publishes/s of all people together
 	InFlight int           // of KindClosed: publishes in flight at any time
 	Until    string        // of KindClosed: when a publish is in flight no more, UntilAnswered or UntilReceived
 	Pause    time.Duration // between two publishes of one user, at least; of KindRate and KindClosed
 	HotEvery time.Duration // hot users change this often; 0: as everybody else
 	Start    time.Duration // of KindDay: time of the day at which the load begins
 	Speed    float64       // of KindDay: seconds of the day in a second of the load
+
+	Weekday int           // of KindDay: on which the load begins; 0 is Monday
+	Shifts  []Shift       // of KindDay; none: one day of an office
+	Phases  []Phase       // of KindRate, instead of Rate
+	Step    time.Duration // of KindRamp: for which a rate is held
+	Factor  float64       // of KindRamp: from one rate to the next
+
+	InputEvery time.Duration // desktops report this often that somebody uses them; 0: never, and states fade
 }
 
 // The kinds of activity.
@@ -50,6 +58,7 @@ const (
 	KindRate   = "rate"
 	KindClosed = "closed"
 	KindDay    = "day"
+	KindRamp   = "ramp"
 )
 
 // What ends a publish of a closed loop.
@@ -61,11 +70,23 @@ const (
 // Check says what cannot be, by the name of the field; users is how many people
 // there are.
 func (a Activity) Check(users int) (field string, err error) {
+	switch {
+	case len(a.Shifts) > 0 && a.Kind != KindDay:
+		return "shifts", fmt.Errorf("shifts need kind: day, not %s", a.Kind)
+	case len(a.Phases) > 0 && a.Kind != KindRate:
+		return "phases", fmt.Errorf("phases need kind: rate, not %s", a.Kind)
+	}
 	switch a.Kind {
-	case KindRate:
-		if gap := time.Duration(float64(users) / a.Rate * float64(time.Second)); a.Rate > 0 && gap < a.Pause {
-			return "rate", fmt.Errorf("%g publishes/s of %d users are one of each every %s, and pause is %s: "+
-				"at least %.0f users are needed", a.Rate, users, gap.Round(time.Millisecond), a.Pause, a.Rate*a.Pause.Seconds())
+	case KindDay:
+		return checkShifts(a.Shifts)
+	case KindRate, KindRamp:
+		field, rate := "rate", a.peakRate()
+		if len(a.Phases) > 0 {
+			field = "phases"
+		}
+		if gap := time.Duration(float64(users) / rate * float64(time.Second)); rate > 0 && gap < a.Pause {
+			return field, fmt.Errorf("%g publishes/s of %d users are one of each every %s, and pause is %s: "+
+				"at least %.0f users are needed", rate, users, gap.Round(time.Millisecond), a.Pause, rate*a.Pause.Seconds())
 		}
 	case KindClosed:
 		if a.InFlight > users {
@@ -110,11 +131,11 @@ func (p *People) Logins(over time.Duration, a Activity) iter.Seq[Event] {
 			e := Event{At: over * time.Duration(i) / time.Duration(len(order)), Action: Login, User: int32(u)}
 			if a.Kind == KindDay {
 				present := false
-				if e.State, present = p.day(int32(u)).at(a.Start); !present {
+				if e.State, present = p.atStart(a, int32(u)); !present {
 					continue
 				}
 			}
-			if !yield(e) {
+			if p.Plays(e.User) && !yield(e) {
 				return
 			}
 		}
@@ -127,7 +148,7 @@ func (p *People) Events(a Activity, d Disturbance, length time.Duration) iter.Se
 	var all []stream
 	switch a.Kind {
 	case KindRate:
-		all = append(all, p.constantRate(a, length))
+		all = append(all, p.openLoop(a, length))
 	case KindDay:
 		all = append(all, p.workday(a, length))
 	}
@@ -143,7 +164,7 @@ func (p *People) Events(a Activity, d Disturbance, length time.Duration) iter.Se
 	if d.Flicker.Share > 0 {
 		all = append(all, p.flicker(d.Flicker, length))
 	}
-	return merge(all)
+	return p.played(merge(all))
 }
 
 // merge puts several streams in one order of time.

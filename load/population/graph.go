@@ -14,7 +14,7 @@ func (p *People) graph(r *rand.Rand) {
 	for u := range g.wants {
 		g.wants[u] = c.Contacts.draw(r)
 	}
-	g.teams(c.Team)
+	g.teams(c.Team * max(c.Department, 1))
 	g.mutual(r)
 	for u := range g.lists {
 		slices.Sort(g.lists[u])

@@ -8,17 +8,18 @@ import (
 
 // Config describes the people. The zero value is nobody; see Check for bounds.
 type Config struct {
-	Users     int
-	Tenants   int     // organisations; the n-th is about 1/n the size of the first
-	Foreign   float64 // share of contacts that are in another organisation
-	Contacts  Contacts
-	Team      int // people of a team, who all watch one another; 1 is no teams
-	Hot       Hot
-	Web       float64 // share of people with a second, Web device
-	Mobile    float64 // share of people with a phone
-	Virtual   float64 // share of people whose devices are virtual endpoints, without a socket
-	Stored    int     // people altogether, with those who have been there before and do not come; 0: Users
-	Calendars float64 // share of people whose calendar is as large as one call may make it
+	Users      int
+	Tenants    int     // organisations; the n-th is about 1/n the size of the first
+	Foreign    float64 // share of contacts that are in another organisation
+	Contacts   Contacts
+	Team       int // people of a team, who all watch one another; 1 is no teams
+	Department int // teams that watch each other; 0 is 1
+	Hot        Hot
+	Web        float64 // share of people with a second, Web device
+	Mobile     float64 // share of people with a phone
+	Virtual    float64 // share of people whose devices are virtual endpoints, without a socket
+	Stored     int     // people altogether, with those who have been there before and do not come; 0: Users
+	Calendars  float64 // share of people whose calendar is as large as one call may make it
 }
 
 // Contacts is how many people somebody watches: log-normal, as in real address
@@ -64,6 +65,9 @@ type People struct {
 	Devices []Device  // those of a user are neighbours, the Desktop first
 	First   []int32   // by user: index of the Desktop in Devices
 	Virtual []bool    // by user: their devices are virtual endpoints
+
+	Part  Part    // Devices are those of this part alone
+	whole *People // nil: these are all
 }
 
 // Check says what cannot be, by the name of the field.
@@ -79,6 +83,9 @@ func (c Config) Check() (field string, err error) {
 		return "contacts.most", fmt.Errorf("%d is below the median of %d", c.Contacts.Most, c.Contacts.Median)
 	case c.Team > c.Contacts.Most+1:
 		return "team", fmt.Errorf("in a team of %d everybody watches %d people, and contacts.most is %d", c.Team, c.Team-1, c.Contacts.Most)
+	case c.Team*c.Department > c.Contacts.Most+1:
+		return "department", fmt.Errorf("in %d teams of %d everybody watches %d people, and contacts.most is %d",
+			c.Department, c.Team, c.Team*c.Department-1, c.Contacts.Most)
 	case c.Hot.Users > 0 && c.Hot.Watchers > c.Users-c.Hot.Users:
 		return "hot.watchers", fmt.Errorf("%d watchers, but there are only %d other users", c.Hot.Watchers, c.Users-c.Hot.Users)
 	case c.Stored > 0 && c.Stored < c.Users:
@@ -101,6 +108,8 @@ const (
 	streamSlow
 	streamDay
 	streamVirtual
+	streamParts
+	streamShift
 )
 
 func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }

@@ -3,23 +3,25 @@ package population
 import (
 	"container/heap"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
-// constantRate is publishes at random moments with a fixed mean rate, by everybody in
+// openLoop is publishes at random moments with a given mean rate, by everybody in
 // turn, so that one user's come as far apart as they can.
-type constantRate struct {
-	r     *rand.Rand
-	rate  float64
-	order []int
-	turn  int
-	at    time.Duration
-	end   time.Duration
+type openLoop struct {
+	r      *rand.Rand
+	rate   float64 // with phases: the highest
+	phases []Phase
+	order  []int
+	turn   int
+	at     time.Duration
+	end    time.Duration
 }
 
-func (p *People) constantRate(a Activity, length time.Duration) stream {
+func (p *People) openLoop(a Activity, length time.Duration) *openLoop {
 	r := source(p.Seed, streamPublish)
-	return &constantRate{r: r, rate: a.Rate, order: p.Publishers(a, r), end: length}
+	return &openLoop{r: r, rate: a.peakRate(), phases: a.Phases, order: p.Publishers(a, r), end: length}
 }
 
 // Publishers is the order in which people publish: all of them, without the hot
@@ -38,16 +40,24 @@ func (p *People) Publishers(a Activity, r *rand.Rand) []int {
 	return order
 }
 
-// Turns is Publishers with the randomness of the population's seed.
-func (p *People) Turns(a Activity) []int { return p.Publishers(a, source(p.Seed, streamPublish)) }
+// Turns is Publishers with the randomness of the population's seed, of this part.
+func (p *People) Turns(a Activity) []int {
+	return slices.DeleteFunc(p.Publishers(a, source(p.Seed, streamPublish)), func(u int) bool { return !p.Plays(int32(u)) })
+}
 
-func (s *constantRate) next() (Event, bool) {
+func (s *openLoop) next() (Event, bool) {
 	if s.rate <= 0 || len(s.order) == 0 {
 		return Event{}, false
 	}
-	s.at += time.Duration(s.r.ExpFloat64() / s.rate * float64(time.Second))
-	if s.at >= s.end {
-		return Event{}, false
+	for {
+		s.at += time.Duration(s.r.ExpFloat64() / s.rate * float64(time.Second))
+		if s.at >= s.end {
+			return Event{}, false
+		}
+		// Moments are drawn at the highest rate, and thinned to that of their phase.
+		if len(s.phases) == 0 || s.r.Float64()*s.rate < rateAt(s.phases, s.at) {
+			break
+		}
 	}
 	u, round := s.order[s.turn%len(s.order)], s.turn/len(s.order)
 	s.turn++

@@ -2,14 +2,17 @@ package report
 
 import (
 	"fmt"
+	"math"
 	"slices"
 )
 
-// Difference is one metric in two tests.
+// Difference is one metric in two tests, or the medians of two sets of runs.
 type Difference struct {
 	Metric              string
 	Before, After       float64
 	HadBefore, HasAfter bool
+	Tested              bool // each side has several runs
+	Significant         bool // the sides differ by more than their runs do
 }
 
 // compared are the metrics worth a line, in their order; better says in which
@@ -18,7 +21,7 @@ var compared = []struct {
 	metric string
 	better int
 }{
-	{"published.rate", 0}, {"answered.rate", 1}, {"delivered.rate", 1}, {"ready.rate", 1},
+	{"limit.rate", 1}, {"published.rate", 0}, {"answered.rate", 1}, {"delivered.rate", 1}, {"ready.rate", 1},
 	{"acked.p50", -1}, {"acked.p99", -1}, {"acked.p999", -1}, {"acked.max", -1},
 	{"received.p50", -1}, {"received.p99", -1}, {"received.p999", -1}, {"received.max", -1},
 	{"staleness.p99", -1}, {"staleness.max", -1}, {"ready.p50", -1}, {"ready.p99", -1}, {"resumed.p50", -1}, {"resumed.p99", -1},
@@ -28,12 +31,17 @@ var compared = []struct {
 }
 
 // Compare gives the metrics that at least one of two tests has.
-func Compare(a, b *Outcome) []Difference {
+func Compare(a, b *Outcome) []Difference { return CompareRuns([]*Outcome{a}, []*Outcome{b}) }
+
+// CompareRuns gives the metrics that all runs of at least one side have.
+func CompareRuns(a, b []*Outcome) []Difference {
 	var out []Difference
 	for _, c := range compared {
 		d := Difference{Metric: c.metric}
-		d.Before, d.HadBefore = a.Values[c.metric]
-		d.After, d.HasAfter = b.Values[c.metric]
+		d.Before, d.HadBefore = medianOf(a, c.metric)
+		d.After, d.HasAfter = medianOf(b, c.metric)
+		d.Tested = d.HadBefore && d.HasAfter && len(a) > 1 && len(b) > 1
+		d.Significant = d.Tested && significant(a, b, c.metric)
 		if d.HadBefore || d.HasAfter {
 			out = append(out, d)
 		}
@@ -49,10 +57,10 @@ func (d Difference) Change() string {
 	return fmt.Sprintf("%+.0f %%", (d.After/d.Before-1)*100)
 }
 
-// noise is the change that two runs of the same test may well have.
+// noise is the change that two single runs of the same test may well have.
 const noise = 0.15
 
-// Judgement is better or worse, empty where the change is small or neither.
+// Judgement is better or worse, empty where the change may be noise or is neither.
 func (d Difference) Judgement() string {
 	i := slices.IndexFunc(compared, func(c struct {
 		metric string
@@ -61,13 +69,48 @@ func (d Difference) Judgement() string {
 		return c.metric == d.Metric
 	})
 	change := d.After - d.Before
-	if i < 0 || compared[i].better == 0 || !d.HadBefore || !d.HasAfter || change == 0 || d.Before != 0 && abs(change/d.Before) < noise {
+	if i < 0 || compared[i].better == 0 || !d.HadBefore || !d.HasAfter || change == 0 {
+		return ""
+	}
+	if !d.Significant && (d.Tested || abs(change) < noise*d.Before) {
 		return ""
 	}
 	if (change > 0) == (compared[i].better > 0) {
 		return "better"
 	}
 	return "worse"
+}
+
+// WorseBy is whether the nodes' figure is certainly worse, by more than a share of what it was.
+func (d Difference) WorseBy(share float64) bool {
+	return d.Metric != "lag.p99" && d.Significant && d.Judgement() == "worse" && abs(d.After-d.Before) > share*d.Before
+}
+
+// significant is Student's t-test at 99 %. It takes logarithms, since latencies scatter by factors.
+func significant(a, b []*Outcome, metric string) bool {
+	var means [2]float64
+	squares := 0.0
+	for side, runs := range [][]*Outcome{a, b} {
+		for _, o := range runs {
+			means[side] += math.Log1p(o.Values[metric]) / float64(len(runs))
+		}
+		for _, o := range runs {
+			d := math.Log1p(o.Values[metric]) - means[side]
+			squares += d * d
+		}
+	}
+	freedom := len(a) + len(b) - 2
+	standardError := math.Sqrt(squares / float64(freedom) * (1/float64(len(a)) + 1/float64(len(b))))
+	return abs(means[0]-means[1]) > criticalT(freedom)*standardError
+}
+
+// criticalT is the two-sided 99 % quantile of the t-distribution, from 2 degrees of freedom.
+// Beyond the table it is up to 2 % too high.
+func criticalT(freedom int) float64 {
+	if table := [...]float64{2: 9.925, 5.841, 4.604, 4.032, 3.707, 3.499, 3.355, 3.250}; freedom < len(table) {
+		return table[freedom]
+	}
+	return 2.576 + 6/float64(freedom)
 }
 
 func abs(v float64) float64 { return max(v, -v) }
@@ -77,6 +120,14 @@ func abs(v float64) float64 { return max(v, -v) }
 func (o *Outcome) finished() bool {
 	_, looked := o.Values["lost"]
 	return looked
+}
+
+// Valid is whether the figures are of the nodes, and whole.
+func (o *Outcome) Valid() bool { return o.finished() && o.Result != Invalid }
+
+// SameLoad is whether another test is of the same scenario and size.
+func (o *Outcome) SameLoad(other *Outcome) bool {
+	return o.Scenario == other.Scenario && o.Population.Users == other.Population.Users
 }
 
 // Unlike says in what two tests differ that should not, if their figures are to
@@ -90,6 +141,8 @@ func Unlike(a, b *Outcome) (notes []string) {
 	for which, o := range map[string]*Outcome{"first": a, "second": b} {
 		if !o.finished() {
 			notes = append(notes, fmt.Sprintf("the %s test did not come to its end", which))
+		} else if o.Result == Invalid {
+			notes = append(notes, fmt.Sprintf("the %s test is not valid", which))
 		}
 	}
 	slices.Sort(notes)

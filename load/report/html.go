@@ -119,6 +119,8 @@ func (o *Outcome) plots() []template.HTML {
 		draw("Problems a second", number, false, o.count("denied", red), o.count("disconnected", orange), o.count("failed_connects", grey)),
 		draw("CPUs used", number, false, o.server("nodes", blue, func(s *Server) float64 { return s.CPU }),
 			o.each("load tester", grey, func(m *Moment) float64 { return m.OwnCPU })),
+		draw("A write of the nodes' stores", duration, false, o.server("mean", blue, func(s *Server) float64 { return s.StoreBatch })),
+		draw("Lateness of the load tester", duration, true, o.quantile("timer", "p50", blue), o.quantile("timer", "max", grey)),
 		draw("Memory of the nodes", size, false, o.server("resident", blue, func(s *Server) float64 { return s.Memory }),
 			o.server("without mapped files", orange, func(s *Server) float64 { return s.Private }),
 			o.server("heap", green, func(s *Server) float64 { return s.Heap })),

@@ -27,6 +27,11 @@ type Outcome struct {
 	Values      map[string]float64           `json:"values"` // every metric that an objective may name, if it was measured
 	Verdicts    []Verdict                    `json:"verdicts"`
 	Passed      bool                         `json:"passed"`
+	Result      string                       `json:"result,omitempty"`     // Held, Broken or Invalid
+	Invalid     []string                     `json:"invalid,omitempty"`    // why the figures say nothing of the nodes
+	Bottleneck  *Bottleneck                  `json:"bottleneck,omitempty"` // of a closed loop, or of the step that ended a ramp
+	Steps       []Step                       `json:"steps,omitempty"`      // of a ramp
+	Part        *Part                        `json:"part,omitempty"`
 	Latencies   map[string]measure.Quantiles `json:"latencies"`
 	Bars        map[string][]measure.Bar     `json:"bars"`
 	Codes       map[string]int64             `json:"codes,omitempty"` // refusals and closed connections
@@ -123,6 +128,22 @@ type Moment struct {
 	Connected int                          `json:"connected"`
 	Server    *Server                      `json:"server,omitempty"`
 	OwnCPU    float64                      `json:"ownCPU"` // of the load tester, in CPUs
+
+	Histograms measure.Histograms `json:"histograms,omitempty"` // in files: of a part alone
+}
+
+// Sum has the counts and latencies of all the moments together, and nothing else.
+func Sum(moments []Moment) (Moment, error) {
+	counts := map[string]int64{}
+	var all []measure.Histograms
+	for _, m := range moments {
+		all = append(all, m.Histograms)
+		for name, n := range m.Counts {
+			counts[name] += n
+		}
+	}
+	sum, err := measure.Sum(all...)
+	return Moment{Counts: counts, Latencies: sum.Quant}, err
 }
 
 // Server is how the nodes were in an interval.
@@ -135,6 +156,7 @@ type Server struct {
 	Sockets    float64 `json:"sockets"`
 	Deliveries float64 `json:"deliveries"` // a second
 
+	StoreBatch  float64 `json:"storeBatch,omitempty"` // mean time of a write to the disk
 	Descriptors float64 `json:"descriptors"`
 	Store       float64 `json:"store,omitempty"` // on the disk, of nodes of the load tester's own
 }

@@ -37,6 +37,9 @@ func Table(w io.Writer, tests []*Outcome) error {
 		if !o.finished() {
 			return fmt.Errorf("the test of %s of %s did not come to its end: leave it out", o.Scenario, o.Began.Format(time.DateTime))
 		}
+		if o.Result == Invalid {
+			return fmt.Errorf("the test of %s of %s is not valid: leave it out", o.Scenario, o.Began.Format(time.DateTime))
+		}
 		i := slices.IndexFunc(rows, func(r []*Outcome) bool { return r[0].Scenario == o.Scenario })
 		if i < 0 {
 			rows = append(rows, []*Outcome{o})
@@ -89,7 +92,7 @@ func tableRow(tests []*Outcome) []string {
 	return cells
 }
 
-// medianOf is the middle value of a metric, of an even number the greater of the
+// medianOf is the middle value of a metric, of an even number the mean of the
 // two in the middle; false where a test has not measured it.
 func medianOf(tests []*Outcome, metric string) (float64, bool) {
 	values := make([]float64, 0, len(tests))
@@ -104,5 +107,5 @@ func medianOf(tests []*Outcome, metric string) (float64, bool) {
 		return 0, false
 	}
 	slices.Sort(values)
-	return values[len(values)/2], true
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2, true
 }

@@ -33,26 +33,60 @@ func fullCalendar() []byte {
 
 const (
 	calendarsAtOnce = 4
-	calendarTries   = 20
+	tries           = 20
 )
 
 // calendars gives the scenario's share of people a full calendar each.
 func (r *Run) calendars(ctx context.Context) error {
-	count := int(r.cfg.Scenario.Population.Calendars*float64(r.cfg.People.Config.Users) + 0.5)
+	count := r.withCalendar()
 	if count == 0 {
 		return nil
 	}
+	return r.publishFor(ctx, r.playing(count), calendarsAtOnce, fullCalendar())
+}
+
+// withCalendar is how many users have a calendar: the first ones.
+func (r *Run) withCalendar() int {
+	return int(r.cfg.Scenario.Population.Calendars*float64(r.cfg.People.Config.Users) + 0.5)
+}
+
+// playing are those of the first users who are in this part.
+func (r *Run) playing(first int) (users []int32) {
+	for u := range int32(first) {
+		if r.cfg.People.Plays(u) {
+			users = append(users, u)
+		}
+	}
+	return users
+}
+
+// publishFor posts the same publish for each of the users.
+func (r *Run) publishFor(ctx context.Context, users []int32, atOnce int, body []byte) error {
+	by := &http.Client{Timeout: dialTime, Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
+	defer by.CloseIdleConnections()
+	return forEach(ctx, users, atOnce, func(ctx context.Context, user int32) error {
+		token, err := r.cfg.Identity.Token(ctx, user)
+		if err != nil {
+			return err
+		}
+		url := r.cfg.Targets[int(user)%len(r.cfg.Targets)].URL + "/v1/publish"
+		if err := persist(ctx, func() error { return call(ctx, by, url, token, body, &struct{}{}) }); err != nil {
+			return fmt.Errorf("%s for user %d: %w", url, user, err)
+		}
+		return nil
+	})
+}
+
+// forEach calls do for so many of all at once, until the first error.
+func forEach(ctx context.Context, all []int32, atOnce int, do func(context.Context, int32) error) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)
-	by := &http.Client{Timeout: dialTime, Transport: &http.Transport{MaxIdleConnsPerHost: calendarsAtOnce}}
-	defer by.CloseIdleConnections()
-	body := fullCalendar()
 	var working sync.WaitGroup
-	for first := range calendarsAtOnce {
+	for first := range atOnce {
 		working.Go(func() {
-			for u := first; u < count && ctx.Err() == nil; u += calendarsAtOnce {
-				if err := r.calendar(ctx, by, int32(u), body); err != nil {
-					failed(fmt.Errorf("the calendar of user %d could not be stored: %w", u, err))
+			for i := first; i < len(all) && ctx.Err() == nil; i += atOnce {
+				if err := do(ctx, all[i]); err != nil {
+					failed(err)
 				}
 			}
 		})
@@ -61,16 +95,11 @@ func (r *Run) calendars(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// calendar stores one, again where the nodes have no time just now.
-func (r *Run) calendar(ctx context.Context, by *http.Client, user int32, body []byte) error {
-	token, err := r.cfg.Identity.Token(ctx, user)
-	if err != nil {
-		return err
-	}
-	url := r.cfg.Targets[int(user)%len(r.cfg.Targets)].URL + "/v1/publish"
+// persist tries again where the nodes have no time just now.
+func persist(ctx context.Context, do func() error) error {
 	for try := 1; ; try++ {
-		err = call(ctx, by, url, token, body, &struct{}{})
-		if err == nil || try == calendarTries || !retryable[code(err)] {
+		err := do()
+		if err == nil || try == tries || !retryable[code(err)] && retryAfter(err) == 0 {
 			return err
 		}
 		if err := pause(ctx, max(retryAfter(err), 100*time.Millisecond)); err != nil {

@@ -49,6 +49,8 @@ type transport interface {
 	publish(s population.State)
 	// ack says that all batches up to seq have arrived.
 	ack(seq uint64)
+	// active says that somebody uses the device.
+	active()
 	// bye says goodbye.
 	bye()
 	// lose is a lost network: nothing more is read, and the node learns nothing until
@@ -64,7 +66,6 @@ type client struct {
 	run   *Run
 	index int32       // in People.Devices
 	user  int32       //
-	at    int         // of its versions in run.have
 	timer wheel.Timer // while away: of the next try; while connected: of an acknowledgement
 
 	mu            sync.Mutex
@@ -74,10 +75,12 @@ type client struct {
 	session       string
 	attemptAt     moment // when it was to connect
 	lostAt        moment
+	onlineAt      moment // from when on the scenario gives it a network, so that its user waits for changes
 	welcomedAt    moment // of this connection's welcome
 	lastAck       moment
-	snapshotsLeft int32 // snapshots to come
-	target        int32 // of the connection, or of the next try
+	at            uint32 // of its versions in run.versions; never changed
+	snapshotsLeft int32  // snapshots to come
+	target        int32  // of the connection, or of the next try
 	attempts      uint8
 	stage         stage
 	slow          slowness // not changed once the run has begun
@@ -88,6 +91,8 @@ type client struct {
 	publishSent   bool // the user's publish under way was sent
 	watchRetry    bool // the watch list is about to be sent again on this connection
 	newSession    bool // its session is a new one, which has not been ready yet
+	reconnected   bool // it has given up a connection, or an attempt
+	known         bool // the nodes may keep a session or a list of it
 }
 
 // device is what the device is.
@@ -104,7 +109,7 @@ func (c *client) list() []int32 { return c.run.cfg.People.Watches[c.user] }
 
 // versions are those that it has, by place in list, each with seenBit; c.mu
 // is held.
-func (c *client) versions() []uint64 { return c.run.versions[c.at : c.at+len(c.list())] }
+func (c *client) versions() []uint64 { return c.run.versions[c.at:][:len(c.list())] }
 
 // seenBit of what a device has says that it came in this session. No version has
 // it.
@@ -142,6 +147,7 @@ func (c *client) login(due time.Time, s population.State) bool {
 	}
 	c.arriving = c.run.arriving != nil
 	c.stage, c.attemptAt, c.state, c.plannedLoss = dialling, c.run.moment(due), s, false
+	c.onlineAt, c.known = c.attemptAt, true
 	c.run.dials <- c // has room for all
 	return true
 }
@@ -191,6 +197,7 @@ func (c *client) drop(again time.Time) {
 		return
 	}
 	c.noteLoss(time.Now(), again)
+	c.onlineAt = c.run.moment(again)
 	c.transport.lose()
 	c.lostTransport, c.transport = c.transport, nil
 	c.disconnect(backingOff)
@@ -212,7 +219,7 @@ func (c *client) disconnect(to stage) {
 	if c.stage == ready {
 		c.run.connected.Add(-1)
 	}
-	c.stage = to
+	c.stage, c.reconnected = to, c.reconnected || to == backingOff
 	if c.transport != nil {
 		c.transport.close()
 		c.transport = nil
@@ -310,8 +317,15 @@ func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 	if c.transport != l || c.run.ctx.Err() != nil {
 		return // we did, and know
 	}
+	if Phase(c.run.phase.Load()) == Leaving {
+		c.disconnect(absent)
+		return
+	}
 	now := time.Now()
 	c.run.recorder.Deny(measure.Disconnected, code)
+	if c.run.conflict.found(c, code) {
+		return
+	}
 	c.noteLoss(now, now)
 	if !c.virtual() {
 		c.target = c.run.otherTarget(c.target, c.index)

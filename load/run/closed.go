@@ -25,7 +25,8 @@ func newClosedLoop(r *Run, a population.Activity) *closedLoop {
 	if a.Kind != population.KindClosed {
 		return l
 	}
-	l.slots, l.awaits = make(chan struct{}, max(a.InFlight, 1)), make([]atomic.Int32, r.cfg.People.Config.Users)
+	from, to := r.cfg.People.Part.Range(a.InFlight)
+	l.slots, l.awaits = make(chan struct{}, max(to-from, 1)), make([]atomic.Int32, r.cfg.People.Config.Users)
 	if a.Until == population.UntilReceived {
 		l.watchers = r.cfg.People.Observers()
 	}

@@ -23,6 +23,10 @@
 // due. In the closed loop the next publish waits for an answer; it finds the
 // saturation, and its latencies are those of a node that is saturated.
 //
+// A ramp repeats load and quiet at rising rates. A part plays its own people, who watch
+// those of all parts; Merge joins the outcomes. A run that measured the load tester, or
+// nobody, is invalid.
+//
 // At the end nothing is published any more, and for every watched user that a
 // connected device knows, its version must become the newest there is: what has
 // not after the scenario's settle time is lost.

@@ -10,12 +10,11 @@ import (
 )
 
 // load is the load itself: events as they are due, or a closed loop beside them.
-func (r *Run) load(ctx context.Context, logins iter.Seq[population.Event]) error {
-	s, p := r.cfg.Scenario, r.cfg.People
+func (r *Run) load(ctx context.Context, logins, events iter.Seq[population.Event]) error {
+	s := r.cfg.Scenario
+	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Duration, errOver)
 	defer cancel()
-	began := time.Now()
-	events := p.Events(s.Activity, s.Disturb, s.Duration)
 	parts := []func(){func() { r.drive(ctx, began, events) }}
 	if s.Connect.Measured {
 		parts = append(parts, func() { r.drive(ctx, began, logins) })
@@ -72,13 +71,13 @@ func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[popula
 		} else if ctx.Err() != nil {
 			return
 		}
-		r.recorder.Record(measure.Lag, 0, time.Since(due))
 		if e.Action == population.Login && r.arriving != nil {
 			if !r.arrive(ctx, e) {
 				return
 			}
 			continue
 		}
+		r.recorder.Record(measure.Lag, 0, time.Since(due))
 		r.do(e, due)
 	}
 }
@@ -116,6 +115,21 @@ func (r *Run) do(e population.Event, due time.Time) {
 	case population.Logout:
 		for d := from; d < to; d++ {
 			r.clients[d].logout()
+		}
+	}
+}
+
+// reportInput has the desktops say in turn that somebody uses them.
+func (r *Run) reportInput(ctx context.Context) {
+	every, began := r.cfg.Scenario.Activity.InputEvery, time.Now()
+	for done := 0; every > 0 && pause(ctx, wheelTick) == nil; {
+		for due := int(float64(len(r.clients)) * float64(time.Since(began)) / float64(every)); done < due; done++ {
+			c := &r.clients[done%len(r.clients)]
+			c.mu.Lock()
+			if c.stage == ready && c.publishes() && c.slow != stopped {
+				c.transport.active()
+			}
+			c.mu.Unlock()
 		}
 	}
 }

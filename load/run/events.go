@@ -119,6 +119,9 @@ func (s *eventTransport) publish(state population.State) {
 
 func (s *eventTransport) ack(seq uint64) { s.send(0, s.url+"ack", map[string]uint64{"seq": seq}) }
 
+// active has no form here.
+func (s *eventTransport) active() {}
+
 // bye has no form here: the session ends by itself.
 func (s *eventTransport) bye() {}
 
@@ -129,8 +132,7 @@ func (s *eventTransport) close() { _ = s.events.Close() } // nothing is expected
 // read takes what comes until the stream ends.
 func (s *eventTransport) read() {
 	c := s.client
-	readLoop(c, s, s.events.Read, s.onEvent, func() *redirection { return s.redirection })
-	c.run.recorder.Add(measure.BytesIn, s.events.Received())
+	readLoop(c, s, s.events, s.onEvent, func() *redirection { return s.redirection })
 }
 
 // onEvent handles an event. An error ends the stream.

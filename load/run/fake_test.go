@@ -36,6 +36,7 @@ type fakeNode struct {
 	kept []string
 	// welcomed is called with each connection that is welcome.
 	welcomed func(p *peer)
+	active   map[string]bool      // users who have reported input
 	renewed  []string             // tokens
 	left     map[string]time.Time // when a user's last connection ended
 }
@@ -50,6 +51,7 @@ type peer struct {
 
 func newFake(t *testing.T) *fakeNode {
 	n := &fakeNode{t: t, states: map[string]*messages.PresenceItem{}, peers: map[*peer]bool{}, left: map[string]time.Time{}}
+	n.active = map[string]bool{}
 	n.Server = httptest.NewServer(http.HandlerFunc(n.serve))
 	t.Cleanup(n.Close)
 	return n
@@ -95,6 +97,8 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 		if n.welcomed != nil {
 			n.welcomed(p)
 		}
+	case *messages.ClientFrame_Activity:
+		n.active[p.user] = x.Activity.Active
 	case *messages.ClientFrame_Token:
 		n.renewed = append(n.renewed, x.Token.Token)
 		n.send(p, &messages.ServerFrame{Id: f.Id, Frame: &messages.ServerFrame_Done{Done: &messages.Done{}}})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"time"
 
 	"rollcall/load/measure"
@@ -68,7 +69,9 @@ func (r *Run) missing() (unanswered []time.Time, lost int) {
 func (r *Run) lost() int {
 	newest := make([]uint64, r.cfg.People.Config.Users)
 	for u := range newest {
-		newest[u] = r.ledger.Newest(int32(u))
+		if r.cfg.People.Plays(int32(u)) { // Merge judges the others
+			newest[u] = r.ledger.Newest(int32(u))
+		}
 	}
 	n := 0
 	for d := range r.clients {
@@ -87,7 +90,10 @@ func (r *Run) lost() int {
 
 // overdue records what should have come and has not at the end of a test, as having
 // taken up to now: it took longer.
-func (r *Run) overdue(unanswered []time.Time, now time.Time) {
+func (r *Run) overdue(unanswered []time.Time, lost int, now time.Time) {
+	if lost+len(unanswered) > 0 {
+		r.undelivered(now)
+	}
 	for _, due := range unanswered {
 		r.recorder.Record(measure.Acked, 0, now.Sub(due))
 	}
@@ -103,6 +109,42 @@ func (r *Run) overdue(unanswered []time.Time, now time.Time) {
 		}
 		c.mu.Unlock()
 	}
+}
+
+// undelivered records each change that a device still lacks.
+func (r *Run) undelivered(now time.Time) {
+	for d := range r.clients {
+		c := &r.clients[d]
+		for i := range c.list() {
+			waits, _ := r.waits(c, i, now)
+			for _, wait := range waits {
+				r.recorder.Record(measure.Received, c.index, wait)
+			}
+		}
+	}
+}
+
+// waits is for how long a device has lacked each change of the i-th user whom it watches.
+// A lost connection is no excuse, unless the scenario has taken the network away. False:
+// the pair does not count.
+func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, counts bool) {
+	user := c.list()[i]
+	c.mu.Lock()
+	has, since, there := c.versions()[i]&^seenBit, r.time(c.onlineAt), c.wasReady
+	c.mu.Unlock()
+	if !there || c.slow != prompt || since.After(now) || !r.cfg.People.Plays(user) {
+		return nil, false
+	}
+	publisher := &r.clients[r.cfg.People.First[user]]
+	publisher.mu.Lock()
+	online := r.time(publisher.onlineAt)
+	publisher.mu.Unlock()
+	for _, due := range r.ledger.Lacking(user, has, online) {
+		if wait := now.Sub(measure.Later(due, since)); wait > 0 {
+			waits = append(waits, wait)
+		}
+	}
+	return waits, true
 }
 
 // samplesPerSecond is how many pairs are asked each second how far behind they are.
@@ -121,21 +163,17 @@ func (r *Run) observe(ctx context.Context) {
 		if Phase(r.phase.Load()) != Load {
 			continue
 		}
-		for range samplesPerSecond / 10 {
+		for range samplesPerSecond / 10 * max(r.cfg.People.Part.Of, 1) { // of a part, few pairs count
 			r.sampleStaleness(&r.clients[rand.IntN(len(r.clients))]) // a sample, no part of the plan
 		}
 	}
 }
 
 func (r *Run) sampleStaleness(c *client) {
-	c.mu.Lock()
-	list := c.list()
-	if c.stage != ready || c.slow != prompt || len(list) == 0 {
-		c.mu.Unlock()
+	if len(c.list()) == 0 {
 		return
 	}
-	i := rand.IntN(len(list))
-	u, has, since := list[i], c.versions()[i]&^seenBit, r.time(c.welcomedAt)
-	c.mu.Unlock()
-	r.recorder.Record(measure.Staleness, 0, r.ledger.Behind(u, has, since, time.Now()))
+	if waits, counts := r.waits(c, rand.IntN(len(c.list())), time.Now()); counts {
+		r.recorder.Record(measure.Staleness, 0, slices.Max(append(waits, 0)))
+	}
 }

@@ -1,65 +1,105 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
 	"time"
 
 	"rollcall/load/measure"
+	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 )
 
-// outcome puts together what a run has found. Latencies and counts are those up
-// to the very end, so that what came late counts; rates are of the load alone.
-func (r *Run) outcome(began time.Time, final measure.Totals) *report.Outcome {
-	s := r.cfg.Scenario
-	r.series.mu.Lock()
-	defer r.series.mu.Unlock()
-	if r.series.loaded.IsZero() { // it never came to that
-		r.series.loaded = time.Now()
+// result is the figures of a run that has ended, well or with an error.
+func (r *Run) result(err error) *report.Outcome {
+	if len(r.ramp.steps) > 0 {
+		return r.ramp.result()
 	}
-	o := &report.Outcome{
-		Format: report.Format, Scenario: s.Name, About: s.About, Source: s.Source, Seed: r.cfg.People.Seed, Began: began,
-		Load:      r.series.totals.Seconds,
-		Values:    map[string]float64{},
-		Latencies: final.Quant, Bars: final.Bars, Codes: r.recorder.Codes(), Series: r.series.moments,
+	return r.figures(err == nil)
+}
+
+// figures are those since counting began. Latencies and counts go up to the very end, so
+// that what came late counts; rates are of the load alone. What is missing counts only
+// after it was waited for.
+func (r *Run) figures(waited bool) *report.Outcome {
+	o := &report.Outcome{Values: map[string]float64{}}
+	if waited {
+		unanswered, lost := r.missing()
+		r.overdue(unanswered, lost, time.Now())
+		o.Values["lost"], o.Values["unanswered"] = float64(lost), float64(len(unanswered))
 	}
-	for i := range o.Series {
-		o.Series[i].T = r.series.at[i].Sub(r.series.loaded).Seconds()
-	}
-	o.Environment.Go = runtime.Version()
-	for _, t := range r.cfg.Targets {
-		o.Environment.Targets = append(o.Environment.Targets, t.URL)
-	}
-	_, pairs := r.cfg.People.Pairs()
-	o.Population = report.Population{
-		Users: r.cfg.People.Config.Users, Scale: s.Scaled, Stored: r.cfg.People.Config.Stored, Devices: len(r.clients), Tenants: r.cfg.People.Config.Tenants, Pairs: pairs,
-		Most: int(slices.Max(r.cfg.People.Observers())),
-	}
-	o.Population.Endpoints, _ = r.cfg.People.Hosted()
-	for _, is := range r.cfg.People.Virtual {
-		if is {
-			o.Population.Virtual++
-		}
-	}
+	final := r.recorder.Total(time.Now())
 	for name, n := range final.Counts {
 		o.Values[name] = float64(n)
 	}
-	for name, q := range final.Quant {
+	setLatencies(o, final)
+	if r.isPart() {
+		o.Part = r.part(final)
+	}
+	r.series.mu.Lock()
+	defer r.series.mu.Unlock()
+	o.Load = r.series.totals.Seconds
+	r.rates(o)
+	r.server(o)
+	if kind := r.cfg.Scenario.Activity.Kind; waited && (kind == population.KindClosed || kind == population.KindRamp) {
+		o.Bottleneck = r.utilisation(o).bottleneck()
+	}
+	return o
+}
+
+func setLatencies(o *report.Outcome, t measure.Totals) {
+	o.Latencies, o.Bars = t.Quant, t.Bars
+	for name, q := range t.Quant {
 		o.Values[name+".mean"] = q.Mean
 		for which := range scenario.Quantiles {
 			o.Values[name+"."+which] = q.At(which)
 		}
 	}
-	o.Faults = r.faults.judge(r.series.loaded)
+}
+
+// complete adds what is of the whole run, and judges it. Nothing else runs any more.
+func (r *Run) complete(o *report.Outcome, err error) {
+	s := r.cfg.Scenario
+	o.Format, o.Scenario, o.About, o.Source, o.Seed, o.Began = report.Format, s.Name, s.About, s.Source, r.cfg.People.Seed, r.began
+	o.Codes, o.Series, o.Population = r.recorder.Codes(), r.series.moments, r.crowd()
+	loaded := cmp.Or(r.series.loaded, time.Now())
+	for i := range o.Series {
+		o.Series[i].T = r.series.at[i].Sub(loaded).Seconds()
+	}
+	o.Environment.Go = runtime.Version()
+	for _, t := range r.cfg.Targets {
+		o.Environment.Targets = append(o.Environment.Targets, t.URL)
+	}
+	o.Faults = r.faults.judge(loaded)
 	recovery(o)
 	trends(o)
-	r.rates(o)
-	r.server(o)
 	r.note(o)
-	return o
+	verdicts(o, s.Objectives)
+	if err != nil {
+		o.Invalid = []string{fmt.Sprintf("The test did not come to its end (%s): what was under way was not waited for.", err)}
+	} else if reason := invalidity(o, s); reason != "" {
+		o.Invalid = []string{reason}
+	}
+	o.Conclude()
+}
+
+func (r *Run) crowd() report.Population {
+	people := r.cfg.People
+	p := report.Population{
+		Users: people.Config.Users, Scale: r.cfg.Scenario.Scaled, Stored: people.Config.Stored, Devices: len(r.clients),
+		Tenants: people.Config.Tenants, Most: int(slices.Max(people.Whole().Observers())),
+	}
+	_, p.Pairs = people.Pairs()
+	p.Endpoints, _ = people.Hosted()
+	for _, is := range people.Virtual {
+		if is {
+			p.Virtual++
+		}
+	}
+	return p
 }
 
 func (r *Run) rates(o *report.Outcome) {
@@ -79,12 +119,18 @@ func (r *Run) server(o *report.Outcome) {
 	if r.cfg.Fleet != nil {
 		o.Values["server.start"] = float64(r.cfg.Fleet.StartTime())
 	}
+	used := r.series.used[1].less(r.series.used[0])
+	if used.own > 0 && o.Load > 0 {
+		o.Values["tester.cpu"], o.Values["tester.memory"] = used.own/o.Load, r.series.memory
+	}
 	from, to := r.series.from, r.series.to
 	if from.Memory == 0 || to.Memory == 0 || o.Load <= 0 {
 		return
 	}
-	used := r.series.used[1].less(r.series.used[0])
-	o.Values["server.cpu"], o.Values["tester.cpu"] = (to.CPU-from.CPU)/o.Load, used.own/o.Load
+	o.Values["server.cpu"] = (to.CPU - from.CPU) / o.Load
+	if took := storeBatch(from, to); took > 0 {
+		o.Values["server.store_batch"] = took
+	}
 	if r.cfg.Fleet != nil && used.machine > 0 {
 		o.Values["others.cpu"] = max(used.machine-used.own-(to.CPU-from.CPU), 0) / o.Load
 	}
@@ -106,15 +152,13 @@ func (r *Run) server(o *report.Outcome) {
 
 // verdicts judges every objective. One whose metric was not measured does not
 // hold.
-func verdicts(o *report.Outcome, objectives []scenario.Objective) (passed bool) {
-	passed = true
+func verdicts(o *report.Outcome, objectives []scenario.Objective) {
+	o.Verdicts = nil
 	for _, x := range objectives {
 		v, measured := o.Values[x.Metric]
 		held := measured && x.Holds(v)
 		o.Verdicts = append(o.Verdicts, report.Verdict{Objective: x.Text, Value: v, Measured: measured, Held: held})
-		passed = passed && held
 	}
-	return passed
 }
 
 // lagging is how late the load tester may be before its figures are in doubt.
@@ -133,12 +177,12 @@ func (r *Run) judgesGrowth() bool {
 // note says what a reader of the figures must know.
 func (r *Run) note(o *report.Outcome) {
 	say := func(format string, args ...any) { o.Notes = append(o.Notes, fmt.Sprintf(format, args...)) }
-	if lag := o.Values["lag.p99"]; lag > float64(lagging) {
-		say("The load tester itself was up to %s late with 1 %% of the events: it, or the machine, had too little CPU. "+
+	if lag := max(o.Values["lag.p99"], o.Values["timer.p99"]); lag > float64(lagging) {
+		say("The load tester itself was %s late, or more, in 1 %% of the cases: it, or the machine, had too little CPU. "+
 			"Latencies include that.", time.Duration(lag).Round(time.Millisecond))
 	}
-	if own := r.series.used[1].less(r.series.used[0]).own / max(o.Load, 1e-3); own > 0 {
-		say("The load tester used %.2f CPUs and %.0f MiB.%s", own, r.series.memory/(1<<20), r.gatewayNote(o))
+	if own := o.Values["tester.cpu"]; own > 0 {
+		say("The load tester used %.2f CPUs and %.0f MiB.%s", own, o.Values["tester.memory"]/(1<<20), r.gatewayNote(o))
 	}
 	if r.series.failed != nil && len(r.cfg.Admins) > 0 {
 		say("The node's metrics could not be read all the time: %s.", r.series.failed)

@@ -12,6 +12,8 @@ const (
 	watchID   = 1
 	publishID = 2
 	tokenID   = 3
+	byeID     = 4
+	inputID   = 5
 )
 
 // Everything here is called with c.mu held.
@@ -142,6 +144,8 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 		if c.snapshotsLeft -= int32(refused); refused > 0 && c.snapshotsLeft == 0 && c.stage == watching {
 			c.arrived(now)
 		}
+	case byeID:
+		c.known = false
 	case tokenID:
 		r.recorder.Add(measure.Renewed, 1)
 	case publishID:
@@ -158,6 +162,9 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 }
 
 func (c *client) onError(id uint64, code string, told time.Duration) {
+	if id == inputID && code == "no_session" {
+		return // its first publish is still on the way
+	}
 	if id == publishID && retryable[code] {
 		c.run.recorder.Deny(measure.PublishErrors, code)
 		c.scheduleRetry(id, told)
@@ -236,8 +243,8 @@ func (c *client) onItem(user int32, version uint64, availability []byte, now tim
 	case version > had:
 		*have = version | seenBit
 		r.closed.received(user)
-		if snapshot {
-			c.noteVersion(user, had, version)
+		if snapshot && !c.wasReady {
+			r.ledger.Note(user, version) // how it was before the login
 		} else {
 			c.recordDelivery(user, had, version, availability, now)
 		}
@@ -249,25 +256,22 @@ func (c *client) onItem(user int32, version uint64, availability []byte, now tim
 	}
 }
 
-// noteVersion notes a version that says nothing of how long it took.
-func (c *client) noteVersion(user int32, had, version uint64) {
-	c.run.ledger.Note(user, version)
-	if had > 0 {
-		c.run.recorder.Add(measure.Late, 1)
-	}
-}
-
-// recordDelivery records how long a change took.
+// recordDelivery records how long a change took. After a lost connection that is the time
+// since the first change that the device has missed.
 func (c *client) recordDelivery(user int32, had, version uint64, availability []byte, now time.Time) {
 	r := c.run
 	s := r.ledger.Delivered(user, had, version, availability)
 	r.recorder.Add(measure.Delivered, 1)
 	r.recorder.Add(measure.Coalesced, int64(s.Skipped))
 	switch {
+	case !r.cfg.People.Plays(user): // another part knows when it was due
+	case !s.First.IsZero() && s.First.Before(r.time(c.welcomedAt)):
+		r.recorder.Add(measure.Late, 1)
+		if c.slow == prompt {
+			r.recorder.Record(measure.Received, c.index, now.Sub(measure.Later(s.First, r.time(c.onlineAt))))
+		}
 	case s.Due.IsZero():
 		r.recorder.Add(measure.Other, 1)
-	case s.Due.Before(r.time(c.welcomedAt)):
-		r.recorder.Add(measure.Late, 1)
 	default:
 		r.recorder.Record(measure.Received, c.index, now.Sub(s.Due))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,10 @@ type Config struct {
 	Fleet *target.Fleet
 	// Progress is told once a second, from one goroutine. It must not block.
 	Progress func(Progress)
+	// StartAt is when the load begins; zero: when everybody is there.
+	StartAt time.Time
+	// SignOut makes the devices that are connected at the end say goodbye; see Run.Remaining.
+	SignOut bool
 }
 
 // Phase is how far a run has come.
@@ -62,6 +67,7 @@ type Progress struct {
 	Devices   int
 	Behind    int      // of Quiet: pairs that have not arrived yet
 	Faults    []string // up to now
+	Last      bool     // no more follows
 }
 
 // Run is a test under way.
@@ -90,12 +96,15 @@ type Run struct {
 	behind            atomic.Int64
 	virtualDeliveries atomic.Int64 // items that virtual endpoints were sent for the first time
 	logins            moment       // when the first device was to come
+	loadEnded         atomic.Int64 // a moment; 0: not yet
 	arrivals          atomic.Int64 // devices that were there for the first time
 	arrival           atomic.Int64 // the moment when the last one was
 
-	series series
-	meter  *target.Meter
-	faults faults
+	conflict conflict
+	ramp     ramp
+	series   series
+	meter    *target.Meter
+	faults   faults
 }
 
 // wheelTick is how exact acknowledgements and reconnects are.
@@ -126,7 +135,7 @@ func New(cfg Config) *Run {
 	at := 0
 	for d := range r.clients {
 		c := &r.clients[d]
-		c.run, c.index, c.user, c.at = r, int32(d), cfg.People.Devices[d].User, at
+		c.run, c.index, c.user, c.at = r, int32(d), cfg.People.Devices[d].User, uint32(at)
 		c.timer.Target = c
 		c.target = int32(d % max(len(cfg.Targets), 1))
 		at += len(c.list())
@@ -159,7 +168,8 @@ func New(cfg Config) *Run {
 // Do plays the scenario. When ctx ends early, what was measured up to then is the
 // outcome, beside the error.
 func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
-	began := time.Now()
+	ctx, r.conflict.stop = context.WithCancelCause(ctx)
+	defer r.conflict.stop(nil)
 	var stop context.CancelFunc
 	r.ctx, stop = context.WithCancel(context.WithoutCancel(ctx))
 	r.wheel.Start(r.ctx)
@@ -183,31 +193,21 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	if len(r.cfg.Scenario.Faults) > 0 {
 		observers.Go(func() { r.faults.watch(watching) })
 	}
+	observers.Go(func() { r.timeSelf(watching) })
+	observers.Go(func() { r.reportInput(watching) })
 	r.series.begin(r, watching)
 
 	err := r.play(ctx)
+	o := r.result(err)
 	unwatch()
 	observers.Wait()
 	r.series.wait()
-	unanswered, lost := r.missing()
-	if err == nil {
-		r.overdue(unanswered, time.Now())
-	}
-	final := r.recorder.Total(time.Now())
 	r.enter(Leaving)
-	for d := range r.clients {
-		r.clients[d].leave()
-	}
+	r.leave(ctx)
 	stop()
 	r.wg.Wait()
 	r.wheel.Close()
-	o := r.outcome(began, final)
-	if err == nil {
-		o.Values["lost"], o.Values["unanswered"] = float64(lost), float64(len(unanswered))
-	} else {
-		o.Notes = append(o.Notes, fmt.Sprintf("The test did not come to its end (%s): what was under way was not waited for.", err))
-	}
-	o.Passed = verdicts(o, r.cfg.Scenario.Objectives)
+	r.complete(o, err)
 	return o, err
 }
 
@@ -215,6 +215,10 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 func (r *Run) play(ctx context.Context) error {
 	s := r.cfg.Scenario
 	logins := r.cfg.People.Logins(s.Connect.Over, s.Activity)
+	events := r.cfg.People.Events(s.Activity, s.Disturb, s.Duration)
+	if err := r.awaitLogins(ctx); err != nil {
+		return err
+	}
 	r.readLiveMemory(ctx, 0)
 	r.enter(Connecting)
 	r.logins = r.moment(time.Now())
@@ -227,9 +231,18 @@ func (r *Run) play(ctx context.Context) error {
 	if err := r.calendars(ctx); err != nil {
 		return err
 	}
+	if r.cfg.Virtual != nil {
+		runtime.GC() // the logins' garbage: collecting gigabytes during the load would make the load tester late
+	}
+	if err := r.awaitStart(ctx); err != nil {
+		return err
+	}
+	if s.Activity.Kind == population.KindRamp {
+		return r.climb(ctx)
+	}
 	r.startCounting()
 	r.enter(Load)
-	err := r.load(ctx, logins)
+	err := r.load(ctx, logins, events)
 	r.series.markEnd()
 	r.enter(Quiet)
 	if err == nil {
@@ -263,6 +276,9 @@ func (r *Run) time(m moment) time.Time { return r.began.Add(time.Duration(m)) }
 
 func (r *Run) enter(p Phase) {
 	r.series.enter(p)
+	if p == Quiet {
+		r.loadEnded.Store(int64(r.moment(time.Now())))
+	}
 	r.phase.Store(int32(p))
 }
 
@@ -303,7 +319,13 @@ func (r *Run) settle(ctx context.Context) error {
 		began := time.Now()
 		unanswered, lost := r.missing()
 		r.behind.Store(int64(lost))
-		if lost == 0 && len(unanswered) == 0 || began.After(deadline) {
+		if began.After(deadline) {
+			return nil
+		}
+		if lost == 0 && len(unanswered) == 0 {
+			if r.isPart() { // it cannot know what the others have on the way
+				return pause(ctx, time.Until(deadline))
+			}
 			return nil
 		}
 		if err := pause(ctx, max(250*time.Millisecond, 4*time.Since(began))); err != nil {

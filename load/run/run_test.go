@@ -30,6 +30,13 @@ func (p plain) Token(_ context.Context, user int32) (string, error) { return p[u
 
 func play(t *testing.T, n *fakeNode, change func(*scenario.Scenario)) (*report.Outcome, error) {
 	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	return New(configFor(t, n, change)).Do(ctx)
+}
+
+func configFor(t *testing.T, n *fakeNode, change func(*scenario.Scenario)) Config {
+	t.Helper()
 	s := scenario.Default()
 	s.Name, s.Duration, s.Settle = "test", time.Second, 10*time.Second
 	s.Population.Users, s.Population.Team, s.Population.Contacts.Median, s.Population.Contacts.Most = 20, 4, 5, 10
@@ -50,9 +57,7 @@ func play(t *testing.T, n *fakeNode, change func(*scenario.Scenario)) (*report.O
 	for u := range s.Population.Users {
 		users = append(users, identity.User{Tenant: "t", MRI: fmt.Sprintf("8:u%d", u)})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	return New(Config{Scenario: &s, People: people, Identity: users, Targets: []socket.Target{target}}).Do(ctx)
+	return Config{Scenario: &s, People: people, Identity: users, Targets: []socket.Target{target}}
 }
 
 func TestASoundNode(t *testing.T) {

@@ -1,11 +1,13 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	"rollcall/load/measure"
+	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/target"
 )
@@ -27,12 +29,14 @@ type series struct {
 	failed            error // why there is no server
 	from              target.Sample
 	to                target.Sample
-	totals            measure.Totals   // at the load's end
-	virtualDeliveries [2]float64       // items that virtual endpoints had been sent at the load's beginning and end
-	used              [2]usage         // at the load's beginning and end
-	live              [2]target.Sample // without garbage, of nodes of our own: before the logins, and after the load
-	memory            float64          // of the load tester at the load's end
-	peak              float64          // memory of the server
+	nodes             [2][]target.Sample // from and to, node by node
+	loading           bool               // the present moment has some of the load in it
+	totals            measure.Totals     // at the load's end
+	virtualDeliveries [2]float64         // items that virtual endpoints had been sent at the load's beginning and end
+	used              [2]usage           // at the load's beginning and end
+	live              [2]target.Sample   // without garbage, of nodes of our own: before the logins, and after the load
+	memory            float64            // of the load tester at the load's end
+	peak              float64            // memory of the server
 }
 
 // usage is CPU time, in seconds: of the load tester, and of all processes.
@@ -64,7 +68,7 @@ func (s *series) wait() { s.done.Wait() }
 func (s *series) enter(p Phase) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.phase, s.entered = p, time.Now()
+	s.phase, s.entered, s.loading = p, time.Now(), s.loading || p == Load
 }
 
 // mark is the load's beginning, markEnd its end: with the node's counts there.
@@ -73,25 +77,27 @@ func (s *series) mark() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.loaded.IsZero() { // otherwise this is the end of the warm-up
-		s.loaded = time.Now()
+		s.loaded = cmp.Or(s.run.cfg.StartAt, time.Now())
 	}
 	if s.failed = err; err == nil { // a part of the nodes is no beginning
 		s.from = sample
 	}
+	s.nodes[0] = s.run.meter.Nodes()
 	s.used[0], _ = usageNow()
 	s.virtualDeliveries[0] = float64(s.run.virtualDeliveries.Load())
 }
 
 func (s *series) markEnd() {
 	totals := s.run.recorder.Total(time.Now())
+	used, memory := usageNow()
 	sample, err := s.run.meter.Read(s.run.ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.totals, s.to = totals, sample
+	s.totals, s.to, s.nodes[1] = totals, sample, s.run.meter.Nodes()
 	if err != nil {
 		s.failed = err
 	}
-	s.used[1], s.memory = usageNow()
+	s.used[1], s.memory = used, memory
 	s.virtualDeliveries[1] = float64(s.run.virtualDeliveries.Load())
 }
 
@@ -131,7 +137,7 @@ func (s *series) took(now target.Sample, at time.Time) {
 	s.latest = &report.Server{
 		CPU: max(now.CPU-before.CPU, 0) / since, Memory: now.Memory, Heap: now.Heap, Private: now.Taken - now.Returned,
 		Goroutines: now.Goroutines, Sockets: now.Sockets, Deliveries: max(now.Deliveries-before.Deliveries, 0) / since,
-		Descriptors: now.Descriptors, Store: now.Store,
+		Descriptors: now.Descriptors, Store: now.Store, StoreBatch: storeBatch(before, now),
 	}
 	s.moments[len(s.moments)-1].Server = s.latest
 }
@@ -140,27 +146,30 @@ func (s *series) took(now target.Sample, at time.Time) {
 // a second.
 const mostMoments = 3600
 
-// shortMoment is the length, in seconds, below which a moment's rates say
-// nothing: the last one may be of any length.
-const shortMoment = 0.2
+// storeBatch is how long a write of the stores took between two samples, in ns.
+func storeBatch(from, to target.Sample) float64 {
+	return max(to.StoreSeconds-from.StoreSeconds, 0) / max(to.StoreBatches-from.StoreBatches, 1) * float64(time.Second)
+}
 
-// tick makes a moment of each second and tells it.
+func momentLength(load time.Duration) time.Duration { return max(time.Second, load/mostMoments) }
+
+// shortMoment is the least length of a moment: the rates of a shorter one say nothing.
+const shortMoment = 200 * time.Millisecond
+
+// tick makes a moment of each second and tells it. Parts count their seconds from the
+// same time.
 func (s *series) tick(ctx context.Context) {
-	tick := time.NewTicker(max(time.Second, s.run.cfg.Scenario.Duration/mostMoments))
-	defer tick.Stop()
+	length := momentLength(s.run.cfg.Scenario.Duration)
+	origin := cmp.Or(s.run.cfg.StartAt, time.Now())
 	cpu, _ := target.OwnUsage()
-	for {
-		select {
-		case now := <-tick.C:
-			cpu = s.moment(now, cpu)
-		case <-ctx.Done():
-			s.moment(time.Now(), cpu)
-			return
-		}
+	for last := false; !last; {
+		<-time.After(shortMoment)
+		last = pause(ctx, (time.Until(origin)%length+length)%length) != nil
+		cpu = s.moment(time.Now(), cpu, last)
 	}
 }
 
-func (s *series) moment(now time.Time, cpuBefore float64) (cpu float64) {
+func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float64) {
 	p := s.run.recorder.Tick(now)
 	cpu, _ = target.OwnUsage()
 	s.mu.Lock()
@@ -168,14 +177,19 @@ func (s *series) moment(now time.Time, cpuBefore float64) (cpu float64) {
 		Seconds: p.Seconds, Phase: s.phase.String(), Counts: p.Counts, Latencies: p.Quant,
 		Connected: int(s.run.connected.Load()), OwnCPU: (cpu - cpuBefore) / max(p.Seconds, 1e-3),
 	}
-	if p.Seconds >= shortMoment {
-		s.moments, s.at = append(s.moments, m), append(s.at, now)
+	if s.loading {
+		m.Phase = Load.String()
 	}
+	s.loading = s.phase == Load
+	if s.run.isPart() {
+		m.Histograms = p.Histograms
+	}
+	s.moments, s.at = append(s.moments, m), append(s.at, now)
 	progress := Progress{
 		Moment: m, Phase: s.phase, Elapsed: now.Sub(s.entered), Length: s.run.length(s.phase),
 		Connected: m.Connected, Devices: len(s.run.clients), Behind: int(s.run.behind.Load()), Faults: s.run.faults.told(),
 	}
-	progress.Server = s.latest
+	progress.Server, progress.Histograms, progress.Last = s.latest, p.Histograms, last
 	s.mu.Unlock()
 	if s.run.cfg.Progress != nil {
 		s.run.cfg.Progress(progress)
@@ -189,6 +203,9 @@ func (r *Run) length(p Phase) time.Duration {
 	case Connecting:
 		return r.cfg.Scenario.Connect.Over + time.Second
 	case Load:
+		if a := r.cfg.Scenario.Activity; a.Kind == population.KindRamp {
+			return a.Step
+		}
 		return r.cfg.Scenario.Duration
 	case Quiet:
 		return r.cfg.Scenario.Settle

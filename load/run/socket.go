@@ -71,8 +71,12 @@ func (w *socketTransport) publish(s population.State) {
 
 func (w *socketTransport) ack(seq uint64) { _ = w.conn.Send(socket.AckFrame(nil, seq)) } // the reader will know
 
+func (w *socketTransport) active() {
+	w.send(&messages.ClientFrame{Id: inputID, Frame: &messages.ClientFrame_Activity{Activity: &messages.Activity{Active: true}}})
+}
+
 func (w *socketTransport) bye() {
-	w.send(&messages.ClientFrame{Frame: &messages.ClientFrame_Bye{Bye: &messages.Bye{}}})
+	w.send(&messages.ClientFrame{Id: byeID, Frame: &messages.ClientFrame_Bye{Bye: &messages.Bye{}}})
 }
 
 func (w *socketTransport) lose() { w.conn.Silence() }
@@ -82,16 +86,23 @@ func (w *socketTransport) close() { _ = w.conn.Close() } // nothing is expected 
 // read takes what comes until the connection ends.
 func (w *socketTransport) read() {
 	c := w.client
-	readLoop(c, w, w.conn.Read, w.onMessage, func() *redirection { return w.redirection })
-	c.run.recorder.Add(measure.BytesIn, w.conn.Received())
+	readLoop(c, w, w.conn, w.onMessage, func() *redirection { return w.redirection })
+}
+
+// reader is a socket or an event stream.
+type reader[M any] interface {
+	Read() (M, error)
+	Received() int64
 }
 
 // readLoop handles messages until the connection ends or the device stops reading. The
 // code that takes the transport from the client closes it. take and sent, the node's
 // redirection, are called with the client's mu held.
-func readLoop[M any](c *client, l transport, read func() (M, error), take func(M, time.Time) error, sent func() *redirection) {
+func readLoop[M any](c *client, l transport, from reader[M], take func(M, time.Time) error, sent func() *redirection) {
 	for {
-		m, err := read()
+		before := from.Received()
+		m, err := from.Read()
+		c.run.recorder.Add(measure.BytesIn, from.Received()-before)
 		c.mu.Lock()
 		mine := c.transport == l
 		if err == nil && mine {

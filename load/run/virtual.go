@@ -104,9 +104,15 @@ func (h *virtualTransport) ack(seq uint64) {
 	}
 }
 
+func (h *virtualTransport) active() {
+	if h.link != nil {
+		h.refused(inputID, h.link.Active(inputID))
+	}
+}
+
 func (h *virtualTransport) bye() {
 	if h.link != nil {
-		_ = h.link.Bye(0) // its session ends by itself
+		_ = h.link.Bye(byeID) // its session ends by itself
 	}
 }
 

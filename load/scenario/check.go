@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"rollcall/load/population"
@@ -67,6 +68,8 @@ func (s *Scenario) contradictions() (out []contradiction) {
 		say("activity.hot_every", "there are no hot users: set population.hot")
 	}
 	s.checkFaults(say)
+	s.checkDay(say)
+	s.checkRamp(say)
 	return out
 }
 
@@ -83,6 +86,11 @@ func (s *Scenario) Scale(users int) {
 	}
 	p.Hot.Watchers = int(math.Floor(float64(p.Hot.Watchers) * f))
 	a.Rate *= f
+	a.Phases = slices.Clone(a.Phases) // a copy of the scenario keeps its own
+	for i := range a.Phases {
+		a.Phases[i].Rate *= f
+		a.Phases[i].To *= f
+	}
 	if a.Kind == population.KindClosed {
 		a.InFlight = max(int(float64(a.InFlight)*f), 1)
 	}

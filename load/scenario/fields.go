@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -69,15 +70,16 @@ func (p *parser) scenario(s *Scenario) fields {
 
 func (p *parser) population(c *population.Config) fields {
 	return fields{
-		"users":     p.integer(&c.Users, 2, mostUsers),
-		"tenants":   p.integer(&c.Tenants, 1, 1000),
-		"foreign":   p.number(&c.Foreign, 0, 1),
-		"team":      p.integer(&c.Team, 1, 100),
-		"web":       p.number(&c.Web, 0, 1),
-		"mobile":    p.number(&c.Mobile, 0, 1),
-		"virtual":   p.number(&c.Virtual, 0, 1),
-		"stored":    p.integer(&c.Stored, 2, mostUsers),
-		"calendars": p.number(&c.Calendars, 0, 1),
+		"users":      p.integer(&c.Users, 2, mostUsers),
+		"tenants":    p.integer(&c.Tenants, 1, 1000),
+		"foreign":    p.number(&c.Foreign, 0, 1),
+		"team":       p.integer(&c.Team, 1, 100),
+		"department": p.integer(&c.Department, 1, 100),
+		"web":        p.number(&c.Web, 0, 1),
+		"mobile":     p.number(&c.Mobile, 0, 1),
+		"virtual":    p.number(&c.Virtual, 0, 1),
+		"stored":     p.integer(&c.Stored, 2, mostUsers),
+		"calendars":  p.number(&c.Calendars, 0, 1),
 		"contacts": func(path string, n *yaml.Node) {
 			p.mapping(path, n, fields{
 				"median": p.integer(&c.Contacts.Median, 0, population.MaxContacts),
@@ -97,14 +99,20 @@ func (p *parser) population(c *population.Config) fields {
 func (p *parser) activity(a *population.Activity) fields {
 	return fields{
 		"kind": p.choice(&a.Kind, population.KindRate, population.KindClosed, population.KindDay,
-			population.KindNone),
-		"rate":      p.number(&a.Rate, 0.01, 1e6),
-		"in_flight": p.integer(&a.InFlight, 1, 100_000),
-		"until":     p.choice(&a.Until, population.UntilAnswered, population.UntilReceived),
-		"pause":     p.duration(&a.Pause, 0, time.Hour),
-		"hot_every": p.duration(&a.HotEvery, 200*time.Millisecond, time.Hour),
-		"start":     p.clock(&a.Start),
-		"speed":     p.number(&a.Speed, 1, 3600),
+			population.KindNone, population.KindRamp),
+		"rate":        p.number(&a.Rate, 0.01, 1e6),
+		"in_flight":   p.integer(&a.InFlight, 1, 100_000),
+		"until":       p.choice(&a.Until, population.UntilAnswered, population.UntilReceived),
+		"pause":       p.duration(&a.Pause, 0, time.Hour),
+		"hot_every":   p.duration(&a.HotEvery, 200*time.Millisecond, time.Hour),
+		"start":       p.clock(&a.Start),
+		"speed":       p.number(&a.Speed, 1, 3600),
+		"weekday":     p.weekday(&a.Weekday),
+		"shifts":      p.shifts(&a.Shifts),
+		"phases":      p.phases(&a.Phases),
+		"step":        p.duration(&a.Step, time.Second, time.Hour),
+		"factor":      p.number(&a.Factor, 1.01, 10),
+		"input_every": p.duration(&a.InputEvery, time.Second, time.Hour),
 	}
 }
 
@@ -133,6 +141,9 @@ func (p *parser) check(s *Scenario) {
 	}
 	if len(p.errs) > 0 {
 		return
+	}
+	if a := &s.Activity; a.Kind == population.KindRamp {
+		a.Step, a.Factor = cmp.Or(a.Step, defaultStep), cmp.Or(a.Factor, defaultFactor)
 	}
 	for _, c := range s.contradictions() {
 		p.fail(p.line(c.field), c.field, "%s", c.reason)

@@ -48,7 +48,7 @@ func (o Objective) Holds(v float64) bool {
 }
 
 // Latencies are the histograms, each with the quantiles of Quantiles.
-var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag"}
+var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer"}
 
 // Slopes are what is looked at for growth over a run; of each there are .slope and
 // .growth.
@@ -67,6 +67,7 @@ var units = func() map[string]Unit {
 		"recovery.fault": Time, "recovery.return": Time, "recovery.max": Time,
 		"server.cpu_per_delivery": Time, "server.cpu": Count, "server.memory": Bytes, "server.memory_per_socket": Bytes,
 		"server.cpu_per_publish": Time, "server.live_per_socket": Bytes, "server.start": Time, "recovery.sync": Time,
+		"limit.rate": PerSecond, "server.store_batch": Time, "tester.memory": Bytes,
 		"tester.cpu": Count, "tester.cpu_per_delivery": Time, "others.cpu": Count,
 	}
 	for _, name := range []string{

@@ -191,7 +191,7 @@ func TestManualIsComplete(t *testing.T) {
 	p := &parser{lines: map[string]int{}}
 	s := Default()
 	storm := population.Storm{}
-	for _, f := range []fields{p.scenario(&s), p.population(&s.Population), p.activity(&s.Activity), p.storm(&storm), p.flicker(&s.Disturb.Flicker), p.fault(&Fault{})} {
+	for _, f := range []fields{p.scenario(&s), p.population(&s.Population), p.activity(&s.Activity), p.storm(&storm), p.flicker(&s.Disturb.Flicker), p.fault(&Fault{}), p.shift(&population.Shift{})} {
 		for name := range f {
 			if !strings.Contains(manual, "`"+name) && !strings.Contains(manual, "."+name+"`") && !strings.Contains(manual, "."+name+".") {
 				t.Errorf("docs/loadtest.md does not have the field %s", name)

@@ -11,7 +11,8 @@ var shipped embed.FS
 
 // order of the list: from the shortest to the most special.
 var order = []string{
-	"smoke", "steady", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "office-day", "saturation", "million", "chaos", "soak",
+	"smoke", "steady", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "office-day",
+	"hospital", "call-centre", "school", "limit", "saturation", "million", "chaos", "soak",
 	"fanout", "overload", "durable", "reconnect", "idle", "cold-start", "replicated", "calendars", "resync",
 }
 

@@ -174,6 +174,9 @@ func (p *parser) clock(into *time.Duration) func(string, *yaml.Node) {
 		if !ok {
 			return
 		}
+		if text = strings.TrimSpace(text); text == "24:00" {
+			text = "00:00"
+		}
 		t, err := time.Parse("15:04", text)
 		if err != nil {
 			p.fail(n.Line, path, `%s is no time of the day as "08:45"`, strconv.Quote(cut(text)))

@@ -18,6 +18,7 @@ type Need struct {
 	OwnNode   bool // the nodes run here as well
 	Nodes     int  // then: how many; 0 is one
 	Loopback  bool // the targets are on loopback: several source addresses can be used
+	Elsewhere int  // pairs that other parts of the test play
 	Targets   int
 	Sources   int // source addresses
 }
@@ -32,25 +33,27 @@ type Machine struct {
 
 // What is taken, in bytes, rounded up; measured as docs/loadtest.md says.
 const (
-	perSocketHere = 24 << 10
-	perPairHere   = 14
-	perUserHere   = 1 << 10
-	perHostedHere = 5 << 10 // a virtual endpoint: the load gateway's actor, and the device
-	perHostedPair = 110     // there
-	base          = 96 << 20
-	perSocketNode = 28 << 10
-	perPairNode   = 320 // the registration, the lasting list, and what the endpoint has
-	perHostedNode = 100 // the same of a virtual endpoint, which is elsewhere
-	perUserNode   = 4 << 10
-	baseNode      = 256 << 20
-	perStoredNode = 3 << 10 // just stored; within minutes it leaves the memory
-	spareFiles    = 100
+	perSocketHere    = 24 << 10
+	perPairHere      = 14
+	perPairElsewhere = 12  // every part makes up all lists
+	perStoredHere    = 320 // the names of somebody who does not come
+	perUserHere      = 1 << 10
+	perHostedHere    = 5 << 10 // a virtual endpoint: the load gateway's actor, and the device
+	perHostedPair    = 110     // there
+	base             = 96 << 20
+	perSocketNode    = 28 << 10
+	perPairNode      = 320 // the registration, the lasting list, and what the endpoint has
+	perHostedNode    = 100 // the same of a virtual endpoint, which is elsewhere
+	perUserNode      = 4 << 10
+	baseNode         = 256 << 20
+	perStoredNode    = 3 << 10 // just stored; within minutes it leaves the memory
+	spareFiles       = 100
 )
 
 // Memory is what the test will use, in bytes, here and in a node of its own.
 func (n Need) Memory() uint64 {
 	m := base + n.Sockets*perSocketHere + n.Pairs*perPairHere + n.Users*perUserHere +
-		n.Endpoints*perHostedHere + n.Hosted*perHostedPair
+		n.Endpoints*perHostedHere + n.Hosted*perHostedPair + n.Elsewhere*perPairElsewhere + max(n.Stored-n.Users, 0)*perStoredHere
 	if n.OwnNode {
 		there := n.Sockets*perSocketNode + (n.Pairs-n.Hosted)*perPairNode + n.Hosted*perHostedNode + n.Users*perUserNode
 		copies := min(max(n.Nodes, 1), topology.Replicas) - 1

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -68,10 +69,21 @@ func (m *Meter) add(fresh []Sample, errs []error) (sum Sample) {
 	return sum
 }
 
+// Nodes is the last Read, node by node.
+func (m *Meter) Nodes() []Sample {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	nodes := slices.Clone(m.last)
+	for i := range nodes {
+		nodes[i].plus(m.past[i])
+	}
+	return nodes
+}
+
 // counts is a sample without what is only of its moment.
 func (s Sample) counts() Sample {
 	s.Memory, s.Heap, s.Stack, s.Taken, s.Returned = 0, 0, 0, 0, 0
-	s.Goroutines, s.Sockets, s.Descriptors, s.Store = 0, 0, 0, 0
+	s.Goroutines, s.Sockets, s.Descriptors, s.Store, s.CPUs = 0, 0, 0, 0, 0
 	return s
 }
 

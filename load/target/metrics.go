@@ -30,6 +30,12 @@ type Sample struct {
 	SlowClients  float64
 	Publishes    float64
 	Visible      float64 // of them, those that others could see
+
+	CPUs          float64 // that the process may use
+	StoreSeconds  float64 // that the store's writer has worked
+	StoreBatches  float64
+	CommitSeconds float64 // from the arrival of publishes to their commit
+	Commits       float64
 }
 
 // fields are the names of the metrics, and where they go.
@@ -52,6 +58,12 @@ func (s *Sample) fields() map[string]*float64 {
 		"rollcall_slow_clients_total":     &s.SlowClients,
 		"rollcall_publishes_total":        &s.Publishes,
 		"rollcall_visible_changes_total":  &s.Visible,
+
+		"go_sched_gomaxprocs_threads":           &s.CPUs,
+		"rollcall_store_batch_seconds_sum":      &s.StoreSeconds,
+		"rollcall_store_batch_seconds_count":    &s.StoreBatches,
+		"rollcall_publish_commit_seconds_sum":   &s.CommitSeconds,
+		"rollcall_publish_commit_seconds_count": &s.Commits,
 	}
 }
 

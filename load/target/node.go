@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -75,7 +77,7 @@ func (n *Node) launch() error {
 	defer func() { _ = log.Close() }() // the child has its own
 	p := &process{cmd: exec.Command(n.program, n.args...), ended: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = attributes()
+	p.cmd.SysProcAttr, p.cmd.Env = attributes(), slices.DeleteFunc(os.Environ(), configuresNode)
 	if n.started.IsZero() {
 		n.started = time.Now()
 	}
@@ -95,6 +97,12 @@ func (n *Node) launch() error {
 	defer n.mu.Unlock()
 	n.process = p
 	return nil
+}
+
+// configuresNode is true for a variable that a node reads. A child that inherited it
+// might join the operator's cluster.
+func configuresNode(variable string) bool {
+	return strings.HasPrefix(variable, "ROLLCALL_") && !strings.HasPrefix(variable, "ROLLCALL_TEST_")
 }
 
 // exited says that a process has ended.

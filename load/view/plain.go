@@ -5,34 +5,51 @@ import (
 	"io"
 	"time"
 
+	"rollcall/load/report"
 	"rollcall/load/run"
 )
 
 // plainEvery is how often there is a line.
 const plainEvery = 2 * time.Second
 
-// Lines writes a line to w every two seconds and at the beginning of each phase.
+// Lines writes a line to w every two seconds and at the beginning of each phase. A line
+// has the rates and latencies of all the time since the line before.
 func Lines(w io.Writer) func(run.Progress) {
 	var last run.Progress
 	var at time.Duration
+	var since []report.Moment
 	began, told := false, 0
 	return func(p run.Progress) {
 		for ; told < len(p.Faults); told++ {
 			_, _ = fmt.Fprintf(w, "%-10s %5s  %s\n", "fault", clock(p.Elapsed), p.Faults[told]) // as below
 		}
-		if began && p.Phase == last.Phase && p.Elapsed-at < plainEvery-plainEvery/10 {
+		since = append(since, p.Moment)
+		if began && !p.Last && p.Phase == last.Phase && p.Elapsed-at < plainEvery-plainEvery/10 {
 			return
 		}
 		began, last, at = true, p, p.Elapsed
+		p.Moment, since = joined(since), nil
 		_, _ = fmt.Fprintln(w, line(p)) // remarks; the report is what counts
 	}
+}
+
+// joined is moments that follow each other as one.
+func joined(moments []report.Moment) report.Moment {
+	if len(moments) == 1 {
+		return moments[0]
+	}
+	m, _ := report.Sum(moments) // they come from the recorder, not from a file
+	for _, x := range moments {
+		m.Seconds, m.Server = m.Seconds+x.Seconds, x.Server
+	}
+	return m
 }
 
 func line(p run.Progress) string {
 	text := fmt.Sprintf("%-10s %5s", p.Phase, clock(p.Elapsed))
 	text += fmt.Sprintf("  %d/%d connected", p.Connected, p.Devices)
 	if p.Phase == run.Quiet {
-		return text + fmt.Sprintf("  %d pairs not there yet", p.Behind)
+		text += fmt.Sprintf("  %d pairs not there yet", p.Behind)
 	}
 	text += fmt.Sprintf("  %s published/s  %s delivered/s", rate(p, "published"), rate(p, "delivered"))
 	for _, name := range []string{"acked", "received"} {

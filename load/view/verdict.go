@@ -54,12 +54,12 @@ func Verdict(w io.Writer, o *report.Outcome) {
 		{"staleness", "staleness.p50", "staleness.p99", "staleness.max"},
 		{"connected", "ready.p50", "ready.p99", "ready.max"},
 		{"resumed", "resumed.p50", "resumed.p99", "resumed.max"},
-		{"delivered", "delivered", "delivered.rate"},
+		{"delivered", "delivered", "delivered.rate", "late", "coalesced"},
 		{"wrong", "lost", "duplicated", "reordered", "denied", "unanswered", "unsent"},
 		{"again", "repeated", "publish_errors", "moves", "outdated"},
 		{"faults", "faults", "unrecovered", "recovery.fault", "recovery.return"},
 		{"growth", "server.private.growth", "server.heap.growth", "server.goroutines.growth", "server.descriptors.growth", "server.store.growth"},
-		{"node", "server.cpu", "server.cpu_per_delivery", "server.memory"},
+		{"node", "server.cpu", "server.cpu_per_delivery", "server.memory", "server.store_batch"},
 	} {
 		var cells []string
 		worth := row[0] != "again" // which most tests need not say
@@ -76,7 +76,7 @@ func Verdict(w io.Writer, o *report.Outcome) {
 	}
 	b.WriteString("\n")
 	for _, v := range o.Verdicts {
-		fmt.Fprintf(&b, "  %s %-28s %s\n", mark(v), v.Objective, measured(v))
+		fmt.Fprintf(&b, "  %s %-28s %s\n", mark(o, v), v.Objective, measured(v))
 	}
 	for _, n := range o.Notes {
 		fmt.Fprintf(&b, "\n  %s", n)
@@ -84,7 +84,28 @@ func Verdict(w io.Writer, o *report.Outcome) {
 	if len(o.Notes) > 0 {
 		b.WriteString("\n")
 	}
+	conclusion(&b, o)
 	_, _ = io.WriteString(w, b.String()) // the files are what counts
+}
+
+// conclusion writes the steps of a ramp, the bottleneck, and why a run is not valid.
+func conclusion(b *strings.Builder, o *report.Outcome) {
+	for _, s := range o.Steps {
+		result := "held"
+		if len(s.Missed) > 0 {
+			result = "broke: " + strings.Join(s.Missed, ", ")
+		}
+		fmt.Fprintf(b, "\n  %6.0f published/s %8.0f delivered/s   %s", s.Rate, s.Values["delivered.rate"], result)
+	}
+	if limit := o.Limit(); limit != "" {
+		fmt.Fprintf(b, "\n\n  %s\n", limit)
+	}
+	if o.Bottleneck != nil {
+		fmt.Fprintf(b, "\n  At its limit: %s. %s\n", o.Bottleneck.Kind, o.Bottleneck.Evidence)
+	}
+	for _, reason := range o.Invalid {
+		fmt.Fprintf(b, "\n  NOT VALID. %s\n", reason)
+	}
 }
 
 // shortName is a metric's in a line that says what it is about.
@@ -93,7 +114,10 @@ func shortName(metric string) string {
 	return metric[strings.LastIndexByte(metric, '.')+1:]
 }
 
-func mark(v report.Verdict) string {
+func mark(o *report.Outcome, v report.Verdict) string {
+	if v.Held && len(o.Invalid) > 0 {
+		return "?"
+	}
 	if v.Held {
 		return "✓"
 	}

@@ -108,3 +108,18 @@ func TestVerdict(t *testing.T) {
 		t.Errorf("two scenarios are judged: %v\n%s", err, &b)
 	}
 }
+
+func TestALineHasAllSinceTheLast(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	tell, r := Lines(&b), measure.NewRecorder(time.Time{})
+	for s, took := range []time.Duration{time.Millisecond, 3 * time.Second, time.Millisecond, 5 * time.Second} {
+		r.Record(measure.Acked, 0, took)
+		p, point := progress(run.Load, time.Duration(s)*time.Second), r.Tick(time.Time{})
+		p.Latencies, p.Histograms, p.Last = point.Quant, point.Histograms, s == 3
+		tell(p)
+	}
+	if !strings.Contains(b.String(), "1700 delivered/s  acked 1.00 ms/3.00 s  4 problems") || !strings.Contains(b.String(), "/5.00 s") {
+		t.Error(b.String())
+	}
+}

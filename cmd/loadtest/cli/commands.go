@@ -18,7 +18,9 @@ type commands struct {
 	Run     Run     `cmd:"" help:"Carry out a scenario."`
 	List    List    `cmd:"" help:"List the scenarios that come with the program."`
 	Show    Show    `cmd:"" help:"Print a scenario's file, to make one of your own from."`
-	Compare Compare `cmd:"" help:"Compare the JSON files of two tests."`
+	Compare Compare `cmd:"" help:"Compare two tests, or several runs of each."`
+	Merge   Merge   `cmd:"" help:"Make one report of the parts of a test."`
+	Clean   Clean   `cmd:"" help:"Remove what a test that was killed has left at nodes that run."`
 	Table   Table   `cmd:"" help:"Print the medians of tests as a Markdown table."`
 	Figures Figures `cmd:"" help:"Measure what this machine does: the table of docs/performance.md, in 12 minutes."`
 	Issuer  Issuer  `cmd:"" help:"Serve as the issuer of tokens that the nodes of a cluster under test believe."`
@@ -30,11 +32,14 @@ type commands struct {
 // Exit codes besides 0.
 const (
 	exitFailed = 1 // an objective does not hold
-	exitError  = 2 // there is no result
+	exitError  = 2 // there is no valid result
 )
 
 // errFailed says that an objective does not hold; that was told already.
 var errFailed = errors.New("an objective does not hold")
+
+// errInvalid says that the figures say nothing of the nodes; why was told already.
+var errInvalid = errors.New("the test is not valid")
 
 // Command is the first argument by which another program is the load tester.
 const Command = "loadtest"

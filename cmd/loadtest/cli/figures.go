@@ -81,6 +81,7 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 	if err := report.WriteFigures(&table, nodes, floors); err != nil {
 		return err
 	}
+	noteInvalid(&table, nodes, floors)
 	return f.write(out, table.String())
 }
 
@@ -100,8 +101,8 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 	began := time.Now()
 	text, err := cmd.CombinedOutput()
 	var ended *exec.ExitError
-	if errors.As(err, &ended) && ended.ExitCode() == exitFailed {
-		err = nil // the table says what is missed
+	if errors.As(err, &ended) && ended.ExitCode() == exitFailed || strings.HasSuffix(string(text), errInvalid.Error()+"\n") {
+		err = nil // the table says what is missed, or not valid
 	}
 	if err != nil {
 		return fmt.Errorf("loadtest %s: %w\n%s", strings.Join(args, " "), err, text)
@@ -130,6 +131,21 @@ func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duratio
 	_, _ = fmt.Fprintf(w, "%s, commit %s, %s, shared by nodes and load. `make figures`: medians of %d runs, one of those that take long%s, %.0f minutes, "+
 		"in which other processes took at most %.2f CPUs.\n\n",
 		time.Now().UTC().Format(time.DateOnly), commit, target.Describe(), f.Runs, size, took.Minutes(), others) // a Builder takes everything
+}
+
+// noteInvalid names the scenarios whose figures are the load tester's as much as the nodes'.
+func noteInvalid(table *strings.Builder, nodes, floors report.Measured) {
+	var names []string
+	for suffix, tests := range map[string]report.Measured{"": nodes, " at the floor": floors} {
+		for name, runs := range tests {
+			if slices.ContainsFunc(runs, func(o *report.Outcome) bool { return !o.Valid() }) {
+				names = append(names, "`"+name+"`"+suffix)
+			}
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		fmt.Fprintf(table, "\nThe load tester was the bottleneck in runs of %s: on a machine of their own the nodes may do better.\n", strings.Join(names, ", "))
+	}
 }
 
 func (f *Figures) write(out io.Writer, table string) error {

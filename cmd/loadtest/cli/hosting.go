@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"rollcall/cluster/devca"
@@ -48,6 +49,10 @@ func (o *Options) host(ctx context.Context, p *prepared) error {
 		return nil
 	}
 	c := virtual.Config{Users: p.config.Identity.Users()}
+	if people := p.config.People; people.Part.Of > 0 { // it stores its share of those who do not come
+		from, to := people.Absent()
+		c.Users = slices.Concat(c.Users[:people.Config.Users], c.Users[from:to])
+	}
 	dir, err := p.workDir(o.Data)
 	if err != nil {
 		return err
@@ -83,8 +88,9 @@ func (p *prepared) store(ctx context.Context, out io.Writer) error {
 	if c.Stored <= c.Users || p.config.Virtual == nil {
 		return nil
 	}
+	from, to := p.config.People.Absent()
 	err := p.config.Virtual.Store(ctx, c.Users, func(done int) {
-		_, _ = fmt.Fprintf(out, "storing     %d of %d people who do not come\n", done, c.Stored-c.Users) // a remark
+		_, _ = fmt.Fprintf(out, "storing     %d of %d people who do not come\n", done, to-from) // a remark
 	})
 	if err != nil {
 		return err

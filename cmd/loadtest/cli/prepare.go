@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"time"
 
 	"rollcall/load/identity"
 	"rollcall/load/population"
@@ -31,6 +30,11 @@ type Remote struct {
 	Target       []string `placeholder:"URL" help:"Public address of a node; more are further nodes of its cluster, used in turn."`
 	Admin        []string `placeholder:"URL" help:"Address of a node's admin listener, for its CPU and memory. One for each target, to compare with others."`
 	TokenCommand string   `name:"token-command" placeholder:"CMD" help:"Shell command that reads 'tenant user' lines and prints an access token for each."`
+	TokenFile    string   `placeholder:"FILE" help:"File with an access token a line, one for each person."`
+	TokenURL     string   `name:"token-url" and:"clients" placeholder:"URL" help:"Token endpoint for the client-credentials flow."`
+	Clients      string   `and:"clients" placeholder:"FILE" help:"With --token-url: file with a client's id and secret a line, one for each person."`
+	Scope        []string `help:"With --token-url: scopes to ask for."`
+	Audience     string   `help:"With --issuer or --token-url: the nodes' --audience. Default with --issuer: api://rollcall-loadtest."`
 	Issuer       string   `placeholder:"URL" help:"URL of a loadtest issuer, whose tokens the nodes believe."`
 	IssuerKey    string   `name:"issuer-key" default:"loadtest.key" help:"With --issuer: its key."`
 }
@@ -66,7 +70,7 @@ func (p *prepared) close(keep bool) (err error) {
 
 // prepare finds or starts the nodes and names the people.
 func (o *Options) prepare(ctx context.Context, s *scenario.Scenario, people *population.People) (*prepared, error) {
-	p := &prepared{config: run.Config{Scenario: s, People: people}}
+	p := &prepared{config: run.Config{Scenario: s, People: people, StartAt: o.startAt, SignOut: len(o.Target) > 0}}
 	var err error
 	if len(o.Target) == 0 {
 		err = o.start(ctx, p)
@@ -234,34 +238,10 @@ func (o *Options) reach(ctx context.Context, p *prepared) error {
 		return fmt.Errorf("--admin: %w", err)
 	}
 	var err error
-	p.config.Identity, err = o.identities(ctx, p)
-	return err
-}
-
-func (o *Options) identities(ctx context.Context, p *prepared) (identity.People, error) {
-	switch needs := o.needs(p); {
-	case o.TokenCommand != "":
-		c, err := identity.RunCommand(ctx, o.TokenCommand, needs)
-		if err != nil {
-			return nil, err
-		}
-		s := p.config.Scenario
-		if ends := time.Now().Add(s.Connect.Over + s.Duration + s.Settle); c.Ends().Before(ends) {
-			return nil, fmt.Errorf("--token-command: a token ends at %s, before the test does: it needs tokens that live longer",
-				c.Ends().Format(time.TimeOnly))
-		}
-		return c, nil
-	case o.Issuer != "":
-		key, err := identity.LoadKey(o.IssuerKey, false)
-		if err != nil {
-			return nil, err
-		}
-		issuer := identity.NewIssuer(o.Issuer, key, needs)
-		issuer.Life = p.config.Scenario.Connect.Token
-		return issuer, nil
-	default:
-		return identity.NewDev(ctx, o.Target[0], needs)
+	if p.config.Identity, err = o.identities(ctx, p); err != nil {
+		return err
 	}
+	return p.tryLogin(ctx)
 }
 
 func loopback(urls []string) bool {

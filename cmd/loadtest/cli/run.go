@@ -45,11 +45,12 @@ type Options struct {
 	Users    int           `help:"Another number of people; rates, hot users' watchers and publishes in flight change in proportion."`
 	Scale    float64       `help:"Another size of the test, as 0.1 for a tenth of the people; otherwise as --users."`
 	Duration time.Duration `help:"Another length of the load."`
-	Report   string        `default:"loadtest-{scenario}" help:"Files to write, without .html and .json; {scenario} is its name. Empty: none."`
 	Plain    bool          `help:"Lines instead of a table, as when the output is no terminal."`
 	Force    bool          `help:"Begin although this machine has too little of something."`
 	Sources  int           `help:"Source addresses, of 127.0.0.2 and following, where the targets are on loopback. Default: as many as are needed."`
 
+	Files  `embed:""`
+	Parts  `embed:"" group:"Several machines"`
 	Own    `embed:"" group:"A node of its own (without --target)"`
 	Remote `embed:"" group:"Nodes that run already"`
 
@@ -58,42 +59,62 @@ type Options struct {
 
 // carryOut is a test from the scenario's name to the files.
 func (o *Options) carryOut(ctx context.Context, out io.Writer, name string) error {
+	p, err := o.setUp(ctx, out, name)
+	if err != nil {
+		return o.failed(name, err)
+	}
+	r, outcome, ended := o.play(ctx, out, p)
+	err = errors.Join(ended, p.close(ended != nil && ctx.Err() == nil && !errors.Is(ended, errInterrupted)))
+	outcome.Environment.Machine, outcome.Environment.Command = target.Describe(), strings.Join(os.Args, " ")
+	outcome.Environment.OwnNode, outcome.Environment.Fsync = p.fleet != nil, p.fleet != nil && !o.NoFsync
+	err = o.conclude(out, outcome, err)
+	if p.fleet == nil {
+		cleanUp(ctx, out, r, ended)
+	}
+	return err
+}
+
+// setUp is all that comes before the logins.
+func (o *Options) setUp(ctx context.Context, out io.Writer, name string) (*prepared, error) {
 	s, err := o.scenario(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := o.needsOwnNodes(s); err != nil {
-		return err
+	if err := errors.Join(o.needsOwnNodes(s), o.readParts(s, time.Now())); err != nil {
+		return nil, err
 	}
 	if err := o.reachable(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	people, err := o.people(s)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	o.announce(out, s, people)
 	p, err := o.prepare(ctx, s, people)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := p.store(ctx, out); err != nil {
-		return errors.Join(err, p.close(ctx.Err() == nil))
+		return nil, errors.Join(err, p.close(ctx.Err() == nil))
 	}
-	outcome, err := o.play(ctx, out, p)
-	err = errors.Join(err, p.close(err != nil && ctx.Err() == nil && !errors.Is(err, errInterrupted)))
-	if outcome == nil || len(outcome.Series) == 0 {
-		return err
+	return p, nil
+}
+
+// announce says what the test is going to take.
+func (o *Options) announce(out io.Writer, s *scenario.Scenario, people *population.People) {
+	var steps []string
+	if from, to := people.Absent(); to > from {
+		steps = append(steps, fmt.Sprintf("%d people to store", to-from))
 	}
-	outcome.Environment.Machine, outcome.Environment.Command = target.Describe(), strings.Join(os.Args, " ")
-	outcome.Environment.OwnNode, outcome.Environment.Fsync = p.fleet != nil, p.fleet != nil && !o.NoFsync
-	view.Verdict(out, outcome)
-	if err := errors.Join(err, o.write(out, outcome)); err != nil {
-		return err
+	if !s.Connect.Measured && s.Connect.Over > 0 {
+		steps = append(steps, fmt.Sprintf("%s of logins", s.Connect.Over))
 	}
-	if !outcome.Passed {
-		return errFailed
+	text := strings.Join(append(steps, fmt.Sprintf("%s of load", s.Duration)), ", ")
+	if !o.startAt.IsZero() {
+		text += " from " + o.startAt.Format(time.RFC3339)
 	}
-	return nil
+	_, _ = fmt.Fprintf(out, "%s: %s; about %s of this machine's memory\n", s.Name, text, view.Size(float64(o.need(s, people).Memory()))) // a remark
 }
 
 // needsOwnNodes refuses what the load tester does only to nodes that it has started.
@@ -151,11 +172,11 @@ func (o *Options) people(s *scenario.Scenario) (*population.People, error) {
 	if s.Population.Users > sampled {
 		small := *s
 		small.Scale(sampled)
-		if err := o.fits(s, population.Generate(small.Population, s.Seed)); err != nil {
+		if err := o.fits(s, population.Generate(small.Population, s.Seed).Split(o.part)); err != nil {
 			return nil, err
 		}
 	}
-	people := population.Generate(s.Population, s.Seed)
+	people := population.Generate(s.Population, s.Seed).Split(o.part)
 	return people, o.fits(s, people)
 }
 
@@ -165,9 +186,9 @@ func sockets(people *population.People) int {
 	return len(people.Devices) - endpoints
 }
 
-// fits checks that this machine can hold the test with as many people as the
-// scenario has of which these are a sample, or all.
-func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
+// need is what the test takes with as many people as the scenario has, of which these
+// are a sample, or all.
+func (o *Options) need(s *scenario.Scenario, people *population.People) target.Need {
 	all := func(n int) int { return int(float64(n) * float64(s.Population.Users) / float64(people.Config.Users)) }
 	_, pairs := people.Pairs()
 	endpoints, hosted := people.Hosted()
@@ -175,8 +196,14 @@ func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
 		Sockets: all(sockets(people)), Endpoints: all(endpoints), Pairs: all(pairs), Hosted: all(hosted), Users: s.Population.Users, Stored: s.Population.Stored,
 		OwnNode: len(o.Target) == 0, Nodes: s.Target.Nodes, Loopback: len(o.Target) == 0 || loopback(o.Target), Targets: max(len(o.Target), 1),
 	}
-	need.Sources = o.sources(need)
-	lacks := need.Check(target.ThisMachine())
+	_, everywhere := people.Whole().Pairs()
+	need.Sources, need.Elsewhere = o.sources(need), all(everywhere-pairs)
+	return need
+}
+
+// fits checks that this machine can hold the test.
+func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
+	lacks := o.need(s, people).Check(target.ThisMachine())
 	if len(lacks) == 0 || o.Force {
 		return nil
 	}
@@ -184,7 +211,7 @@ func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
 }
 
 // play runs it with something to look at.
-func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*report.Outcome, error) {
+func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*run.Run, *report.Outcome, error) {
 	ctx, interrupt := context.WithCancelCause(ctx)
 	var guard sync.WaitGroup
 	defer guard.Wait()
@@ -201,16 +228,18 @@ func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*report
 	file, ok := out.(*os.File)
 	if o.Plain || !ok || !terminal(file) || !terminal(os.Stdin) {
 		p.config.Progress = view.Lines(out)
-		return run.New(p.config).Do(ctx)
+	} else {
+		title := fmt.Sprintf("Rollcall load test  %s  seed %d  %s", p.config.Scenario.Name, p.config.People.Seed, p.config.Targets[0].URL)
+		if n := len(p.config.Targets); n > 1 {
+			title += fmt.Sprintf(" and %d more", n-1)
+		}
+		live := view.Show(ctx, title, func() { interrupt(errInterrupted) })
+		defer live.End()
+		p.config.Progress = live.Progress
 	}
-	title := fmt.Sprintf("Rollcall load test  %s  seed %d  %s", p.config.Scenario.Name, p.config.People.Seed, p.config.Targets[0].URL)
-	if n := len(p.config.Targets); n > 1 {
-		title += fmt.Sprintf(" and %d more", n-1)
-	}
-	live := view.Show(ctx, title, func() { interrupt(errInterrupted) })
-	defer live.End()
-	p.config.Progress = live.Progress
-	return run.New(p.config).Do(ctx)
+	r := run.New(p.config)
+	outcome, err := r.Do(ctx)
+	return r, outcome, err
 }
 
 // errInterrupted is a person's reason for a test to end early.
@@ -219,23 +248,4 @@ var errInterrupted = errors.New("interrupted")
 func terminal(f *os.File) bool {
 	st, err := f.Stat()
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
-}
-
-// write makes both files.
-func (o *Options) write(out io.Writer, outcome *report.Outcome) error {
-	if o.Report == "" {
-		return nil
-	}
-	base := strings.ReplaceAll(o.Report, "{scenario}", outcome.Scenario)
-	for ending, write := range map[string]func(io.Writer) error{".json": outcome.WriteJSON, ".html": outcome.WriteHTML} {
-		f, err := os.Create(base + ending)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(write(f), f.Close()); err != nil {
-			return fmt.Errorf("%s%s: %w", base, ending, err)
-		}
-	}
-	_, err := fmt.Fprintf(out, "\n  %[1]s.html   %[1]s.json\n", base)
-	return err
 }

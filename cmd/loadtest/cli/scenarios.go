@@ -11,7 +11,6 @@ import (
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
-	"rollcall/load/view"
 )
 
 // List has no flags.
@@ -64,25 +63,6 @@ func load(what string) (*scenario.Scenario, error) {
 	return scenario.Parse(what, text)
 }
 
-// Compare are the flags of loadtest compare.
-type Compare struct {
-	Before string `arg:"" help:"JSON of the earlier test."`
-	After  string `arg:"" help:"JSON of the later test."`
-}
-
-// Run prints the difference.
-func (c *Compare) Run(out io.Writer) error {
-	a, err := report.Read(c.Before)
-	if err != nil {
-		return err
-	}
-	b, err := report.Read(c.After)
-	if err != nil {
-		return err
-	}
-	return view.Compare(out, a, b)
-}
-
 // Table are the flags of loadtest table.
 type Table struct {
 	Files []string `arg:"" help:"JSON files of tests. Those of one scenario become one row of medians."`
@@ -90,20 +70,18 @@ type Table struct {
 
 // Run prints the table.
 func (t *Table) Run(out io.Writer) error {
-	tests := make([]*report.Outcome, len(t.Files))
-	for i, file := range t.Files {
-		var err error
-		if tests[i], err = report.Read(file); err != nil {
-			return err
-		}
+	tests, err := readOutcomes(t.Files...)
+	if err != nil {
+		return err
 	}
 	return report.Table(out, tests)
 }
 
 // Issuer are the flags of loadtest issuer.
 type Issuer struct {
-	Listen string `default:"127.0.0.1:9400" help:"Address to listen on. Nodes take http issuers on loopback addresses only."`
-	Key    string `default:"loadtest.key" help:"File with the signing key; made when it is missing. Whoever has it can be anybody."`
+	Listen   string `default:"127.0.0.1:9400" help:"Address to listen on. Nodes take http issuers on loopback addresses only."`
+	Key      string `default:"loadtest.key" help:"File with the signing key; made when it is missing. Whoever has it can be anybody."`
+	Audience string `default:"api://rollcall-loadtest" help:"The nodes' --audience, for the commands that are printed."`
 }
 
 // Run serves until it is interrupted.
@@ -116,8 +94,8 @@ func (i *Issuer) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "nodes    node serve --issuer %[1]s --audience %[2]s ...\nload     loadtest run NAME --target URL --issuer %[1]s --issuer-key %[3]s\n",
-		s.URL, identity.Audience, i.Key)
+	_, err = fmt.Fprintf(out, "nodes    node serve --issuer %[1]s --audience %[2]s ...\nload     loadtest run NAME --target URL --issuer %[1]s --issuer-key %[3]s --audience %[2]s\n",
+		s.URL, i.Audience, i.Key)
 	if err == nil {
 		<-ctx.Done()
 	}

@@ -15,7 +15,8 @@ population:
   contacts: {median: 83, sigma: 0.6, most: 400}
   hot: {users: 5, watchers: 20_000}
 connect: {over: 10m}
-activity: {kind: rate, rate: 200, pause: 3s}
+# People use their desktops. Otherwise all would fade to idle and to away at the pace of the logins, 666 changes a second.
+activity: {kind: rate, rate: 200, pause: 3s, input_every: 4m}
 objectives:
   - lost == 0
   - reordered == 0

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"rollcall/load/population"
+	"rollcall/load/run"
+)
+
+// Clean are the flags of loadtest clean.
+type Clean struct {
+	Scenario string  `arg:"" help:"Name or file of the test's scenario."`
+	Seed     *uint64 `help:"As in the test."`
+	Users    int     `help:"As in the test."`
+	Scale    float64 `help:"As in the test."`
+
+	Remote `embed:"" group:"The nodes, as in the test"`
+}
+
+// Run signs out every device of the scenario, and clears what it has published.
+func (c *Clean) Run(ctx context.Context, out io.Writer) error {
+	if len(c.Target) == 0 {
+		return errors.New("--target is missing: name the nodes that the test ran against")
+	}
+	o := &Options{Seed: c.Seed, Users: c.Users, Scale: c.Scale, Remote: c.Remote}
+	s, err := o.scenario(c.Scenario)
+	if err != nil {
+		return err
+	}
+	if err := o.reachable(ctx); err != nil {
+		return err
+	}
+	s.Duration = 0 // tokens need not last for a load
+	p := &prepared{config: run.Config{Scenario: s, People: population.Generate(s.Population, s.Seed)}}
+	if err := o.reach(ctx, p); err != nil {
+		return err
+	}
+	devices := make([]int32, len(p.config.People.Devices))
+	for d := range devices {
+		devices[d] = int32(d)
+	}
+	_, _ = fmt.Fprintf(out, "cleaning up after %s, seed %d: %d devices\n", s.Name, s.Seed, len(devices)) // a remark
+	if err := run.New(p.config).Clean(ctx, devices); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(out, cleaned)
+	return err
+}
+
+const cleaned = "The test's people are signed out, and their watch lists and states removed."
+
+// cleanUp removes what a run has left at nodes that are not its own. A failure does not
+// change the test's result. After a run that was broken off nobody is kept waiting.
+func cleanUp(ctx context.Context, out io.Writer, r *run.Run, ended error) {
+	text := "To remove what the test has left at the nodes: loadtest clean, with the same scenario, seed, size, targets and tokens."
+	if ended == nil {
+		_, _ = fmt.Fprint(out, "\n  Cleaning up.") // a remark
+		if err := r.Clean(ctx, r.Remaining()); err != nil {
+			text = fmt.Sprintf("That failed: %s. %s", err, text)
+		} else {
+			text = cleaned
+		}
+	}
+	_, _ = fmt.Fprintf(out, "\n  %s\n", text) // a remark
+}

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"rollcall/load/population"
+	"rollcall/load/run"
+	"rollcall/load/scenario"
+)
+
+// Parts is how several machines share a test.
+type Parts struct {
+	Part    string `placeholder:"2/5" help:"This machine's share of the people. All other flags and the scenario are the same on each."`
+	StartAt string `placeholder:"TIME" help:"When the load begins, as 14:30 (local) or 2030-01-31T14:30:00Z. People log in before it."`
+
+	part    population.Part
+	startAt time.Time
+}
+
+// readParts checks both flags against the scenario.
+func (o *Options) readParts(s *scenario.Scenario, now time.Time) (err error) {
+	if o.StartAt != "" {
+		if o.startAt, err = parseStart(o.StartAt, now); err != nil {
+			return err
+		}
+		earliest := now
+		if !s.Connect.Measured {
+			earliest = now.Add(s.Connect.Over)
+		}
+		if o.startAt.Before(earliest) {
+			return fmt.Errorf("--start-at %s is too early: people log in before it, so name a time well after %s", o.StartAt, earliest.Format(time.RFC3339))
+		}
+	}
+	if o.Part == "" {
+		return nil
+	}
+	switch o.part, err = population.ParsePart(o.Part); {
+	case err != nil:
+		return fmt.Errorf("--part: %w", err)
+	case len(o.Target) == 0 || o.StartAt == "":
+		return errors.New("--part needs --target and --start-at: all parts load the same nodes at the same time")
+	case o.part.Of > s.Population.Users/2:
+		return fmt.Errorf("--part: %d people are too few for %d parts", s.Population.Users, o.part.Of)
+	case s.Activity.Kind == population.KindRamp:
+		return errors.New("--part: parts cannot agree on where a ramp ends: raise the rate with activity.phases, or from one test to the next")
+	case s.Activity.Kind == population.KindClosed && s.Activity.Until == population.UntilReceived:
+		return errors.New("--part: a part does not learn what the others have received: use activity.until: answered")
+	}
+	return nil
+}
+
+// parseStart reads a time. One without a zone is local, one without a date is today's.
+func parseStart(text string, now time.Time) (time.Time, error) {
+	full := strings.Replace(strings.ToUpper(strings.TrimSpace(text)), " ", "T", 1)
+	if !strings.Contains(full, "T") {
+		full = now.Format(time.DateOnly) + "T" + full
+	}
+	for _, clock := range []string{"15:04:05Z07:00", "15:04Z07:00", "15:04:05", "15:04"} {
+		if t, err := time.ParseInLocation(time.DateOnly+"T"+clock, full, now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("--start-at %q is no time as 14:30 or %s", text, now.UTC().Format(time.RFC3339))
+}
+
+// Merge are the flags of loadtest merge.
+type Merge struct {
+	Parts []string `arg:"" help:"JSON files of all parts, or a directory with them."`
+	Files `embed:""`
+}
+
+// Run reports as a test on one machine does.
+func (m *Merge) Run(out io.Writer) error {
+	parts, err := readOutcomes(m.Parts...)
+	if err != nil {
+		return m.failed("merge", err)
+	}
+	outcome, err := run.Merge(parts)
+	if err != nil {
+		return m.failed(parts[0].Scenario, err)
+	}
+	return m.conclude(out, outcome, nil)
+}

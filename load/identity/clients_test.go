@@ -1,0 +1,47 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The provider's tokens have neither tid nor oid, so a node is asked whose they are.
+func TestClientCredentials(t *testing.T) {
+	t.Parallel()
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		id, secret, _ := r.BasicAuth()
+		if secret != "secret-"+id || r.FormValue("grant_type") != "client_credentials" || r.FormValue("audience") != "api://a" || r.FormValue("scope") != "x y" {
+			w.WriteHeader(http.StatusUnauthorized)
+			_, _ = fmt.Fprint(w, `{"error":"invalid_client"}`)
+			return
+		}
+		_, _ = fmt.Fprintf(w, `{"access_token":"%s.%s.s"}`, id, encode([]byte(`{"exp":4000000000}`)))
+	}))
+	defer provider.Close()
+	n := needs(2)
+	n.Whose = func(_ context.Context, token string) (string, error) { return "8:" + token[:1], nil }
+	fetch := func(text string) (*Command, error) {
+		c := Clients{TokenURL: provider.URL, File: filepath.Join(t.TempDir(), "clients"), Scopes: []string{"x", "y"}, Audience: "api://a"}
+		if err := os.WriteFile(c.File, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return c.Fetch(t.Context(), n)
+	}
+	if c, err := fetch("\ufeff# id secret\r\na secret-a\r\n\r\n b\tsecret-b"); err != nil || c.Users()[1].MRI != "8:b" || c.Ends().Unix() != 4e9 {
+		t.Errorf("%+v, %v", c, err)
+	}
+	for text, want := range map[string]string{
+		"a secret-b": "invalid_client", "a,secret-a": "with a space between", "a secret-a": "1 tokens for 2 users", "a secret-a\na secret-a": "same user as line 1",
+	} {
+		if _, err := fetch(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret-") {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}

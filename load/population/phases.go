@@ -1,0 +1,54 @@
+package population
+
+import (
+	"iter"
+	"time"
+)
+
+// Phase is a stretch of the load in which the rate goes evenly from Rate to To, in
+// publishes a second.
+type Phase struct {
+	For      time.Duration
+	Rate, To float64
+}
+
+// rateAt is the rate at a moment of the load. After the last phase its rate stays.
+func rateAt(phases []Phase, at time.Duration) float64 {
+	for _, p := range phases {
+		if at < p.For {
+			return p.Rate + (p.To-p.Rate)*float64(at)/float64(p.For)
+		}
+		at -= p.For
+	}
+	return phases[len(phases)-1].To
+}
+
+func (a Activity) peakRate() (peak float64) {
+	if len(a.Phases) == 0 {
+		return a.Rate
+	}
+	for _, p := range a.Phases {
+		peak = max(peak, p.Rate, p.To)
+	}
+	return peak
+}
+
+// maxRate ends a ramp whose people need no pause, in publishes a second.
+const maxRate = 1e6
+
+// Steps are the rates of a ramp, each with its events. They end with the load's length,
+// or before people would have to publish more often than their pause allows.
+func (p *People) Steps(a Activity, length time.Duration) iter.Seq2[float64, iter.Seq[Event]] {
+	return func(yield func(float64, iter.Seq[Event]) bool) {
+		s := p.openLoop(a, a.Step) // one for all steps: people keep their turns
+		for range length / a.Step {
+			if !yield(s.rate, merge([]stream{s})) {
+				return
+			}
+			s.at, s.rate = 0, s.rate*a.Factor
+			if s.rate > maxRate || s.rate*a.Pause.Seconds() > float64(p.Config.Users) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"rollcall/load/identity"
+	"rollcall/load/socket"
+	"rollcall/messages"
+)
+
+// TryLogin logs one device in and out, and gives the node's name for the token's user.
+// An error names the node, its reason, and what to do.
+func TryLogin(ctx context.Context, to socket.Target, token string) (user string, err error) {
+	patience, cancel := context.WithTimeout(ctx, gatherTime)
+	defer cancel()
+	_ = persist(patience, func() error { // the node's last answer says more than the end of the patience
+		user, err = visit(ctx, to, token, "load-try-"+rand.Text()[:8])
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("%s refuses a first login with %s: %w\n  %s", to.URL, code(err), err, advice(err, token))
+	}
+	return user, nil
+}
+
+func advice(err error, token string) string {
+	var refused *socket.Refused
+	var told *messages.Error
+	switch c := code(err); {
+	case c == "token_expired":
+		return "Get new tokens, and compare the clocks of this machine and the node."
+	case c == "token_invalid" || c == "closed_4401":
+		return "The node does not believe the token, which is " + identity.Describe(token) +
+			". Its --issuer and --audience must name these; with loadtest issuer, give the node's --audience here, and the issuer's key as --issuer-key."
+	case retryAfter(err) > 0 || retryable[c]:
+		return "The node has no room just now: try again, or raise its limits of connections."
+	case errors.As(err, &told) || c == "closed_4403":
+		return "Tokens must be of people, not of applications, of a tenant that the node serves, with Presence.Read.All and Presence.ReadWrite."
+	case errors.As(err, &refused):
+		return "--target must be a node's public address, and a proxy before it must pass WebSockets."
+	}
+	return "Check the address, its certificate, and the node's log."
+}
+
+// visit connects an endpoint and signs it out, which ends its watch list.
+func visit(ctx context.Context, to socket.Target, token, endpoint string) (user string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	conn, err := socket.Dial(ctx, to, netip.Addr{})
+	if err != nil {
+		return "", err
+	}
+	w := &socketTransport{conn: conn}
+	defer w.close()
+	defer context.AfterFunc(ctx, conn.Silence)()
+	w.send(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: &messages.Hello{Token: token, Endpoint: endpoint, Device: "Web"}}})
+	for {
+		m, err := conn.Read()
+		if err != nil {
+			return "", err
+		}
+		_, isBatch, f, err := socket.Decode(m)
+		switch {
+		case err != nil:
+			return "", err
+		case isBatch:
+		case f.GetError() != nil:
+			e := f.GetError()
+			return "", &messages.Error{Code: e.Code, Text: e.Text, RetryAfter: time.Duration(e.RetryAfterMs) * time.Millisecond}
+		case f.GetWelcome() != nil:
+			user = f.GetWelcome().User
+			w.bye()
+		case f.Id == byeID:
+			return user, nil
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package run
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"rollcall/load/measure"
+	"rollcall/load/report"
+	"rollcall/load/scenario"
+)
+
+// Merge makes one outcome of all parts of a test, and judges the objectives anew.
+func Merge(parts []*report.Outcome) (*report.Outcome, error) {
+	if err := checkParts(parts); err != nil {
+		return nil, err
+	}
+	first := parts[0]
+	o := &report.Outcome{
+		Format: report.Format, Scenario: first.Scenario, About: first.About, Source: first.Source, Seed: first.Seed, Began: first.Began,
+		Environment: first.Environment, Population: first.Population, Values: map[string]float64{}, Codes: map[string]int64{},
+	}
+	o.Population.Devices, o.Population.Endpoints, o.Population.Pairs = 0, 0, 0
+	o.Environment.Machine = fmt.Sprintf("%d parts, of which part %s: %s", len(parts), first.Part, first.Environment.Machine)
+	var histograms []measure.Histograms
+	for _, p := range parts {
+		addPart(o, p)
+		histograms = append(histograms, p.Part.Histograms)
+	}
+	sum, err := measure.Sum(histograms...)
+	if err = errors.Join(err, addLostBetween(o, parts), mergeSeries(o, parts)); err != nil {
+		return nil, err
+	}
+	setLatencies(o, sum)
+	setCosts(o)
+	trends(o)
+	objectives := make([]scenario.Objective, len(first.Verdicts))
+	for i, v := range first.Verdicts {
+		if objectives[i], err = scenario.ParseObjective(v.Objective); err != nil {
+			return nil, err
+		}
+	}
+	verdicts(o, objectives)
+	o.Conclude()
+	return o, nil
+}
+
+// checkParts wants each part of one test once.
+func checkParts(parts []*report.Outcome) error {
+	if len(parts) == 0 {
+		return errors.New("there is nothing to merge")
+	}
+	first, seen := parts[0], map[int]bool{}
+	for _, p := range parts {
+		switch {
+		case p.Part == nil || !p.Part.Valid():
+			return fmt.Errorf("the test of %s of %s is no part: it ran without --part, or is merged already", p.Scenario, p.Began.Format(time.DateTime))
+		case !p.Part.StartAt.Equal(first.Part.StartAt):
+			return fmt.Errorf("parts %s and %s did not run together: --start-at was %s and %s",
+				first.Part, p.Part, first.Part.StartAt.Format(time.RFC3339), p.Part.StartAt.Format(time.RFC3339))
+		case !p.SameLoad(first) || !slices.Equal(strings.Fields(p.Source), strings.Fields(first.Source)) || p.Seed != first.Seed ||
+			p.Part.Of != first.Part.Of || p.Part.Duration != first.Part.Duration:
+			return fmt.Errorf("parts %s and %s are of different tests: scenario, seed, users, duration and number of parts must be the same", first.Part, p.Part)
+		case seen[p.Part.Number]:
+			return fmt.Errorf("part %s is there twice", p.Part)
+		}
+		seen[p.Part.Number] = true
+	}
+	for n := 1; n <= first.Part.Of; n++ {
+		if !seen[n] {
+			return fmt.Errorf("part %d/%d is missing", n, first.Part.Of)
+		}
+	}
+	return nil
+}
+
+// summed are the values that the parts have a share of each.
+var summed = append(measure.Counters(),
+	"lost", "unanswered", "published.rate", "answered.rate", "delivered.rate", "ready.rate", "tester.cpu", "tester.memory")
+
+// common are the values of the nodes, which every part with --admin sees whole.
+var common = []string{"server.cpu", "server.memory", "server.memory_per_socket", "server.store_batch"}
+
+func addPart(o, p *report.Outcome) {
+	o.Load = max(o.Load, p.Load)
+	o.Population.Devices += p.Population.Devices
+	o.Population.Endpoints += p.Population.Endpoints
+	o.Population.Pairs += p.Population.Pairs
+	for name, v := range p.Values {
+		if slices.Contains(summed, name) {
+			o.Values[name] += v
+		} else if slices.Contains(common, name) {
+			o.Values[name] = max(o.Values[name], v)
+		}
+	}
+	for code, n := range p.Codes {
+		o.Codes[code] += n
+	}
+	for _, url := range p.Environment.Targets {
+		if !slices.Contains(o.Environment.Targets, url) {
+			o.Environment.Targets = append(slices.Clip(o.Environment.Targets), url)
+		}
+	}
+	for _, note := range p.Notes {
+		o.Notes = append(o.Notes, fmt.Sprintf("Part %s: %s", p.Part, note))
+	}
+	for _, reason := range p.Invalid {
+		o.Invalid = append(o.Invalid, fmt.Sprintf("Part %s: %s", p.Part, reason))
+	}
+	if b := p.Bottleneck; b != nil && (o.Bottleneck == nil || o.Bottleneck.Kind == report.LimitUnknown || b.Kind == report.LimitTester) {
+		o.Bottleneck = &report.Bottleneck{Kind: b.Kind, Evidence: fmt.Sprintf("Part %s: %s", p.Part, b.Evidence)}
+	}
+}
+
+// setCosts divides CPU time by the work of all parts.
+func setCosts(o *report.Outcome) {
+	for cost, of := range map[string][2]string{
+		"server.cpu_per_delivery": {"server.cpu", "delivered.rate"},
+		"server.cpu_per_publish":  {"server.cpu", "answered.rate"},
+		"tester.cpu_per_delivery": {"tester.cpu", "delivered.rate"},
+	} {
+		if cpu, rate := o.Values[of[0]], o.Values[of[1]]; cpu > 0 && rate > 0 {
+			o.Values[cost] = cpu / rate * float64(time.Second)
+		}
+	}
+}
+
+// addLostBetween counts the devices that lack what a user of another part has stored.
+func addLostBetween(o *report.Outcome, parts []*report.Outcome) (err error) {
+	stored := map[uint64]uint64{}
+	for _, p := range parts {
+		if _, finished := p.Values["lost"]; !finished {
+			delete(o.Values, "lost")
+			return nil
+		}
+		err = errors.Join(err, readRows(p.Part.Stored, 2, func(row []uint64) { stored[row[0]] = row[1] }))
+	}
+	for _, p := range parts {
+		err = errors.Join(err, readRows(p.Part.Seen, 3, func(row []uint64) {
+			if user, version, devices := row[0], row[1], row[2]; version < stored[user] {
+				o.Values["lost"] += float64(devices)
+			}
+		}))
+	}
+	return err
+}
+
+// mergeSeries joins the moments whose middles lie in the same second.
+func mergeSeries(o *report.Outcome, parts []*report.Outcome) error {
+	length := momentLength(parts[0].Part.Duration).Seconds()
+	seconds := map[int][]report.Moment{}
+	for _, p := range parts {
+		last := math.MinInt
+		for _, m := range p.Series {
+			n := int(math.Floor((m.T - m.Seconds/2) / length))
+			if n == last {
+				m.Connected, m.OwnCPU = 0, 0 // the part has told them for this second
+			}
+			seconds[n], last = append(seconds[n], m), n
+		}
+	}
+	for _, n := range slices.Sorted(maps.Keys(seconds)) {
+		m, err := report.Sum(seconds[n])
+		if err != nil {
+			return err
+		}
+		m.T = float64(n+1) * length
+		for _, x := range seconds[n] {
+			m.Seconds, m.Phase, m.Server = max(m.Seconds, x.Seconds), cmp.Or(m.Phase, x.Phase), cmp.Or(m.Server, x.Server)
+			m.Connected += x.Connected
+			m.OwnCPU += x.OwnCPU
+		}
+		o.Series = append(o.Series, m)
+	}
+	return nil
+}
