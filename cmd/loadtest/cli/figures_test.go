@@ -72,6 +72,7 @@ func TestWipedNodeIsFilled(t *testing.T) {
 	out, err := loadtest(t, "run", scenarioFile(t, `
 name: wiped
 duration: 7s
+settle: 80s
 target: {nodes: 3}
 population: {users: 20, stored: 3000, team: 1, contacts: {median: 0}}
 connect: {over: 0s}
