@@ -2,8 +2,12 @@ package actors
 
 import (
 	"testing"
+	"time"
+
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"rollcall/presence"
+	"rollcall/tracing"
 )
 
 // signalling is a sink that says when it was given a batch.
@@ -17,8 +21,20 @@ func (s *signalling) SendBatch(seq uint64, updates []*Update) {
 	s.got <- struct{}{}
 }
 
+// BenchmarkTracing is one publish until its watcher has it, without disk, socket and collector.
 func BenchmarkTracing(b *testing.B) {
-	publishOneByOne(b, benchWorld(b))
+	nowhere := tracetest.NewNoopExporter()
+	for _, tt := range []struct {
+		name   string
+		config tracing.Config
+	}{{"off", tracing.Config{}}, {"not sampled", tracing.Config{Exporter: nowhere}}, {"on", tracing.Config{Exporter: nowhere, Ratio: 1}}} {
+		b.Run(tt.name, func(b *testing.B) {
+			w := benchWorld(b)
+			w.tracer = tracing.New(tt.config, "n1", "first", "test", time.Now)
+			defer w.tracer.Close()
+			publishOneByOne(b, w)
+		})
+	}
 }
 
 func publishOneByOne(b *testing.B, w *world) {

@@ -13,6 +13,7 @@ import (
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/replication"
+	"rollcall/tracing"
 	"rollcall/trouter"
 )
 
@@ -85,10 +86,11 @@ func (n *Node) openActors(c *Config) (err error) {
 	if err != nil {
 		return err
 	}
+	n.tracer = tracing.New(c.Traces, n.self.ID, c.Name, c.Build.Version, c.Now)
 	n.actors, err = actors.New(actors.Config{
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
 		Store: n.copies, Copies: n.copies, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Limits: trouter.DefaultLimits,
-		Fatal: c.Fatal,
+		Fatal: c.Fatal, Tracer: n.tracer,
 	})
 	return err
 }

@@ -26,6 +26,7 @@ import (
 	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/replication"
+	"rollcall/tracing"
 	"rollcall/wheel"
 )
 
@@ -54,6 +55,7 @@ type Config struct {
 
 	Name        string // of the node, for operators
 	Build       Build
+	Traces      tracing.Config
 	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
 
@@ -74,6 +76,7 @@ type Node struct {
 	feed     *changefeed.Server
 	server   *server
 	registry *prometheus.Registry
+	tracer   *tracing.Tracer
 	self     topology.Member // as others see it
 	cluster  *membership     // nil: the node is alone
 	names    memberNames
@@ -212,8 +215,16 @@ func devVerifier(ctx context.Context, c *Config) (*auth.Verifier, error) {
 	return v, nil
 }
 
-// observe exports what the surfaces count by themselves.
+// observe exports readiness, and what the surfaces count by themselves.
 func (n *Node) observe() {
+	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "rollcall", Name: "ready", Help: "1 while /readyz says that the node should get traffic.",
+	}, func() float64 {
+		if n.ready() != nil {
+			return 0
+		}
+		return 1
+	}))
 	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "rollcall", Name: "sockets", Help: "Open sockets, event streams and followed feeds.",
 	}, func() float64 { return float64(n.Front.Conns.Sockets()) }))
@@ -283,6 +294,7 @@ func (n *Node) Close() error {
 		if n.store != nil {
 			n.err = errors.Join(n.err, n.store.Close())
 		}
+		n.tracer.Close()
 	})
 	return n.err
 }

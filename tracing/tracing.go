@@ -32,15 +32,15 @@ type Tracer struct {
 	now      func() time.Time
 }
 
-// New returns nil without an exporter.
-func New(c Config, node, version string, now func() time.Time) *Tracer {
+// New returns nil without an exporter. id and name are the node's.
+func New(c Config, id, name, version string, now func() time.Time) *Tracer {
 	if c.Exporter == nil {
 		return nil
 	}
 	about, _ := resource.New(context.Background(), // on an error it has what could be found
 		resource.WithAttributes(
 			attribute.String("service.name", "rollcall"), attribute.String("service.version", version),
-			attribute.String("service.instance.id", node)),
+			attribute.String("service.instance.id", id), attribute.String("rollcall.node", name)),
 		resource.WithHost(), resource.WithFromEnv())
 	p := sdk.NewTracerProvider(
 		sdk.WithBatcher(c.Exporter), sdk.WithResource(about), sdk.WithSampler(sdk.ParentBased(sdk.TraceIDRatioBased(c.Ratio))))

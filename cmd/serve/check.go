@@ -21,7 +21,7 @@ func (s *Flags) Verify(ctx context.Context) error {
 	dev, err := s.mode()
 	all := []error{
 		err, s.checkName(), s.checkLimits(), checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen),
-		errorOf(s.level()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
+		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		errorOf(readCertificate(s.TLSCert, s.TLSKey)), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()),
 	}
 	if err == nil && !dev {

@@ -38,6 +38,7 @@ type Flags struct {
 	ResetData   bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
 
 	LogFlags     `embed:""`
+	TraceFlags   `embed:""`
 	IssuerFlags  `embed:"" group:"Tokens"`
 	ProxyFlags   `embed:"" group:"Proxies"`
 	ClusterFlags `embed:"" group:"Cluster"`

@@ -44,7 +44,8 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	l.certFile, l.keyFile, l.tokenFile = s.TLSCert, s.TLSKey, s.AdminTokenFile
 	certificate, errCert := readCertificate(l.certFile, l.keyFile)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
-	if err := errors.Join(errCert, errTokens); err != nil {
+	c.Traces, err = s.traces(ctx, c.Log)
+	if err := errors.Join(errCert, errTokens, err); err != nil {
 		return errors.Join(err, closeAll(&c.Server))
 	}
 	l.certificate.Store(certificate)

@@ -32,6 +32,10 @@ func newCounts(r prometheus.Registerer) *counts {
 			Namespace: "rollcall", Name: "enumeration_refused_total", Help: "Requests for too many different users.",
 		}),
 	}
+	m.requests.WithLabelValues("5xx") // an alert sees a counter's first step only if it was there before
+	for why := range unheard {
+		m.connections.WithLabelValues(string(why))
+	}
 	r.MustRegister(m.requests, m.tokens, m.connections, m.panics, m.enumeration, m.latency)
 	return m
 }

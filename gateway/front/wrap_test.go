@@ -39,6 +39,29 @@ func TestTheLogHasWhatPeopleAskFor(t *testing.T) {
 	}
 }
 
+func TestRequestsAreLoggedWhenAskedFor(t *testing.T) {
+	for _, tt := range []struct {
+		asked  bool
+		level  slog.Level
+		status int
+		logged bool
+	}{
+		{false, slog.LevelDebug, http.StatusOK, false},
+		{false, slog.LevelInfo, http.StatusServiceUnavailable, false},
+		{false, slog.LevelInfo, http.StatusInternalServerError, true},
+		{true, slog.LevelError, http.StatusOK, true},
+	} {
+		var log bytes.Buffer
+		c := Config{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: tt.level})), LogRequests: func() bool { return tt.asked }}
+		f := &Front{Config: c, metrics: newCounts(prometheus.NewRegistry())}
+		answer := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(tt.status) }
+		f.Wrap(http.HandlerFunc(answer)).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/presence", nil))
+		if logged := log.Len() > 0; logged != tt.logged {
+			t.Errorf("%+v: %q", tt, &log)
+		}
+	}
+}
+
 // The log has the status that the client gets when its connection is taken over.
 func TestStatusOfSocketsAndStreams(t *testing.T) {
 	for upgrade, want := range map[string]string{"websocket": "status=101", "": "status=200"} {
