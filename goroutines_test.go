@@ -19,6 +19,8 @@ var unguarded = map[string]string{
 	"client New":                       "it calls functions of the program that uses it, whose panics are its own",
 	"client link.serve":                "as New",
 	"client link.close":                "it only cancels",
+	"client pool.start":                "as New",
+	"client feedReader.read":           "it only cancels",
 	"cmd/serve Main.closeAfterFailure": "the node ends already",
 	"cmd/serve Signalled":              "it only waits",
 	"gateway/native API.serveChanges":  "it only cancels",
