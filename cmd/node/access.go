@@ -20,6 +20,8 @@ type Access struct {
 	Server []string `default:"http://127.0.0.1:8080" placeholder:"URL" help:"URL of the node; more are further nodes of its cluster, for when it is gone."`
 	User   string   `help:"Demo user to be, on a node in development mode: alice, bob, carol or dave. With an application's token: the user to publish for."`
 	Token  string   `env:"ROLLCALL_TOKEN" help:"Access token; without one --user gets it from a node in development mode."`
+
+	named map[string]string // see lookUp
 }
 
 // config is a client for whoever the flags name.

@@ -36,6 +36,9 @@ func (p *Publish) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	cfg, err := p.config()
+	if err == nil {
+		p.named, err = p.lookUp(ctx, p.User)
+	}
 	if err != nil {
 		return err
 	}
@@ -162,7 +165,7 @@ func (p *Publish) onBehalf(s client.Source) client.Source {
 	if p.Token == "" || p.User == "" {
 		return s
 	}
-	return client.For{User: resolve(p.User).id, Source: s}
+	return client.For{User: p.person(p.User).id, Source: s}
 }
 
 // hold is a device: the state lasts as long as the command runs.

@@ -103,7 +103,16 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/users/auth0%7C42/presence", app, ""), `"id":"auth0|42"`, "by name")
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1/presence?user=auth0%7C42", app, ""), namedGUID, `"userName":"auth0|42"`, "by name")
 	wantStatus(t, 403, m.URL+"/v1/publish", user, `{"source":"note","note":"x","user":"bob"}`)
-	watchByName(t, m, wantStatus(t, 200, issuer+"/sign-in?user=bob", "", ""))
+	bob := wantStatus(t, 200, issuer+"/sign-in?user=bob", "", "") // not the demo user
+	watchByName(t, m, bob)
+	c, err := parsed(t, "publish", "--server="+m.URL, "--token="+app, "--user=bob", "--note=by command")
+	if err == nil {
+		_, err = run(t, &c.Publish)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", bob, ""), "by command")
 
 	wrong := wantStatus(t, 200, issuer+"/sign-in?audience=api://other", "", "")
 	for range 3 {

@@ -25,6 +25,9 @@ type Watch struct {
 // Run follows the users until it is interrupted.
 func (w *Watch) Run(ctx context.Context) error {
 	cfg, err := w.config()
+	if err == nil {
+		w.named, err = w.lookUp(ctx, w.Users...)
+	}
 	if err != nil {
 		return err
 	}
@@ -46,7 +49,7 @@ func (w *Watch) config() (client.Config, error) {
 func (w *Watch) people() (ids []string, labels map[string]string) {
 	labels = map[string]string{}
 	for _, u := range w.Users {
-		p := resolve(u)
+		p := w.person(u)
 		ids = append(ids, p.id)
 		labels[p.id] = p.label
 	}
