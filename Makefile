@@ -42,7 +42,7 @@ quick: build vet lint ## the daily round: build, vet, linter, Go tests without t
 
 .PHONY: test
 test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
-	@tools/beside "test-go" "e2e acceptance sdk"
+	@tools/beside "test-go" "e2e acceptance sdk monitoring"
 
 .PHONY: test-go
 test-go: ## the Go tests alone; the packages that take longest begin
@@ -85,6 +85,10 @@ sdk: build sdk/node_modules/.package-lock.json ## build the TypeScript SDK and t
 	@tools/browser
 	@cd sdk && ROLLCALL_NODE="$(CURDIR)/bin/node" ../$(STEP) sdk npm test
 
+.PHONY: monitoring
+monitoring: ## the alert rules, the dashboard and a cluster's metrics, by promtool
+	@PROMTOOL=$$(tools/promtool); export PROMTOOL; $(STEP) monitoring go test -vet=off ./deploy/monitoring
+
 .PHONY: demo-check
 demo-check: ## the demo cluster starts, a publish through one node is read through another, it ends
 	@$(STEP) demo-check tools/democluster --check
@@ -113,7 +117,7 @@ check: modules fmt-check build side-by-side cluster-test-short upgrade-test ## e
 # for themselves: they tell a node that is down by its silence.
 .PHONY: side-by-side
 side-by-side:
-	@tools/beside "vet lint test-go" "generate-check e2e acceptance sdk demo-check bench"
+	@tools/beside "vet lint test-go" "generate-check e2e acceptance sdk monitoring demo-check bench"
 
 .PHONY: modules
 modules: ## fetch the Go modules

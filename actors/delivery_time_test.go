@@ -1,0 +1,55 @@
+package actors
+
+import (
+	"testing"
+	"time"
+
+	"rollcall/presence"
+)
+
+// seconds is the sum of a histogram.
+func (w *world) seconds(name string) (sum float64) {
+	families, err := w.reg.Gather()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, f := range families {
+		if f.GetName() == name {
+			sum = f.GetMetric()[0].GetHistogram().GetSampleSum()
+		}
+	}
+	return sum
+}
+
+// In virtual time work takes none, so all that the histogram may have is the second by which each publish is late.
+func TestDeliveryTimeHasNoDeliberateWaiting(t *testing.T) {
+	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
+		d := w.connect(bob, "desk")
+		d.add(alice)
+		wait(time.Second)
+		flap := func(times int, pause time.Duration) {
+			for i := range times {
+				p := []Publish{w.available(), w.away()}[i%2]
+				p.Received = w.System.now().Add(-time.Second)
+				w.publish(alice, p)
+				wait(pause)
+			}
+		}
+		const name = "rollcall_publish_delivery_seconds"
+		flap(paceBurst+1, time.Millisecond)
+		wait(10 * time.Second)
+		if sum, acked := w.seconds(name), w.seconds("rollcall_publish_ack_seconds"); sum != paceBurst+1 || acked < sum+2 {
+			t.Errorf("with pacing: %v s until written, %v s until acknowledged", sum, acked)
+		}
+
+		d.setDeaf(true)
+		w.fast(home)
+		flap(2*w.limits.Window, 10*time.Millisecond)
+		d.setDeaf(false)
+		wait(10 * time.Second)
+		d.wants(alice, presence.Away, presence.ActAway)
+		if sum, writes := w.seconds(name), w.metric(name); sum != writes {
+			t.Errorf("with a client that does not acknowledge: %v s in %v writes", sum, writes)
+		}
+	})
+}

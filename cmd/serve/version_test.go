@@ -1,0 +1,24 @@
+package serve
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+func TestVersionOfABuild(t *testing.T) {
+	for _, tt := range []struct {
+		stamped string
+		module  debug.Module
+		want    string
+	}{
+		{"1.2.3", debug.Module{Version: "v0.1.0"}, "1.2.3"},
+		{"", debug.Module{Version: "v0.1.0"}, "v0.1.0"},
+		{"", debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: "v0.2.0"}}, "v0.2.0"},
+		{"", debug.Module{Version: "(devel)"}, "devel"},
+	} {
+		info := debug.BuildInfo{Main: tt.module, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}}}
+		if got := buildOf(tt.stamped, &info); got.Version != tt.want || got.Revision != "abc" {
+			t.Errorf("%+v: %v", tt, got)
+		}
+	}
+}

@@ -1,0 +1,195 @@
+# For "promtool test rules": each alert fires on its fault, and none on a healthy node with passing troubles.
+rule_files: [alerts.yaml]
+tests:
+  - name: a job for each fault
+    interval: 1m
+    input_series:
+      - series: 'up{job="NodeDown",instance="n1"}'
+        values: 1 0x90
+      - series: 'rollcall_build_info{job="NodeDown",instance="n1",version="1"}'
+        values: 1 stale
+      - series: 'rollcall_ready{job="NotReady",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_gossip_missing{job="MemberMissing",instance="n1"}'
+        values: 1x90
+      - series: 'rollcall_peer_connected{job="PeerUnreachable",instance="n1",peer="n2"}'
+        values: 0x90
+      - series: 'rollcall_copies_durability{job="FewerCopies",instance="n1"}'
+        values: 3 2x90
+      - series: 'rollcall_copies_unsettled_shards{job="ShardsUnsettled",instance="n1"}'
+        values: 12x90
+      - series: 'rollcall_store_writable{job="DiskFull",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_store_disk_free_bytes{job="DiskFilling",instance="n1"}'
+        values: 900x90
+      - series: 'rollcall_store_disk_min_free_bytes{job="DiskFilling",instance="n1"}'
+        values: 512x90
+      - series: 'rollcall_store_errors_total{job="CommitsFailing",instance="n1"}'
+        values: 0+5x90
+      - series: 'rollcall_store_unreadable_total{job="DataUnreadable",instance="n1"}'
+        values: 0x30 1x60
+      - series: 'rollcall_publish_commit_seconds_bucket{job="CommitsSlow",instance="n1",le="0.5"}'
+        values: 0+300x90
+      - series: 'rollcall_publish_commit_seconds_count{job="CommitsSlow",instance="n1"}'
+        values: 0+600x90
+      - series: 'rollcall_publish_delivery_seconds_bucket{job="DeliverySlow",instance="n1",le="0.5"}'
+        values: 0+300x90
+      - series: 'rollcall_publish_delivery_seconds_count{job="DeliverySlow",instance="n1"}'
+        values: 0+600x90
+      - series: 'rollcall_http_requests_total{job="ServerErrors",instance="n1",class="5xx"}'
+        values: 0+10x90
+      - series: 'rollcall_http_requests_total{job="ServerErrors",instance="n1",class="2xx"}'
+        values: 0+100x90
+      - series: 'rollcall_ready{job="ServerErrors",instance="n1"}'
+        values: 1x90
+      - series: 'rollcall_peer_shed_total{job="Overloaded",instance="n1",peer="n2"}'
+        values: 0+5x90
+      - series: 'rollcall_connections_refused_total{job="ConnectionsRefused",instance="n1",reason="files"}'
+        values: 0+5x90
+      - series: 'rollcall_token_refusals_total{job="TokensRefused",instance="n1",reason="audience"}'
+        values: 0+120x90
+      - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpiresSoon",instance="n1",certificate="node"}'
+        values: 1100000x90
+      - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpires",instance="n1",certificate="node"}'
+        values: 90000x90
+      - series: 'rollcall_clock_apart_seconds{job="ClockWrong",instance="n1"}'
+        values: -3600+0x90
+      - series: 'rollcall_config_last_reload_successful{job="ReloadFailed",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_build_info{job="VersionsDiffer",instance="n1",version="1"}'
+        values: 1x90
+      - series: 'rollcall_build_info{job="VersionsDiffer",instance="n2",version="2"}'
+        values: 1x90
+      - series: 'rollcall_panics_total{job="Panics",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_http_panics_total{job="Panics",instance="n1"}'
+        values: 0x30 1x60
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="RollcallNodeDown",job="NodeDown",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallNotReady",job="NotReady",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallMemberMissing",job="MemberMissing",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallPeerUnreachable",job="PeerUnreachable",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallFewerCopies",job="FewerCopies",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallShardsUnsettled",job="ShardsUnsettled",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallDiskFull",job="DiskFull",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallDiskFilling",job="DiskFilling",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCommitsFailing",job="CommitsFailing",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallDataUnreadable",job="DataUnreadable",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCommitsSlow",job="CommitsSlow",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallDeliverySlow",job="DeliverySlow",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallServerErrors",job="ServerErrors",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallOverloaded",job="Overloaded",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallConnectionsRefused",job="ConnectionsRefused",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallTokensRefused",job="TokensRefused",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCertificateExpiresSoon",job="CertificateExpiresSoon",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCertificateExpires",job="CertificateExpires",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallClockWrong",job="ClockWrong",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallReloadFailed",job="ReloadFailed",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallVersionsDiffer",job="VersionsDiffer",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallPanics",job="Panics",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+
+  - name: healthy, beside another service that is down
+    interval: 1m
+    input_series:
+      - series: 'up{job="presence",instance="n1"}'
+        values: 1x37 0 0 1x50
+      - series: 'rollcall_build_info{job="presence",instance="n1",version="1"}'
+        values: 1x90
+      - series: 'rollcall_ready{job="presence",instance="n1"}'
+        values: 0x3 1x90
+      - series: 'rollcall_gossip_missing{job="presence",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_peer_connected{job="presence",instance="n1",peer="n2"}'
+        values: 1x90
+      - series: 'rollcall_copies_durability{job="presence",instance="n1"}'
+        values: 1x90
+      - series: 'rollcall_copies_unsettled_shards{job="presence",instance="n1"}'
+        values: 900x10 0x80
+      - series: 'rollcall_store_writable{job="presence",instance="n1"}'
+        values: 1x90
+      - series: 'rollcall_store_disk_free_bytes{job="presence",instance="n1"}'
+        values: 1100x90
+      - series: 'rollcall_store_disk_min_free_bytes{job="presence",instance="n1"}'
+        values: 512x90
+      - series: 'rollcall_store_errors_total{job="presence",instance="n1"}'
+        values: 0x30 9x60
+      - series: 'rollcall_store_unreadable_total{job="presence",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_publish_commit_seconds_bucket{job="presence",instance="n1",le="0.5"}'
+        values: 0+594x90
+      - series: 'rollcall_publish_commit_seconds_count{job="presence",instance="n1"}'
+        values: 0+600x90
+      - series: 'rollcall_publish_delivery_seconds_bucket{job="presence",instance="n1",le="0.5"}'
+        values: 0+594x90
+      - series: 'rollcall_publish_delivery_seconds_count{job="presence",instance="n1"}'
+        values: 0+600x90
+      - series: 'rollcall_http_requests_total{job="presence",instance="n1",class="5xx"}'
+        values: 0+1x90
+      - series: 'rollcall_http_requests_total{job="presence",instance="n1",class="2xx"}'
+        values: 0+100x90
+      - series: 'rollcall_peer_shed_total{job="presence",instance="n1",peer="n2"}'
+        values: 7x90
+      - series: 'rollcall_connections_refused_total{job="presence",instance="n1",reason="files"}'
+        values: 3x90
+      - series: 'rollcall_token_refusals_total{job="presence",instance="n1",reason="audience"}'
+        values: 0+5x90
+      - series: 'rollcall_certificate_expiry_timestamp_seconds{job="presence",instance="n1",certificate="node"}'
+        values: 1300000x90
+      - series: 'rollcall_clock_apart_seconds{job="presence",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_config_last_reload_successful{job="presence",instance="n1"}'
+        values: 1x90
+      - series: 'rollcall_panics_total{job="presence",instance="n1"}'
+        values: 0x90
+      - series: 'rollcall_http_panics_total{job="presence",instance="n1"}'
+        values: 0x90
+      - series: 'up{job="presence",instance="database"}'
+        values: 0x90
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[80m])
+        eval_time: 80m
+        exp_samples: []

@@ -1,0 +1,162 @@
+package monitoring_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+type rule struct {
+	Alert, Expr         string
+	Labels, Annotations map[string]string
+}
+
+func rules(t *testing.T) (all []rule) {
+	t.Helper()
+	var file struct{ Groups []struct{ Rules []rule } }
+	check(t, yaml.Unmarshal([]byte(read(t, "alerts.yaml")), &file))
+	for _, g := range file.Groups {
+		all = append(all, g.Rules...)
+	}
+	if len(all) == 0 {
+		t.Fatal("no rule was read")
+	}
+	return all
+}
+
+type target struct{ Expr, LegendFormat string }
+
+// dashboard returns the queries of the panels and of the variables.
+func dashboard(t *testing.T) (targets []target, variables []string) {
+	t.Helper()
+	var file struct {
+		Panels     []struct{ Targets []target }
+		Templating struct {
+			List []struct{ Type, Query string }
+		}
+	}
+	check(t, json.Unmarshal([]byte(read(t, "dashboard.json")), &file))
+	for _, p := range file.Panels {
+		targets = append(targets, p.Targets...)
+	}
+	for _, v := range file.Templating.List {
+		if v.Type == "query" {
+			variables = append(variables, v.Query)
+		}
+	}
+	if len(targets) == 0 {
+		t.Fatal("no query was read")
+	}
+	return targets, variables
+}
+
+func TestEachAlertHasARunbookAndATest(t *testing.T) {
+	tests := read(t, "alerts_test.yaml")
+	for _, r := range rules(t) {
+		if r.Annotations["summary"] == "" || r.Annotations["runbook"] == "" || r.Labels["severity"] == "" {
+			t.Errorf("%s lacks a summary, a runbook or a severity", r.Alert)
+		}
+		if !strings.Contains(tests, `"`+r.Alert+`"`) {
+			t.Errorf("%s has no test", r.Alert)
+		}
+	}
+}
+
+func TestAlertsFire(t *testing.T) { promtool(t, "", "test", "rules", "alerts_test.yaml") }
+
+func TestDashboardIsPromQL(t *testing.T) {
+	lines := []string{"groups:\n- name: dashboard\n  rules:"}
+	targets, _ := dashboard(t)
+	for i, q := range targets {
+		lines = append(lines, fmt.Sprintf("  - {record: query%d, expr: %q}", i, strings.ReplaceAll(q.Expr, "$__rate_interval", "1m")))
+	}
+	file := filepath.Join(t.TempDir(), "rules.yaml")
+	check(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
+	promtool(t, "", "check", "rules", file)
+}
+
+func promtool(t *testing.T, input string, args ...string) {
+	t.Helper()
+	program := os.Getenv("PROMTOOL")
+	if program == "" {
+		t.Skip("PROMTOOL is not set: make monitoring fetches it")
+	}
+	c := exec.CommandContext(t.Context(), program, args...)
+	c.Stdin = strings.NewReader(input)
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Errorf("promtool %v: %v\n%s", args, err, out)
+	}
+}
+
+func queriesMatch(t *testing.T, metrics map[string]*metric) {
+	targets, queries := dashboard(t)
+	for _, q := range targets {
+		queries = append(queries, q.Expr+" "+q.LegendFormat)
+	}
+	for _, r := range rules(t) {
+		queries = append(queries, r.Expr+" "+r.Annotations["summary"]+" "+r.Annotations["runbook"])
+	}
+	for _, q := range queries {
+		if missing := unknownIn(q, metrics); len(missing) > 0 {
+			t.Errorf("a node has no %q: %s", missing, q)
+		}
+	}
+	for _, wrong := range []string{
+		"rolcall_ready", "rollcall_ready + rollcall_steady", "rollcall_ready_count", "sum by (zone) (rollcall_ready)",
+		"rollcall_ready {{zone}}", `rollcall_publish_commit_seconds_bucket{le="0.3"}`,
+	} {
+		if len(unknownIn(wrong, metrics)) == 0 {
+			t.Errorf("the mistake in %s is not found", wrong)
+		}
+	}
+}
+
+var (
+	metricName = regexp.MustCompile(`\b(?:rollcall|process|go)_(?:\w|\.\*)+`)
+	labelNames = regexp.MustCompile(`(?:\b(?:by|on|without|ignoring|group_left) \(|\{\{(?: \$labels\.)?)(\w+(?:, \w+)*)`)
+)
+
+// unknownIn lists the metrics, labels and label values of a query that a node does not have.
+func unknownIn(query string, metrics map[string]*metric) (missing []string) {
+	labels := map[string][]string{"job": {"$job"}, "instance": {}} // the scraper's
+	names := metricName.FindAllString(query, -1)
+	if len(names) == 0 {
+		return []string{"metric of this query"}
+	}
+	for _, name := range names {
+		m := find(name, metrics)
+		if m == nil {
+			return []string{name}
+		}
+		for label, values := range m.labels {
+			labels[label] = append(labels[label], values...)
+		}
+	}
+	for _, list := range labelNames.FindAllStringSubmatch(query, -1) {
+		missing = append(missing, slices.DeleteFunc(strings.Split(list[1], ", "), func(l string) bool { return labels[l] != nil })...)
+	}
+	for _, l := range labelValue.FindAllStringSubmatch(query, -1) {
+		if !slices.Contains(labels[l[1]], l[2]) {
+			missing = append(missing, l[0])
+		}
+	}
+	return missing
+}
+
+func find(pattern string, metrics map[string]*metric) *metric {
+	matches := regexp.MustCompile("^" + pattern + "$").MatchString
+	for name, m := range metrics {
+		if matches(name) || m.kind == "histogram" && slices.ContainsFunc([]string{name + "_bucket", name + "_count", name + "_sum"}, matches) {
+			return m
+		}
+	}
+	return nil
+}
