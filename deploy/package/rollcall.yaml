@@ -7,6 +7,8 @@ listen: 0.0.0.0:8443
 # Whose tokens are accepted. The node does not start without these.
 #issuer: https://login.example.com
 #audience: api://rollcall
+# Your organisation, where tokens name none: with every provider but Entra.
+#tenant: example
 
 # How clients reach this node. Without a certificate it speaks plain HTTP, for a proxy that has one.
 #public-url: https://n1.presence.example.com:8443

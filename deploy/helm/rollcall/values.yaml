@@ -7,7 +7,8 @@ image:
   pullSecrets: []
 
 # The nodes' configuration file: any flag of "rollcall serve" but addresses, paths and the drain, which the chart sets.
-# issuer, audience and public-url are required. With three replicas or more, expect is 2 unless it is set here.
+# issuer, audience and public-url are required, and tenant with every provider but Entra.
+# With three replicas or more, expect is 2 unless it is set here.
 config:
   log: json
 
