@@ -122,23 +122,49 @@ func (d *digests) read(shard uint16, until time.Time) error {
 	if d.scan == nil {
 		d.scan = &shardScan{store: d.store, shard: shard}
 	}
-	done := false
-	err := d.store.view(func(txn *badger.Txn) (err error) {
-		done, err = d.scan.read(txn, until)
-		return err
+	return d.store.view(func(txn *badger.Txn) error {
+		c := d.scan
+		if done, err := c.read(txn, until); !done {
+			return err
+		}
+		d.scan = nil
+		d.set(c.shard, c.sum)
+		if c.after == nil { // most shards of a small store are empty, and one look shows it for a run of them
+			for empty, end := c.shard+1, nextUsedShard(txn, c.shard+1); empty < end; empty++ {
+				d.set(empty, 0)
+			}
+		}
+		return nil
 	})
-	if err == nil && done {
-		d.finish()
-	}
-	return err
 }
 
-func (d *digests) finish() {
-	shard := d.scan.shard
-	d.roots[shard].Store(d.scan.sum)
-	d.known[shard].Store(true)
-	d.unknown.Add(-1)
-	d.scan = nil
+// set makes a root known, unless it is.
+func (d *digests) set(shard uint16, root uint64) {
+	if !d.known[shard].Load() {
+		d.roots[shard].Store(root)
+		d.known[shard].Store(true)
+		d.unknown.Add(-1)
+	}
+}
+
+// nextUsedShard is the first shard from one on that has a key, or shard.Count.
+// Deleted keys count: stepping over them would hold the writer up without a bound.
+func nextUsedShard(txn *badger.Txn, from uint16) uint16 {
+	it := txn.NewIterator(badger.IteratorOptions{AllVersions: true})
+	defer it.Close()
+	next := uint16(shard.Count)
+	for _, k := range []byte(allScanKinds) {
+		prefix := shardPrefix(kind(k), from)
+		if it.Seek(prefix); !it.ValidForPrefix(prefix[:1]) {
+			continue
+		}
+		key := it.Item().Key()
+		if len(key) < len(prefix) {
+			return from // not a key of ours: it tells nothing
+		}
+		next = min(next, shardOf(key))
+	}
+	return next
 }
 
 func (c *shardScan) read(txn *badger.Txn, until time.Time) (done bool, err error) {
