@@ -60,6 +60,7 @@ var importRules = []importRule{
 	{paths: []string{"go.yaml.in/yaml"}, folders: []string{"load/scenario", "cmd", "deploy"}},
 	{paths: []string{"go.opentelemetry.io"}, folders: []string{"tracing", "cmd/serve"}, everyTest: true},
 	{paths: []string{"github.com/HdrHistogram"}, folders: []string{"load/measure"}},
+	{paths: []string{"github.com/go-json-experiment/json"}, folders: []string{"gateway/front"}},
 	{paths: []string{"github.com/cockroachdb/datadriven"}, inTests: []string{"replication/protocol"}},
 	{
 		paths:   []string{"github.com/prometheus"},

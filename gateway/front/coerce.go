@@ -33,7 +33,8 @@ func (s *scanner) edited() []byte {
 
 // coerced reads the value of a field that takes one kind.
 func (s *scanner) coerced(depth int, f *schema, kind reflect.Kind) error {
-	start, c := s.at, s.peek()
+	c := s.next()
+	start := s.at
 	alone := kind == reflect.Slice && c != '[' && c != 'n'
 	if alone {
 		s.edits = append(s.edits, edit{start, start, "["})

@@ -103,13 +103,8 @@ func (most Bounds) check(b []byte, f *schema) ([]byte, []unknownNames, error) {
 		return nil, nil, ErrBadJSON.With(fmt.Sprintf("the text is not UTF-8, at byte %d: save or send it as UTF-8, or name its charset in Content-Type", invalidAt(b)))
 	}
 	s := scanner{b: b, most: most.Values}
-	s.space()
-	if err := s.value(1, f); err != nil {
+	if err := s.whole(f); err != nil {
 		return nil, nil, err
-	}
-	s.space()
-	if s.at < len(b) {
-		return nil, nil, s.bad("something follows the value")
 	}
 	return s.edited(), s.unknown, nil
 }

@@ -2,18 +2,36 @@ package front
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf16"
+	"sync"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
+
+// decoder knows the grammar of JSON. From a bytes.Buffer it reads without a copy.
+type decoder struct {
+	jsontext.Decoder
+	text bytes.Buffer
+}
+
+var decoders = sync.Pool{New: func() any { return new(decoder) }}
+
+func (d *decoder) reset(b []byte) {
+	d.text = *bytes.NewBuffer(b)
+	d.Reset(&d.text, jsontext.AllowDuplicateNames(true)) // names finds them, also in another letter case
+}
 
 // scanner walks a JSON text within the bounds, and notes where it has names that
 // nobody reads.
 type scanner struct {
+	tokens  *jsontext.Decoder
 	b       []byte
 	at      int
 	values  int
@@ -48,13 +66,42 @@ func (s *scanner) bad(what string) error {
 	return ErrBadJSON.With(fmt.Sprintf("%s, at byte %d", what, s.at))
 }
 
-func (s *scanner) space() {
-	for s.at < len(s.b) {
-		switch s.b[s.at] {
-		case ' ', '\t', '\n', '\r':
-			s.at++
+// syntax tells a fault that the decoder has found. Its own words quote the input.
+func (s *scanner) syntax(err error) error {
+	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		s.at = int(e.ByteOffset)
+	}
+	c := s.peek()
+	switch {
+	case errors.Is(err, io.EOF):
+		return s.bad("a value is missing")
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return s.bad("a string, list or object does not end")
+	case c == '\\':
+		return s.bad(`a broken escape: a backslash stands in strings only, as \\ for itself`)
+	case (c == '\n' || c == '\r') && s.inString():
+		return s.bad(`a line break in a string: write \n for it, or close the string`)
+	case c < ' ':
+		return s.bad("a control character")
+	}
+	if c = s.next(); strings.IndexByte(`"{[-0123456789`, c) >= 0 {
+		return s.bad("a comma or colon is missing or misplaced, or a number is broken")
+	}
+	return s.bad("a value or a name in quotation marks is missing")
+}
+
+// inString tells whether the place is inside a string that the decoder has begun.
+func (s *scanner) inString() bool {
+	return bytes.ContainsRune(s.b[s.tokens.InputOffset():s.at], '"')
+}
+
+// next moves to the token that follows the last one read, and gives its first byte.
+func (s *scanner) next() byte {
+	for s.at = int(s.tokens.InputOffset()); ; s.at++ {
+		switch c := s.peek(); c {
+		case ' ', '\t', '\n', '\r', ',', ':':
 		default:
-			return
+			return c
 		}
 	}
 }
@@ -66,104 +113,100 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
+// token reads a bracket, a name or a scalar, and gives it as it is written.
+func (s *scanner) token() ([]byte, error) {
+	start := s.at
+	if _, err := s.tokens.ReadToken(); err != nil {
+		return nil, s.syntax(err)
+	}
+	s.at = int(s.tokens.InputOffset())
+	return s.b[start:s.at], nil
+}
+
+// whole walks a text of one value.
+func (s *scanner) whole(f *schema) error {
+	d := decoders.Get().(*decoder)
+	defer decoders.Put(d)
+	defer d.reset(nil)
+	d.reset(s.b)
+	s.tokens = &d.Decoder
+	if err := s.value(1, f); err != nil {
+		return err
+	}
+	if rest := bytes.TrimLeft(s.b[s.at:], " \t\n\r"); len(rest) > 0 {
+		s.at = len(s.b) - len(rest)
+		return s.bad("something follows the value")
+	}
+	return nil
+}
+
 func (s *scanner) value(depth int, f *schema) error {
+	c := s.next()
 	if s.values++; s.values > s.most {
 		return s.bad(fmt.Sprintf("more than %d values", s.most))
 	}
-	switch c := s.peek(); {
-	case c == '{' || c == '[':
-		if depth > MaxDepth {
-			return s.bad(fmt.Sprintf("nested deeper than %d", MaxDepth))
-		}
-		if c == '{' {
-			return s.object(depth, f)
-		}
-		return s.array(depth, f)
-	case c == '"':
-		_, err := s.text()
+	if (c == '{' || c == '[') && depth > MaxDepth {
+		return s.bad(fmt.Sprintf("nested deeper than %d", MaxDepth))
+	}
+	switch written, err := s.token(); {
+	case err != nil:
 		return err
-	case c == '-' || c >= '0' && c <= '9':
-		return s.number()
+	case c == '{':
+		return s.object(depth, f)
+	case c == '[':
+		return s.array(depth, f)
+	case c != '"' && len(written) > MaxNumber:
+		return s.bad(fmt.Sprintf("a number of more than %d characters", MaxNumber))
 	}
-	for _, word := range [...]string{"true", "false", "null"} {
-		if bytes.HasPrefix(s.b[s.at:], []byte(word)) {
-			s.at += len(word)
-			return nil
-		}
-	}
-	return s.bad("a value is missing")
+	return nil
 }
 
 func (s *scanner) array(depth int, f *schema) error {
-	s.at++
 	s.path[depth] = nil
-	if s.space(); s.peek() == ']' {
-		s.at++
-		return nil
-	}
-	for {
-		s.space()
+	for s.next() != ']' {
 		if err := s.value(depth+1, f); err != nil {
 			return err
 		}
-		if more, err := s.next(']'); !more {
-			return err
-		}
 	}
-}
-
-// next takes the comma or the closing bracket behind an element.
-func (s *scanner) next(closing byte) (more bool, err error) {
-	s.space()
-	switch s.peek() {
-	case ',':
-		s.at++
-		return true, nil
-	case closing:
-		s.at++
-		return false, nil
-	}
-	return false, s.bad("a comma or a closing bracket is missing")
+	_, err := s.token()
+	return err
 }
 
 func (s *scanner) object(depth int, f *schema) error {
-	s.at++
-	if s.space(); s.peek() == '}' {
-		s.at++
-		return nil
-	}
 	var seen names
 	unknown := false
-	for {
-		s.space()
-		if s.peek() != '"' {
-			return s.bad("a name is missing")
-		}
-		name, err := s.text()
+	for s.next() != '}' {
+		name, err := s.name()
 		if err != nil {
 			return err
 		}
 		if !seen.add(name) {
 			return s.bad("a name occurs twice in one object")
 		}
-		if s.space(); s.peek() != ':' {
-			return s.bad("a colon is missing")
-		}
-		s.at++
-		s.space()
 		part, kind, known := f.part(name)
 		s.path[depth], unknown = name, unknown || !known
 		if err := s.coerced(depth+1, part, kind); err != nil {
 			return err
 		}
-		if more, err := s.next('}'); !more {
-			if unknown && err == nil {
-				s.path[depth] = nil
-				s.unknown = append(s.unknown, unknownNames{s.above(depth), f, seen.all()})
-			}
-			return err
-		}
 	}
+	if unknown {
+		s.path[depth] = nil
+		s.unknown = append(s.unknown, unknownNames{s.above(depth), f, seen.all()})
+	}
+	_, err := s.token()
+	return err
+}
+
+// name reads the name of a field and gives what it says.
+func (s *scanner) name() ([]byte, error) {
+	written, err := s.token()
+	if err != nil {
+		return nil, err
+	}
+	if bytes.IndexByte(written, '\\') < 0 {
+		return written[1 : len(written)-1], nil
+	}
+	return jsontext.AppendUnquote(nil, written)
 }
 
 // above are the names that lead to an object, with a dot behind each.
@@ -222,142 +265,3 @@ func (n *names) all() (all []string) {
 }
 
 func foldCase(name []byte) string { return strings.ToLower(strings.ToUpper(string(name))) }
-
-// text reads a string and gives what it says.
-func (s *scanner) text() ([]byte, error) {
-	s.at++
-	start := s.at
-	for s.at < len(s.b) {
-		switch c := s.b[s.at]; {
-		case c == '"':
-			s.at++
-			return s.b[start : s.at-1], nil
-		case c == '\\':
-			return s.escaped(start)
-		case c < ' ':
-			return nil, s.control(c)
-		}
-		s.at++
-	}
-	return nil, s.bad("a string does not end")
-}
-
-// escaped goes on in a string at its first escape.
-func (s *scanner) escaped(start int) ([]byte, error) {
-	out := append([]byte(nil), s.b[start:s.at]...)
-	for s.at < len(s.b) {
-		c := s.b[s.at]
-		s.at++
-		switch {
-		case c == '"':
-			return out, nil
-		case c < ' ':
-			return nil, s.control(c)
-		case c != '\\':
-			out = append(out, c)
-			continue
-		}
-		var err error
-		if out, err = s.escape(out); err != nil {
-			return nil, err
-		}
-	}
-	return nil, s.bad("a string does not end")
-}
-
-// control refuses what stands in a string for itself and may not.
-func (s *scanner) control(c byte) error {
-	if c == '\n' || c == '\r' {
-		return s.bad(`a line break in a string: write \n for it, or close the string`)
-	}
-	return s.bad("a control character in a string")
-}
-
-const escapes = "\"\\/bfnrt"
-
-func (s *scanner) escape(out []byte) ([]byte, error) {
-	c := s.peek()
-	s.at++
-	if i := strings.IndexByte(escapes, c); c != 0 && i >= 0 {
-		return append(out, "\"\\/\b\f\n\r\t"[i]), nil
-	}
-	if c != 'u' {
-		return nil, s.bad("an unknown escape in a string")
-	}
-	r, ok := s.unit()
-	if ok && utf16.IsSurrogate(r) {
-		var low rune
-		if ok = bytes.HasPrefix(s.b[min(s.at, len(s.b)):], []byte(`\u`)); ok {
-			s.at += 2
-			low, ok = s.unit()
-		}
-		r = utf16.DecodeRune(r, low)
-		ok = ok && r != utf8.RuneError
-	}
-	if !ok {
-		return nil, s.bad("a broken escape in a string")
-	}
-	return utf8.AppendRune(out, r), nil
-}
-
-// unit reads the four digits of a \u escape.
-func (s *scanner) unit() (r rune, ok bool) {
-	if s.at+4 > len(s.b) {
-		return 0, false
-	}
-	for _, c := range s.b[s.at : s.at+4] {
-		switch {
-		case c >= '0' && c <= '9':
-			c -= '0'
-		case c >= 'a' && c <= 'f':
-			c -= 'a' - 10
-		case c >= 'A' && c <= 'F':
-			c -= 'A' - 10
-		default:
-			return 0, false
-		}
-		r = r<<4 | rune(c)
-	}
-	s.at += 4
-	return r, true
-}
-
-// number follows RFC 8259 section 6.
-func (s *scanner) number() error {
-	start := s.at
-	if s.peek() == '-' {
-		s.at++
-	}
-	ok := s.peek() == '0'
-	if ok {
-		s.at++
-	} else {
-		ok = s.digits()
-	}
-	if ok && s.peek() == '.' {
-		s.at++
-		ok = s.digits()
-	}
-	if c := s.peek(); ok && (c == 'e' || c == 'E') {
-		s.at++
-		if c := s.peek(); c == '+' || c == '-' {
-			s.at++
-		}
-		ok = s.digits()
-	}
-	if !ok {
-		return s.bad("a broken number")
-	}
-	if s.at-start > MaxNumber {
-		return s.bad(fmt.Sprintf("a number of more than %d characters", MaxNumber))
-	}
-	return nil
-}
-
-func (s *scanner) digits() bool {
-	start := s.at
-	for c := s.peek(); c >= '0' && c <= '9'; c = s.peek() {
-		s.at++
-	}
-	return s.at > start
-}
