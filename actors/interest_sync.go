@@ -161,7 +161,8 @@ func (d *interestSync) compareInterest() {
 // askOwner calls then with the shards for which an owner's sums are others.
 func (d *interestSync) askOwner(owner string, shards *shard.Set, then func(map[uint16]sumDifference)) {
 	m := &messages.InterestDigest{Gateway: d.sys.node.Name, Shards: shards.Bytes()}
-	here := map[uint16]uint64{}
+	m.Sums = make([]uint64, 0, shards.Len())
+	here := new([shard.Count]uint64)
 	for shard := range shards.All() {
 		here[shard] = d.sys.watchedUsers.sums[shard].Load()
 		m.Sums = append(m.Sums, here[shard])

@@ -320,7 +320,7 @@ func TestRepeatedPublishWaitsForTheCommit(t *testing.T) {
 // A call ended while nobody was in charge of the user. Who asks first is told what is
 // so now, and told once.
 func TestFirstAnswerIsOfNow(t *testing.T) {
-	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
+	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		m.stores(t, alice, w.busy())
 		m.stores(t, carol, w.busy())
 		wait(10 * time.Hour)

@@ -212,7 +212,7 @@ func TestFlappingIsPaced(t *testing.T) {
 }
 
 func TestUserPassivatesAndComesBack(t *testing.T) {
-	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
+	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		w.publish(alice, w.busy())
 		w.publish(carol, put(presence.PreferredKey, presence.Preferred{
 			Availability: presence.Away, Activity: presence.ActAway}, time.Time{}))
@@ -287,7 +287,7 @@ func (m *memoryStore) stored(u presence.UserID) *presence.Record {
 
 // A node that was down while a session ended announces it when it is woken.
 func TestWakeAnnouncesWhatTimeHasChanged(t *testing.T) {
-	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
+	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		var r presence.Record
 		at := presence.Stamp{Version: presence.Version(time.Now().UnixMilli() << 16), Node: 1}
 		_, err := r.Apply(w.busy().Mutations, at, time.Now())
