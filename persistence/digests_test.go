@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -169,17 +170,26 @@ func TestShardIsReadWhileItChanges(t *testing.T) {
 	}
 }
 
+// found are the users that crowd has found so far: each costs 4,096 hashes.
+var found struct {
+	sync.Mutex
+	users []presence.UserID
+	tried int64
+}
+
 // crowd finds users of one shard.
 func crowd(n int) (of uint16, users []presence.UserID) {
+	found.Lock()
+	defer found.Unlock()
 	of = user(contoso, 0).Shard()
 	mri := make([]byte, 0, 16)
-	for i := int64(0); len(users) < n; i++ {
-		mri = strconv.AppendInt(append(mri[:0], "8:u"...), i, 10)
+	for ; len(found.users) < n; found.tried++ {
+		mri = strconv.AppendInt(append(mri[:0], "8:u"...), found.tried, 10)
 		if presence.HashUser(contoso[:], mri)%shard.Count == uint64(of) {
-			users = append(users, presence.UserID{Tenant: contoso, MRI: string(mri)})
+			found.users = append(found.users, presence.UserID{Tenant: contoso, MRI: string(mri)})
 		}
 	}
-	return of, users
+	return of, slices.Clone(found.users[:n])
 }
 
 func drop(t testing.TB, s *Store, shard uint16, root uint64) (dropped bool) {
