@@ -150,30 +150,31 @@ func addLostBetween(o *report.Outcome, parts []*report.Outcome) (err error) {
 	return err
 }
 
-// mergeSeries joins the moments whose middles lie in the same second.
+// mergeSeries joins the moments whose middles lie in the same second. A part that stood
+// still has none in that second; its devices stay connected.
 func mergeSeries(o *report.Outcome, parts []*report.Outcome) error {
 	length := momentLength(parts[0].Part.Duration).Seconds()
-	seconds := map[int][]report.Moment{}
+	seconds, arrivals := map[int][]report.Moment{}, map[int]int{}
 	for _, p := range parts {
-		last := math.MinInt
+		before := 0
 		for _, m := range p.Series {
 			n := int(math.Floor((m.T - m.Seconds/2) / length))
-			if n == last {
-				m.Connected, m.OwnCPU = 0, 0 // the part has told them for this second
-			}
-			seconds[n], last = append(seconds[n], m), n
+			seconds[n] = append(seconds[n], m)
+			arrivals[n] += m.Connected - before
+			before = m.Connected
 		}
 	}
+	connected := 0
 	for _, n := range slices.Sorted(maps.Keys(seconds)) {
 		m, err := report.Sum(seconds[n])
 		if err != nil {
 			return err
 		}
-		m.T = float64(n+1) * length
+		connected += arrivals[n]
+		m.T, m.Seconds, m.Connected = float64(n+1)*length, length, connected
 		for _, x := range seconds[n] {
-			m.Seconds, m.Phase, m.Server = max(m.Seconds, x.Seconds), cmp.Or(m.Phase, x.Phase), cmp.Or(m.Server, x.Server)
-			m.Connected += x.Connected
-			m.OwnCPU += x.OwnCPU
+			m.Phase, m.Server = cmp.Or(m.Phase, x.Phase), cmp.Or(m.Server, x.Server)
+			m.OwnCPU += x.OwnCPU * x.Seconds / length
 		}
 		o.Series = append(o.Series, m)
 	}

@@ -65,7 +65,7 @@ func (r *Run) complete(o *report.Outcome, err error) {
 	s := r.cfg.Scenario
 	o.Format, o.Scenario, o.About, o.Source, o.Seed, o.Began = report.Format, s.Name, s.About, s.Source, r.cfg.People.Seed, r.began
 	o.Codes, o.Series, o.Population = r.recorder.Codes(), r.series.moments, r.crowd()
-	loaded := cmp.Or(r.series.loaded, time.Now())
+	loaded := cmp.Or(r.cfg.StartAt, r.series.loaded, time.Now())
 	for i := range o.Series {
 		o.Series[i].T = r.series.at[i].Sub(loaded).Seconds()
 	}

@@ -77,7 +77,7 @@ func (s *series) mark() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.loaded.IsZero() { // otherwise this is the end of the warm-up
-		s.loaded = cmp.Or(s.run.cfg.StartAt, time.Now())
+		s.loaded = time.Now()
 	}
 	if s.failed = err; err == nil { // a part of the nodes is no beginning
 		s.from = sample

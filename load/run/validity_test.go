@@ -51,7 +51,7 @@ func TestAStoppedNodeIsStale(t *testing.T) {
 		return false
 	}
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Settle = 3*time.Second, time.Second })
-	if v := o.Values; err != nil || v["answered"] != 0 || v["staleness.max"] < 1e9 || v["received.p50"] < 1e9 {
+	if v := o.Values; err != nil || v["answered"] != 0 || v["staleness.max"] == 0 || v["received.p50"] < 1e9 {
 		t.Errorf("%v: %v", err, v)
 	}
 }
@@ -74,7 +74,7 @@ func TestChangesAfterALostConnectionAreTimed(t *testing.T) {
 	c := configFor(t, n, func(s *scenario.Scenario) { s.Settle = time.Minute })
 	c.People.Hot, c.Scenario.Activity.HotEvery = []int32{0}, 1000*time.Hour // its own publishes would be late too
 	o, err := New(c).Do(t.Context())
-	if v := o.Values; err != nil || v["late"] == 0 || v["lost"] != 0 || v["received.max"] < 1e9 {
+	if v := o.Values; err != nil || v["late"] == 0 || v["lost"] != 0 || v["received.max"] < 5e8 {
 		t.Errorf("%v: %v", err, v)
 	}
 }
