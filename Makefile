@@ -117,7 +117,7 @@ check: modules fmt-check build side-by-side cluster-test-short upgrade-test ## e
 # for themselves: they tell a node that is down by its silence.
 .PHONY: side-by-side
 side-by-side:
-	@tools/beside "vet lint test-go" "generate-check e2e acceptance sdk monitoring demo-check bench"
+	@tools/beside "vet lint test-go" "generate-check e2e acceptance sdk monitoring deploy-test demo-check bench"
 
 .PHONY: modules
 modules: ## fetch the Go modules

@@ -76,24 +76,27 @@ func (r *release) crowd() {
 }
 
 func (r *release) fillDisks() {
-	r.t.Log("all disks fill together")
-	resize := func(size, writable string) {
-		for i := range r.pods {
+	resize := func(size, writable string, pods ...int) {
+		for _, i := range pods {
 			run(r.t, "mount", "-o", "remount,size="+size, r.volume(i))
 		}
-		for _, c := range r.pods {
-			r.metric(c, "rollcall_store_writable "+writable)
+		for _, i := range pods {
+			r.metric(r.pods[i], "rollcall_store_writable "+writable)
 		}
 	}
-	r.pods[0].publishes("with space", "200 OK")
-	resize("700m", "0")
+	r.t.Log("one disk fills: its pod stays in the Service, and passes writes on")
+	resize("700m", "0", 0)
+	r.pods[0].publishes("passed on", "200 OK")
+	r.pods[0].watchAlice("passed on")
+
+	r.t.Log("all disks are full")
+	resize("700m", "0", 1, 2)
 	for _, c := range r.pods {
 		await(r.t, "200 OK", r.probe(c, "readiness"))
-		await(r.t, "with space", c.readAlice)
+		await(r.t, "passed on", c.readAlice)
 	}
-	r.pods[1].watchAlice("with space")
-	r.pods[0].publishes("without", "507 Insufficient Storage")
-	resize("2g", "1")
+	r.pods[0].publishes("refused", "507 Insufficient Storage")
+	resize("2g", "1", 0, 1, 2)
 }
 
 // watchAlice connects as a new client and waits for her note.
@@ -105,7 +108,7 @@ func (c *container) watchAlice(note string) {
 	})
 	check(c.t, err)
 	defer func() { _ = watcher.Close() }()
-	check(c.t, watcher.Watch(ctx, alice))
+	await(c.t, "<nil>", func() string { return fmt.Sprint(watcher.Watch(ctx, alice)) })
 	await(c.t, note, func() string {
 		p, _ := watcher.Presence(alice)
 		return fmt.Sprint(p.Note)

@@ -75,6 +75,8 @@ func TestClusterFlagsAreRefused(t *testing.T) {
 		"--join=127.0.0.1:1 --expect=-1":                                     "--expect -1",
 		"--join=127.0.0.1:1 --expect=1001":                                   "--expect 1001",
 		"--join=127.0.0.1:1 --drain-timeout=-1s":                             "--drain-timeout",
+		"--drain-delay=-1s":                                                  "--drain-delay",
+		"--drain-delay=5s --drain-timeout=0s":                                "leave one of them out",
 		"--drain-timeout=2h":                                                 "--drain-timeout",
 		"--join=" + strings.Repeat("127.0.0.1:1,", maxSeeds) + "127.0.0.1:1": "more than 64",
 	} {
