@@ -159,7 +159,7 @@ generate-check: $(GENERATORS) ## fail when the generated code is not up to date
 
 .PHONY: clean
 clean: ## remove what was built, installed and printed by tests; keeps Go's own caches
-	rm -rf bin dist e2e/node_modules e2e/test-results sdk/dist sdk/node_modules tools/node_modules
+	rm -rf bin dist e2e/node_modules e2e/test-results sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
 
 # Tools: built or installed only when missing or when their pins changed.
 

@@ -146,7 +146,7 @@ func watchByName(t *testing.T, m *serve.Main, bob string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	ws, _, err := websocket.Dial(ctx, m.URL+"/v1/stream", nil)
+	ws, _, err := websocket.Dial(ctx, m.URL+"/v1/stream", nil) //nolint:bodyclose // the socket owns it
 	if err != nil {
 		t.Fatal(err)
 	}
