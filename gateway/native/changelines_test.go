@@ -41,6 +41,7 @@ func TestChangesOfSomeUsers(t *testing.T) {
 // The token of a reader whose users are quiet moves on, or it would grow older than the feed.
 func TestChangesOfOthersMoveTheCheckpoint(t *testing.T) {
 	n := startClocked(t, front.Limits{})
+	n.ahead(10 * time.Minute) // timers fire by the real clock, which must not catch up
 	n.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

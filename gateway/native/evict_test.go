@@ -3,6 +3,7 @@ package native_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -14,6 +15,7 @@ import (
 
 func TestClosedConnectionFreesItsPlace(t *testing.T) {
 	n := startClocked(t, front.Limits{PerAddress: 1000})
+	n.ahead(10 * time.Minute) // timers fire by the real clock, which must not catch up
 	n.stop()
 	p := presence.DefaultPolicy(devissuer.HomeTenant)
 	p.Quotas.Endpoints = 2
