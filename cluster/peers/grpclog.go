@@ -2,6 +2,7 @@ package peers
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/grpclog"
@@ -15,8 +16,12 @@ type grpcLog struct{ warnings *ratelog.Log }
 
 var _ grpclog.LoggerV2 = (*grpcLog)(nil)
 
+// serials number gRPC's channels: each attempt to connect has a new one.
+var serials = regexp.MustCompile(` #\d+`)
+
 func (l *grpcLog) say(text string) {
 	kind, _, _ := strings.Cut(text, ": ")
+	kind = serials.ReplaceAllString(kind, "")
 	if len(kind) > 40 {
 		kind = kind[:40]
 	}

@@ -154,6 +154,15 @@ groups:
           summary: '{{ $labels.instance }} refuses more than one token a second ({{ $labels.reason }}).'
           runbook: The log says what came and what is wanted. Give such a token to "rollcall token explain".
 
+      - alert: RollcallIssuerUnavailable
+        expr: rate(rollcall_token_refusals_total{reason="issuer_unavailable"}[5m]) > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} refuses tokens because it cannot get the keys of their issuer.'
+          runbook: Check the identity provider and the way to it; the log has the error. The node tries again by itself.
+
       - alert: RollcallCertificateExpiresSoon
         expr: rollcall_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 15m

@@ -48,6 +48,8 @@ tests:
         values: 0+5x90
       - series: 'rollcall_token_refusals_total{job="TokensRefused",instance="n1",reason="audience"}'
         values: 0+120x90
+      - series: 'rollcall_token_refusals_total{job="IssuerUnavailable",instance="n1",reason="issuer_unavailable"}'
+        values: 0+1x90
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpiresSoon",instance="n1",certificate="node"}'
         values: 1100000x90
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpires",instance="n1",certificate="node"}'
@@ -111,6 +113,9 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallTokensRefused",job="TokensRefused",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallIssuerUnavailable",job="IssuerUnavailable",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallCertificateExpiresSoon",job="CertificateExpiresSoon",alertstate="firing"})
@@ -177,6 +182,8 @@ tests:
         values: 3x90
       - series: 'rollcall_token_refusals_total{job="presence",instance="n1",reason="audience"}'
         values: 0+5x90
+      - series: 'rollcall_token_refusals_total{job="presence",instance="n1",reason="issuer_unavailable"}'
+        values: 0x30 4x60
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="presence",instance="n1",certificate="node"}'
         values: 1300000x90
       - series: 'rollcall_clock_apart_seconds{job="presence",instance="n1"}'
