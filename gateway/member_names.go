@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/cluster/gossip"
+	"rollcall/cluster/topology"
 )
 
 // memberNames gives members their names in the log and in metrics. The parts of a node know ids only.
@@ -26,28 +27,39 @@ func (n *Node) nameMembers(c *Config) {
 	n.registry.MustRegister(memberInfo{n})
 }
 
-// namingHandler adds member_name to a line that has another member's id or address.
+// namingHandler adds names to a line that has members' ids or addresses.
 type namingHandler struct {
 	slog.Handler
 	names *memberNames
 }
 
 func (h namingHandler) Handle(ctx context.Context, r slog.Record) error {
-	name := ""
 	if g := h.names.gossip.Load(); g != nil {
-		r.Attrs(func(a slog.Attr) bool {
-			switch a.Key {
-			case "member", "peer", "owner", "from", "id":
-				name = g.NameOf(a.Value.String())
-			}
-			return name == ""
-		})
-	}
-	if name != "" {
 		r = r.Clone()
-		r.AddAttrs(slog.String("member_name", name))
+		r.AddAttrs(namesIn(r, g)...)
 	}
 	return h.Handler.Handle(ctx, r)
+}
+
+func namesIn(r slog.Record, g *gossip.Gossip) (added []slog.Attr) {
+	for a := range r.Attrs {
+		switch a.Key {
+		case "member", "peer", "owner", "from", "id":
+			if name := g.NameOf(topology.NodeOf(a.Value.String())); name != "" {
+				return append(added, slog.String("member_name", name))
+			}
+		case "new", "gone":
+			ids, _ := a.Value.Any().([]string)
+			var names []string
+			for _, id := range ids {
+				names = append(names, cmp.Or(g.NameOf(topology.NodeOf(id)), id))
+			}
+			if names != nil {
+				added = append(added, slog.Any(a.Key+"_names", names))
+			}
+		}
+	}
+	return added
 }
 
 func (h namingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

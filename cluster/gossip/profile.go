@@ -51,6 +51,9 @@ func (g *Gossip) NameOf(member string) string {
 	r := &g.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if member == r.self.ID {
+		return r.self.Profile.Name
+	}
 	var newest Peer
 	for _, p := range r.peers {
 		if (p.ID == member || p.Addr == member || p.Gossip == member) && p.Incarnation > newest.Incarnation {

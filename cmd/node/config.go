@@ -15,6 +15,7 @@ import (
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
+	"rollcall/gateway/front"
 )
 
 // packageFile is the configuration of the service that the packages install.
@@ -54,6 +55,11 @@ func (c *ConfigCheck) Run(ctx context.Context) error {
 	}
 	for _, text := range c.Warnings() {
 		fmt.Fprintln(os.Stderr, "warning:", text)
+	}
+	for _, origin := range c.Origin { // a node logs this as it reads them
+		if !front.ValidOrigin(origin) {
+			fmt.Fprintf(os.Stderr, "warning: --origin %q opens nothing: name each one by itself, as https://app.example.com\n", origin)
+		}
 	}
 	if err := c.Verify(ctx); err != nil {
 		return err

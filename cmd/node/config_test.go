@@ -53,7 +53,7 @@ func TestConfigCheckAndShow(t *testing.T) {
 	shown := exits(t, 0, `(?s)name: "one" +# \S+c.yaml:1\n.*max-sockets: 7 +# ROLLCALL_MAX_SOCKETS\n.*ack: "all" +# command line`,
 		"config", "show", "--config", file, "--ack=all")
 	exits(t, 0, "shown.yaml: nothing is wrong", "config", "check", saveIn(t, dir, "shown.yaml", shown))
-	exits(t, 1, "bad.yaml:2: --min-copies 7", "config", "check", saveIn(t, dir, "bad.yaml", "\nmin-copies: 7"))
+	exits(t, 1, "opens nothing.*\n.*bad.yaml:2: --min-copies 7", "config", "check", "--origin=*", saveIn(t, dir, "bad.yaml", "\nmin-copies: 7"))
 	exits(t, 80, `\A.*did you mean "--listen".*\n\z`, "serve", "--lisen=x")
 }
 
@@ -148,6 +148,7 @@ func TestANamedMemberAtAdvertisedAddressesJoinsAndIsForgotten(t *testing.T) {
 	near.awaitText(t, metrics, `(?s)gossip_key_primary\{fingerprint="\w{8}"\} 1.*member_info\{name="far",peer="`+id+`",version="\w`)
 	exits(t, 0, id+".* "+outside+` .* far +\w(?s).*gossip keys of all members: \w{8} encrypts`, "members", "--admin", near.admin)
 
+	near.awaitText(t, near.log.String, "new_names=.*far")
 	far.end(t, syscall.SIGKILL)
 	near.awaitText(t, near.log.String, "a member is gone node=near .* member_name=far")
 	near.awaitText(t, metrics, "\nrollcall_gossip_missing 1")

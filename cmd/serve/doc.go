@@ -6,6 +6,7 @@
 // besides itself.
 //
 //	Flags --> Start --> Main --announce--> stdout
+//	           |          |--SIGHUP--> Reload
 //	           |          '--SIGTERM--> drain --> Close
 //	           '--> gateway.Node
 package serve

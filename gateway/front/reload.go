@@ -1,5 +1,12 @@
 package front
 
+import "log/slog"
+
+// ValidOrigin reports whether a text of Config.Origins lets any page in.
+func ValidOrigin(text string) bool {
+	return len(readPages([]string{text}, slog.New(slog.DiscardHandler))) > 0
+}
+
 // SetOrigins replaces Config.Origins for requests and sockets to come.
 func (f *Front) SetOrigins(origins []string) {
 	p := readPages(origins, f.Log)
