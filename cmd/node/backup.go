@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -229,7 +230,8 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *progr
 		return fmt.Errorf("%s did not send its part whole: %w", s.AdminClient.Admin, err)
 	}
 	c := r.Count()
-	m.say("%s: %d users, %d policies, %s in %.1f s, as of %s", s.label(), c.Users, c.Policies, size(c.Bytes),
-		time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"))
+	from := cmp.Or(plain(nameIn(&s.report, s.report.Self)), s.Admin)
+	m.say("%s: %d users, %d policies, %s in %.1f s, as of %s, from %s", plain(s.report.Self), c.Users, c.Policies, size(c.Bytes),
+		time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"), from)
 	return nil
 }

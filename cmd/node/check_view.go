@@ -17,15 +17,15 @@ func (f *Findings) text() string {
 	var b strings.Builder
 	if len(f.Stores) > 0 {
 		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-		writeRow(w, "STORE", "USERS", "SESSIONS", "LEASED", "LISTS", "BLOCKS", "EXPIRED", "CLEARED", "POLICIES", "FEED", "SHARDS")
+		writeRow(w, "STORE", "USERS", "SESSIONS", "LEASED", "LISTS", "BLOCKS", "EXPIRED", "CLEARED", "POLICIES", "FEED", "SHARDS", "NAME")
 		for i := range f.Stores {
 			s := &f.Stores[i]
 			r := &s.Report
-			cells := []string{memberLabel(s.Name, s.Of)}
+			cells := []string{s.Of}
 			for _, n := range []int{r.Users, r.Sessions, r.Leased, r.Lists, r.Blocks, r.Expired, r.Cleared, r.Policies, r.Feed, r.Shards} {
 				cells = append(cells, strconv.Itoa(n))
 			}
-			writeRow(w, cells...)
+			writeRow(w, append(cells, s.Name)...)
 		}
 		_ = w.Flush() // into memory
 		b.WriteString("\n")

@@ -152,6 +152,6 @@ func TestANamedMemberAtAdvertisedAddressesJoinsAndIsForgotten(t *testing.T) {
 	far.end(t, syscall.SIGKILL)
 	near.awaitText(t, near.log.String, "a member is gone node=near .* member_name=far")
 	near.awaitText(t, metrics, "\nrollcall_gossip_missing 1")
-	exits(t, 0, `forgotten: far \(`+id, "forget", "far", "--admin", near.admin)
+	exits(t, 0, "forgotten: "+id+` \(far\)`, "forget", "far", "--admin", near.admin)
 	near.awaitText(t, metrics, "\nrollcall_gossip_missing 0")
 }

@@ -122,12 +122,12 @@ func keyLines(r *gateway.ClusterReport) string {
 	return b.String()
 }
 
-// memberLabel is a member in a sentence. Names need not be unique, so it has the id too.
+// memberLabel is a member in a sentence. The id comes first: scripts read it, and names need not be unique.
 func memberLabel(name, id string) string {
 	if name == "" {
 		return plain(id)
 	}
-	return plain(name + " (" + id + ")")
+	return plain(id + " (" + name + ")")
 }
 
 func labelIn(r *gateway.ClusterReport, id string) string { return memberLabel(nameIn(r, id), id) }

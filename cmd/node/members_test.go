@@ -66,13 +66,13 @@ func TestMembersAreATable(t *testing.T) {
 		"n2 suspect 2s - gateway,presence 10.0.0.2:9 http://n2 1 1024 1m two 1.2.0",
 		"n3 leaving 0s - presence 10.0.0.3:9 - 2 1024 0s - -",
 		"n4[2J dead 0s - gateway - - 1 0 - - -",
-		"gossip keys of two (n2): aa encrypts, also accepted: bb",
+		"gossip keys of n2 (two): aa encrypts, also accepted: bb",
 		"gossip keys of n1, n3: not told",
-		"! two (n2) does not answer everybody: it is declared dead unless it does soon",
+		"! n2 (two) does not answer everybody: it is declared dead unless it does soon",
 		"! n3 takes no part for n1, which has not reached its data port 10.0.0.3:9 yet",
 		"! n1 is not ready: 4 of 5",
 		"! the last join of 10.0.0.9:7946 failed: refused",
-		"! to two (n2): 5 messages shed, 0 lost",
+		"! to n2 (two): 5 messages shed, 0 lost",
 	)
 	if strings.Contains(b.String(), "\x1b") {
 		t.Errorf("another node's name reaches the terminal: %q", b.String())
@@ -88,7 +88,7 @@ func TestShardsAreBars(t *testing.T) {
 	var b strings.Builder
 	drawShards(&b, report(), noon)
 	expectLines(t, b.String(),
-		"t/8:orgid:x is in shard 77: owner n3, replicas n1, two (n2)",
+		"t/8:orgid:x is in shard 77: owner n3, replicas n1, n2 (two)",
 		"* n1 alive 2048 50.0 % 1.500 - "+strings.Repeat("█", 30),
 		"n2 suspect 1024 25.0 % 0.750 two "+strings.Repeat("█", 15),
 		"n4[2J dead 0 0.0 % 0.000 -",
