@@ -65,13 +65,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 			return nil, err
 		}
 	}
-	failed := make(chan error, 1)
-	fatal := func(err error) {
-		select {
-		case failed <- err:
-		default: // it ends already
-		}
-	}
+	failed, fatal := firstFailure()
 	c := gateway.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.NotifyHost, Build: Build(), LogRequests: logs.requests.Load,
@@ -99,6 +93,17 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// firstFailure returns a channel that gets the first error given to the function, which never waits.
+func firstFailure() (<-chan error, func(error)) {
+	failed := make(chan error, 1)
+	return failed, func(err error) {
+		select {
+		case failed <- err:
+		default: // it ends already
+		}
+	}
 }
 
 // limits are those that an operator may set.
