@@ -2,8 +2,10 @@
 // fixed names; PICTURE=<file> also writes the README's picture.
 import AxeBuilder from '@axe-core/playwright';
 import type { Page } from '@playwright/test';
-import { stat } from 'node:fs/promises';
-import { connected, expect, test, Window } from './windows';
+import { copyFile, stat } from 'node:fs/promises';
+import { samples } from '../web/src/directory';
+import { Application, HOME } from './application';
+import { connected, expect, test } from './windows';
 
 const MOST_BYTES = 200 * 1024; // of the README's picture
 
@@ -13,121 +15,97 @@ async function accessible(page: Page): Promise<void> {
   expect(found).toEqual([]);
 }
 
-async function settled(page: Page): Promise<void> {
-  await page.evaluate(() => Promise.all(document.getAnimations().filter((a) => a.effect?.getTiming().iterations === 1).map((a) => a.finished)));
+async function shoot(page: Page, name: string): Promise<void> {
+  await page.screenshot({ path: `test-results/${name}.png`, animations: 'disabled' });
 }
 
-async function shoot(page: Page, name: string, fullPage = false): Promise<void> {
-  await settled(page);
-  await page.screenshot({ path: `test-results/${name}.png`, fullPage });
-}
+const note = (text: string) => ({ source: 'note', note: text });
+const at = (locationType: string) => ({ source: 'location', key: 'manual', locationType });
 
-/** An ordinary morning: Bob in a call, Carol away for a moment, Dave out of office. */
-async function morning(open: (login: string) => Promise<Window>): Promise<void> {
-  const [bob, carol, dave] = [await open('bob'), await open('carol'), await open('dave')];
-  await connected(bob, carol, dave);
-  await bob.page.getByLabel('Note').fill('On the line with a customer, please text');
-  await bob.button('Share note').click();
-  await bob.button('Remote').click();
-  await carol.button('Office').click();
-  await dave.button('Out of office').click();
-  await dave.button('Appear offline').click();
-  await carol.button('Be right back').click();
-  await bob.button('Call').click();
-}
+/** An ordinary morning of the first sample contacts. */
+const morning = [
+  [{ availability: 'Available' }, at('office')],
+  [{ availability: 'Busy', activity: 'InACall' }, note('On the line with a customer, please text'), at('remote')],
+  [{ availability: 'Available' }, note('On call this week\nPager first, then chat'), at('remote')],
+  [{ availability: 'DoNotDisturb', activity: 'Presenting' }, at('office')],
+  [{ availability: 'Away' }, note('Lunch, back at one')],
+  [{ availability: 'Available' }, at('office')],
+];
 
-async function seesMorning(alice: Window): Promise<void> {
-  await expect(alice.statusOf('bob')).toHaveText('In a call');
-  await expect(alice.row('bob').locator('.note')).toHaveText('On the line with a customer, please text');
-  await expect(alice.row('bob').locator('.meta')).toContainText('Remote');
-  await expect(alice.row('carol').locator('.meta')).toContainText('Office');
-  await expect(alice.statusOf('carol')).toHaveText('Be right back');
-  await expect(alice.statusOf('dave')).toHaveText('Out of office');
-}
-
-test('light, dark, narrow and lost, each without an accessibility violation', async ({ node, open }) => {
+test('light, dark, on a phone and lost, each without an accessibility violation; the picture of the README', async ({ node, open }) => {
   test.slow();
-  const alice = await open('alice');
+  const alice = await open('alice&contacts=24', { viewport: { width: 1180, height: 812 } });
+  const { page } = alice;
   await connected(alice);
-  await morning(open);
-  await seesMorning(alice);
-  await alice.page.getByLabel('Note').fill('Rehearsing the launch demo, back after lunch');
-  await alice.button('Share note').click();
-  await expect(alice.page.locator('#you-words')).toHaveText('Available');
-  await shoot(alice.page, 'page-light');
-  await accessible(alice.page);
-
-  await alice.page.emulateMedia({ colorScheme: 'dark' });
-  await shoot(alice.page, 'page-dark');
-  await accessible(alice.page);
-
-  await alice.page.emulateMedia({ colorScheme: 'light' });
-  await alice.page.setViewportSize({ width: 360, height: 780 });
-  await shoot(alice.page, 'page-narrow', true);
-  await accessible(alice.page);
-  expect(await alice.page.evaluate(() => document.documentElement.scrollWidth), 'nothing is wider than 360 px').toBe(360);
-
-  await alice.page.setViewportSize({ width: 1180, height: 800 });
-  await node.kill();
-  await expect(alice.page.locator('#stale')).toBeVisible();
-  await alice.button('Busy').click();
-  await expect(alice.page.getByRole('alert')).toBeVisible();
-  await shoot(alice.page, 'page-lost');
-  await accessible(alice.page);
-  await alice.page.emulateMedia({ colorScheme: 'dark' });
-  await accessible(alice.page);
-});
-
-test('the choice of a person', async ({ open }) => {
-  const { page } = await open('');
-  await expect(page.getByRole('link', { name: /Alice Archer/ })).toHaveAttribute('href', '/?as=alice');
-  await shoot(page, 'choose-light');
-  await accessible(page);
-  await page.emulateMedia({ colorScheme: 'dark' });
-  await shoot(page, 'choose-dark');
-  await accessible(page);
-});
-
-test('every glyph', async ({ open }) => {
-  const { page } = await open('');
-  const count = await page.evaluate(async () => {
-    const { look, words } = await import('/assets/presence.js' as string);
-    const { badge, h } = await import('/assets/dom.js' as string);
-    const items = ['Available', 'AvailableIdle', 'Busy', 'BusyIdle', 'DoNotDisturb', 'BeRightBack', 'Away', 'Offline', 'PresenceUnknown', 'Odd']
-      .flatMap((availability) => [{ availability }, { availability, activity: 'OutOfOffice', outOfOffice: {} }]);
-    const tile = (item: unknown) => h('div', { class: 'tile' }, badge(look(item)), words(item));
-    document.querySelector('main')!.replaceChildren(h('div', { class: 'tiles' }, ...items.map(tile)));
-    return new Set(items.map(look).map(({ tone, glyph, hollow = false }) => `${tone} ${glyph} ${hollow}`)).size;
-  });
-  expect(count, 'different looks').toBe(10);
-  await shoot(page, 'glyphs');
-});
-
-test('reduced motion has no motion', async ({ open }) => {
-  const { page, link } = await open('alice', { reducedMotion: 'reduce' });
-  await expect(link).toHaveAttribute('data-phase', 'live');
-  const moving = await page.evaluate(() => [...document.querySelectorAll('*')].filter((element) => {
-    const { animationName, transitionProperty } = getComputedStyle(element);
-    return animationName !== 'none' || transitionProperty !== 'none';
-  }).length);
-  expect(moving).toBe(0);
-});
-
-test('the picture of the README', async ({ open }) => {
-  const alice = await open('alice', { viewport: { width: 1140, height: 806 } });
-  await connected(alice);
-  await morning(open);
-  await seesMorning(alice);
-  await alice.page.getByLabel('Note').fill('Rehearsing the launch demo, back after lunch');
-  await alice.button('Share note').click();
-  await alice.page.getByLabel('for').first().selectOption('2 hours');
+  const application = new Application(node.url);
+  for (const [i, { id }] of samples(morning.length, HOME).entries()) for (const source of morning[i]) await application.publish(id, source);
+  await alice.share('Rehearsing the launch demo, back after lunch');
+  await page.getByLabel('Duration').selectOption('2 hours');
   await alice.button('Do not disturb').click();
-  await expect(alice.page.locator('#latency')).toHaveText(/^Your last change/);
-  await expect(alice.page.locator('#you-until')).toContainText('Set by you until');
-  await alice.page.locator('#people-label').click(); // the focus leaves the controls
-  await settled(alice.page);
-  for (const path of ['test-results/picture.png', process.env.PICTURE].filter((p): p is string => Boolean(p))) {
-    await alice.page.screenshot({ path });
-    expect((await stat(path)).size).toBeLessThan(MOST_BYTES);
+  await expect(alice.counts).toHaveText(['3 available', '2 busy', '1 away', '18 offline']);
+  await expect(page.locator('#changes li').first()).toHaveText(/Do not disturb.*\d m?s$/);
+  await expect(page.locator('.until')).toContainText('Set by you until');
+  await shoot(page, 'page-light');
+  expect((await stat('test-results/page-light.png')).size).toBeLessThan(MOST_BYTES);
+  if (process.env.PICTURE) await copyFile('test-results/page-light.png', process.env.PICTURE);
+  await accessible(page);
+
+  await page.setViewportSize({ width: 360, height: 780 });
+  await expect(alice.row('Diego'), 'colleagues come first').toBeInViewport({ ratio: 1 });
+  await shoot(page, 'phone-light');
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await alice.button('Your status').click();
+  await alice.button('Busy').click();
+  await expect(alice.status).toHaveText('Busy');
+  await shoot(page, 'phone-status');
+  await accessible(page);
+  await alice.button('Close').click();
+  await page.emulateMedia({ reducedMotion: 'reduce' });
+  await alice.row('Chloé').click();
+  await expect(page.getByRole('dialog')).toHaveCSS('animation-name', 'none');
+  await shoot(page, 'phone-person');
+  await accessible(page);
+  await alice.button('Close').click();
+
+  await page.setViewportSize({ width: 1180, height: 812 });
+  await shoot(page, 'page-dark');
+  await node.kill();
+  await expect(page.locator('#stale')).toBeVisible();
+  await shoot(page, 'page-lost');
+  await accessible(page);
+});
+
+test('the choice of a person; long names and notes stay in their places', async ({ node, open }) => {
+  const alice = await open('');
+  const { page } = alice;
+  await expect(page.getByRole('link')).toHaveCount(4);
+  await shoot(page, 'choose');
+  await accessible(page);
+
+  const people = await (await fetch(`${node.url}/assets/people.json`)).json();
+  people[1].name = 'Ana María de la Cruz García y Rodríguez (on leave)';
+  people[2].name = 'عبد الرحمن بن محمد';
+  people[3].name = people[3].title = 'Wolfeschlegelsteinhausenbergerdorff'.repeat(4);
+  await page.route('**/people.json', (route) => route.fulfill({ json: people }));
+  await new Application(node.url).publish(people[1].id, note(`${'W'.repeat(200)}\n1\n2\n3`));
+  await page.getByRole('link', { name: /Alice Archer/ }).click();
+  await connected(alice);
+  await expect(alice.row('Ana').locator('.avatar')).toHaveText('AR');
+  for (const width of [1180, 320]) {
+    await page.setViewportSize({ width, height: 700 });
+    await shoot(page, `long-${width}`);
+    expect(await page.locator('presence-list .row').evaluateAll(misplaced)).toEqual([]);
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
   }
 });
+
+/** The parts of rows that lie over another part, or beyond their row. */
+function misplaced(rows: Element[]): string[] {
+  return rows.flatMap((row) => {
+    const parts = [...row.querySelectorAll('[part]:not(svg)')].filter((part) => part.clientWidth && part.clientHeight);
+    const boxes = parts.map((part) => part.getBoundingClientRect());
+    const { right, bottom } = row.getBoundingClientRect();
+    const over = (a: DOMRect, b: DOMRect) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+    return parts.filter((_, i) => boxes[i].right > right || boxes[i].bottom > bottom || boxes.some((box) => over(box, boxes[i]))).map((part) => part.className);
+  });
+}

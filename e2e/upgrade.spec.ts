@@ -1,6 +1,13 @@
 // Pages that were opened before an upgrade go on with the node that comes after it.
 import { Node } from './node';
-import { connected, expect, test as base } from './windows';
+import type { Locator } from '@playwright/test';
+import { expect, test as base, Window } from './windows';
+
+class FirstRelease extends Window {
+  override row(login: string): Locator {
+    return this.page.locator(`.person[data-login=${login}]`);
+  }
+}
 
 const test = base.extend({
   node: async ({}, use) => {
@@ -11,9 +18,9 @@ const test = base.extend({
 });
 
 test('pages of the first release work with a node of today', async ({ node, open }) => {
-  const alice = await open('alice');
-  const bob = await open('bob');
-  await connected(alice, bob);
+  const alice = new FirstRelease((await open('alice')).page);
+  const bob = new FirstRelease((await open('bob')).page);
+  for (const { status } of [alice, bob]) await expect(status).toHaveText('Available');
   await alice.button('Do not disturb').click();
   await expect(bob.statusOf('alice')).toHaveText('Do not disturb');
 
@@ -23,8 +30,7 @@ test('pages of the first release work with a node of today', async ({ node, open
   await expect(bob.statusOf('alice'), 'what was stored before').toHaveText('Do not disturb');
   await alice.button('Busy').click();
   await expect(bob.statusOf('alice')).toHaveText('Busy');
-  await bob.page.getByLabel('Note').fill('after the upgrade');
-  await bob.button('Share note').click();
+  await bob.share('after the upgrade');
   await expect(alice.row('bob').locator('.note')).toHaveText('after the upgrade');
 
   const carol = await open('carol'); // with today's page

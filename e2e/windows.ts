@@ -21,8 +21,12 @@ export class Window {
     return this.page.locator('#you-words');
   }
 
+  get counts(): Locator {
+    return this.page.locator('presence-list .count:visible');
+  }
+
   row(login: string): Locator {
-    return this.page.locator(`.person[data-login=${login}]`);
+    return this.page.locator('presence-list .row').filter({ has: this.page.locator('.name', { hasText: login }) });
   }
 
   statusOf(login: string): Locator {
@@ -32,12 +36,18 @@ export class Window {
   button(name: string): Locator {
     return this.page.getByRole('button', { name, exact: true });
   }
+
+  async share(note: string): Promise<void> {
+    await this.page.getByLabel('Note').fill(note);
+    await this.button('Share note').click();
+  }
 }
 
 // What a browser prints when the node is away; tests that kill it expect that.
 const lostConnection = /WebSocket connection|ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE/;
 
-type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<void> }) => Promise<Window>;
+/** `beside` makes it another tab of that window's browser. */
+type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<unknown>; beside?: Window }) => Promise<Window>;
 
 export const test = base.extend<{ open: Open; node: Node }>({
   node: async ({}, use) => {
@@ -47,8 +57,8 @@ export const test = base.extend<{ open: Open; node: Node }>({
   },
   open: async ({ browser, node }, use) => {
     const opened: Window[] = [];
-    await use(async (login, { prepare, ...options } = {}) => {
-      const window = await openWindow(browser, options);
+    await use(async (login, { prepare, beside, ...options } = {}) => {
+      const window = beside ? new Window(await beside.page.context().newPage()) : await openWindow(browser, options);
       opened.push(window);
       await prepare?.(window.page);
       await window.page.goto(`${node.url}/${login ? `?as=${login}` : ''}`);
@@ -62,15 +72,15 @@ export const test = base.extend<{ open: Open; node: Node }>({
 });
 
 async function openWindow(browser: Browser, options: BrowserContextOptions): Promise<Window> {
-  const context = await browser.newContext({ viewport: { width: 1180, height: 800 }, ...options });
+  const context = await browser.newContext({ viewport: { width: 1180, height: 800 }, locale: 'en-GB', ...options });
   return new Window(await context.newPage());
 }
 
 /** Both windows are connected and see each other's state: a change from here on is a change, not a snapshot. */
 export async function connected(...windows: Window[]): Promise<void> {
   for (const window of windows) {
-    await expect(window.link).toHaveAttribute('data-phase', 'live');
-    await expect(window.page.locator('.person[data-availability=PresenceUnknown]')).toHaveCount(0);
+    await expect(window.link).toHaveAttribute('data-status', 'connected');
+    await expect(window.counts.last()).toHaveText(/available|busy|away|offline/);
     await expect(window.status).not.toHaveText('Status unknown');
   }
 }

@@ -18,8 +18,9 @@ var files embed.FS
 
 // policy lets the page load its own files, talk to its own node (the socket
 // included) and nothing else. Text reaches the document as text only: without a
-// trusted-types policy no script can turn a string into markup.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// trusted-types policy no script can turn a string into markup. The one image
+// that is data is the icon of the tab, which must change without a connection.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // asset is one file, ready to be sent. etag changes with the content alone, so
@@ -68,6 +69,7 @@ var kinds = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
 	".js":   "text/javascript; charset=utf-8",
+	".json": "application/json",
 	".svg":  "image/svg+xml",
 }
 

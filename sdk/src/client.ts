@@ -17,6 +17,8 @@ export interface ClientOptions extends ApiOptions {
   endpoint?: string;
   /** By default Web in browsers and Desktop in programs. */
   device?: DeviceKind;
+  /** Connects to `server` alone, also when a node that goes away names another: for pages whose content security policy allows no other. */
+  stay?: boolean;
   /** For runtimes without a WebSocket of their own, such as Node 20: that of the package `ws`. */
   WebSocket?: unknown;
 }
@@ -107,7 +109,7 @@ export class Client {
 
   /** The newest presence of a watched user. */
   get(user: string): Presence | undefined {
-    return this.#latest.get(nameOf(user));
+    return this.#latest.get(this.#watchers.has(user) ? user : nameOf(user));
   }
 
   /** Tells what a source says of the user, and resolves when the node has stored it. */
@@ -171,11 +173,11 @@ export class Client {
       }
     }
     if (this.#state.status === 'ended') return;
-    const { server, endpoint, device = 'process' in globalThis ? 'Desktop' : 'Web', present = inPage } = this.#o;
+    const { server, stay, endpoint, device = 'process' in globalThis ? 'Desktop' : 'Web', present = inPage } = this.#o;
     const { id, another, shared } = endpointOf(endpoint, [server].flat()[0]!, this.#tokens.claims);
     if (present) this.#memory.device ??= { source: 'client', availability: 'Available', activity: 'Available' };
     const options = {
-      servers: server, tokens: this.#tokens, endpoint: id, another, device,
+      servers: server, stay, tokens: this.#tokens, endpoint: id, another, device,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
     this.#tabs = new Tabs(shared, (tell) => new Hub(options, this.#memory, tell), (news) => this.#hear(news));

@@ -38,6 +38,7 @@ export interface Memory {
 
 export interface HubOptions {
   servers: string | readonly string[];
+  stay?: boolean;
   tokens: Tokens;
   endpoint: string;
   another?: () => string;
@@ -191,7 +192,7 @@ export class Hub {
       ...options,
       endpoint: name(endpoint),
       another: another && (() => name(another())),
-      servers: new Servers(this.#o.servers),
+      servers: new Servers(this.#o.servers, this.#o.stay),
       idle: () => Math.max(0, Date.now() - this.#memory.usedAt),
       on: {
         state: (state) => {

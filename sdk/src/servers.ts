@@ -13,13 +13,16 @@ export function backoff(tries: number, random = Math.random): number {
 
 export class Servers {
   #all: string[];
+  #stay: boolean;
   #turn = 0;
   #hinted?: string;
   #hint?: { url?: string; delay: number };
   #notBefore = new Map<string, number>();
   #changedAt = -Infinity;
 
-  constructor(servers: string | readonly string[]) {
+  /** With `stay` no hint leads to an address that is not in the list. */
+  constructor(servers: string | readonly string[], stay = false) {
+    this.#stay = stay;
     this.#all = [...new Set([servers].flat().map(address))];
     if (!this.#all.length) throw new PresenceError({ code: 'bad_option', message: 'server names no address' });
   }
@@ -41,6 +44,7 @@ export class Servers {
       // An address that cannot be used is as good as none.
     }
     if (to && this.present.startsWith('https:') && !to.startsWith('https:')) to = undefined;
+    if (to && this.#stay && !this.#all.includes(to)) to = undefined;
     this.#hint = { url: to, delay: Math.min(Math.max(Number(delay) || 0, 0), LONGEST_WAIT) };
   }
 

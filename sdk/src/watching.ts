@@ -18,32 +18,37 @@ export class Watching {
   #told = new Set<string>();
   #whole = true; // the node's list is not known
   #under?: Change;
+  #settled = false; // the lists were the same when they were compared last; `next` is asked after every frame
 
   get wanted(): ReadonlySet<string> {
     return this.#wanted;
   }
 
   want(users: Iterable<string>): void {
+    this.#settled = false;
     for (const user of users) this.#wanted.add(user);
   }
 
   drop(users: Iterable<string>): void {
+    this.#settled = false;
     for (const user of users) this.#wanted.delete(user);
   }
 
   /** The node's list may be another one: after a new session, or an answer that never came. */
   restart(): void {
     this.#whole = true;
+    this.#settled = false;
     this.#under = undefined;
   }
 
   /** The next change to send; undefined while one is on its way, or none is needed. */
   next(): Change | undefined {
-    if (this.#under) return undefined;
+    if (this.#under || this.#settled) return undefined;
     if (this.#whole) this.#told.clear();
     const add = parts([...this.#wanted].filter((user) => !this.#told.has(user)), USERS, CHARACTERS)[0] ?? [];
     const remove = parts([...this.#told].filter((user) => !this.#wanted.has(user)), USERS, CHARACTERS - add.join().length - 3 * add.length)[0] ?? [];
-    if (!this.#whole && !add.length && !remove.length) return undefined;
+    this.#settled = !this.#whole && !add.length && !remove.length;
+    if (this.#settled) return undefined;
     this.#under = { add, remove, replace: this.#whole };
     return this.#under;
   }

@@ -1,18 +1,30 @@
 import type { Client } from '../client.js';
-import type { Presence } from '../protocol.js';
+import { avatar, avatarStyle } from './avatar.js';
 import { PresenceElement } from './base.js';
-import { sign, signStyle } from './sign.js';
-import { words } from './texts.js';
+import { h, part } from './dom.js';
+import { sign } from './sign.js';
+import { unknown, words, type Shown } from './texts.js';
 
-const unknown = { availability: 'PresenceUnknown', activity: 'PresenceUnknown' } as const;
+const style = `:host { display: inline-flex; align-items: center; gap: 0.4em; }${avatarStyle}`;
 
-/** `<presence-badge user="...">`: the sign of somebody's presence; with `text` the words too. */
+/** `<presence-badge user="...">`: the sign of somebody's presence; with `text` the words too, with `name` their initials. */
 export class PresenceBadge extends PresenceElement {
-  static observedAttributes = ['user', 'text'];
+  static observedAttributes = ['user', 'text', 'name'];
+  #presence?: Shown;
+
+  /** What a badge without `user` shows: a state in a legend or a history. */
+  get presence(): Shown | undefined {
+    return this.#presence;
+  }
+
+  set presence(presence: Shown | undefined) {
+    this.#presence = presence;
+    this.refresh();
+  }
 
   protected render(): void {
     const user = this.getAttribute('user');
-    this.#paint((user && this.client?.get(user)) || unknown);
+    this.#paint((user ? this.client?.get(user) : this.#presence) ?? unknown);
   }
 
   protected follow(client: Client): (() => void)[] {
@@ -20,13 +32,11 @@ export class PresenceBadge extends PresenceElement {
     return user ? [client.watch(user, (presence) => this.#paint(presence))] : [];
   }
 
-  #paint(presence: Presence | typeof unknown): void {
+  #paint(presence: Shown): void {
     const said = words(presence, this.texts);
-    const text = this.hasAttribute('text');
-    this.root.innerHTML = `<style>:host { display: inline-flex; align-items: center; gap: 0.4em; }${signStyle}</style>
-      ${text ? `${sign(presence)}<span part="text"></span>` : `<span part="badge" role="img">${sign(presence)}</span>`}`;
-    const place = this.root.querySelector('span')!;
-    if (text) place.textContent = said;
-    else place.ariaLabel = place.title = said;
+    const name = this.getAttribute('name');
+    const picture = name ? h('span', { class: 'face' }, avatar(name), sign(presence)) : sign(presence);
+    if (this.hasAttribute('text')) this.draw(style, picture, h('span', part('text'), said));
+    else this.draw(style, h('span', part('badge', { role: 'img', 'aria-label': said, title: said }), picture));
   }
 }

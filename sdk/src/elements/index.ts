@@ -4,7 +4,9 @@ import { PresencePicker } from './picker.js';
 
 export { use } from './base.js';
 export type { Person } from './people.js';
-export { english, type Texts } from './texts.js';
+export { icon } from './sign.js';
+export { english, noteOf, placeOf, words, type Shown, type Texts } from './texts.js';
+export { lastSeen } from './time.js';
 export { PresenceBadge, PresenceList, PresencePicker };
 
 const elements = { 'presence-badge': PresenceBadge, 'presence-list': PresenceList, 'presence-picker': PresencePicker };

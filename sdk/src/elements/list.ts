@@ -1,24 +1,26 @@
 import type { Client } from '../client.js';
 import { PresenceElement } from './base.js';
-import { People, type Person } from './people.js';
-import { sign, signStyle } from './sign.js';
-import { words } from './texts.js';
+import { h, part, write } from './dom.js';
+import { groups, People, type Person } from './people.js';
+import { Row, rowStyle } from './row.js';
+import { sign } from './sign.js';
+import { unknown, type Shown } from './texts.js';
 
-const SPARE = 6; // rows beyond the visible ones, on both sides
+const SPARE = 4; // rows beyond the visible ones, on both sides
 const SORT_EVERY = 1000; // ms: who is available comes to the top, but rows do not dance
+const AGE_EVERY = 20_000; // ms, for "last seen"
 
-const style = `
+const style = `${rowStyle}
 :host { display: flex; flex-direction: column; block-size: 24rem; font: inherit; color: inherit; }
-input { font: inherit; color: inherit; background: transparent; border: 1px solid var(--presence-border, #767676); border-radius: 4px; padding: 0.4em 0.6em; margin-block-end: 0.5em; }
-.rows { flex: 1; overflow-y: auto; position: relative; outline-offset: -2px; }
-.row { position: absolute; inset-inline: 0; box-sizing: border-box; block-size: var(--presence-row, 3rem); display: flex; align-items: center; gap: 0.6em; padding-inline: 0.6em; cursor: pointer; }
-.row:hover { background: var(--presence-hover, rgb(128 128 128 / 0.12)); }
-.row[aria-selected=true] { outline: 2px solid var(--presence-focus, currentColor); outline-offset: -2px; }
-.who { flex: 1; min-inline-size: 0; }
-.who div, .status { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
-.detail, .status { font-size: 0.85em; }
-.status { max-inline-size: 45%; }
-.none:empty { display: none; }
+.head { display: flex; flex-wrap: wrap; align-items: center; gap: 0.6em 1.2em; padding-block-end: 0.5em; }
+.search { flex: 1 1 12em; min-inline-size: 0; font: inherit; color: inherit; background: transparent; border: 1px solid var(--presence-border, #767676); border-radius: 4px; padding: 0.4em 0.6em; }
+.counts { display: flex; flex-wrap: wrap; gap: 0.2em 1em; font-size: 0.86em; font-variant-numeric: tabular-nums; color: var(--presence-muted, inherit); }
+.count { display: flex; align-items: center; gap: 0.4em; }
+.rows { flex: auto; min-block-size: 0; overflow-y: auto; overflow-anchor: none; position: relative; outline-offset: -2px; container-type: inline-size; }
+.rows[aria-activedescendant] { outline: none; }
+.rows:focus-visible [aria-selected=true] { outline: 2px solid var(--presence-focus, currentColor); outline-offset: -2px; }
+.ruler { visibility: hidden; inset-block-start: -100vh; position: absolute; block-size: var(--presence-row, 4.25rem); }
+.nobody:empty { display: none; }
 `;
 
 /**
@@ -26,21 +28,38 @@ input { font: inherit; color: inherit; background: transparent; border: 1px soli
  * Enter, is an event `choose` whose `detail` is the person.
  */
 export class PresenceList extends PresenceElement {
-  #people = new People([]);
   #given: readonly Person[] = [];
+  #people = new People([]);
   #shown: Person[] = [];
-  #chosen?: Person;
+  #rows = new Map<Person, Row>(); // only what can be seen is in the page; the rest is height
+  #selected?: Person;
+  #loading = true; // the presence of some has not arrived
+  #unsorted = true;
   #sortedAt = 0;
   #timer?: ReturnType<typeof setTimeout>;
   #frame = 0;
-  #search!: HTMLInputElement;
-  #rows!: HTMLElement;
-  #none!: HTMLElement;
-  #height = 0; // of a row
-  #sizes = new ResizeObserver(() => {
-    this.#height = 0;
-    this.#soon();
-  });
+
+  #search = h('input', part('search', { type: 'search', autocomplete: 'off' }));
+  #counts = groups.map((availability) => h('span', part('count', { hidden: '' }), sign({ availability }), h('span')));
+  #ruler = h('div', { class: 'ruler' });
+  #content = h('div');
+  #list = h('div', { part: 'list', class: 'rows', role: 'listbox', tabindex: '0' }, this.#ruler, this.#content);
+  #nobody = h('div', part('nobody', { role: 'status' }));
+  #sizes = new ResizeObserver(() => this.#soon());
+
+  constructor() {
+    super();
+    this.draw(style, h('div', part('head'), this.#search, h('div', part('counts'), ...this.#counts)), this.#nobody, this.#list);
+    this.#search.oninput = () => {
+      this.#list.scrollTop = 0;
+      this.#sortSoon();
+    };
+    this.#search.onkeydown = (event) => this.#searchKey(event);
+    this.#list.onscroll = () => this.#soon();
+    this.#list.onkeydown = (event) => this.#listKey(event);
+    this.#sizes.observe(this.#list);
+    this.#sizes.observe(this.#ruler);
+  }
 
   get people(): readonly Person[] {
     return this.#given;
@@ -48,117 +67,128 @@ export class PresenceList extends PresenceElement {
 
   set people(people: readonly Person[]) {
     this.#given = people;
-    this.#people = new People(people, this.closest<HTMLElement>('[lang]')?.lang || undefined);
+    this.#selected = people.find(({ user }) => user === this.#selected?.user);
     this.refresh();
   }
 
   protected render(): void {
-    const search = this.#search?.value ?? '';
-    this.root.innerHTML = `<style>${style}${signStyle}</style>
-      <input part="search" type="search" autocomplete="off">
-      <div part="list" class="rows" role="listbox" tabindex="0"><div class="height"></div></div>
-      <div part="nobody" class="none" role="status"></div>`;
-    this.#search = this.root.querySelector('input')!;
-    this.#rows = this.root.querySelector('.rows')!;
-    this.#none = this.root.querySelector('.none')!;
-    this.#search.value = search;
     this.#search.placeholder = this.#search.ariaLabel = this.texts.search;
-    this.#rows.ariaLabel = this.texts.people;
-    this.#search.oninput = () => {
-      this.#rows.scrollTop = 0;
-      this.#sort();
-    };
-    this.#rows.onscroll = () => this.#soon();
-    this.#rows.onkeydown = (event) => this.#key(event);
-    this.#rows.onclick = ({ target }) => {
-      const row = (target as Element).closest<HTMLElement>('.row');
-      if (row) this.#choose(this.#shown[Number(row.dataset.at)]!);
-    };
-    this.#sizes.disconnect();
-    this.#sizes.observe(this.#rows);
-    this.#sort();
+    this.#list.ariaLabel = this.texts.people;
+    this.#people = new People(this.#given, this.locale);
+    this.#rows.clear();
+    this.#content.replaceChildren();
+    this.#sortSoon();
   }
 
   protected follow(client: Client): (() => void)[] {
     const watching = client.watch(this.#given.map(({ user }) => user), () => this.#changed());
-    return [watching, () => clearTimeout(this.#timer), () => (this.#timer = undefined), () => this.#sizes.disconnect()];
+    const ageing = setInterval(() => this.#soon(), AGE_EVERY);
+    return [watching, () => clearInterval(ageing)];
   }
 
-  // Rows say at once what has changed; their order follows.
+  #presenceOf({ user }: Person): Shown {
+    return this.client?.get(user) ?? unknown;
+  }
+
+  // Rows in sight say at once what has changed; order and counts follow.
   #changed(): void {
-    this.#soon();
+    if (this.#loading || this.#unsorted) return this.#sortSoon();
+    if (!this.#frame && [...this.#rows.values()].some((row) => row.presence !== this.#presenceOf(row.person))) this.#soon();
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      this.#sortedAt = Date.now();
-      this.#sort();
-    }, Math.max(50, this.#sortedAt + SORT_EVERY - Date.now()));
+      this.#sortSoon();
+    }, this.#sortedAt + SORT_EVERY - performance.now());
   }
 
-  #sort(): void {
-    this.#shown = this.#people.find(this.#search.value, ({ user }) => this.client?.get(user));
-    this.#none.textContent = this.#shown.length || !this.#given.length ? '' : this.texts.nobody;
+  #sortSoon(): void {
+    this.#unsorted = true;
     this.#soon();
   }
 
+  // A hidden tab gets no frames, so it neither sorts nor paints.
   #soon(): void {
     this.#frame ||= requestAnimationFrame(() => {
       this.#frame = 0;
+      this.#sort();
       this.#paint();
     });
   }
 
-  // Only what can be seen is in the page; the rest is height.
+  #sort(): void {
+    if (!this.#unsorted) return;
+    const { found, counts, missing } = this.#people.find(this.#search.value, ({ user }) => this.client?.get(user));
+    this.#shown = found;
+    this.#loading = missing > 0;
+    this.#unsorted = false;
+    this.#sortedAt = performance.now();
+    groups.forEach((group, i) => {
+      const count = this.#counts[i]!;
+      count.toggleAttribute('hidden', !counts[group]);
+      write(count.lastElementChild!, this.texts[`count${group}`].replace('{}', counts[group].toLocaleString(this.locale)));
+    });
+    write(this.#nobody, found.length || !this.#given.length ? '' : this.texts.nobody);
+    this.#content.style.blockSize = `calc(${found.length} * var(--presence-row, 4.25rem))`;
+  }
+
   #paint(): void {
-    const height = this.#rowHeight();
-    const { scrollTop, clientHeight } = this.#rows;
+    const height = this.#rowHeight;
+    const { scrollTop, clientHeight } = this.#list;
     const from = Math.max(0, Math.floor(scrollTop / height) - SPARE);
-    const rows = this.#shown.slice(from, from + Math.ceil(clientHeight / height) + 2 * SPARE);
-    this.#rows.querySelector<HTMLElement>('.height')!.style.blockSize = `${this.#shown.length * height}px`;
-    const there = [...this.#rows.querySelectorAll<HTMLElement>('.row')];
-    there.slice(rows.length).forEach((row) => row.remove());
-    rows.forEach((person, i) => this.#fill(there[i] ?? this.#rows.appendChild(newRow()), person, from + i, height));
-    const active = this.#chosen ? this.#shown.indexOf(this.#chosen) : -1;
-    if (active >= from && active < from + rows.length) this.#rows.setAttribute('aria-activedescendant', `row-${active}`);
-    else this.#rows.removeAttribute('aria-activedescendant');
+    const visible = this.#shown.slice(from, Math.ceil((scrollTop + clientHeight) / height) + SPARE);
+    for (const [person, row] of this.#rows) {
+      if (visible.includes(person)) continue;
+      row.element.remove();
+      this.#rows.delete(person);
+    }
+    visible.forEach((person, i) => {
+      const row = this.#rows.get(person) ?? this.#addRow(person);
+      row.place(from + i, this.#shown.length, height, person === this.#selected);
+      row.show(this.#presenceOf(person), this.texts, this.locale);
+      const there = this.#content.children[i] ?? null; // a screen reader goes by the order in the page
+      if (there !== row.element) this.#content.insertBefore(row.element, there);
+    });
+    const active = this.#selected && this.#rows.get(this.#selected);
+    if (active) this.#list.setAttribute('aria-activedescendant', active.element.id);
+    else this.#list.removeAttribute('aria-activedescendant');
   }
 
-  #fill(row: HTMLElement, person: Person, at: number, height: number): void {
-    const presence = this.client?.get(person.user) ?? { availability: 'PresenceUnknown' as const };
-    const said = words(presence, this.texts);
-    const drawn = sign(presence);
-    row.id = `row-${at}`;
-    row.dataset.at = String(at);
-    row.style.insetBlockStart = `${at * height}px`;
-    row.ariaPosInSet = String(at + 1);
-    row.ariaSetSize = String(this.#shown.length);
-    row.ariaSelected = String(person === this.#chosen);
-    write(row, '.name', person.name);
-    write(row, '.detail', person.detail ?? '');
-    write(row, '.status', said);
-    if (signs.get(row) === drawn) return;
-    signs.set(row, drawn);
-    row.querySelector('.place')!.innerHTML = drawn;
+  #addRow(person: Person): Row {
+    const row = new Row(person);
+    row.element.onclick = () => this.#choose(person);
+    this.#rows.set(person, row);
+    return row;
   }
 
-  #rowHeight(): number {
-    this.#height ||= (this.#rows.querySelector<HTMLElement>('.row') ?? this.#rows.appendChild(newRow())).offsetHeight;
-    return this.#height || 48; // nothing is high while the list is hidden
+  get #rowHeight(): number {
+    return parseFloat(getComputedStyle(this.#ruler).blockSize) || 68; // nothing has a style outside the document
   }
 
-  #key(event: KeyboardEvent): void {
-    const page = Math.max(1, Math.floor(this.#rows.clientHeight / this.#rowHeight()) - 1);
-    const at = this.#chosen ? this.#shown.indexOf(this.#chosen) : -1;
-    const to = { ArrowDown: at + 1, ArrowUp: at - 1, PageDown: at + page, PageUp: at - page, Home: 0, End: Infinity }[event.key];
-    if (event.key === 'Enter' && this.#chosen) this.#choose(this.#chosen);
-    if (to === undefined || !this.#shown.length) return;
+  #searchKey(event: KeyboardEvent): void {
+    if (event.isComposing || (event.key !== 'ArrowDown' && event.key !== 'Enter')) return;
+    this.#sort();
+    const [first] = this.#shown;
+    if (!first) return;
     event.preventDefault();
-    this.#select(Math.min(Math.max(to, 0), this.#shown.length - 1));
+    this.#list.focus();
+    if (event.key === 'Enter') this.#choose(first);
+    else this.#select(0);
+  }
+
+  #listKey(event: KeyboardEvent): void {
+    this.#sort();
+    const page = Math.max(1, Math.floor(this.#list.clientHeight / this.#rowHeight) - 1);
+    const at = this.#selected ? this.#shown.indexOf(this.#selected) : -1;
+    const to = { ArrowDown: at + 1, ArrowUp: at - 1, PageDown: at + page, PageUp: at - page, Home: 0, End: Infinity }[event.key];
+    if (event.key === 'Enter' && at >= 0) this.#choose(this.#shown[at]!);
+    else if (to !== undefined && this.#shown.length) this.#select(Math.min(Math.max(to, 0), this.#shown.length - 1));
+    else return;
+    event.preventDefault();
   }
 
   #select(at: number): void {
-    const height = this.#rowHeight();
-    this.#chosen = this.#shown[at];
-    this.#rows.scrollTop = Math.min(at * height, Math.max(this.#rows.scrollTop, (at + 1) * height - this.#rows.clientHeight));
+    const height = this.#rowHeight;
+    this.#selected = this.#shown[at];
+    this.#list.scrollTop = Math.min(at * height, Math.max(this.#list.scrollTop, (at + 1) * height - this.#list.clientHeight));
     this.#soon();
   }
 
@@ -166,20 +196,4 @@ export class PresenceList extends PresenceElement {
     this.#select(this.#shown.indexOf(person));
     this.dispatchEvent(new CustomEvent<Person>('choose', { detail: person, bubbles: true }));
   }
-}
-
-const signs = new WeakMap<HTMLElement, string>(); // what each row shows: most stay as they are
-
-function write(row: HTMLElement, part: string, text: string): void {
-  const place = row.querySelector(part)!;
-  if (place.textContent !== text) place.textContent = text;
-}
-
-function newRow(): HTMLElement {
-  const row = document.createElement('div');
-  row.className = 'row';
-  row.role = 'option';
-  row.part.add('row');
-  row.innerHTML = '<span class="place"></span><div class="who"><div part="name" class="name"></div><div part="detail" class="detail"></div></div><span part="status" class="status"></span>';
-  return row;
 }

@@ -1,4 +1,4 @@
-// Order and search of a list of people. Pure.
+// Order, search and counts of a list of people. Pure.
 
 import type { Availability, Presence } from '../protocol.js';
 
@@ -8,12 +8,26 @@ export interface Person {
   name: string;
   /** A second line, such as a title or a team. */
   detail?: string;
+  /** A word beside the name, such as "external". */
+  tag?: string;
 }
 
-const order: Availability[] = [
-  'Available', 'AvailableIdle', 'Busy', 'BusyIdle', 'DoNotDisturb', 'BeRightBack', 'Away', 'Offline', 'PresenceUnknown',
-];
-const ranks = new Map(order.map((availability, rank) => [availability, rank]));
+/** What people are counted as. */
+export const groups = ['Available', 'Busy', 'Away', 'Offline', 'PresenceUnknown'] as const;
+type Group = (typeof groups)[number];
+
+// In the order of the list.
+const groupOf: Record<Availability, Group> = {
+  Available: 'Available', AvailableIdle: 'Available', Busy: 'Busy', BusyIdle: 'Busy', DoNotDisturb: 'Busy',
+  BeRightBack: 'Away', Away: 'Away', Offline: 'Offline', PresenceUnknown: 'PresenceUnknown',
+};
+
+interface Result {
+  found: Person[];
+  counts: Record<Group, number>;
+  /** Of so many no presence has arrived. */
+  missing: number;
+}
 
 /** Letters without case and accents, so that "jose" finds José. */
 export function plain(text: string): string {
@@ -21,21 +35,28 @@ export function plain(text: string): string {
 }
 
 export class People {
-  #all: { person: Person; text: string; place: number }[] = [];
+  #all: { person: Person; text: string }[];
 
   constructor(people: readonly Person[], locale?: string) {
     const { compare } = new Intl.Collator(locale, { numeric: true });
-    this.#all = [...people].sort((a, b) => compare(a.name, b.name))
-      .map((person, place) => ({ person, place, text: plain(`${person.name} ${person.detail ?? ''}`) }));
+    this.#all = [...new Set(people)].sort((a, b) => compare(a.name, b.name))
+      .map((person) => ({ person, text: plain([person.name, person.detail, person.tag].join(' ')) }));
   }
 
   /** Who matches every word, the available ones first, then by name. */
-  find(search: string, presenceOf: (person: Person) => Presence | undefined): Person[] {
+  find(search: string, presenceOf: (person: Person) => Presence | undefined): Result {
     const wanted = plain(search).split(/\s+/).filter(Boolean);
-    return this.#all
-      .filter(({ text }) => wanted.every((word) => text.includes(word)))
-      .map((entry) => ({ ...entry, rank: ranks.get(presenceOf(entry.person)?.availability ?? 'PresenceUnknown') ?? order.length }))
-      .sort((a, b) => a.rank - b.rank || a.place - b.place)
-      .map(({ person }) => person);
+    const ranks = new Map(Object.keys(groupOf).map((availability) => [availability, [] as Person[]]));
+    const counts = { Available: 0, Busy: 0, Away: 0, Offline: 0, PresenceUnknown: 0 };
+    let missing = 0;
+    for (const { person, text } of this.#all) {
+      if (!wanted.every((word) => text.includes(word))) continue;
+      const told = presenceOf(person)?.availability;
+      const availability = told && ranks.has(told) ? told : 'PresenceUnknown';
+      ranks.get(availability)!.push(person);
+      counts[groupOf[availability]]++;
+      if (!told) missing++;
+    }
+    return { found: [...ranks.values()].flat(), counts, missing };
   }
 }

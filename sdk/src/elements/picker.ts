@@ -1,94 +1,140 @@
 import type { Client } from '../client.js';
-import type { PresenceError } from '../errors.js';
-import type { Presence, Source } from '../protocol.js';
+import type { Source } from '../protocol.js';
 import { PresenceElement } from './base.js';
-import { sign, signStyle } from './sign.js';
-import { words, type Texts } from './texts.js';
+import { h, part, write } from './dom.js';
+import { durationSelect, NoteField } from './note.js';
+import { sign } from './sign.js';
+import { unknown, words, type Shown, type Texts } from './texts.js';
+import { lasting, moment } from './time.js';
 
 const choices = [
-  ['Available', 'Available'], ['Busy', 'Busy'], ['DoNotDisturb', 'DoNotDisturb'], ['BeRightBack', 'BeRightBack'], ['Away', 'appearAway'], ['Offline', 'appearOffline'],
+  ['', 'automatic'], ['Available', 'Available'], ['Busy', 'Busy'], ['DoNotDisturb', 'DoNotDisturb'], ['BeRightBack', 'BeRightBack'],
+  ['Away', 'appearAway'], ['Offline', 'appearOffline'],
 ] as const satisfies [string, keyof Texts][];
-const durations = [['', 'default'], ['PT30M', 'minutes30'], ['PT1H', 'hour1'], ['PT4H', 'hours4']] as const satisfies [string, keyof Texts][];
+type Choice = (typeof choices)[number][0];
+
+const CHECK_EVERY = 20_000; // ms between two looks at whether a chosen status has run out
 
 const style = `
 :host { display: inline-flex; flex-wrap: wrap; align-items: center; gap: 0.5em; font: inherit; color: inherit; }
-select, input { font: inherit; color: inherit; background: Canvas; border: 1px solid var(--presence-border, #767676); border-radius: 4px; padding: 0.3em 0.5em; }
-.trouble { flex-basis: 100%; color: var(--presence-busy, #c4262e); }
+:host([expanded]) { display: grid; grid-template-columns: minmax(0, 1fr); gap: 1em; }
+select, textarea, button { box-sizing: border-box; font: inherit; color: inherit; background: var(--presence-surface, Canvas); border: 1px solid var(--presence-border, #767676); border-radius: 4px; padding: 0.3em 0.5em; }
+button { cursor: pointer; }
+.note { inline-size: 14em; field-sizing: content; max-block-size: 8lh; resize: none; }
+.group { display: grid; grid-template-columns: minmax(0, 1fr); gap: 0.5em; }
+.group .note { inline-size: 100%; min-block-size: 3lh; }
+.line { display: flex; align-items: center; gap: 0.5em; }
+.line > :first-child { flex: 1; }
+.label, .choice[aria-pressed=true] { font-weight: 600; }
+.hint, .until { font-size: 0.86em; color: var(--presence-muted, inherit); }
+.choices { display: grid; grid-template-columns: 1fr 1fr; gap: 0.4em; }
+.choice { display: flex; align-items: center; gap: 0.55em; text-align: start; }
+.choice:first-child { grid-column: span 2; justify-content: center; }
+.choice[aria-pressed=true] { border-color: var(--presence-focus, currentColor); }
+.trouble { flex-basis: 100%; }
+.trouble, [aria-invalid=true] + .line .hint { color: var(--presence-busy, light-dark(#c4262e, #f4707f)); }
 .trouble:empty { display: none; }
 `;
 
-/** `<presence-picker>`: the user's own status, for how long it holds, and a note. */
+/** `<presence-picker>`: the user's own status, for how long it holds, and a note. It is one line, or with `expanded` a panel. */
 export class PresencePicker extends PresenceElement {
-  #me = '';
+  static observedAttributes = ['expanded'];
+  #own: Shown = unknown;
+  #reads = 0;
+  #sign = h('span');
+  #until = h('div', part('until'));
+  #trouble = h('div', part('trouble', { role: 'alert' }));
+  #status!: HTMLSelectElement;
+  #buttons: HTMLButtonElement[] = [];
+  #duration!: HTMLSelectElement;
+  #note!: NoteField;
 
   protected render(): void {
     const { texts } = this;
-    this.root.innerHTML = `<style>${style}${signStyle}</style><span class="place"></span>
-      <select part="status" name="status"><option value=""></option></select>
-      <select part="duration" name="duration"></select>
-      <input part="note" name="note" maxlength="280" autocomplete="off">
-      <div part="trouble" class="trouble" role="alert"></div>`;
-    choices.forEach(([value, text]) => this.#select('status').add(new Option(texts[text], value)));
-    durations.forEach(([value, text]) => this.#select('duration').add(new Option(texts[text], value)));
-    for (const name of ['status', 'duration', 'note'] as const) this.#control(name).ariaLabel = texts[name];
-    this.#note.placeholder = texts.note;
-    this.#select('status').onchange = this.#select('duration').onchange = () => this.#publish(this.#status());
-    this.#note.onchange = () => this.#publish(this.#note.value.trim() ? { source: 'note', note: this.#note.value.trim() } : { source: 'note', clear: true });
-    this.#paint({ availability: 'PresenceUnknown' });
+    const expanded = this.hasAttribute('expanded');
+    this.#status = h('select', part('status', { 'aria-label': texts.status }), ...choices.map(([value, text]) => new Option(texts[text], value)));
+    this.#duration = durationSelect(texts.duration, texts.default, texts);
+    this.#status.onchange = () => this.#choose(this.#status.value as Choice);
+    this.#duration.onchange = () => this.#status.value && this.#choose(this.#status.value as Choice);
+    this.#note = new NoteField(texts, expanded, (source) => this.#publish(source));
+    this.draw(style, ...(expanded ? [this.#panel()] : [this.#sign, this.#status, this.#duration]), this.#note.element, this.#trouble);
+    this.#paint(unknown);
+    this.#paintOwn(unknown);
+  }
+
+  #panel(): HTMLElement {
+    const { texts } = this;
+    this.#buttons = choices.map(([value, text]) => {
+      const button = h('button', part('choice', { value }), value && sign({ availability: value }), texts[text]);
+      button.onclick = () => this.#choose(value);
+      return button;
+    });
+    return h('div', part('group', { role: 'group', 'aria-label': texts.status }),
+      h('div', { class: 'line' }, h('span', part('label'), texts.status), this.#duration),
+      h('div', { class: 'choices' }, ...this.#buttons),
+      this.#until);
   }
 
   protected follow(client: Client): (() => void)[] {
-    let stop = () => {};
+    let stop: (() => void) | undefined;
+    let connected = false;
     const meet = () => {
-      const { user } = client.state;
-      if (!user || user === this.#me) return;
-      this.#me = user;
-      stop();
-      stop = client.watch(user, (presence) => {
+      const { user, status } = client.state;
+      if (stop && !connected && status === 'connected') void this.#readOwn();
+      connected = status === 'connected';
+      if (!user) return;
+      stop ??= client.watch(user, (presence) => {
         this.#paint(presence);
-        void this.#readOwn(client);
+        void this.#readOwn();
       });
     };
-    this.#me = '';
     meet();
-    return [client.on('state', meet), () => stop()];
+    // The end of a chosen status is not told where the automatic one is the same.
+    const check = setInterval(() => Date.parse(this.#own.forced?.until ?? '') < Date.now() && this.#readOwn(), CHECK_EVERY);
+    return [client.on('state', meet), () => stop?.(), () => clearInterval(check), () => this.#reads++];
   }
 
   // Whether the status was chosen, or follows from devices and calendar, is told to its owner on request alone.
-  async #readOwn(client: Client): Promise<void> {
-    const [own] = await client.api.read([this.#me]).catch(() => []);
-    if (own && own.version >= (client.get(this.#me)?.version ?? '')) this.#paint(own, true);
+  async #readOwn(): Promise<void> {
+    const { client } = this;
+    if (!client?.state.user) return;
+    const read = ++this.#reads;
+    const [own] = await client.api.read([client.state.user]).catch(() => []);
+    if (read === this.#reads) this.#paintOwn(own ?? this.#own);
   }
 
-  #paint(presence: Pick<Presence, 'availability'> & Partial<Presence>, own = false): void {
-    this.root.querySelector('.place')!.innerHTML = sign(presence);
-    const status = this.#select('status');
-    status.options[0]!.text = `${this.texts.automatic} (${words(presence, this.texts)})`;
-    if (own) status.value = presence.forced ? presence.availability : '';
-    if (own && this.root.activeElement !== this.#note) this.#note.value = presence.note?.content ?? '';
+  #paint(presence: Shown): void {
+    this.#sign.replaceChildren(sign(presence));
+    this.#status.options[0]!.text = `${this.texts.automatic} (${words(presence, this.texts)})`;
+    this.#note.show(presence.note?.content ?? '');
   }
 
-  #status(): Source {
-    const availability = this.#select('status').value as (typeof choices)[number][0] | '';
-    const duration = this.#select('duration').value;
-    return availability ? { source: 'preferred', availability, ...(duration && { duration }) } : { source: 'preferred', clear: true };
+  #paintOwn(own: Shown): void {
+    const { texts } = this;
+    const chosen = own.forced ? own.availability : '';
+    this.#own = own;
+    this.#status.value = chosen;
+    for (const button of this.#buttons) button.ariaPressed = String(button.part.toggle('chosen', own !== unknown && button.value === chosen));
+    const until = (text: string, time?: string) => time && text.replace('{}', moment(time, Date.now(), this.locale));
+    const status = own.forced ? until(texts.setUntil, own.forced.until) ?? texts.set : texts.derived;
+    write(this.#until, [status, until(texts.noteUntil, own.note?.expiry)].filter(Boolean).join(' · '));
   }
 
-  #publish(source: Source): void {
-    const trouble = this.root.querySelector('.trouble')!;
-    trouble.textContent = '';
-    this.client?.publish(source).catch((err: PresenceError) => (trouble.textContent = err.message));
+  #choose(availability: Choice): void {
+    this.#status.value = availability;
+    this.#reads++; // an answer that is on its way tells of the choice before
+    void this.#publish(availability ? { source: 'preferred', availability, ...lasting(this.#duration.value, Date.now()) } : { source: 'preferred', clear: true });
   }
 
-  #control(name: string): HTMLElement {
-    return this.root.querySelector(`[name=${name}]`)!;
-  }
-
-  #select(name: string): HTMLSelectElement {
-    return this.#control(name) as HTMLSelectElement;
-  }
-
-  get #note(): HTMLInputElement {
-    return this.#control('note') as HTMLInputElement;
+  async #publish(source: Source): Promise<boolean> {
+    write(this.#trouble, '');
+    try {
+      return !!(await this.client?.publish(source));
+    } catch (err) {
+      write(this.#trouble, (err as Error).message);
+      return false;
+    } finally {
+      void this.#readOwn(); // no batch comes of a choice that others cannot see
+    }
   }
 }

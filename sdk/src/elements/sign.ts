@@ -1,6 +1,7 @@
 // The sign of a presence: a colour and a shape, so that it can be told without the colour.
 
 import type { Availability, Presence } from '../protocol.js';
+import { svg } from './dom.js';
 
 type Tone = 'available' | 'busy' | 'away' | 'offline' | 'out';
 interface Look {
@@ -33,22 +34,29 @@ function lookOf({ availability, outOfOffice }: Pick<Presence, 'availability' | '
 }
 
 /** The sign as SVG; it says nothing to a screen reader, the words beside it do. */
-export function sign(presence: Pick<Presence, 'availability' | 'outOfOffice'>): string {
+export function sign(presence: Pick<Presence, 'availability' | 'outOfOffice'>): SVGElement {
   const { tone, path, hollow } = lookOf(presence);
-  return `<svg part="sign ${tone}" class="sign ${tone}${hollow ? ' hollow' : ''}" viewBox="0 0 16 16" aria-hidden="true"><circle cx="8" cy="8" r="7"/><path d="${path}"/></svg>`;
+  return svg('svg', { part: `sign ${tone}`, class: `sign ${tone}${hollow ? ' hollow' : ''}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' },
+    svg('circle', { cx: '8', cy: '8', r: '7' }), svg('path', { d: path }));
+}
+
+/** The sign as a `data:` address, for the icon of a tab. */
+export function icon(presence: Pick<Presence, 'availability' | 'outOfOffice'>): string {
+  const style = `<style>${signStyle}:root { --presence-size: 100%; color-scheme: light dark; }</style>`;
+  return `data:image/svg+xml,${encodeURIComponent(new XMLSerializer().serializeToString(sign(presence)).replace('>', `>${style}`))}`;
 }
 
 export const signStyle = `
 .sign { inline-size: var(--presence-size, 0.8em); block-size: var(--presence-size, 0.8em); flex: none; vertical-align: -0.06em; stroke-width: 1.8; stroke-linecap: round; stroke-linejoin: round; }
 .sign circle { fill: currentColor; stroke: currentColor; }
-.sign path { fill: none; stroke: var(--presence-mark, #fff); }
+.sign path { fill: none; stroke: var(--presence-mark, light-dark(#fff, #16161d)); }
 .sign.hollow circle { fill: none; }
 .sign.hollow path { stroke: currentColor; }
-.available { color: var(--presence-available, #0b7a0b); }
-.busy { color: var(--presence-busy, #c4262e); }
-.away { color: var(--presence-away, #a66300); }
-.offline { color: var(--presence-offline, #616161); }
-.out { color: var(--presence-out, #a3278f); }
+.available { color: var(--presence-available, light-dark(#0b7a0b, #5cc64d)); }
+.busy { color: var(--presence-busy, light-dark(#c4262e, #f4707f)); }
+.away { color: var(--presence-away, light-dark(#a66300, #f0b429)); }
+.offline { color: var(--presence-offline, light-dark(#616161, #9899ab)); }
+.out { color: var(--presence-out, light-dark(#a3278f, #dd86d1)); }
 @media (forced-colors: active) {
   .sign { color: CanvasText; }
   .sign path { stroke: Canvas; }

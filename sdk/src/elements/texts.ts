@@ -1,6 +1,7 @@
-// What the elements say. An app replaces any of it: use(client, { texts: { Busy: 'Beschäftigt' } }).
+// What the elements say. An app replaces any of it: use(client, { texts: { Busy: 'Beschäftigt' } }). {} stands for a
+// number or a time.
 
-import type { Activity, Availability, Presence } from '../protocol.js';
+import type { Activity, Presence } from '../protocol.js';
 
 export const english = {
   Available: 'Available',
@@ -19,6 +20,17 @@ export const english = {
   Focusing: 'Focusing',
   UrgentInterruptionsOnly: 'Urgent interruptions only',
   OutOfOffice: 'Out of office',
+  idle: 'idle',
+  Office: 'Office',
+  Remote: 'Remote',
+  TimeOff: 'Time off',
+  lastSeen: 'Last seen {}',
+  justNow: 'just now',
+  countAvailable: '{} available',
+  countBusy: '{} busy',
+  countAway: '{} away',
+  countOffline: '{} offline',
+  countPresenceUnknown: '{} unknown',
   search: 'Search',
   people: 'People',
   nobody: 'Nobody found',
@@ -28,13 +40,32 @@ export const english = {
   appearOffline: 'Appear offline',
   duration: 'Duration',
   default: 'Until it ends by itself',
+  minutes15: '15 minutes',
   minutes30: '30 minutes',
   hour1: '1 hour',
+  hours2: '2 hours',
   hours4: '4 hours',
+  today: 'Today',
+  week: 'This week',
+  derived: 'From your devices, calls and calendar',
+  set: 'Set by you',
+  setUntil: 'Set by you until {}',
   note: 'Note',
+  notePrompt: 'What should others know?',
+  noteUntil: 'note until {}',
+  keep: 'Keep for',
+  untilCleared: 'Until I clear it',
+  left: '{} left',
+  clear: 'Clear',
+  share: 'Share note',
 };
 
 export type Texts = typeof english;
+
+/** As much of a presence as it takes to show it. */
+export type Shown = Pick<Presence, 'availability'> & Partial<Presence>;
+export const unknown: Shown = { availability: 'PresenceUnknown' };
+
 type Doing = Activity & keyof Texts;
 
 // Of an activity that is more than its availability says.
@@ -43,9 +74,19 @@ const details = new Set<Activity>([
 ]);
 
 /** What somebody is doing, in a few words. */
-export function words({ availability, activity, outOfOffice }: Presence | { availability: Availability; activity?: Activity; outOfOffice?: object }, texts: Texts): string {
+export function words({ availability, activity, outOfOffice }: Shown, texts: Texts = english): string {
   const detail = activity && details.has(activity) ? texts[activity as Doing] : undefined;
-  const base = detail ?? texts[availability] ?? texts.PresenceUnknown;
+  const base = detail && availability === 'BusyIdle' ? `${detail}, ${texts.idle}` : detail ?? texts[availability] ?? texts.PresenceUnknown;
   if (!outOfOffice || activity === 'OutOfOffice') return base;
   return availability === 'Offline' ? texts.OutOfOffice : `${base}, ${texts.OutOfOffice.toLocaleLowerCase()}`;
+}
+
+/** Somebody's note, or else their out-of-office reply; empty without both. */
+export function noteOf({ note, outOfOffice }: Shown): string {
+  return note?.content ?? outOfOffice?.message ?? '';
+}
+
+/** Where somebody works, in a word; empty where they do not say. */
+export function placeOf({ location }: Shown, texts: Texts = english): string {
+  return location && location.type !== 'Unspecified' ? texts[location.type] ?? '' : '';
 }
