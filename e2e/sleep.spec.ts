@@ -3,7 +3,7 @@ import { Application } from './application';
 import { connected, expect, test } from './windows';
 
 test('a frozen or closed page is gone for others, who see since when', async ({ node, open }) => {
-  await new Application(node.url).setPolicy({ grace: 'PT1S' });
+  await new Application(node.url).setPolicy({ grace: 'PT5S' });
   const [alice, bob] = await Promise.all([open('alice', { prepare: (page) => page.clock.install() }), open('bob')]);
   await connected(alice, bob);
   await expect(alice.statusOf('bob')).toHaveText('Available');

@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { chromium } from '../chromium';
 
-const PATIENCE = 180_000; // ms for an answer
+const PATIENCE = 90_000; // ms for an answer
 const MIB = 2 ** 20;
 
 interface Answer {

@@ -22,8 +22,8 @@ const countList: Count = () => {
 const countRows: Count = () => ({ shown: document.querySelectorAll('b[class]').length, busy: document.querySelectorAll('.Busy').length });
 
 const countPersons: Count = () => {
-  const labels = [...document.querySelectorAll('mgt-person')].flatMap((person) => person.shadowRoot?.querySelector('.presence-wrapper')?.ariaLabel ?? []);
-  return { shown: labels.length, busy: labels.filter((label) => !/^(Available|Away)$/.test(label)).length };
+  const badges = [...document.querySelectorAll('mgt-person')].flatMap((person) => person.shadowRoot?.querySelector('.presence-wrapper') ?? []);
+  return { shown: badges.length, busy: badges.filter(({ ariaLabel }) => ariaLabel !== 'Available' && ariaLabel !== 'Away').length };
 };
 
 interface Subject {
@@ -114,7 +114,6 @@ async function frames({ browser, crowd }: Trial): Promise<string> {
   return `${quantile(times, 0.5).toFixed(0)} / ${quantile(times, 0.99).toFixed(0)} ms`;
 }
 
-// Each opening with 5,000 contacts leaves 6 of a user's 20 endpoints taken for a minute, so there are no more of them.
 async function speed(trial: Trial): Promise<void> {
   const times: number[] = [];
   while (times.length < OPENINGS) times.push(await open(trial));

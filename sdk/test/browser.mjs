@@ -10,11 +10,11 @@ const home = new URL('..', import.meta.url).pathname;
 const types = { '.js': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
 const flags = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 
-/** Serves the package's folder and `pages`, by path; starts a node for their origin, and a browser. */
-export async function site(pages = {}) {
+/** Serves a folder and `pages`, by path; starts a node for their origin, and a browser. */
+export async function site(pages = {}, folder = home) {
   const server = createServer(async ({ url }, answer) => {
     const { pathname } = new URL(url, 'http://site');
-    const body = pages[pathname] ?? (await readFile(path.join(home, path.normalize(pathname))).catch(() => undefined));
+    const body = pages[pathname] ?? (await readFile(path.join(folder, path.normalize(pathname))).catch(() => undefined));
     answer.writeHead(body === undefined ? 404 : 200, { 'Content-Type': `${types[path.extname(pathname)] ?? 'text/html'}; charset=utf-8` }).end(body);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');

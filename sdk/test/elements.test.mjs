@@ -5,9 +5,10 @@ import { after, before, test } from 'node:test';
 import { openPage, site } from './browser.mjs';
 
 // The client is a stand-in whose people the test sets.
-const page = `<!doctype html><html lang="en"><title>elements</title><link rel="icon" href="data:,"><main><h1>People</h1>
+const page = `<!doctype html><html lang="en"><title>elements</title><meta name="color-scheme" content="light dark"><style>html { background: Canvas }</style><link rel="icon" href="data:,"><main><h1>People</h1>
 <presence-badge user="p1"></presence-badge> <presence-badge user="p2" text></presence-badge>
 <presence-picker></presence-picker> <presence-list></presence-list></main>
+<script>document.querySelector('presence-list').people = [{ user: 'p0', name: 'Set early' }];</script>
 <script type="module">
   import { use } from '/dist/elements.js';
   const known = new Map();
@@ -52,7 +53,7 @@ const people = (tab, count) => tab.evaluate((n) => {
   list.people = Array.from({ length: n }, (_, i) => ({ user: `p${i}`, name: `Person ${i}`, detail: i % 2 ? 'Sales' : 'Büro' }));
   show(list.people.map(({ user }, i) => [user, i % 50 ? 'Offline' : 'Available']));
 }, count);
-const names = (tab) => tab.evaluate(() => [...list.shadowRoot.querySelectorAll('.row')].sort((a, b) => a.dataset.at - b.dataset.at).map((row) => row.querySelector('[part=name]').textContent));
+const names = (tab) => tab.evaluate(() => [...list.shadowRoot.querySelectorAll('.row')].map((row) => row.querySelector('[part=name]').textContent));
 
 test('they are accessible: axe finds nothing, in light and dark, and forced colours keep the signs', async () => {
   const axe = await readFile(new URL('../node_modules/axe-core/axe.min.js', import.meta.url), 'utf8');
@@ -61,8 +62,11 @@ test('they are accessible: axe finds nothing, in light and dark, and forced colo
   await tab.evaluate(() => show([['me', 'Busy'], ['p1', 'Busy', 'InACall'], ['p2', 'Away']]));
   await tab.locator('presence-list .row').first().waitFor();
   await tab.addScriptTag({ content: axe });
-  const { violations } = await tab.evaluate(() => axe.run());
-  assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), []);
+  for (const colorScheme of ['light', 'dark']) {
+    await tab.emulateMedia({ colorScheme });
+    const { violations } = await tab.evaluate(() => axe.run());
+    assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), []);
+  }
   await tab.getByRole('img', { name: 'In a call' }).waitFor();
   await tab.emulateMedia({ forcedColors: 'active' });
   const colours = await tab.evaluate(() => [...document.querySelectorAll('presence-badge')].map((badge) => getComputedStyle(badge.shadowRoot.querySelector('svg')).color));
@@ -127,15 +131,33 @@ test('texts, colours and direction are those of the page', async () => {
   await badge.getByText('مشغول').waitFor();
   await tab.getByRole('searchbox', { name: 'بحث' }).waitFor();
   assert.equal(await badge.locator('svg').evaluate((sign) => getComputedStyle(sign).color), 'rgb(1, 2, 3)');
-  const [sign, name] = await Promise.all(['.place', '[part=name]'].map((part) => tab.locator('presence-list .row').first().locator(part).boundingBox()));
+  const [sign, name] = await Promise.all(['.sign', '[part=name]'].map((part) => tab.locator('presence-list .row').first().locator(part).boundingBox()));
   assert.ok(sign.x > name.x, 'from right to left the sign is on the right');
   await tab.context().close();
 });
 
-test('text of people stays text', async () => {
+test('people may be set before the list is defined, and their text stays text', async () => {
   const tab = await open();
+  await tab.getByText('Set early').waitFor();
   await tab.evaluate(() => (list.people = [{ user: 'p0', name: '<img src=x onerror=alert(1)>', detail: '<b>x</b>' }]));
   await tab.getByText('<img src=x onerror=alert(1)>').waitFor();
   assert.equal(await tab.evaluate(() => list.shadowRoot.querySelector('img, b')), null);
+  await tab.context().close();
+});
+
+test('last seen is said of those who are not there; a day ends at local midnight, a week with Sunday', async () => {
+  const tab = await open({ timezoneId: 'Europe/Berlin' });
+  const said = await tab.evaluate(async () => {
+    const { lastSeen } = await import('/dist/elements.js');
+    return [['Offline', -5], ['AvailableIdle', 59], ['Away', 60], ['Offline', 3000], ['Busy', 90], ['Available', 90]]
+      .map(([availability, minutes]) => lastSeen({ availability, lastActive: new Date(0).toISOString() }, minutes * 60_000, undefined, 'en-US'));
+  });
+  assert.deepEqual(said, ['Last seen just now', 'Last seen 59 min. ago', 'Last seen 1 hr. ago', 'Last seen 2 days ago', '', '']);
+  await tab.clock.setFixedTime('2026-03-28T22:00:00+01:00'); // the Saturday before a Sunday of 23 hours
+  for (const duration of ['Today', 'This week']) {
+    await tab.getByLabel('Duration').selectOption(duration);
+    await tab.getByRole('combobox', { name: 'Status' }).selectOption('Busy');
+  }
+  assert.deepEqual(await tab.evaluate(() => published.map(({ duration }) => duration)), [`PT${2 * 3600}S`, `PT${25 * 3600}S`]);
   await tab.context().close();
 });

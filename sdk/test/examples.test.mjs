@@ -1,9 +1,8 @@
 // Each example does what it says, against a running node.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, before, test } from 'node:test';
-import { build } from 'esbuild';
 import { Api } from '../dist/index.js';
 import { openPage, site } from './browser.mjs';
 import { ids, until } from './node.mjs';
@@ -12,17 +11,14 @@ const path = (name) => new URL(name, import.meta.url).pathname;
 let at;
 let bob;
 before(async () => {
-  const { outputFiles } = await build({
-    entryPoints: [path('../examples/react/app.jsx')], bundle: true, write: false, format: 'esm', jsx: 'automatic',
-    define: { 'process.env.NODE_ENV': '"production"' },
-  });
-  at = await site({ '/examples/react/app.js': outputFiles[0].text });
+  execFileSync(path('../../examples/build'), { stdio: 'pipe' });
+  at = await site({}, path('../../examples/dist'));
   bob = new Api({ server: at.node.url, token: () => at.node.token('--user', 'bob') });
 });
 after(() => at?.close());
 
 const say = (activity) => bob.publish({ source: 'app', key: 'tests', availability: 'Busy', activity });
-const open = (name) => openPage(at.browser, `${at.origin}/examples/${name}/index.html?node=${at.node.url}`);
+const open = (name) => openPage(at.browser, `${at.origin}/${name}/index.html?node=${at.node.url}`);
 
 test('the page shows colleagues by their badges, and its user picks a status', async () => {
   const page = await open('page');
@@ -52,7 +48,7 @@ test('the React app follows', async () => {
 
 test('the status light prints a line for each change', async () => {
   const env = { ...process.env, ROLLCALL_TOKEN: await at.node.token('--user', 'alice') };
-  const light = spawn(process.execPath, ['--experimental-websocket', path('../examples/light/light.mjs'), at.node.url, ids.bob], { env });
+  const light = spawn(process.execPath, ['--experimental-websocket', path('../../examples/dist/light.mjs'), at.node.url, ids.bob], { env });
   let text = '';
   light.stdout.on('data', (more) => (text += more));
   const ended = once(light, 'exit');

@@ -190,6 +190,36 @@ test('goes where and when a node that goes away says, but never from https to ht
   assert.equal(await leave({ url: 'http://three.test' }, 100), 'wss://two.test/v1/stream'.replace('two', 'one'));
 });
 
+test('with stay it comes back to its own address when a node that goes away says', async () => {
+  const { script } = await scripted({ stay: true });
+  script.socket.say({ type: 'notice', code: 'going_away', afterMs: 0, url: 'https://two.test', delayMs: 1800 });
+  script.socket.end(4503);
+  await pass(1700);
+  assert.equal(script.urls.length, 1);
+  await pass(100);
+  assert.deepEqual(script.urls, ['wss://one.test/v1/stream', 'wss://one.test/v1/stream']);
+});
+
+test('waits a random part of 1, 2, 4 .. 30 s between attempts', async () => {
+  const { client, script } = await scripted();
+  const waits = [];
+  client.on('state', ({ retryAt }) => retryAt && waits.push(retryAt - Date.now()));
+  script.up = false;
+  script.socket.end(1006);
+  await pass(31_000);
+  assert.deepEqual(waits, [500, 1000, 2000, 4000, 8000, 15_000, 15_000]);
+});
+
+test('ignores frames, fields and users that it does not know', async () => {
+  const { client, script } = await scripted();
+  const seen = [];
+  client.watch(ids.bob, ({ user }) => seen.push(user));
+  await settle();
+  script.socket.say({ type: 'fromTheFuture', seq: 1 });
+  script.socket.say({ type: 'batch', seq: 1, items: [item(ids.carol, 3), { ...item(ids.bob, 10), mood: 'curious' }] });
+  assert.deepEqual(seen, [ids.bob]);
+});
+
 test('tries the next address of a cluster when one does not answer', async () => {
   const script = new Script();
   script.up = false;

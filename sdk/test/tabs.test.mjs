@@ -108,3 +108,24 @@ test('a worker connects by itself', async () => {
   assert.equal(said, 'InACall');
   await context.close();
 });
+
+test('input is told to the node at once, then twice a minute at most, and nothing without input', async () => {
+  const context = await at.browser.newContext();
+  await context.clock.install({ time: Date.now() - 600_000 });
+  await context.clock.pauseAt(Date.now());
+  const tab = await open(context, 'carol');
+  await connected(tab);
+  await tab.evaluate(() => {
+    window.reports = 0;
+    // From here on the test is the node: a real one cannot keep up with this clock.
+    WebSocket.prototype.send = function (text) {
+      if (JSON.parse(text).active) reports++;
+      queueMicrotask(() => this.onmessage({ data: '{"type":"pong"}' }));
+    };
+  });
+  for (const key of 'abc') await tab.keyboard.press(key);
+  assert.equal(await tab.evaluate(() => reports), 1);
+  await context.clock.runFor(100_000);
+  assert.equal(await tab.evaluate(() => reports), 2);
+  await context.close();
+});

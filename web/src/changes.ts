@@ -80,7 +80,7 @@ class Log {
 }
 
 export function showChanges(client: Client, me: Contact, contacts: Contact[]): void {
-  const log = new Log(me, contacts.length <= FEW && matchMedia('(min-height: 40rem)').matches);
+  const log = new Log(me, contacts.length <= FEW && matchMedia('(width >= 52rem) and (height >= 40rem)').matches);
   const known = new Map<string, { contact: Contact; presence?: Presence }>([me, ...contacts].map((contact) => [contact.user, { contact }]));
   client.on('presence', (presence) => {
     const last = known.get(presence.user);

@@ -19,7 +19,7 @@ export function showPeople(client: Client, contacts: Contact[]): void {
     const typing = (event.composedPath()[0] as Element).matches('input, textarea, select');
     if (event.key !== '/' || typing || event.ctrlKey || event.metaKey) return;
     event.preventDefault();
-    list.blur();
+    list.blur(); // a focus that is inside would stay where it is
     list.focus();
   });
 }

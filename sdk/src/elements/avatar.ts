@@ -16,7 +16,7 @@ export function avatar(name: string): HTMLElement {
 
 export const avatarStyle = `
 .face { --size: var(--presence-avatar, 2.5rem); position: relative; display: block; flex: none; inline-size: var(--size); block-size: var(--size); }
-.avatar { display: grid; place-items: center; block-size: 100%; border-radius: 50%; font-size: calc(var(--size) * 0.36); font-weight: 600; user-select: none;
+.avatar { display: grid; place-items: center; block-size: 100%; border-radius: 50%; font-size: calc(var(--size) * 0.34); font-weight: 600; user-select: none;
   background: light-dark(oklch(0.92 0.05 var(--hue)), oklch(0.37 0.06 var(--hue))); color: light-dark(oklch(0.38 0.1 var(--hue)), oklch(0.93 0.04 var(--hue))); }
-.face .sign { font-size: calc(var(--size) * 0.45); position: absolute; inset-block-end: -3px; inset-inline-end: -3px; padding: 2px; border-radius: 50%; background: var(--presence-surface, Canvas); }
+.face .sign { font-size: calc(var(--size) * 0.25 + 7.5px); position: absolute; inset-block-end: -3px; inset-inline-end: -3px; padding: 2px; border-radius: 50%; background: var(--presence-surface, Canvas); }
 `;

@@ -17,6 +17,7 @@ export const rowStyle = `${avatarStyle}
 .what { grid-area: what; }
 .when { grid-area: when; display: grid; justify-items: end; align-content: start; }
 .name, .detail, .status, .note, .seen { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; inline-size: fit-content; max-inline-size: 100%; unicode-bidi: plaintext; }
+.note { white-space: pre-line; overflow-wrap: anywhere; display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-clamp: 1; inline-size: auto; }
 .name { font-weight: 600; }
 .status { font-size: 0.93em; }
 .detail, .note, .when, .tag { font-size: 0.86em; color: var(--presence-muted, inherit); }
@@ -25,7 +26,7 @@ export const rowStyle = `${avatarStyle}
 @container (min-width: 36rem) {
   .row { grid-template: 'face who what when' / auto minmax(0, 4fr) minmax(0, 5fr) 9.5em; align-items: center; }
   .who { display: block; }
-  .note { white-space: pre-line; overflow-wrap: anywhere; display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-clamp: 2; }
+  .note { -webkit-line-clamp: 2; }
 }
 `;
 
