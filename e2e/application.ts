@@ -23,7 +23,8 @@ export class Application {
       this.token = fetch(`${this.url}/dev/token?app=1`).then(async (answer) => (await answer.json()).access_token);
     }
     const headers = { Authorization: `Bearer ${await this.token}`, 'Content-Type': 'application/json' };
-    const answer = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
+    const ask = () => fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
+    const answer = await ask().catch(ask).catch(ask); // on a loaded machine a connection may time out before its request is written
     const text = await answer.text();
     if (answer.ok) return;
     const wait = JSON.parse(text).error?.retryAfterMs;

@@ -136,7 +136,9 @@ const chosen = subjects.filter(({ name }) => new RegExp(process.env.ONLY ?? '').
 console.log(`${new Date().toISOString()}, load average before: ${loadavg()[0]}\n`);
 if (minutes) {
   head('500 contacts', 'minute', 'heap', 'DOM nodes', "the tab's process");
-  await Promise.all(chosen.filter(({ live, contacts }) => live && contacts === 500).map((subject) => run(subject, (trial) => memory(trial, minutes))));
+  const runs = chosen.filter(({ live, contacts }) => live && contacts === 500).map((subject) => run(subject, (trial) => memory(trial, minutes)));
+  await Promise.allSettled(runs); // one that fails leaves the others to end, and to stop their servers
+  await Promise.all(runs);
 } else {
   head('', 'contacts', 'until all states are shown', "the tab's CPU", "the whole browser's", 'a frame while scrolling, p50 / p99');
   for (const subject of chosen) await run(subject, speed);

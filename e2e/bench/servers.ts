@@ -83,7 +83,7 @@ export class Crowd {
   /** Gives everybody a state. */
   async arrive(): Promise<void> {
     const queue = this.#people.values();
-    await Promise.all(Array.from({ length: 32 }, async () => {
+    await Promise.all(Array.from({ length: 16 }, async () => {
       for (const { id, state } of queue) await this.server.publish(id, states[state]);
     }));
   }
