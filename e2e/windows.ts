@@ -44,7 +44,7 @@ export class Window {
 }
 
 // What a browser prints when the node is away; tests that kill it expect that.
-const lostConnection = /WebSocket connection|ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE/;
+const lostConnection = /WebSocket connection|WebSocket is already in CLOSING|ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE/;
 
 /** `beside` makes it another tab of that window's browser. */
 type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<unknown>; beside?: Window }) => Promise<Window>;
