@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"rollcall/presence"
@@ -15,14 +16,18 @@ import (
 const maxForm = 4 << 10
 
 // Handler serves the issuer under the path of its URL; mount it there without
-// stripping the prefix.
+// stripping the prefix. The last part of that path does as well, since a proxy
+// that has the node below a path takes the rest away.
 func (i *Issuer) Handler() http.Handler {
 	mux := http.NewServeMux()
-	i.signer.Documents(mux, i.base, i.name, i.url, map[string]any{
-		"token_endpoint": i.url + "/token", "response_types_supported": []string{"token"}, "subject_types_supported": []string{"public"},
-	})
-	mux.HandleFunc("GET "+i.base+"/token", i.serveToken)
-	mux.HandleFunc("POST "+i.base+"/token", i.serveToken)
+	last := i.base[max(0, strings.LastIndex(i.base, "/")):]
+	for _, base := range slices.Compact([]string{i.base, last}) {
+		i.signer.Documents(mux, base, i.name, i.url, map[string]any{
+			"token_endpoint": i.url + "/token", "response_types_supported": []string{"token"}, "subject_types_supported": []string{"public"},
+		})
+		mux.HandleFunc("GET "+base+"/token", i.serveToken)
+		mux.HandleFunc("POST "+base+"/token", i.serveToken)
+	}
 	return nearOnly(mux, i.host)
 }
 
