@@ -60,6 +60,19 @@ sim: ## play SEEDS (20000) histories of faults against the replication protocol,
 e2e: ## the browser tests of the page, in headless Chromium
 	@$(STEP) e2e tools/e2e
 
+.PHONY: page
+page: sdk/node_modules/.package-lock.json ## after a change to web/src or sdk/src: bundle the page into web/assets/app.js, which is committed
+	@$(STEP) page tools/page
+
+.PHONY: page-check
+page-check: sdk/node_modules/.package-lock.json ## fail when the page's bundle is not up to date
+	@$(STEP) page-check tools/page --check
+
+.PHONY: page-bench
+page-bench: build bin/centrifugo e2e/node_modules/.package-lock.json ## measure the page in Chromium beside other clients, three minutes; with MINUTES=60 its memory
+	@tools/browser
+	@tools/pagebench $(MINUTES)
+
 .PHONY: picture
 picture: build e2e/node_modules/.package-lock.json ## take the README's picture of the page anew: docs/page.png
 	@tools/browser
@@ -117,7 +130,7 @@ check: modules fmt-check build side-by-side cluster-test-short upgrade-test ## e
 # for themselves: they tell a node that is down by its silence.
 .PHONY: side-by-side
 side-by-side:
-	@tools/beside "vet lint test-go" "generate-check e2e acceptance sdk monitoring deploy-test demo-check bench"
+	@tools/beside "vet lint test-go" "generate-check page-check e2e acceptance sdk monitoring deploy-test demo-check bench"
 
 .PHONY: modules
 modules: ## fetch the Go modules
@@ -159,7 +172,7 @@ generate-check: $(GENERATORS) ## fail when the generated code is not up to date
 
 .PHONY: clean
 clean: ## remove what was built, installed and printed by tests; keeps Go's own caches
-	rm -rf bin dist e2e/node_modules e2e/test-results sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
+	rm -rf bin dist e2e/node_modules e2e/test-results examples/dist sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
 
 # Tools: built or installed only when missing or when their pins changed.
 
@@ -168,6 +181,9 @@ TOOLS := tools/go.mod tools/go.sum
 bin/golangci-lint: $(TOOLS) tools/linters/linters.go
 	@echo "building golangci-lint: a minute and a half on two cores, the first time only"
 	@$(STEP) golangci-lint tools/golangci
+
+bin/centrifugo:
+	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1
 
 bin/benchstat: $(TOOLS)
 	@$(STEP) benchstat tools/gobuild golang.org/x/perf/cmd/benchstat

@@ -88,15 +88,17 @@ export class Crowd {
     }));
   }
 
-  /** Changes states for so long; a change that is late is made up for. */
+  /** Changes states for so long. No change waits for the answer to the one before, so the rate holds on a slow machine. */
   async change(seconds: number): Promise<void> {
     const began = performance.now();
+    const answers: Promise<Error | void>[] = [];
     for (let i = 1; i <= seconds * RATE; i++) {
       const person = this.#people[(this.#turn++ * STRIDE) % this.#people.length];
       person.state = (person.state + 1) % states.length;
-      await this.server.publish(person.id, states[person.state]);
+      answers.push(this.server.publish(person.id, states[person.state]).catch((err: Error) => err));
       await pause(Math.max(0, began + (i * 1000) / RATE - performance.now()));
     }
+    for (const err of await Promise.all(answers)) if (err) throw err;
   }
 
   /** Ends all calls: a page that shows nobody as busy afterwards has kept up. */
