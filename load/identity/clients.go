@@ -13,10 +13,11 @@ import (
 )
 
 // Clients get tokens by OAuth's client-credentials flow. A token is of its client, so
-// each person is a client of their own.
+// each person is a client of their own, or a test account for which a client asks by the
+// password flow.
 type Clients struct {
 	TokenURL string
-	File     string // a client's id and secret a line
+	File     string // a client's id and secret a line, and perhaps an account's name and password
 	Scopes   []string
 	Audience string // empty: none is asked for
 }
@@ -31,13 +32,18 @@ func (c Clients) Fetch(ctx context.Context, n Needs) (*Command, error) {
 		return nil, fmt.Errorf("--clients: %w", err)
 	}
 	flow := &clientcredentials.Config{TokenURL: c.TokenURL, Scopes: c.Scopes}
-	if c.Audience != "" {
-		flow.EndpointParams = url.Values{"audience": {c.Audience}}
-	}
 	return n.supplied(ctx, text, "--clients", " of "+c.File, func(line string) (string, error) {
 		words := strings.Fields(line)
-		if len(words) != 2 {
-			return "", errors.New("want a client's id and its secret, with a space between")
+		switch len(words) {
+		case 2:
+			flow.EndpointParams = url.Values{}
+		case 4:
+			flow.EndpointParams = url.Values{"grant_type": {"password"}, "username": {words[2]}, "password": {words[3]}}
+		default:
+			return "", errors.New("want a client's id and secret, and perhaps an account's name and password, with a space between")
+		}
+		if c.Audience != "" {
+			flow.EndpointParams.Set("audience", c.Audience)
 		}
 		flow.ClientID, flow.ClientSecret = words[0], words[1]
 		ctx, cancel := context.WithTimeout(ctx, fetchTime)

@@ -17,12 +17,16 @@ func TestClientCredentials(t *testing.T) {
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		id, secret, _ := r.BasicAuth()
-		if secret != "secret-"+id || r.FormValue("grant_type") != "client_credentials" || r.FormValue("audience") != "api://a" || r.FormValue("scope") != "x y" {
+		who, grant := id, "client_credentials"
+		if r.FormValue("password") == "word" {
+			who, grant = r.FormValue("username"), "password"
+		}
+		if secret != "secret-"+id || r.FormValue("grant_type") != grant || r.FormValue("audience") != "api://a" || r.FormValue("scope") != "x y" {
 			w.WriteHeader(http.StatusUnauthorized)
 			_, _ = fmt.Fprint(w, `{"error":"invalid_client"}`)
 			return
 		}
-		_, _ = fmt.Fprintf(w, `{"access_token":"%s.%s.s"}`, id, encode([]byte(`{"exp":4000000000}`)))
+		_, _ = fmt.Fprintf(w, `{"access_token":"%s.%s.s"}`, who, encode([]byte(`{"exp":4000000000}`)))
 	}))
 	defer provider.Close()
 	n := needs(2)
@@ -34,7 +38,7 @@ func TestClientCredentials(t *testing.T) {
 		}
 		return c.Fetch(t.Context(), n)
 	}
-	if c, err := fetch("\ufeff# id secret\r\na secret-a\r\n\r\n b\tsecret-b"); err != nil || c.Users()[1].MRI != "8:b" || c.Ends().Unix() != 4e9 {
+	if c, err := fetch("\ufeff# id secret\r\na secret-a\r\n\r\n a\tsecret-a b word"); err != nil || c.Users()[1].MRI != "8:b" || c.Ends().Unix() != 4e9 {
 		t.Errorf("%+v, %v", c, err)
 	}
 	for text, want := range map[string]string{

@@ -3,7 +3,8 @@ package run
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -12,40 +13,59 @@ var ErrSamePeople = errors.New("another test uses the same people: give each mac
 
 // conflict notices another run with the same people.
 type conflict struct {
-	stop       context.CancelCauseFunc
-	superseded atomic.Int32           // connections
-	first      atomic.Pointer[client] // that showed it; nil: there is none
+	stop context.CancelCauseFunc
+
+	mu         sync.Mutex // after a client's
+	superseded int        // connections
+	noticed    time.Time  // zero: there is no other run
+	returning  []*client  // that take their place back
 }
+
+const (
+	// maxReturning is more than one, since a node's word to another may get lost, and far from a storm.
+	maxReturning = 2 * fewSuperseded
+	// returnTime is how long a run stays for that, at least.
+	returnTime = 500 * time.Millisecond
+)
 
 // fewSuperseded connections may be the run's own doing: a node can turn to an attempt
 // that was given up after the one that followed it.
 const fewSuperseded = 5
 
 // found is whether a connection has ended because of another run; c.mu is held. A node
-// tells only the older connection, so one device takes its place back: that stops the
+// tells only the older connection, so some devices take their place back: that stops the
 // other run as well.
 func (x *conflict) found(c *client, code string) bool {
 	if c.run.cfg.Fleet != nil || code != "closed_4409" && code != "closed_superseded" {
 		return false
 	}
-	if x.superseded.Add(1) <= fewSuperseded && c.reconnected {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.superseded++; x.superseded <= fewSuperseded && c.reconnected && x.noticed.IsZero() {
 		return false
 	}
-	if x.first.CompareAndSwap(nil, c) {
-		c.disconnect(backingOff)
-		c.session = ""
-		c.run.wheel.Schedule(&c.timer, time.Now())
+	if x.noticed.IsZero() {
+		x.noticed = time.Now()
 		x.stop(ErrSamePeople)
-	} else {
-		c.disconnect(absent)
 	}
+	if len(x.returning) == maxReturning {
+		c.disconnect(absent)
+		return true
+	}
+	x.returning, c.session = append(x.returning, c), ""
+	c.disconnect(backingOff)
+	c.run.wheel.Schedule(&c.timer, time.Now())
 	return true
 }
 
-// told is whether the device that takes its place back has done so.
+// told is whether another run, if there is one, has had its chance to notice this one.
 func (x *conflict) told() bool {
-	c := x.first.Load()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.stage == absent || c.stage == ready && !c.publishSent
+	x.mu.Lock()
+	noticed, returning := x.noticed, x.returning
+	x.mu.Unlock()
+	return time.Since(noticed) > returnTime && !slices.ContainsFunc(returning, func(c *client) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.stage != absent && c.stage != ready
+	})
 }

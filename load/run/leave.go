@@ -19,9 +19,8 @@ func (r *Run) leave(ctx context.Context) {
 	if r.isPart() {
 		_ = pause(ctx, clockSlack) // the others may still count; an interrupt does not wait for them
 	}
-	if r.conflict.first.Load() != nil {
-		r.await(r.conflict.told)
-	}
+	r.await(r.conflict.told)
+	r.enter(Leaving)
 	if r.cfg.SignOut {
 		r.signOut(ctx)
 	}

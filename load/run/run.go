@@ -202,7 +202,6 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	unwatch()
 	observers.Wait()
 	r.series.wait()
-	r.enter(Leaving)
 	r.leave(ctx)
 	stop()
 	r.wg.Wait()

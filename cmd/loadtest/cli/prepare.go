@@ -32,7 +32,7 @@ type Remote struct {
 	TokenCommand string   `name:"token-command" placeholder:"CMD" help:"Shell command that reads 'tenant user' lines and prints an access token for each."`
 	TokenFile    string   `placeholder:"FILE" help:"File with an access token a line, one for each person."`
 	TokenURL     string   `name:"token-url" and:"clients" placeholder:"URL" help:"Token endpoint for the client-credentials flow."`
-	Clients      string   `and:"clients" placeholder:"FILE" help:"With --token-url: file with a client's id and secret a line, one for each person."`
+	Clients      string   `and:"clients" placeholder:"FILE" help:"With --token-url: file with a line for each person, 'id secret' or 'id secret account password'."`
 	Scope        []string `help:"With --token-url: scopes to ask for."`
 	Audience     string   `help:"With --issuer or --token-url: the nodes' --audience. Default with --issuer: api://rollcall-loadtest."`
 	Issuer       string   `placeholder:"URL" help:"URL of a loadtest issuer, whose tokens the nodes believe."`
