@@ -26,14 +26,14 @@ func TestCluster(t *testing.T) {
 	t.Run("a publish is traced across nodes", func(t *testing.T) { traced(t, nodes, spans) })
 	t.Run("requests and sockets are counted", func(t *testing.T) { counted(t, nodes[1]) })
 
-	check(t, nodes[2].Close())
+	nodes[2].stop()
 	text := awaitMetric(t, nodes[1], `rollcall_gossip_gone_total\{`)
 	t.Run("queries name what a node has", func(t *testing.T) { queriesMatch(t, parseMetrics(text)) })
 	t.Run("the docs list every metric", func(t *testing.T) { documented(t, parseMetrics(text)) })
 	t.Run("promtool accepts the metrics", func(t *testing.T) { promtool(t, text, "check", "metrics") })
 }
 
-func startCluster(t *testing.T, dir, collector string) (nodes []*serve.Main) {
+func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
 	t.Helper()
 	secrets := devca.Request{
 		Dir: filepath.Join(dir, "secrets"), Cluster: "test", Now: time.Now(), Valid: 1000 * time.Hour,
@@ -42,10 +42,7 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*serve.Main) {
 	check(t, devca.Write(secrets))
 	var seeds []string
 	for _, n := range secrets.Nodes {
-		log, err := os.Create(filepath.Join(dir, n.Name+".log"))
-		check(t, err)
-		t.Cleanup(func() { check(t, log.Close()) })
-		m, err := serve.Start(t.Context(), &serve.Flags{
+		m := startNode(t, &serve.Flags{
 			Listen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", Data: filepath.Join(dir, n.Name), Log: "json",
 			MaxSockets: 100, PerAddress: 100, Handshakes: 100, Ack: "2", MinCopies: 1,
 			TraceFlags: serve.TraceFlags{OTLPEndpoint: collector, TraceRatio: 1},
@@ -53,12 +50,8 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*serve.Main) {
 				Cluster: "test", Roles: []string{"gateway", "presence"}, GossipListen: "127.0.0.1:0", Join: seeds,
 				Secrets: filepath.Join(secrets.Dir, n.Name),
 			},
-		}, log)
-		check(t, err)
-		t.Cleanup(func() { check(t, m.Close()) })
-		var report struct{ Gossip struct{ Addr string } }
-		check(t, json.Unmarshal([]byte(call(t, "GET", m.Admin+"/admin/v1/cluster", "")), &report))
-		nodes, seeds = append(nodes, m), append(seeds, report.Gossip.Addr)
+		})
+		nodes, seeds = append(nodes, m), append(seeds, m.Gossip)
 	}
 	for _, m := range nodes {
 		awaitMetric(t, m, `rollcall_copies_durability 3`)
@@ -87,7 +80,7 @@ func quietStart(t *testing.T, dir string) {
 	}
 }
 
-func counted(t *testing.T, m *serve.Main) {
+func counted(t *testing.T, m *node) {
 	for path, route := range map[string]string{
 		"/v1/presence?user=private":    "GET /v1/presence",
 		"/beta/users/private/presence": "/v1.0/users/{id}/presence",
@@ -105,7 +98,7 @@ func counted(t *testing.T, m *serve.Main) {
 	awaitMetric(t, m, `rollcall_store_disk_free_bytes [1-9]`)
 }
 
-func dial(t *testing.T, m *serve.Main, user string) *client.Client {
+func dial(t *testing.T, m *node, user string) *client.Client {
 	t.Helper()
 	c, err := client.Dial(t.Context(), client.Config{Server: m.URL, Token: client.StaticToken(token(t, m, user))})
 	check(t, err)
@@ -113,7 +106,7 @@ func dial(t *testing.T, m *serve.Main, user string) *client.Client {
 	return c
 }
 
-func token(t *testing.T, m *serve.Main, user string) string {
+func token(t *testing.T, m *node, user string) string {
 	t.Helper()
 	var grant struct {
 		Token string `json:"access_token"`
@@ -123,7 +116,7 @@ func token(t *testing.T, m *serve.Main, user string) string {
 }
 
 // awaitMetric returns all of /metrics once a line begins with the pattern.
-func awaitMetric(t *testing.T, m *serve.Main, pattern string) (text string) {
+func awaitMetric(t *testing.T, m *node, pattern string) (text string) {
 	t.Helper()
 	line := regexp.MustCompile("(?m)^" + pattern)
 	if !within(2*time.Minute, func() bool {

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/client"
-	"rollcall/cmd/serve"
 	"rollcall/presence"
 )
 
@@ -116,7 +115,7 @@ func (c *collector) await(t *testing.T, parent string, publish func(try int)) {
 }
 
 // traced publishes through two nodes, of which one at least is not the user's owner.
-func traced(t *testing.T, nodes []*serve.Main, c *collector) {
+func traced(t *testing.T, nodes []*node, c *collector) {
 	for _, m := range nodes {
 		watcher := dial(t, m, "bob")
 		if !within(2*time.Minute, func() bool { return watcher.Watch(t.Context(), alice) == nil }) {
