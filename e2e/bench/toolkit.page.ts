@@ -10,4 +10,5 @@ const { graph } = new ProxyProvider(server, async () => headers);
 const { value } = await graph.api('/communications/getPresencesByUserId').post({ ids: contacts.map(({ id }) => id) });
 document.body.append(...contacts.map(({ name }, i) => Object.assign(document.createElement('mgt-person'), {
   personDetails: { displayName: name }, personPresence: value[i], showPresence: true, view: 'oneline', avatarType: 'initials',
+  renderLoading: () => '', // the placeholders take many times the CPU of all the rest
 })));
