@@ -44,7 +44,7 @@ type nodeLog struct {
 func newLog(form string, w io.Writer) *nodeLog {
 	l := &nodeLog{json: form == "json"}
 	if l.json {
-		l.Logger = slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &l.level, ReplaceAttr: withUnit}))
+		l.Logger = slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &l.level}))
 		return l
 	}
 	f, ok := w.(*os.File)
@@ -61,14 +61,6 @@ func (l *nodeLog) set(f LogFlags) error {
 	l.level.Set(level)
 	l.requests.Store(f.LogRequests)
 	return nil
-}
-
-// withUnit writes a duration as "1.5s"; JSON would have bare nanoseconds.
-func withUnit(_ []string, a slog.Attr) slog.Attr {
-	if a.Value.Kind() == slog.KindDuration {
-		return slog.String(a.Key, a.Value.Duration().String())
-	}
-	return a
 }
 
 func terminal(f *os.File) bool {

@@ -18,7 +18,7 @@ func TestLogLevelChanges(t *testing.T) {
 			for _, write := range []func(string, ...any){l.Debug, l.Info, l.Warn} {
 				write("line", "ahead", time.Hour)
 			}
-			if strings.Count(out.String(), "1h0m0s") != lines {
+			if strings.Count(out.String(), "ahead") != lines {
 				t.Errorf("%s at %q: %s", form, level, &out)
 			}
 		}
