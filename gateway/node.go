@@ -220,7 +220,7 @@ func (n *Node) observe() {
 	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "rollcall", Name: "ready", Help: "1 while /readyz says that the node should get traffic.",
 	}, func() float64 {
-		if n.ready() != nil {
+		if n.readyForClients() != nil {
 			return 0
 		}
 		return 1

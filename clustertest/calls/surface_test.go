@@ -28,6 +28,7 @@ var unsent = map[string]string{
 	"/dev/":                        "tokens of the development mode: the nodes have an issuer",
 	"GET /admin/v1/config":         "settings, not people's data: the tests of cmd/node send it",
 	"POST /admin/v1/reload":        "the same",
+	"POST /admin/v1/token":         "the same",
 	"POST /admin/v1/forget":        "it needs a member that never comes back",
 	"/":                            "the page",
 	"rollcall.v1.Note.published":   "nodes set it",

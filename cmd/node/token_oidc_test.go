@@ -140,6 +140,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	m, _ = loggingNode(t, t.TempDir(), args...)
 	wantParts(t, wantStatus(t, 503, m.URL+"/v1/presence", user, ""), "issuer_unavailable")
 	wantParts(t, wantStatus(t, 503, m.URL+"/readyz", "", ""), "no issuer")
+	wantParts(t, wantStatus(t, 200, m.Admin+"/metrics", "", ""), "\nrollcall_ready 0\n")
 }
 
 func watchByName(t *testing.T, m *serve.Main, bob string) {

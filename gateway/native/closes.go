@@ -22,7 +22,9 @@ func newCloses(r prometheus.Registerer) closes {
 		Namespace: "rollcall", Name: "sockets_closed_total",
 		Help: "WebSockets that have ended, by the close code of the side that closed first. 1006: without a close frame.",
 	}, []string{"code"})
-	r.MustRegister(all)
+	if before, ok := errors.AsType[prometheus.AlreadyRegisteredError](r.Register(all)); ok {
+		all = before.ExistingCollector.(*prometheus.CounterVec) // of another API on the same Front
+	}
 	c := closes{known: map[uint16]prometheus.Counter{}, other: all.WithLabelValues("other")}
 	codes := []uint16{wsconn.CodeGoingAway, wsconn.CodeNoStatus, wsconn.CodeAbnormal}
 	for code := range messages.CloseCodes {
