@@ -2,7 +2,7 @@
 // to it, which would be counted as the page's work.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
@@ -21,6 +21,12 @@ interface Process {
   type: string;
   id: number;
   cpuTime: number;
+}
+
+// Chromium draws parts of its own window in a renderer, too.
+function runsPages({ type, id }: Process): boolean {
+  const file = `/proc/${id}/cmdline`;
+  return type === 'renderer' && !(existsSync(file) && readFileSync(file, 'utf8').includes('--top-chrome-webui'));
 }
 
 export class Browser {
@@ -66,7 +72,7 @@ export class Browser {
   async cpu(): Promise<{ tab: number; all: number }> {
     const all = await this.#processes();
     const sum = (processes: Process[]) => processes.reduce((seconds, { cpuTime }) => seconds + cpuTime, 0);
-    return { tab: sum(all.filter(({ type }) => type === 'renderer')), all: sum(all) };
+    return { tab: sum(all.filter(runsPages)), all: sum(all) };
   }
 
   /** After a garbage collection: MiB of the script's heap, DOM nodes, and MiB that the tab's process alone holds (Linux). */
@@ -75,7 +81,7 @@ export class Browser {
     await this.evaluate('for (const end = Date.now() + 300; Date.now() < end; );'); // tells the tab's process from spare ones
     await this.#send('HeapProfiler.collectGarbage', {}, this.#tab);
     const used = ({ id, cpuTime }: Process) => cpuTime - (before.find((p) => p.id === id)?.cpuTime ?? cpuTime);
-    const [tab] = (await this.#processes()).filter(({ type }) => type === 'renderer').sort((a, b) => used(b) - used(a));
+    const [tab] = (await this.#processes()).filter(runsPages).sort((a, b) => used(b) - used(a));
     const { usedSize } = await this.#send<{ usedSize: number }>('Runtime.getHeapUsage', {}, this.#tab);
     const { nodes } = await this.#send<{ nodes: number }>('Memory.getDOMCounters', {}, this.#tab);
     return { heap: usedSize / MIB, nodes, resident: Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${tab.id}/status`, 'utf8'))![1]) / 1024 };

@@ -80,9 +80,9 @@ export class Crowd {
     return this.#people.filter(({ state }) => states[state].availability === 'Busy').length;
   }
 
-  /** Gives everybody a state. */
-  async arrive(): Promise<void> {
-    const queue = this.#people.values();
+  /** Publishes the states of people. */
+  async arrive(people = this.#people): Promise<void> {
+    const queue = people.values();
     await Promise.all(Array.from({ length: 16 }, async () => {
       for (const { id, state } of queue) await this.server.publish(id, states[state]);
     }));
@@ -101,9 +101,10 @@ export class Crowd {
     for (const err of await Promise.all(answers)) if (err) throw err;
   }
 
-  /** Ends all calls: a page that shows nobody as busy afterwards has kept up. */
+  /** Ends some calls. A third of all is busy at most other times, so only this count tells a tab that has kept up. */
   async hangUp(): Promise<void> {
-    for (const person of this.#people) person.state = 0;
-    await this.arrive();
+    const some = this.#people.slice(0, 150);
+    for (const person of some) person.state = 0;
+    await this.arrive(some);
   }
 }
