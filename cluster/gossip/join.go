@@ -38,6 +38,8 @@ func (g *Gossip) seek() {
 			if stood || !g.joined.Load() || g.incomplete() {
 				failures = g.search(stood, failures)
 				g.goAlone(begun)
+			} else {
+				g.lastJoin.Store(nil) // the others have found this node
 			}
 			last = g.config.Now()
 			next = last.Add(g.delay(failures))

@@ -102,6 +102,14 @@ func TestSeedsThatNeverAnswer(t *testing.T) {
 	}
 }
 
+func TestAFailedJoinIsForgottenWhenOthersCome(t *testing.T) {
+	t.Parallel()
+	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Join = []string{"file:" + filepath.Join(t.TempDir(), "none")} })
+	eventually(t, "a reason", func() bool { return first.Status().LastJoin != "" })
+	together(t, first, startReal(t, 1, func(c *Config, _ *tuning) { c.Join = []string{first.Addr()} }))
+	eventually(t, "no failure is shown", func() bool { return first.Status().LastJoin == "" })
+}
+
 func TestOwnAddressAsSeed(t *testing.T) {
 	first := startReal(t, 0, nil)
 	bind := first.Addr()
