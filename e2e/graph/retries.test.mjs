@@ -10,14 +10,13 @@ import { Node } from './node.mjs';
 
 const user = 'a11ce000-6c1f-4f0e-a9be-000000000001';
 const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-let issuer, url, node;
-let away = 1; // answers with keys that still fail
+let issuer, url, node, client;
 
 before(async () => {
   issuer = createServer((request, answer) => {
     const keys = request.url === '/keys';
     answer.setHeader('Content-Type', 'application/json');
-    answer.statusCode = keys && away-- > 0 ? 502 : 200;
+    answer.statusCode = keys && !client?.sent[0]?.status ? 502 : 200; // until the client has its first answer
     answer.end(JSON.stringify(keys
       ? { keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'one', alg: 'ES256', use: 'sig' }] }
       : { issuer: url, jwks_uri: `${url}/keys`, authorization_endpoint: url, token_endpoint: url }));
@@ -43,7 +42,7 @@ function token() {
 }
 
 test('the client waits as a 503 says, and succeeds', async () => {
-  const client = connect(node.url, token());
+  client = connect(node.url, token());
   const begin = Date.now();
   await client.api('/me/presence/setPresence').post({ sessionId: 'pc', availability: 'Busy', activity: 'InACall' });
   const [first] = client.sent;
