@@ -233,14 +233,8 @@ func (c *client) onItem(user int32, version uint64, availability []byte, now tim
 	had, snapshot := *have&^seenBit, *have&seenBit == 0
 	version &^= seenBit
 	*have |= seenBit
-	switch {
-	case version < had && snapshot:
-		r.recorder.Add(measure.Outdated, 1)
-	case version < had:
-		r.recorder.Add(measure.Reordered, 1)
-	case version == had && !snapshot:
-		r.recorder.Add(measure.Duplicated, 1)
-	case version > had:
+	c.checkOrder(user, had, version, snapshot)
+	if version > had {
 		*have = version | seenBit
 		r.closed.received(user)
 		if snapshot && !c.wasReady {
@@ -253,6 +247,29 @@ func (c *client) onItem(user int32, version uint64, availability []byte, now tim
 		if c.snapshotsLeft--; c.snapshotsLeft == 0 && c.stage == watching {
 			c.arrived(now)
 		}
+	}
+}
+
+// checkOrder counts a version that is not above the one before it in this session. After an
+// outdated snapshot the node rightly sends what an earlier session had.
+func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
+	r, last := c.run, had
+	older, behind := r.outdated.Load([2]int32{c.index, user})
+	if behind {
+		last = older.(uint64)
+	}
+	switch {
+	case !snapshot && version < last:
+		r.recorder.Add(measure.Reordered, 1)
+	case !snapshot && version == last:
+		r.recorder.Add(measure.Duplicated, 1)
+	case version < had:
+		r.outdated.Store([2]int32{c.index, user}, version)
+		if snapshot {
+			r.recorder.Add(measure.Outdated, 1)
+		}
+	case behind:
+		r.outdated.Delete([2]int32{c.index, user})
 	}
 }
 

@@ -100,6 +100,7 @@ type Run struct {
 	arrivals          atomic.Int64 // devices that were there for the first time
 	arrival           atomic.Int64 // the moment when the last one was
 
+	outdated sync.Map // by device and user: the version of its session, while an earlier session had a newer one
 	conflict conflict
 	ramp     ramp
 	series   series
