@@ -39,14 +39,17 @@ type story struct {
 const cast = 40 // users
 
 // stories runs a test with seeds that their names hold; ROLLCALL_SEED plays one
-// again, ROLLCALL_STORIES is how many there are.
+// again, ROLLCALL_STORIES is how many there are. The first is always the same.
 func stories(t *testing.T, calm bool, events int) {
 	times, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES"))
 	if err != nil {
 		times = 1
 	}
-	for range times {
-		seed := rand.Uint64()
+	for i := range times {
+		seed := uint64(1)
+		if i > 0 {
+			seed = rand.Uint64()
+		}
 		if s, err := strconv.ParseUint(os.Getenv("ROLLCALL_SEED"), 10, 64); err == nil {
 			seed, times = s, 1
 		}

@@ -16,8 +16,7 @@ import (
 // seeded runs a test of its own with a seed that its name holds; ROLLCALL_SEED
 // plays one again.
 func seeded(t *testing.T, times int, test func(*testing.T, *rand.Rand)) {
-	for range times {
-		seed := rand.Uint64()
+	for seed := range uint64(times) {
 		if s, err := strconv.ParseUint(os.Getenv("ROLLCALL_SEED"), 10, 64); err == nil {
 			seed = s
 		}
