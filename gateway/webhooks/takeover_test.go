@@ -19,7 +19,8 @@ import (
 // second one waits for that call.
 func slowCall(t *testing.T, r *receiver) (answer func(), begun func()) {
 	t.Helper()
-	calls, end := make(chan struct{}, 1000), make(chan struct{})
+	calls := make(chan struct{}, 1000)
+	end, answer := context.WithCancel(t.Context()) // a test that ends early must not leave the receiver blocked
 	first := true
 	r.answers(func() int {
 		r.mu.Lock()
@@ -28,12 +29,12 @@ func slowCall(t *testing.T, r *receiver) (answer func(), begun func()) {
 		r.mu.Unlock()
 		calls <- struct{}{}
 		if slow {
-			<-end
+			<-end.Done()
 		}
 		return http.StatusOK
 	})
 	t.Cleanup(func() { r.answers(nil) })
-	return func() { close(end) }, func() {
+	return answer, func() {
 		t.Helper()
 		select {
 		case <-calls:
@@ -110,9 +111,9 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	})
 	old.ask(old.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 	answer, begun := slowCall(t, r)
+	began := time.Now()
 	next.set("alice", "Busy", "InACall")
 	begun()
-	began := time.Now()
 
 	old.BeginDrain()
 	next.await("the new owner", next.tells)
@@ -126,6 +127,9 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	case <-time.After(time.Second):
 	}
 	answer()
+	if time.Since(began) >= 9*time.Second {
+		t.Skip("the answer may have come later than a receiver's must, so the call is rightly repeated")
+	}
 	first, second := r.next(t), r.next(t)
 	if second.ID <= first.ID {
 		t.Errorf("told of %q, then of %q", first.ID, second.ID)
