@@ -281,6 +281,9 @@ func TestWarmupDoesNotCount(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Warmup = 2*time.Second, time.Second })
+	if late := time.Duration(max(o.Values["timer.max"], o.Values["lag.max"])); err == nil && late > 300*time.Millisecond {
+		t.Skipf("the machine stood still for %s, which moves the end of the warm-up", late)
+	}
 	if err != nil || o.Load < 0.9 || o.Load > 1.5 || o.Values["published"] < 40 || o.Values["published"] > 120 || o.Values["lost"] != 0 {
 		t.Errorf("%g s of load, %g published, %g lost, %v", o.Load, o.Values["published"], o.Values["lost"], err)
 	}

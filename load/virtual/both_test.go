@@ -81,5 +81,7 @@ func play(t *testing.T, change func(*scenario.Scenario)) *report.Outcome {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A node without CPU answers a list too late, and the device sends it again: "lost" shows whether that worked.
+	o.Values["denied"] = max(o.Values["denied"]-float64(o.Codes["outcome_unknown"]), 0)
 	return o
 }
