@@ -20,10 +20,11 @@ const settledEvery = 5 * time.Second
 // wakeUp activates the stored users of each shard that this node comes to own,
 // at its start and later, whose presence changes by itself, so that what came
 // due while the node was down is announced and what comes is on a timer. It does
-// so again when all that other nodes had of the shard has arrived.
+// so again when all that other nodes had of the shard has arrived, and after its
+// handover: until then the old owner answers, and would keep the subscriptions.
 func (n *Node) wakeUp(ctx context.Context) {
 	defer n.panics.All("the sweep of stored users")
-	var had, whole shard.Set
+	var had, whole, handled shard.Set
 	tick := time.NewTicker(settledEvery)
 	defer tick.Stop()
 	for {
@@ -34,12 +35,12 @@ func (n *Node) wakeUp(ctx context.Context) {
 			return
 		}
 		var settled, due shard.Set
-		owned := n.actors.Owned()
+		owned, handles := n.actors.Owned(), n.actors.Cluster().Status().Delivering
 		for shard := range owned.All() {
 			if n.copies.InSync(shard) {
 				settled.Add(shard)
 			}
-			if !had.Has(shard) || settled.Has(shard) && !whole.Has(shard) {
+			if !had.Has(shard) || settled.Has(shard) && !whole.Has(shard) || handles.Has(shard) && !handled.Has(shard) {
 				due.Add(shard)
 			}
 		}
@@ -47,7 +48,7 @@ func (n *Node) wakeUp(ctx context.Context) {
 			n.resume(ctx, due.Has)
 			n.wakeShards(ctx, due.Has)
 		}
-		had, whole = owned, settled
+		had, whole, handled = owned, settled, handles
 	}
 }
 

@@ -88,27 +88,29 @@ func (n *node) tells() bool {
 	return strings.Contains(n.get("/metrics"), "\nrollcall_notification_subscriptions 1\n")
 }
 
-func startPair(t *testing.T) (one, two *node) {
+// pairWithOwner starts two members, of which old owns carol.
+func pairWithOwner(t *testing.T) (old, next *node) {
 	t.Helper()
 	member := func(join ...string) *node {
 		return startWith(t, gatewaytest.Options{Cluster: &gateway.ClusterConfig{Name: "webhooks", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 	}
-	one = member()
-	m, _ := one.Membership()
-	return one, member(m.Gossip)
-}
-
-// The node that calls a slow receiver hands the subscription over: the other one waits for
-// the end of that call, and tells nothing twice.
-func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
-	old, next := startPair(t)
-	r := newReceiver(t)
+	old = member()
+	m, _ := old.Membership()
+	next = member(m.Gossip)
 	old.await("an owner", func() bool {
 		if next.owns("carol", 2) {
 			old, next = next, old
 		}
 		return old.owns("carol", 2)
 	})
+	return old, next
+}
+
+// The node that calls a slow receiver hands the subscription over: the other one waits for
+// the end of that call, and tells nothing twice.
+func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
+	old, next := pairWithOwner(t)
+	r := newReceiver(t)
 	old.ask(old.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 	answer, begun := slowCall(t, r)
 	began := time.Now()
@@ -138,6 +140,18 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	if third := r.next(t); third.ID <= second.ID {
 		t.Errorf("told of %q, then of %q", second.ID, third.ID)
 	}
+}
+
+// The old owner ends as soon as it is drained, so the new one has to find the subscription by itself.
+func TestSubscriptionOutlivesADrain(t *testing.T) {
+	old, next := pairWithOwner(t)
+	r := newReceiver(t)
+	old.ask(old.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
+	old.BeginDrain()
+	<-old.Drained()
+	_ = old.Close() // Start looks at the error
+	next.set("alice", "Busy", "InACall")
+	r.next(t)
 }
 
 // A process that follows this one has the next state to tell.
