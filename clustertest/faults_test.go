@@ -125,7 +125,7 @@ func (p *scene) stop(n *node, tell func() error) error {
 	}
 	err := n.wait(drainTime + 10*time.Second)
 	p.figures.drain = max(p.figures.drain, time.Since(began))
-	if err == nil && !n.said(`"msg":"drain is over","done":true`) {
+	if err == nil && !drainDone.Match(n.text()) {
 		err = fmt.Errorf("%s has ended before it had handed over everything", n.name)
 	}
 	return err

@@ -103,7 +103,9 @@ func unanswered(refusals map[string]int, unheard int64) (out []string) {
 	return out
 }
 
-var death = regexp.MustCompile(`"msg":"a member is gone","member":"([^"]*)","state":"dead"`)
+var death = regexp.MustCompile(`"msg":"a member is gone",.*"member":"([^"]*)","state":"dead"`)
+
+var drainDone = regexp.MustCompile(`"msg":"drain is over",.*"done":true`)
 
 // falseDeaths counts how often a node took another one for dead, neither of which
 // had been ended or silenced.
