@@ -48,7 +48,7 @@ func (p *scene) intruder(wrong string) error {
 	switch {
 	case lines > mostLines:
 		return fmt.Errorf("a node has written %d warnings about it, at most %d would do", lines, mostLines)
-	case lines == 0 && !n.said(`"level":"WARN"`, `"level":"ERROR"`, "node: "):
+	case lines == 0 && !n.said(`"error":`, `"err":`, "node: "): // every node here warns of its open admin listener
 		return errors.New("neither the cluster nor the intruder says what is wrong")
 	}
 	return nil
