@@ -182,9 +182,11 @@ func (r *Recorder) gather() {
 			s.mu.Lock()
 			s.h, r.spare = r.spare, s.h
 			s.mu.Unlock()
-			r.total[l].Merge(r.spare)
-			r.interval[l].Merge(r.spare)
-			r.spare.Reset()
+			if r.spare.TotalCount() > 0 { // most are empty, and each has thousands of buckets
+				r.total[l].Merge(r.spare)
+				r.interval[l].Merge(r.spare)
+				r.spare.Reset()
+			}
 		}
 	}
 }

@@ -278,13 +278,17 @@ func TestClosedLoopWaitsForWatchers(t *testing.T) {
 
 // What happens in the warm-up does not count.
 func TestWarmupDoesNotCount(t *testing.T) {
-	t.Parallel()
 	n := newFake(t)
-	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Warmup = 2*time.Second, time.Second })
-	if late := time.Duration(max(o.Values["timer.max"], o.Values["lag.max"])); err == nil && late > 300*time.Millisecond {
-		t.Skipf("the machine stood still for %s, which moves the end of the warm-up", late)
+	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Warmup = 6*time.Second, 2*time.Second })
+	if err != nil {
+		t.Fatal(err)
 	}
-	if err != nil || o.Load < 0.9 || o.Load > 1.5 || o.Values["published"] < 40 || o.Values["published"] > 120 || o.Values["lost"] != 0 {
-		t.Errorf("%g s of load, %g published, %g lost, %v", o.Load, o.Values["published"], o.Values["lost"], err)
+	var all int64
+	for _, m := range o.Series {
+		all += m.Counts["published"]
+	}
+	logins := int64(o.Population.Users) // each publishes once before the load
+	if counted := int64(o.Values["published"]); counted == 0 || counted >= all-logins || o.Values["lost"] != 0 {
+		t.Errorf("%d of %d publishes count, %g lost", counted, all, o.Values["lost"])
 	}
 }

@@ -18,7 +18,7 @@ func TestFiguresAreWritten(t *testing.T) {
 	if err := os.WriteFile(file, []byte(before+after), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := loadtest(t, "figures", "fanout", "cold-start", "--runs", "1", "--scale", "0.02", "--duration", "2s", "--into", file)
+	out, err := loadtest(t, "figures", "fanout", "cold-start", "--runs", "1", "--scale", "0.02", "--duration", "6s", "--into", file)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
