@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -83,6 +84,11 @@ func (t *transport) selfCheck() error {
 	defer late.Stop()
 	select {
 	case <-t.handshaker.used:
+		// gRPC logs a connection that is reset, while the start of another node in this process
+		// replaces its logger without a lock. So this one ends in order, and before the start does.
+		_ = conn.SetDeadline(time.Now().Add(closeTime))
+		_ = conn.(*net.TCPConn).CloseWrite()
+		_, _ = io.Copy(io.Discard, conn)
 		return nil
 	case <-late.C:
 		return fmt.Errorf("peers: the data port %s does not answer", addr)

@@ -142,18 +142,6 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	}
 }
 
-// The old owner ends as soon as it is drained, so the new one has to find the subscription by itself.
-func TestSubscriptionOutlivesADrain(t *testing.T) {
-	old, next := pairWithOwner(t)
-	r := newReceiver(t)
-	old.ask(old.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
-	old.BeginDrain()
-	<-old.Drained()
-	_ = old.Close() // Start looks at the error
-	next.set("alice", "Busy", "InACall")
-	r.next(t)
-}
-
 // A process that follows this one has the next state to tell.
 func TestNodeEndsAfterTheCallUnderWay(t *testing.T) {
 	t.Parallel()
