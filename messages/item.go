@@ -20,6 +20,7 @@ type ItemJSON struct {
 	Note         *NoteJSON     `json:"note,omitempty"`
 	Location     *LocationJSON `json:"location,omitempty"`
 	Forced       *ForcedJSON   `json:"forced,omitempty"`
+	UserName     string        `json:"userName,omitempty"` // of a user whom the reader has called by name
 }
 
 // OOFJSON is there while the user is out of office.

@@ -863,6 +863,7 @@ type Welcome struct {
 	PingMs        int64                  `protobuf:"varint,6,opt,name=ping_ms,json=pingMs,proto3" json:"ping_ms,omitempty"`
 	MaxMessage    uint32                 `protobuf:"varint,7,opt,name=max_message,json=maxMessage,proto3" json:"max_message,omitempty"`
 	Watching      uint32                 `protobuf:"varint,8,opt,name=watching,proto3" json:"watching,omitempty"`
+	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // where the identity provider has names
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -951,6 +952,13 @@ func (x *Welcome) GetWatching() uint32 {
 		return x.Watching
 	}
 	return 0
+}
+
+func (x *Welcome) GetUserName() string {
+	if x != nil {
+		return x.UserName
+	}
+	return ""
 }
 
 type Done struct {
@@ -1148,6 +1156,7 @@ type PresenceItem struct {
 	LocationType       string                 `protobuf:"bytes,10,opt,name=location_type,json=locationType,proto3" json:"location_type,omitempty"`
 	LocationSource     string                 `protobuf:"bytes,11,opt,name=location_source,json=locationSource,proto3" json:"location_source,omitempty"`
 	PlaceId            string                 `protobuf:"bytes,12,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
+	UserName           string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // of a user whom this connection has called by name
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1262,6 +1271,13 @@ func (x *PresenceItem) GetLocationSource() string {
 func (x *PresenceItem) GetPlaceId() string {
 	if x != nil {
 		return x.PlaceId
+	}
+	return ""
+}
+
+func (x *PresenceItem) GetUserName() string {
+	if x != nil {
+		return x.UserName
 	}
 	return ""
 }
@@ -1433,7 +1449,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05batch\x18\x05 \x01(\v2\x12.rollcall.v1.BatchH\x00R\x05batch\x12'\n" +
 	"\x04pong\x18\x06 \x01(\v2\x11.rollcall.v1.PongH\x00R\x04pong\x12-\n" +
 	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06noticeB\a\n" +
-	"\x05frame\"\xd5\x01\n" +
+	"\x05frame\"\xf2\x01\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x10\n" +
@@ -1443,7 +1459,8 @@ const file_wire_proto_rawDesc = "" +
 	"\aping_ms\x18\x06 \x01(\x03R\x06pingMs\x12\x1f\n" +
 	"\vmax_message\x18\a \x01(\rR\n" +
 	"maxMessage\x12\x1a\n" +
-	"\bwatching\x18\b \x01(\rR\bwatching\"v\n" +
+	"\bwatching\x18\b \x01(\rR\bwatching\x12\x1b\n" +
+	"\tuser_name\x18\t \x01(\tR\buserName\"v\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +
@@ -1457,7 +1474,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x03 \x01(\x03R\fretryAfterMs\"J\n" +
 	"\x05Batch\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12/\n" +
-	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\x9c\x03\n" +
+	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\xb9\x03\n" +
 	"\fPresenceItem\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\"\n" +
@@ -1472,7 +1489,8 @@ const file_wire_proto_rawDesc = "" +
 	"\rlocation_type\x18\n" +
 	" \x01(\tR\flocationType\x12'\n" +
 	"\x0flocation_source\x18\v \x01(\tR\x0elocationSource\x12\x19\n" +
-	"\bplace_id\x18\f \x01(\tR\aplaceId\"\x06\n" +
+	"\bplace_id\x18\f \x01(\tR\aplaceId\x12\x1b\n" +
+	"\tuser_name\x18\r \x01(\tR\buserName\"\x06\n" +
 	"\x04Pong\"d\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x19\n" +
