@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -26,6 +27,7 @@ type policyJSON struct {
 	AwayAfter      string     `json:"awayAfter"`
 	Grace          string     `json:"grace"`
 	ChangeInterval string     `json:"changeInterval"`
+	History        string     `json:"history"`
 	Quotas         quotasJSON `json:"quotas"`
 }
 
@@ -49,7 +51,7 @@ func fromPolicy(p *presence.Policy) policyJSON {
 		Version: p.Version.String(), Org: p.Org, Federation: lowerFirst(p.Federation.String()), Tenants: []string{},
 		PrivacyMode: p.Privacy, LastSeen: !p.Rules.Unseen, IdleAfter: presence.FormatDuration(p.Rules.IdleAfter),
 		AwayAfter: presence.FormatDuration(p.Rules.AwayAfter), Grace: presence.FormatDuration(p.Grace),
-		ChangeInterval: presence.FormatDuration(p.ChangeInterval),
+		ChangeInterval: presence.FormatDuration(p.ChangeInterval), History: presence.FormatDuration(p.History),
 		Quotas: quotasJSON{
 			q.Endpoints, q.WatchesPerEndpoint, q.Watchers, q.CoalesceAt, q.DevicePublish.PerMinute, q.DevicePublish.Burst,
 			q.UserPublish.PerMinute, q.UserPublish.Burst, q.TenantPublishPerUser, q.TargetsHour, q.TargetsDay,
@@ -62,6 +64,9 @@ func fromPolicy(p *presence.Policy) policyJSON {
 }
 
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
+
+// zeroDuration is what presence.ParseDuration refuses and a policy may have.
+var zeroDuration = regexp.MustCompile(`(?i)^\s*(PT?)?0+[DHMS]?\s*$`)
 
 // policy reads the form back; the error names the field. Bounds are checked by
 // the tenant's actor.
@@ -83,9 +88,9 @@ func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 		into        *time.Duration
 	}{
 		{"idleAfter", j.IdleAfter, &p.Rules.IdleAfter}, {"awayAfter", j.AwayAfter, &p.Rules.AwayAfter},
-		{"grace", j.Grace, &p.Grace}, {"changeInterval", j.ChangeInterval, &p.ChangeInterval},
+		{"grace", j.Grace, &p.Grace}, {"changeInterval", j.ChangeInterval, &p.ChangeInterval}, {"history", j.History, &p.History},
 	} {
-		if d.value == presence.FormatDuration(0) {
+		if zeroDuration.MatchString(d.value) {
 			continue
 		}
 		if *d.into, err = presence.ParseDuration(d.value); err != nil {

@@ -218,6 +218,9 @@ func FromPolicy(p presence.Policy) (*Policy, error) {
 		GraceMs: p.Grace.Milliseconds(), ChangeIntervalMs: p.ChangeInterval.Milliseconds(), QuotasJson: quotas,
 		Unseen: p.Rules.Unseen,
 	}
+	if p.History != presence.DefaultHistory {
+		m.HistoryMs = new(p.History.Milliseconds())
+	}
 	for _, t := range p.List {
 		m.List = append(m.List, append([]byte(nil), t[:]...))
 	}
@@ -230,7 +233,10 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 	p := presence.Policy{
 		Version: presence.Version(m.GetVersion()), Org: m.GetOrg(), Federation: presence.Federation(m.GetFederation()),
 		Privacy: m.GetPrivacy(), Rules: presence.Rules{IdleAfter: ms(m.GetIdleAfterMs()), AwayAfter: ms(m.GetAwayAfterMs()), Unseen: m.GetUnseen()},
-		Grace: ms(m.GetGraceMs()), ChangeInterval: ms(m.GetChangeIntervalMs()),
+		Grace: ms(m.GetGraceMs()), ChangeInterval: ms(m.GetChangeIntervalMs()), History: presence.DefaultHistory,
+	}
+	if m != nil && m.HistoryMs != nil {
+		p.History = ms(*m.HistoryMs)
 	}
 	for i, t := range append([][]byte{m.GetTenant()}, m.GetList()...) {
 		if len(t) != len(presence.TenantID{}) {

@@ -1260,7 +1260,8 @@ type Policy struct {
 	GraceMs          int64                  `protobuf:"varint,9,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	ChangeIntervalMs int64                  `protobuf:"varint,10,opt,name=change_interval_ms,json=changeIntervalMs,proto3" json:"change_interval_ms,omitempty"`
 	QuotasJson       []byte                 `protobuf:"bytes,11,opt,name=quotas_json,json=quotasJson,proto3" json:"quotas_json,omitempty"`
-	Unseen           bool                   `protobuf:"varint,12,opt,name=unseen,proto3" json:"unseen,omitempty"` // nobody is shown when somebody was there last
+	Unseen           bool                   `protobuf:"varint,12,opt,name=unseen,proto3" json:"unseen,omitempty"`                              // nobody is shown when somebody was there last
+	HistoryMs        *int64                 `protobuf:"varint,13,opt,name=history_ms,json=historyMs,proto3,oneof" json:"history_ms,omitempty"` // not set: the default
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1379,6 +1380,13 @@ func (x *Policy) GetUnseen() bool {
 	return false
 }
 
+func (x *Policy) GetHistoryMs() int64 {
+	if x != nil && x.HistoryMs != nil {
+		return *x.HistoryMs
+	}
+	return 0
+}
+
 var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
@@ -1476,7 +1484,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x06Change\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x06R\aversion\"\xe4\x02\n" +
+	"\aversion\x18\x03 \x01(\x06R\aversion\"\x97\x03\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x10\n" +
@@ -1493,7 +1501,10 @@ const file_presence_proto_rawDesc = "" +
 	" \x01(\x03R\x10changeIntervalMs\x12\x1f\n" +
 	"\vquotas_json\x18\v \x01(\fR\n" +
 	"quotasJson\x12\x16\n" +
-	"\x06unseen\x18\f \x01(\bR\x06unseenB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\x06unseen\x18\f \x01(\bR\x06unseen\x12\"\n" +
+	"\n" +
+	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01B\r\n" +
+	"\v_history_msB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_presence_proto_rawDescOnce sync.Once
@@ -1567,6 +1578,7 @@ func file_presence_proto_init() {
 		(*Element_Block)(nil),
 		(*Element_Watch)(nil),
 	}
+	file_presence_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1220,6 +1220,11 @@ func (m *Policy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HistoryMs != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.HistoryMs))
+		i--
+		dAtA[i] = 0x68
+	}
 	if m.Unseen {
 		i--
 		if m.Unseen {
@@ -1845,6 +1850,9 @@ func (m *Policy) SizeVT() (n int) {
 	}
 	if m.Unseen {
 		n += 2
+	}
+	if m.HistoryMs != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.HistoryMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4855,6 +4863,26 @@ func (m *Policy) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Unseen = bool(v != 0)
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HistoryMs", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HistoryMs = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -32,6 +32,7 @@ type UserCopy struct {
 	Version       uint64                 `protobuf:"fixed64,4,opt,name=version,proto3" json:"version,omitempty"` // of state; 0: nothing is said of it
 	Wake          int64                  `protobuf:"varint,5,opt,name=wake,proto3" json:"wake,omitempty"`        // unix ms of the next change by itself, 0 = none
 	Feed          *FeedEntry             `protobuf:"bytes,6,opt,name=feed,proto3" json:"feed,omitempty"`         // set where the state is a visible change; without user, state and version
+	History       []byte                 `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`   // of a delta: the commit's record in the history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,6 +105,13 @@ func (x *UserCopy) GetWake() int64 {
 func (x *UserCopy) GetFeed() *FeedEntry {
 	if x != nil {
 		return x.Feed
+	}
+	return nil
+}
+
+func (x *UserCopy) GetHistory() []byte {
+	if x != nil {
+		return x.History
 	}
 	return nil
 }
@@ -1046,14 +1054,15 @@ var File_replica_proto protoreflect.FileDescriptor
 const file_replica_proto_rawDesc = "" +
 	"\n" +
 	"\rreplica.proto\x12\vrollcall.v1\x1a\x0epresence.proto\x1a\n" +
-	"node.proto\"\xe7\x01\n" +
+	"node.proto\"\x81\x02\n" +
 	"\bUserCopy\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x120\n" +
 	"\belements\x18\x02 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x03 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04wake\x18\x05 \x01(\x03R\x04wake\x12*\n" +
-	"\x04feed\x18\x06 \x01(\v2\x16.rollcall.v1.FeedEntryR\x04feed\"\xc4\x01\n" +
+	"\x04feed\x18\x06 \x01(\v2\x16.rollcall.v1.FeedEntryR\x04feed\x12\x18\n" +
+	"\ahistory\x18\a \x01(\fR\ahistory\"\xc4\x01\n" +
 	"\tFeedEntry\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +

@@ -34,12 +34,8 @@ func Aggregate(r *Record, now time.Time, rules Rules) (s State, next time.Time) 
 // the same the one of the device shown then stays, whichever is used: a change of the
 // device alone is a change to all who watch.
 func AggregateAfter(r *Record, now time.Time, rules Rules, last State) (s State, next time.Time) {
-	if rules == (Rules{}) {
-		rules = DefaultRules
-	}
-	v := view{rules: rules, last: last.Device, ms: now.UnixMilli()}
-	v.read(r)
-	v.seen = r.lastSeen(last)
+	var v view
+	v.read(r, now, rules, last)
 	s = v.state()
 	for v.until != math.MaxInt64 {
 		v.ms = v.until
@@ -62,6 +58,7 @@ type view struct {
 
 	ms    int64
 	until int64 // the first time after ms at which the state may differ
+	rule  Rule  // that has decided the state at ms
 
 	devices       devices
 	call          running
@@ -72,7 +69,8 @@ type view struct {
 	replies       []*Entry // of running entries, the one that counts last
 }
 
-func (v *view) read(r *Record) {
+func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
+	v.rules, v.last, v.ms, v.seen = cmp.Or(rules, DefaultRules), last.Device, now.UnixMilli(), r.lastSeen(last)
 	v.sessions, v.calls, v.locations = r.Kind(KindSession), r.Kind(KindCall), r.Kind(KindLocation)
 	v.preferred, _ = r.Get(PreferredKey)
 	v.note, _ = r.Get(NoteKey)
@@ -154,7 +152,7 @@ func (v *view) all() State {
 	}
 	d := &v.devices
 	if !d.live {
-		s.Availability, s.Activity = Offline, ActOffline
+		s.Availability, s.Activity, v.rule = Offline, ActOffline, RuleNoSession
 		if s.OutOfOffice {
 			s.Activity = ActOutOfOffice
 		}
@@ -164,7 +162,7 @@ func (v *view) all() State {
 	best := d.shown
 	if p, ok := v.preferred.Value.(Preferred); ok && v.live(&v.preferred) {
 		s.Forced, s.ForcedUntil = true, v.preferred.Expires
-		best = shown{p.Availability, p.Activity}
+		best, v.rule = shown{p.Availability, p.Activity}, RulePreferred
 	} else {
 		v.holds(d.until)
 		best = v.busier(best, planned)
@@ -181,29 +179,38 @@ func (v *view) all() State {
 }
 
 // busier raises what the sessions show by running calls and calendar entries.
-// Nobody active at any device makes a meeting BusyIdle; a call or focus time
-// is activity by itself. What would not raise it is not looked at.
+// What would not raise it is not looked at.
 func (v *view) busier(best shown, planned bool) shown {
-	meeting := shown{BusyIdle, ActInAMeeting}
-	if best.availability == Available || best.availability == Busy || best.availability == DoNotDisturb {
-		meeting.availability = Busy
-	}
+	meeting := best.inMeeting()
+	v.rule = RuleSession
 	if v.ms >= v.call.until {
 		v.call = v.ring()
 	}
 	if v.call.shown.compare(best) > 0 {
-		best = v.call.shown
+		best, v.rule = v.call.shown, RuleCall
 		v.holds(v.call.until)
 	}
 	for _, c := range [...]struct {
 		shown
 		when *stretch
-	}{{shown{DoNotDisturb, ActFocusing}, &v.focus}, {meeting, &v.meeting}} {
+		rule Rule
+	}{{focusing, &v.focus, RuleFocus}, {meeting, &v.meeting, RuleMeeting}} {
 		if planned && c.compare(best) > 0 && v.runs(c.when) {
-			best = c.shown
+			best, v.rule = c.shown, c.rule
 		}
 	}
 	return best
+}
+
+var focusing = shown{DoNotDisturb, ActFocusing}
+
+// inMeeting is what a meeting shows beside sessions that show a. Nobody active at any device
+// makes it BusyIdle; a call or focus time is activity by itself.
+func (a shown) inMeeting() shown {
+	if a.availability == Available || a.availability == Busy || a.availability == DoNotDisturb {
+		return shown{Busy, ActInAMeeting}
+	}
+	return shown{BusyIdle, ActInAMeeting}
 }
 
 // fillLocation takes the first layer that has a live value.

@@ -72,6 +72,9 @@ type batch struct {
 }
 
 func (b *batch) apply(m Mutation) error {
+	if m.Key == ErasedKey { // or people could delete their history by unblocking this name
+		return fmt.Errorf("the name is reserved: %w", ErrBadID)
+	}
 	old, _ := b.rec.Get(m.Key)
 	if (m.MustExist || m.Op == Touch || m.Op == Lease) && !old.Live(b.now) {
 		return fmt.Errorf("%s: %w", m.Key, ErrNoSession)

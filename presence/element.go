@@ -54,9 +54,9 @@ func BlockKey(u UserID) Key { return KindBlock + "/" + Key(u.String()) }
 
 // LastSeenKey names the setting that keeps from everybody when this user was there last. It
 // is a block of somebody who is nobody: nodes of the first release keep and copy it too.
-var LastSeenKey = BlockKey(UserID{
-	Tenant: TenantID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}, MRI: "8:lastseen",
-})
+var LastSeenKey = BlockKey(UserID{Tenant: reservedTenant, MRI: "8:lastseen"})
+
+var reservedTenant = TenantID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}
 
 // WatchKey names the list of users that one endpoint of this user watches.
 func WatchKey(endpoint string) Key { return KindWatch + "/" + Key(endpoint) }

@@ -95,22 +95,65 @@ func (t *Trust) lists(o TenantID) bool {
 // missing trust, or one of another tenant, trusts nobody; a user without a tenant
 // sees nobody.
 func Decide(viewer, publisher UserID, vt, pt *Trust, blocked bool) View {
-	if viewer.Tenant != publisher.Tenant {
-		if !mutual(viewer.Tenant, publisher.Tenant, vt, pt) {
-			return Unknown
-		}
-	} else if viewer.Tenant == (TenantID{}) {
-		return Unknown
-	}
-	if blocked && viewer != publisher && !viewer.Application() {
-		return Hidden
-	}
-	return Full
+	return DecideAccess(viewer, publisher, vt, pt, blocked).View()
 }
 
-func mutual(viewer, publisher TenantID, vt, pt *Trust) bool {
-	if vt == nil || pt == nil || vt.tenant != viewer || pt.tenant != publisher {
-		return false
+// Access is the rule that decides what a viewer gets.
+type Access uint8
+
+// The rules of Decide.
+const (
+	AccessUnknown          Access = iota // a tenant or its policy is missing
+	AccessPrivacy                        // the publisher's tenant is private
+	AccessFederation                     // it does not trust the viewer's
+	AccessViewerFederation               // the viewer's does not trust it
+	AccessBlock
+	AccessSameTenant
+	AccessFederated
+)
+
+var accessNames = []string{"unknown", "privacy", "federation", "viewerFederation", "block", "sameTenant", "federated"}
+
+// String is the name used on the wire.
+func (a Access) String() string { return name(accessNames, uint8(a)) }
+
+// View is what a viewer gets under the rule.
+func (a Access) View() View {
+	switch a {
+	case AccessSameTenant, AccessFederated:
+		return Full
+	case AccessBlock:
+		return Hidden
 	}
-	return !pt.privacy && vt.trusts(publisher) && pt.trusts(viewer)
+	return Unknown
+}
+
+// DecideAccess is Decide with the reason.
+func DecideAccess(viewer, publisher UserID, vt, pt *Trust, blocked bool) Access {
+	access := AccessSameTenant
+	if viewer.Tenant != publisher.Tenant {
+		if access = betweenTenants(viewer.Tenant, publisher.Tenant, vt, pt); access != AccessFederated {
+			return access
+		}
+	} else if viewer.Tenant == (TenantID{}) {
+		return AccessUnknown
+	}
+	if blocked && viewer != publisher && !viewer.Application() {
+		return AccessBlock
+	}
+	return access
+}
+
+func betweenTenants(viewer, publisher TenantID, vt, pt *Trust) Access {
+	switch {
+	case vt == nil || pt == nil || vt.tenant != viewer || pt.tenant != publisher:
+		return AccessUnknown
+	case pt.privacy:
+		return AccessPrivacy
+	case !pt.trusts(viewer):
+		return AccessFederation
+	case !vt.trusts(publisher):
+		return AccessViewerFederation
+	}
+	return AccessFederated
 }

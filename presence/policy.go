@@ -31,7 +31,11 @@ func ParseFederation(s string) (Federation, error) {
 const (
 	MaxFederation = 1000 // tenants on the list
 	MaxOrg        = 64   // bytes
+	MaxHistory    = 7 * day
 )
+
+// DefaultHistory is how long the causes of changes are kept unless a policy says otherwise.
+const DefaultHistory = day
 
 // Rate is a token bucket: refilled by PerMinute, holding up to Burst.
 type Rate struct{ PerMinute, Burst int }
@@ -68,13 +72,14 @@ type Policy struct {
 	Grace          time.Duration // from the last session's loss to Offline
 	ChangeInterval time.Duration // least time between two announced changes
 	Quotas         Quotas
+	History        time.Duration // for which the causes of changes are kept; 0: not at all
 }
 
 // DefaultPolicy is open and private to nobody: how a tenant starts.
 func DefaultPolicy(t TenantID) Policy {
 	return Policy{
 		Tenant: t, Federation: Open, Rules: DefaultRules,
-		Grace: 15 * time.Second, ChangeInterval: 2 * time.Second, Quotas: DefaultQuotas,
+		Grace: 15 * time.Second, ChangeInterval: 2 * time.Second, Quotas: DefaultQuotas, History: DefaultHistory,
 	}
 }
 
@@ -98,6 +103,7 @@ func (p *Policy) Check() error {
 		{"away time", p.Rules.AwayAfter, p.Rules.IdleAfter + time.Second, 24 * time.Hour},
 		{"grace", p.Grace, 5 * time.Second, 2 * time.Minute},
 		{"change interval", p.ChangeInterval, 0, time.Minute},
+		{"history", p.History, 0, MaxHistory},
 	}
 	for _, t := range times {
 		if t.d < t.min || t.d > t.max {

@@ -167,5 +167,5 @@ func fixed(k Key) bool {
 	case KindPreferred, KindNote, KindCalendar, KindLocation:
 		return true
 	}
-	return false
+	return k == ErasedKey
 }

@@ -1,0 +1,126 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"sort"
+	"time"
+
+	"rollcall/presence"
+)
+
+const (
+	halfWritten = ".new"
+
+	// keepStart is how much older than a retention the record may be that gives the state at its start.
+	keepStart = 7 * 24 * time.Hour
+	// keepErasure outlasts every record that an erasure hides.
+	keepErasure = presence.MaxHistory + keepStart
+)
+
+// Retention says which records are too old.
+type Retention struct {
+	Now time.Time
+	Of  func(presence.TenantID) time.Duration
+}
+
+// Trim drops from the ordered records of one user those that were replaced before the retention began.
+func (k Retention) Trim(list []Record) []Record {
+	if len(list) == 0 {
+		return nil
+	}
+	if list[0].erases() {
+		rest := k.Trim(list[1:])
+		if list[0].ID().Millis() < k.Now.Add(-keepErasure).UnixMilli() {
+			return rest
+		}
+		return append(list[:1], rest...)
+	}
+	keep := k.Of(presence.TenantID(list[0].user()))
+	if keep == 0 {
+		return nil
+	}
+	start := k.Now.Add(-keep).UnixMilli()
+	i := sort.Search(len(list), func(i int) bool { return list[i].ID().Millis() > start })
+	if i > 0 && list[i-1].ID().Millis() > start-keepStart.Milliseconds() {
+		i--
+	}
+	return list[i:]
+}
+
+// Compact writes a bucket anew, with further records from another node, and without those that
+// are too old, erased, damaged or there twice.
+func (l *Log) Compact(number int, further []byte, keep Retention) error {
+	b := &l.buckets[number]
+	if len(further) > 0 && !l.writable() {
+		return errors.New("history: the disk is nearly full")
+	}
+	old, fresh := buffers.Get().(*bytes.Buffer), buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(old)
+	defer buffers.Put(fresh)
+	b.file.Lock()
+	defer b.file.Unlock()
+	pending, err := b.load(old)
+	if err != nil {
+		return err
+	}
+	old.Write(further)
+	users := byUser(old.Bytes())
+	for i := range users {
+		users[i] = keep.Trim(ordered(users[i]))
+	}
+	fresh.Reset()
+	fresh.Grow(old.Len())
+	content, share := fresh.AvailableBuffer(), fairShare(users, int(l.room/2))
+	for _, list := range users {
+		list, _ = newest(list, share)
+		content = join(content, list)
+	}
+	if pending+len(further) > 0 || len(content) < old.Len() {
+		if err := l.replace(b.path, content); err != nil {
+			return err
+		}
+	}
+	b.size.Store(int64(len(content)))
+	b.written(pending, true)
+	return nil
+}
+
+func (l *Log) replace(path string, content []byte) error {
+	if _, err := l.write(path+halfWritten, os.O_TRUNC, content); err != nil {
+		_ = os.Remove(path + halfWritten) // if it was made at all
+		return err
+	}
+	return os.Rename(path+halfWritten, path)
+}
+
+func byUser(content []byte) (users [][]Record) {
+	places := map[string]int{}
+	for r := range records(content) {
+		i, ok := places[string(r.user())]
+		if !ok {
+			i, users = len(users), append(users, nil)
+			places[string(r.user())] = i
+		}
+		users[i] = append(users[i], r)
+	}
+	return users
+}
+
+// fairShare is how many bytes each user may keep so that all fit into room: those who have the
+// most give first.
+func fairShare(users [][]Record, room int) int {
+	sizes := make([]int, len(users))
+	for i, list := range users {
+		_, sizes[i] = newest(list, maxUserBytes)
+	}
+	sort.Ints(sizes)
+	for i, size := range sizes {
+		if share := room / (len(sizes) - i); size > share {
+			return share
+		}
+		room -= size
+	}
+	return maxUserBytes
+}

@@ -1,0 +1,193 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+const (
+	// Buckets is the number of files. It is part of the protocol between nodes.
+	Buckets = 256
+
+	maxBytes   = 1 << 30   // of all files
+	maxPending = 128 << 10 // bytes of a bucket that wait for Flush; further records are dropped
+)
+
+// Log is the history on one node. Its methods may be called from any goroutine; all but Append
+// use the disk in the caller.
+type Log struct {
+	dir      string
+	writable func() bool
+	room     int64 // bytes of one file
+	buckets  [Buckets]bucket
+}
+
+type bucket struct {
+	path string
+	file sync.RWMutex // taken before mu
+	size atomic.Int64
+
+	mu      sync.Mutex // held for no I/O
+	pending []byte
+	erased  bool // the file may hold records that an erasure hides
+}
+
+// Open finds the files in dir, which is made when it is needed. No file grows while writable is
+// false.
+func Open(dir string, writable func() bool) *Log {
+	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets}
+	for i := range l.buckets {
+		b := &l.buckets[i]
+		b.path = filepath.Join(dir, fmt.Sprintf("%02x", i))
+		if info, err := os.Stat(b.path); err == nil { // another error shows at the first use
+			b.size.Store(info.Size())
+			_ = os.Remove(b.path + halfWritten) // there is none but after a crash
+		}
+	}
+	return l
+}
+
+func bucketOf(number uint16) int { return int(number) / (shard.Count / Buckets) }
+
+// Append takes a record into memory, and ignores what is none. A nil Log takes nothing.
+func (l *Log) Append(record []byte) {
+	r := first(record)
+	if l == nil || r == nil {
+		return
+	}
+	b := &l.buckets[bucketOf(r.shard())]
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	room := maxPending
+	if r.erases() {
+		b.erased, room = true, 2*maxPending
+	}
+	if len(b.pending)+len(r) <= room {
+		b.pending = append(b.pending, r...)
+	}
+}
+
+// Flush writes what was appended, and removes what was erased. After an error the records stay
+// in memory.
+func (l *Log) Flush(keep Retention) (err error) {
+	for i := range l.buckets {
+		b := &l.buckets[i]
+		switch pending, erased := b.waiting(); {
+		case !erased && (len(pending) == 0 || !l.writable()):
+		case erased || b.size.Load()+int64(len(pending)) > l.room:
+			err = cmp.Or(err, l.Compact(i, nil, keep))
+		default:
+			err = cmp.Or(err, l.flush(b))
+		}
+	}
+	return err
+}
+
+func (l *Log) flush(b *bucket) error {
+	b.file.Lock()
+	defer b.file.Unlock()
+	pending, _ := b.waiting()
+	n, err := l.write(b.path, os.O_APPEND, pending)
+	b.size.Add(int64(n))
+	if err == nil {
+		b.written(len(pending), false)
+	}
+	return err
+}
+
+// waiting gives bytes that stay as they are while the file's lock is held.
+func (b *bucket) waiting() (pending []byte, erased bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.pending, b.erased
+}
+
+// written forgets the first n pending bytes.
+func (b *bucket) written(n int, compacted bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	rest := b.pending[n:]
+	if cap(b.pending) > 4*n { // a burst is over
+		b.pending = nil
+	}
+	b.pending = append(b.pending[:0], rest...)
+	if compacted {
+		b.erased = false
+		for r := range records(b.pending) {
+			b.erased = b.erased || r.erases()
+		}
+	}
+}
+
+func (l *Log) write(path string, mode int, content []byte) (int, error) {
+	mode |= os.O_WRONLY | os.O_CREATE
+	f, err := os.OpenFile(path, mode, 0o600)
+	if errors.Is(err, fs.ErrNotExist) {
+		_ = os.Mkdir(l.dir, 0o700) // or the next line fails
+		f, err = os.OpenFile(path, mode, 0o600)
+	}
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.Write(content)
+	return n, errors.Join(err, f.Close())
+}
+
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// load fills a buffer with the file and the pending bytes, whose number it returns. The file's
+// lock is held.
+func (b *bucket) load(into *bytes.Buffer) (int, error) {
+	pending, _ := b.waiting()
+	into.Reset()
+	into.Grow(int(b.size.Load()) + len(pending) + bytes.MinRead)
+	f, err := os.Open(b.path)
+	if err == nil {
+		_, err = into.ReadFrom(f)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	return into.Write(pending)
+}
+
+// view shows the records that match, which are not to be kept.
+func (b *bucket) view(match func(Record) bool, use func([]Record)) error {
+	content := buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(content)
+	b.file.RLock()
+	defer b.file.RUnlock()
+	if _, err := b.load(content); err != nil {
+		return err
+	}
+	var list []Record
+	for r := range records(content.Bytes()) {
+		if match(r) {
+			list = append(list, r)
+		}
+	}
+	use(list)
+	return nil
+}
+
+// Read gives the records of a user, for Union.
+func (l *Log) Read(u presence.UserID) (found []byte, err error) {
+	user := append(u.Tenant[:], u.MRI...)
+	match := func(r Record) bool { return bytes.Equal(r.user(), user) }
+	err = l.buckets[bucketOf(u.Shard())].view(match, func(list []Record) {
+		list, size := newest(ordered(list), maxUserBytes)
+		found = join(make([]byte, 0, size), list)
+	})
+	return found, err
+}

@@ -1,0 +1,168 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"hash/crc32"
+	"iter"
+	"slices"
+
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+// Record is one entry as files and messages have it: magic, checksum of the rest, size, shard,
+// id, length of the MRI, tenant, MRI, payload. One without a payload is an erasure, which hides
+// the user's older records.
+type Record []byte
+
+// Offsets of a record's fields.
+const (
+	atSum    = 2
+	atSize   = 6
+	atShard  = 8
+	atID     = 10
+	atLength = 18
+	atTenant = 19
+	atMRI    = 35
+
+	maxRecord = 1<<16 - 1
+)
+
+// What is kept of one user at most: the newest records.
+const (
+	MaxEntries   = 1000
+	maxUserBytes = 256 << 10
+)
+
+var (
+	magic      = []byte{0xff, 0xfe} // in no UTF-8, so that nobody's text passes for a record
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+// Payload is a message of package messages.
+type Payload interface {
+	SizeVT() int
+	MarshalToSizedBufferVT([]byte) (int, error)
+}
+
+// NewRecord encodes an entry. Its id orders it among those of the user and gives its time. The
+// result is nil for a payload that does not fit.
+func NewRecord(u presence.UserID, id presence.Version, p Payload) Record {
+	head := atMRI + len(u.MRI)
+	size := head + p.SizeVT()
+	if size > maxRecord {
+		return nil
+	}
+	r := make(Record, size)
+	if _, err := p.MarshalToSizedBufferVT(r[head:]); err != nil {
+		return nil
+	}
+	copy(r, magic)
+	binary.BigEndian.PutUint16(r[atSize:], uint16(size))
+	binary.BigEndian.PutUint16(r[atShard:], u.Shard())
+	binary.BigEndian.PutUint64(r[atID:], uint64(id))
+	r[atLength] = byte(len(u.MRI))
+	copy(r[atTenant:], u.Tenant[:])
+	copy(r[atMRI:], u.MRI)
+	binary.BigEndian.PutUint32(r[atSum:], crc32.Checksum(r[atSize:], castagnoli))
+	return r
+}
+
+// Erasure is the record that hides all of a user up to an id.
+func Erasure(u presence.UserID, until presence.Version) Record {
+	return NewRecord(u, until, &messages.Erase{})
+}
+
+// PolicyUser is the name under which a tenant's policies are recorded. No such address has presence.
+func PolicyUser(t presence.TenantID) presence.UserID {
+	return presence.UserID{Tenant: t, MRI: "99:policy"}
+}
+
+// PolicyRecord is the same on every node.
+func PolicyRecord(p presence.Policy) Record {
+	m, err := messages.FromPolicy(p)
+	if err != nil {
+		return nil
+	}
+	return NewRecord(PolicyUser(p.Tenant), p.Version, m)
+}
+
+// ID is as NewRecord was given it.
+func (r Record) ID() presence.Version { return presence.Version(binary.BigEndian.Uint64(r[atID:])) }
+
+// Payload is the encoded message.
+func (r Record) Payload() []byte { return r[atMRI+int(r[atLength]):] }
+
+func (r Record) sum() uint32   { return binary.BigEndian.Uint32(r[atSum:]) }
+func (r Record) shard() uint16 { return binary.BigEndian.Uint16(r[atShard:]) % shard.Count }
+func (r Record) user() []byte  { return r[atTenant : atMRI+int(r[atLength])] }
+func (r Record) erases() bool  { return len(r.Payload()) == 0 }
+
+// first is the record that b begins with, or nil.
+func first(b []byte) Record {
+	if len(b) < atMRI || !bytes.HasPrefix(b, magic) {
+		return nil
+	}
+	size := int(binary.BigEndian.Uint16(b[atSize:]))
+	if size < atMRI+int(b[atLength]) || size > len(b) || Record(b).sum() != crc32.Checksum(b[atSize:size], castagnoli) {
+		return nil
+	}
+	return b[:size:size]
+}
+
+// records are the sound ones in b, whose memory they share.
+func records(b []byte) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for rest := b; len(rest) > 0; {
+			r := first(rest)
+			if r != nil && !yield(r) {
+				return
+			}
+			rest = rest[max(len(r), 1):]
+		}
+	}
+}
+
+func byID(a, b Record) int { return cmp.Or(cmp.Compare(a.ID(), b.ID()), cmp.Compare(a.sum(), b.sum())) }
+
+// ordered sorts the records of one user, and drops repeats and those before an erasure.
+func ordered(list []Record) []Record {
+	slices.SortFunc(list, byID)
+	list = slices.CompactFunc(list, func(a, b Record) bool { return byID(a, b) == 0 })
+	for i, r := range slices.Backward(list) {
+		if r.erases() {
+			return list[i:]
+		}
+	}
+	return list
+}
+
+// newest are the last records of an ordered list that fit into room, and their size.
+func newest(list []Record, room int) (kept []Record, size int) {
+	from := len(list)
+	for from > 0 && len(list)-from < MaxEntries && size+len(list[from-1]) <= room {
+		from--
+		size += len(list[from])
+	}
+	return list[from:], size
+}
+
+// Union merges what Read has given on several nodes into one user's entries, the oldest first.
+func Union(copies ...[]byte) []Record {
+	var list []Record
+	for _, b := range copies {
+		list = slices.AppendSeq(list, records(b))
+	}
+	list, _ = newest(ordered(list), maxUserBytes)
+	return slices.DeleteFunc(list, Record.erases)
+}
+
+func join(b []byte, list []Record) []byte {
+	for _, r := range list {
+		b = append(b, r...)
+	}
+	return b
+}

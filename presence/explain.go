@@ -1,0 +1,175 @@
+package presence
+
+import "time"
+
+// Rule is the step of Aggregate that has decided an availability.
+type Rule uint8
+
+// The rules.
+const (
+	RuleNoSession Rule = iota // nothing shows without a session
+	RulePreferred             // the user's choice hides all else
+	RuleCall
+	RuleFocus
+	RuleMeeting
+	RuleSession // the session that ranks highest shows what it said
+	RuleIdle    // it has faded
+)
+
+var ruleNames = []string{"noSession", "preferred", "call", "focus", "meeting", "session", "idle"}
+
+// String is the name used on the wire.
+func (r Rule) String() string { return name(ruleNames, uint8(r)) }
+
+// Outcome is what has become of an Input.
+type Outcome uint8
+
+// The outcomes.
+const (
+	OutcomeWon   Outcome = iota // it decides the availability
+	OutcomeLost                 // it holds, and is not seen
+	OutcomeShown                // it is seen beside the availability
+	OutcomeUpcoming
+	OutcomeEnded
+)
+
+var outcomeNames = []string{"won", "lost", "shown", "upcoming", "ended"}
+
+// String is the name used on the wire.
+func (o Outcome) String() string { return name(outcomeNames, uint8(o)) }
+
+// Input is one source of a presence: an element, or one entry of the calendar.
+type Input struct {
+	Element
+	Entry        Entry
+	Availability Availability // that it would show; PresenceUnknown: it has none to show
+	Activity     Activity
+	Outcome      Outcome
+}
+
+// Explanation is a state with the part that each source has in it. One input has won, unless
+// the rule is RuleNoSession.
+type Explanation struct {
+	State  State
+	Rule   Rule
+	Inputs []Input
+}
+
+// Explain is the state of AggregateAfter, with reasons. It has no rules of its own: it runs
+// the same code, and asks that which step decided and what each source offered.
+func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
+	var v view
+	v.read(r, now, rules, last)
+	x := Explanation{State: v.state()}
+	x.Rule = v.rule
+	for _, e := range r.Elements() {
+		if kind, _ := e.Key.Split(); kind == KindBlock || kind == KindWatch {
+			continue
+		}
+		c, ok := e.Value.(Calendar)
+		if !ok || !e.liveAt(v.ms) {
+			x.add(v.input(e, &x.State))
+			continue
+		}
+		for _, entry := range c.Around(now).Entries {
+			x.add(v.entryInput(e, entry))
+		}
+	}
+	if w := x.Winner(); x.Rule == RuleSession && w.Availability != w.Value.(Session).Availability {
+		x.Rule = RuleIdle
+	}
+	return x
+}
+
+// Winner is the input that decides the availability, or nil.
+func (x *Explanation) Winner() *Input {
+	for i := range x.Inputs {
+		if x.Inputs[i].Outcome == OutcomeWon {
+			return &x.Inputs[i]
+		}
+	}
+	return nil
+}
+
+// add leaves one winner among equals: the session that was used last, or else the first.
+func (x *Explanation) add(in Input) {
+	if w := x.Winner(); w != nil && in.Outcome == OutcomeWon {
+		if s, ok := in.Value.(Session); ok && s.LastActive > w.Value.(Session).LastActive {
+			w.Outcome = OutcomeLost
+		} else {
+			in.Outcome = OutcomeLost
+		}
+	}
+	x.Inputs = append(x.Inputs, in)
+}
+
+func (in *Input) offers(s shown, won bool) {
+	in.Availability, in.Activity = s.availability, s.activity
+	if won {
+		in.Outcome = OutcomeWon
+	}
+}
+
+func (v *view) input(e Element, state *State) Input {
+	if !e.liveAt(v.ms) {
+		return Input{Element: e, Outcome: OutcomeEnded}
+	}
+	in := Input{Element: e, Outcome: OutcomeLost}
+	switch value := e.Value.(type) {
+	case Session:
+		g := v.sessionView(&value, end(e.Expires))
+		in.offers(g.shown, v.rule == RuleSession && g.shown == v.devices.shown && g.device == v.devices.device)
+	case Preferred:
+		in.offers(shown{value.Availability, value.Activity}, v.rule == RulePreferred)
+	case Call:
+		in.offers(value.shown(), v.rule == RuleCall && value.shown() == v.call.shown)
+	case Note:
+		in.Outcome = OutcomeShown
+	case Location:
+		for i, layer := range layers {
+			if layer.source == state.LocationSource && e.Key == LocationKey(Layer(i)) {
+				in.Outcome = OutcomeShown
+			}
+		}
+	}
+	return in
+}
+
+func (v *view) entryInput(calendar Element, e Entry) Input {
+	in := Input{Element: calendar, Entry: e, Outcome: OutcomeLost}
+	switch {
+	case e.Start > v.ms:
+		in.Outcome = OutcomeUpcoming
+	case e.Kind == Meeting:
+		in.offers(v.devices.inMeeting(), v.rule == RuleMeeting)
+	case e.Kind == Focus:
+		in.offers(focusing, v.rule == RuleFocus)
+	default:
+		in.Outcome = OutcomeShown
+	}
+	return in
+}
+
+// Around is the part of a calendar that bears on a moment: of each kind the running entry that
+// ends last, and the next to begin.
+func (c Calendar) Around(now time.Time) (near Calendar) {
+	ms := now.UnixMilli()
+	for kind := Meeting; kind <= OutOfOffice; kind++ {
+		var running, next *Entry
+		for i := range c.Entries {
+			switch e := &c.Entries[i]; {
+			case e.Kind != kind || e.End <= ms:
+			case e.Start <= ms && (running == nil || e.End > running.End):
+				running = e
+			case e.Start > ms && (next == nil || e.Start < next.Start):
+				next = e
+			}
+		}
+		for _, e := range [...]*Entry{running, next} {
+			if e != nil {
+				near.Entries = append(near.Entries, *e)
+			}
+		}
+	}
+	return near
+}
