@@ -156,6 +156,11 @@ bench: ## every benchmark once
 figures: ## measure a node built from the tree and rewrite the table of docs/performance.md; 12 minutes
 	@$(STEP) figures tools/figures
 
+.PHONY: compare
+compare: ROUNDS := 3
+compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS and Centrifugo for docs/performance.md; 3 minutes for each of ROUNDS (3)
+	@tools/compare -rounds $(ROUNDS) -into docs/performance.md
+
 .PHONY: fuzz-short
 fuzz-short: ## each fuzz target for FUZZTIME (5s)
 	@$(STEP) fuzz-short tools/fuzz $(FUZZTIME)
@@ -184,6 +189,9 @@ bin/golangci-lint: $(TOOLS) tools/linters/linters.go
 
 bin/centrifugo:
 	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1
+
+bin/nats-server:
+	@GOBIN="$(CURDIR)/bin" $(STEP) nats-server tools/retry go install github.com/nats-io/nats-server/v2@v2.15.3
 
 bin/benchstat: $(TOOLS)
 	@$(STEP) benchstat tools/gobuild golang.org/x/perf/cmd/benchstat

@@ -166,6 +166,10 @@ func (s *server) publish(c *conn, id uint64, p *messages.SourcePublish) bool {
 	if c.user == nil {
 		return false
 	}
+	if p.Note != nil {
+		c.user.state.Note = p.Note
+		clear(c.user.frames)
+	}
 	s.version++
 	c.user.state.Version, c.user.state.Availability, c.user.state.Activity = s.version, p.Availability, p.Activity
 	s.answer(c, &messages.ServerFrame{Id: id, Frame: &messages.ServerFrame_Done{Done: &messages.Done{Version: s.version}}})
@@ -188,7 +192,7 @@ func (s *server) show(c *conn, u *user) {
 	shown := u.state.Availability + u.state.Activity
 	f := u.frames[shown]
 	if f == nil {
-		f = render(u.name, u.state.Availability, u.state.Activity)
+		f = render(u.name, &u.state)
 		u.frames[shown] = f
 	}
 	c.seq++

@@ -21,9 +21,9 @@ const (
 	someVersion = 0x0102_0304_0506_0708
 )
 
-func render(user, availability, activity string) *frame {
+func render(user string, s *messages.PresenceItem) *frame {
 	m := &messages.ServerFrame{Frame: &messages.ServerFrame_Batch{Batch: &messages.Batch{
-		Seq: someSeq, Items: []*messages.PresenceItem{{User: user, Version: someVersion, Availability: availability, Activity: activity}},
+		Seq: someSeq, Items: []*messages.PresenceItem{{User: user, Version: someVersion, Availability: s.Availability, Activity: s.Activity, Note: s.Note}},
 	}}}
 	b, err := m.MarshalVT()
 	if err != nil {

@@ -107,18 +107,19 @@ func (f Figure) goal(v, floor float64) (string, error) {
 	return text, nil
 }
 
-// The markers of the document's part that holds the figures, lines of their own.
-const (
-	figuresBegin = "<!-- figures:begin (make figures writes this part) -->\n"
-	figuresEnd   = "<!-- figures:end -->\n"
-)
-
 // ReplaceFigures puts figures between the two markers of a document.
 func ReplaceFigures(document, figures string) (string, error) {
-	before, rest, begins := strings.Cut(document, figuresBegin)
-	_, after, ends := strings.Cut(rest, figuresEnd)
-	if !begins || !ends || strings.Contains(after, figuresBegin) || strings.Contains(after, figuresEnd) {
-		return "", errors.New("the markers figures:begin and figures:end are not there once each, in order")
+	return ReplacePart(document, "figures", figures)
+}
+
+// ReplacePart puts text between the two markers of a target of make, which are lines of their own.
+func ReplacePart(document, target, text string) (string, error) {
+	begin := "<!-- " + target + ":begin (make " + target + " writes this part) -->\n"
+	end := "<!-- " + target + ":end -->\n"
+	before, rest, begins := strings.Cut(document, begin)
+	_, after, ends := strings.Cut(rest, end)
+	if !begins || !ends || strings.Contains(after, begin) || strings.Contains(after, end) {
+		return "", errors.New("the markers " + target + ":begin and " + target + ":end are not there once each, in order")
 	}
-	return before + figuresBegin + "\n" + figures + "\n" + figuresEnd + after, nil
+	return before + begin + "\n" + text + "\n" + end + after, nil
 }

@@ -1,0 +1,91 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// The engine in memory, without history. Without usage_stats it would call its makers.
+const centrifugoConfig = `{
+	"http_server": {"address": "127.0.0.1", "port": %d}, "http_api": {"key": "compare"},
+	"client": {"token": {"hmac_secret_key": "compare"}}, "channel": {"without_namespace": {"allow_subscribe_for_client": true}},
+	"log": {"level": "warn"}, "usage_stats": {"disabled": true}
+}`
+
+func startCentrifugo(ctx context.Context, r *run) (*server, error) {
+	n, err := r.startPeer(ctx, "centrifugo", "centrifugo.json", centrifugoConfig)
+	post := func(user int, payload []byte) (path, header, body string) {
+		return "/api/publish", "X-API-Key: compare", fmt.Sprintf(`{"channel":%q,"data":%s}`, topic(user), payload)
+	}
+	return &server{Node: n, speak: func() protocol { return new(centrifuge) }, post: post, postsAll: true}, err
+}
+
+// centrifuge is Centrifugo's client protocol in protobuf.
+type centrifuge struct{ webSocket }
+
+// Field numbers of its Command and Reply.
+const (
+	commandID, commandConnect, commandSubscribe      = 1, 4, 5
+	replyID, replyPush, replyConnect, replySubscribe = 1, 4, 5, 6
+)
+
+// appendCommand adds one whose request has a text as its first field.
+func appendCommand(b []byte, id int, kind protowire.Number, text string) []byte {
+	request := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), text)
+	m := protowire.AppendVarint(protowire.AppendTag(nil, commandID, protowire.VarintType), uint64(id))
+	return protowire.AppendBytes(b, protowire.AppendBytes(protowire.AppendTag(m, kind, protowire.BytesType), request))
+}
+
+func (p *centrifuge) open(c *conn) {
+	encode := base64.RawURLEncoding.EncodeToString
+	token := encode([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q}`, topic(c.user)))
+	mac := hmac.New(sha256.New, []byte("compare"))
+	mac.Write([]byte(token))
+	p.upgrade(c, "/connection/websocket", "centrifuge-protobuf", appendCommand(nil, 1, commandConnect, token+"."+encode(mac.Sum(nil))))
+}
+
+func (*centrifuge) publish(*conn, int, []byte) { panic("Centrifugo's publishes go through its API") }
+
+func (p *centrifuge) next(c *conn, in []byte) (int, error) { return p.unframe(c, in, p.onMessage) }
+
+func (p *centrifuge) onMessage(c *conn, m []byte) (err error) {
+	for len(m) > 0 && err == nil {
+		reply, n := protowire.ConsumeBytes(m)
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		m, err = m[n:], p.onReply(c, reply)
+	}
+	return err
+}
+
+func (p *centrifuge) onReply(c *conn, reply []byte) error {
+	switch field, _, n := protowire.ConsumeField(reply); {
+	case len(reply) == 0: // a ping
+		c.frame(wsBinary, []byte{0})
+	case field == replyID:
+		return p.onReply(c, reply[n:])
+	case field == replyPush:
+		return c.receive(c.user, reply, c.now)
+	case field == replyConnect:
+		var list []byte
+		for i, u := range c.watchedBy(c.user) {
+			list = appendCommand(list, i+2, commandSubscribe, topic(u))
+		}
+		if c.confirm(1); list != nil {
+			c.frame(wsBinary, list)
+		}
+	case field == replySubscribe:
+		c.confirm(1)
+	default:
+		return fmt.Errorf("got %q", reply)
+	}
+	return nil
+}

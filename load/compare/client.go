@@ -1,0 +1,142 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"rollcall/wheel"
+)
+
+// protocol is the client's side of one connection.
+type protocol interface {
+	// open says the first words. The connection goes on to watch its users, and confirms each and its sign-in.
+	open(c *conn)
+	// next handles the message at the start of in and returns its size; 0: it is not complete.
+	next(c *conn, in []byte) (int, error)
+	publish(c *conn, user int, payload []byte)
+}
+
+// client has all connections, on one thread.
+type client struct {
+	*ledger
+	port, poll int
+	conns      []*conn // by user; then those that only publish
+	ready      int
+	timers     *wheel.Wheel
+	now        time.Time // of the last read
+	in         []byte
+	events     []unix.EpollEvent
+	err        error // the first
+}
+
+type conn struct {
+	*client
+	protocol
+	fd, user    int
+	unconfirmed int
+	rest, out   []byte
+}
+
+func newClient(l *ledger, port int) (*client, error) {
+	poll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	return &client{
+		ledger: l, port: port, poll: poll, timers: wheel.New(time.Millisecond, 1<<14),
+		in: make([]byte, 1<<20), events: make([]unix.EpollEvent, 512),
+	}, err
+}
+
+func (c *client) close() {
+	for _, one := range c.conns {
+		_ = unix.Close(one.fd) // all was counted
+	}
+	_ = unix.Close(c.poll)
+}
+
+// signIns is how many connections are opened at a time.
+const signIns = 64
+
+// connect opens n more connections and waits until each watches its users.
+func (c *client) connect(ctx context.Context, n int, speak func() protocol) error {
+	total := len(c.conns) + n
+	return c.until(ctx, func() bool {
+		for len(c.conns) < min(total, c.ready+signIns) && c.err == nil {
+			c.add(speak())
+		}
+		return c.ready == total
+	})
+}
+
+func (c *client) add(p protocol) {
+	one := &conn{client: c, protocol: p, user: len(c.conns), unconfirmed: 1 + len(c.watchedBy(len(c.conns)))}
+	if one.fd, c.err = dial(c.port); c.err != nil {
+		return
+	}
+	c.conns = append(c.conns, one)
+	one.check(unix.EpollCtl(c.poll, unix.EPOLL_CTL_ADD, one.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(one.user)}))
+	p.open(one)
+	one.flush()
+}
+
+// patience is how long a server may get nowhere.
+const patience = 30 * time.Second
+
+// until serves the connections and calls step in between, until that reports true.
+func (c *client) until(ctx context.Context, step func() bool) error {
+	progress, since := -1, time.Now()
+	for c.now = since; c.err == nil && ctx.Err() == nil && !step(); c.now = time.Now() {
+		if p := c.ready + c.delivered; p != progress {
+			progress, since = p, c.now
+		} else if c.now.Sub(since) > patience {
+			return fmt.Errorf("nothing for %s: %d of %d connections are ready, %d publishes have not reached all watchers",
+				patience, c.ready, len(c.conns), c.inFlight)
+		}
+		c.timers.Advance(c.now)
+		n, _ := unix.EpollWait(c.poll, c.events, 0) // the next turn tries again
+		for _, e := range c.events[:max(n, 0)] {
+			c.conns[e.Fd].read()
+		}
+	}
+	return errors.Join(c.err, ctx.Err())
+}
+
+func (c *conn) read() {
+	n, err := transfer(unix.SYS_READ, c.fd, c.in[copy(c.in, c.rest):])
+	c.now = time.Now()
+	in := c.in[:len(c.rest)+n]
+	for n > 0 && len(in) > 0 && err == nil {
+		n, err = c.next(c, in)
+		in = in[n:]
+	}
+	c.check(err)
+	c.rest = append(c.rest[:0], in...)
+	c.flush()
+}
+
+func (c *conn) flush() {
+	for rest := c.out; len(rest) > 0 && c.err == nil; {
+		n, err := transfer(unix.SYS_WRITE, c.fd, rest)
+		c.check(err)
+		rest = rest[n:]
+	}
+	c.out = c.out[:0]
+}
+
+func (c *conn) check(err error) {
+	if err != nil && c.err == nil {
+		c.err = fmt.Errorf("connection %d: %w", c.user, err)
+	}
+}
+
+func (c *conn) confirm(n int) {
+	if c.unconfirmed -= n; n > 0 && c.unconfirmed == 0 {
+		c.ready++
+	}
+}
+
+func (c *conn) printf(format string, args ...any) { c.out = fmt.Appendf(c.out, format, args...) }

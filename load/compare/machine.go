@@ -1,0 +1,145 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"strconv"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// cpus are where the server and the client run.
+type cpus struct{ server, client int }
+
+// takeCPUs chooses the first and the last that this process may use, and moves all its threads to the client's.
+func takeCPUs() (cpus, error) {
+	runtime.LockOSThread()
+	var set unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &set); err != nil {
+		return cpus{}, err
+	}
+	var allowed []int
+	for cpu := 0; len(allowed) < set.Count(); cpu++ {
+		if set.IsSet(cpu) {
+			allowed = append(allowed, cpu)
+		}
+	}
+	if len(allowed) < 2 {
+		return cpus{}, errors.New("two CPUs are needed: one for the server, one for the client")
+	}
+	c := cpus{allowed[0], allowed[len(allowed)-1]}
+	threads, err := os.ReadDir("/proc/self/task")
+	for _, t := range threads {
+		id, _ := strconv.Atoi(t.Name()) // all are numbers
+		err = errors.Join(err, pin(id, c.client))
+	}
+	return c, err
+}
+
+func pin(thread, cpu int) error {
+	var set unix.CPUSet
+	set.Set(cpu)
+	return unix.SchedSetaffinity(thread, &set)
+}
+
+// pinned is a command that runs on the server's CPU.
+func (c cpus) pinned(command ...string) []string {
+	return append([]string{"taskset", "-c", strconv.Itoa(c.server)}, command...)
+}
+
+// gauge is the CPU time that one write and one read of a payload over loopback take on the server's CPU
+// just now. Shared machines change their speed from minute to minute.
+func (c cpus) gauge() (time.Duration, error) {
+	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = l.Close() }() // nothing is lost
+	from, err := dial(l.Addr().(*net.TCPAddr).Port)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = unix.Close(from) }()
+	to, err := l.AcceptTCP()
+	if err != nil {
+		return 0, err
+	}
+	fd, err := detach(to)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = unix.Close(fd) }()
+	err = pin(0, c.server)
+	buf, n := make([]byte, payloadSize), time.Duration(0)
+	begin := cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)
+	for ; err == nil && (n%200 != 0 || cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)-begin < 100*time.Millisecond); n++ {
+		if _, err = transfer(unix.SYS_WRITE, from, buf); err == nil {
+			_, err = transfer(unix.SYS_READ, fd, buf)
+		}
+	}
+	return (cpuTime(unix.CLOCK_THREAD_CPUTIME_ID) - begin) / max(n, 1), errors.Join(err, pin(0, c.client))
+}
+
+// detach takes a socket out of Go's poller, which would be woken for each write.
+func detach(c *net.TCPConn) (fd int, err error) {
+	raw, err := c.SyscallConn()
+	if err == nil {
+		_ = raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }) // it is open
+	}
+	return fd, errors.Join(err, c.Close())
+}
+
+// dial connects to a port of 127.0.0.1. The socket blocks.
+func dial(port int) (int, error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, fmt.Errorf("another socket (see ulimit -n): %w", err)
+	}
+	err = errors.Join(
+		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
+		unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // leaves its port free for the next run
+		unix.Connect(fd, &unix.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}),
+	)
+	if err != nil {
+		return 0, errors.Join(err, unix.Close(fd))
+	}
+	return fd, nil
+}
+
+// transfer is a read or a write without Go's scheduler. One that would block has moved nothing.
+func transfer(call uintptr, fd int, b []byte) (int, error) {
+	n, _, errno := unix.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+	switch {
+	case errno == unix.EAGAIN || errno == unix.EINTR:
+		return 0, nil
+	case errno != 0:
+		return 0, errno
+	case n == 0:
+		return 0, errors.New("closed by the server")
+	}
+	return int(n), nil
+}
+
+func cpuTime(clock int32) time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(clock, &t) // a process that has ended fails the run by its sockets
+	return time.Duration(t.Nano())
+}
+
+// processTime is the CPU time of all threads of a process, by the clock of clock_getcpuclockid(3).
+func processTime(pid int) time.Duration { return cpuTime(int32(^pid<<3 | 2)) }
+
+// resident is a process's memory in bytes.
+func resident(pid int) float64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // as in cpuTime
+	var total, pages float64
+	_, _ = fmt.Sscan(string(text), &total, &pages)
+	return pages * float64(os.Getpagesize())
+}

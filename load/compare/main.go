@@ -1,0 +1,93 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"syscall"
+	"time"
+
+	"rollcall/load/report"
+	"rollcall/load/target"
+)
+
+// options are the flags.
+type options struct {
+	rounds, users        int
+	duration             time.Duration
+	systems, loads       regexp.Regexp
+	node, before, commit string
+	into                 string
+}
+
+func main() {
+	var o options
+	all := regexp.MustCompile(".")
+	flag.IntVar(&o.rounds, "rounds", 3, "runs of each system, taken in turn; the table has the medians")
+	flag.IntVar(&o.users, "users", 5000, "connections, each of one user")
+	flag.DurationVar(&o.duration, "duration", 4*time.Second, "measured time of each load")
+	flag.TextVar(&o.systems, "systems", all, "only the systems that match this `regexp`")
+	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: steady, busy, overload, hot")
+	flag.StringVar(&o.node, "node", "bin/node", "Rollcall's `program`; the others are looked for in PATH")
+	flag.StringVar(&o.before, "before", "", "another `program` of Rollcall, measured as the system \"before\"")
+	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the heading")
+	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers compare:begin and compare:end is rewritten")
+	flag.Parse()
+	debug.SetGCPercent(800)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := o.compare(ctx, os.Stdout)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "compare:", err)
+		os.Exit(1)
+	}
+}
+
+func (o *options) compare(ctx context.Context, out io.Writer) error {
+	chosen := slices.DeleteFunc(systems(o.node, o.before), func(s system) bool { return !o.systems.MatchString(s.name) })
+	if o.rounds < 1 || o.users <= 2*contacts || o.duration <= 0 || len(chosen) == 0 {
+		return fmt.Errorf("want a round, a duration, a system and more than %d users", 2*contacts)
+	}
+	cpus, err := takeCPUs()
+	if err != nil {
+		return err
+	}
+	measured := results{}
+	for range o.rounds {
+		for _, s := range chosen {
+			r := run{options: o, system: s, cpus: cpus, log: out, figures: figures{}}
+			if err := r.play(ctx); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+			measured[s.name] = append(measured[s.name], r.figures)
+		}
+	}
+	text := fmt.Sprintf("%s, commit %s, %s. %d connections, medians of %d runs, in which other processes took at most %.2f CPUs.\n\n%s",
+		time.Now().Format(time.DateOnly), o.commit, target.Describe(), o.users, o.rounds, measured.highest("others"), measured.table(chosen))
+	_, err = fmt.Fprint(out, "\n", text)
+	return errors.Join(err, o.rewrite(text))
+}
+
+func (o *options) rewrite(text string) error {
+	if o.into == "" {
+		return nil
+	}
+	old, err := os.ReadFile(o.into)
+	if err != nil {
+		return err
+	}
+	page, err := report.ReplacePart(string(old), "compare", text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", o.into, err)
+	}
+	return os.WriteFile(o.into, []byte(page), 0o644)
+}

@@ -1,0 +1,153 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rollcall/load/identity"
+	"rollcall/load/socket"
+	"rollcall/load/target"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/trouter"
+	"rollcall/wheel"
+)
+
+// nodeOf starts a node, or the floor, as the load tester does: with fsync, without quotas and pacing.
+func nodeOf(c target.Config) func(context.Context, *run) (*server, error) {
+	return func(ctx context.Context, r *run) (*server, error) {
+		key, err := identity.NewKey()
+		if err != nil {
+			return nil, err
+		}
+		keys, err := identity.ServeKey("127.0.0.1:0", key)
+		if err != nil {
+			return nil, err
+		}
+		s, err := r.startNode(ctx, c, identity.NewIssuer(keys.URL, key, identity.Needs{Tenant: make([]int32, r.users+1)}))
+		if err != nil {
+			return nil, errors.Join(err, keys.Close())
+		}
+		s.keys = keys
+		return s, nil
+	}
+}
+
+func (r *run) startNode(ctx context.Context, c target.Config, issuer *identity.Issuer) (*server, error) {
+	users := issuer.Users()
+	tenant, err := presence.ParseTenant(users[0].Tenant)
+	tokens := make([]string, len(users))
+	for i := 0; i < len(tokens) && err == nil; i++ {
+		tokens[i], err = issuer.Token(ctx, int32(i))
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Command, c.Dir, c.Sockets, c.Issuer, c.Audience = r.cpus.pinned(c.Command...), r.dir, r.users, issuer.URL, issuer.Audience
+	c.Stored = &target.Stored{Policies: []presence.Policy{target.FreePolicy(tenant, target.Policy{Grace: presence.DefaultPolicy(tenant).Grace})}}
+	fleet, err := target.Start(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	s := &server{Node: fleet.Nodes[0], skips: !c.Floor}
+	s.speak = func() protocol { return &native{users: users, tokens: tokens, acknowledges: !c.Floor} }
+	if !c.Floor { // a node takes two frames a second from a socket
+		s.post = func(user int, payload []byte) (path, header, body string) {
+			return "/v1/publish", "Authorization: Bearer " + tokens[user], fmt.Sprintf(`{"source":"note","note":%q}`, payload)
+		}
+	}
+	return s, nil
+}
+
+// native is Rollcall's protocol in protobuf. A payload is a note, and batches are acknowledged by the Go SDK's rules.
+type native struct {
+	webSocket
+	users        []identity.User
+	tokens       []string
+	acknowledges bool
+
+	conn     *conn
+	receiver trouter.Receiver
+	timer    wheel.Timer
+	nextAck  time.Time // at the earliest
+}
+
+// ackSpacing keeps below the 20 acknowledgements a second that a node takes.
+const ackSpacing = 55 * time.Millisecond
+
+func (p *native) encode(f *messages.ClientFrame) []byte {
+	b, err := f.MarshalVT()
+	p.conn.check(err)
+	return b
+}
+
+func (p *native) open(c *conn) {
+	p.conn, p.timer.Target = c, p
+	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop"}
+	p.upgrade(c, "/v1/stream", socket.Subprotocol, p.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: hello}}))
+}
+
+func (p *native) publish(c *conn, _ int, payload []byte) {
+	note := &messages.SourcePublish{Source: "note", Note: &messages.Note{Content: string(payload)}}
+	c.frame(wsBinary, p.encode(&messages.ClientFrame{Id: 2, Frame: &messages.ClientFrame_Publish{Publish: note}}))
+}
+
+func (p *native) next(c *conn, in []byte) (int, error) { return p.unframe(c, in, p.onMessage) }
+
+func (p *native) onMessage(c *conn, m []byte) error {
+	batch, isBatch, other, err := socket.Decode(m)
+	switch {
+	case err != nil:
+		return err
+	case isBatch:
+		return p.onBatch(c, batch)
+	case other.GetError() != nil:
+		return fmt.Errorf("got %v", other)
+	case other.GetWelcome() != nil:
+		watch := new(messages.WatchRequest)
+		for _, u := range c.watchedBy(c.user) {
+			watch.Add = append(watch.Add, p.users[u].MRI)
+		}
+		if c.confirm(1); watch.Add != nil {
+			c.frame(wsBinary, p.encode(&messages.ClientFrame{Id: 1, Frame: &messages.ClientFrame_Watch{Watch: watch}}))
+		}
+	}
+	return nil
+}
+
+func (p *native) onBatch(c *conn, b socket.Batch) error {
+	fresh := p.receiver.Batch(b.Seq, c.now)
+	p.acknowledge(c.now)
+	switch {
+	case !fresh:
+		return nil
+	case c.unconfirmed > 0:
+		return b.Each(func(socket.Item) { c.confirm(1) })
+	}
+	return c.receive(c.user, b.Items, c.now)
+}
+
+func (p *native) acknowledge(now time.Time) {
+	due, owed := p.receiver.AckDue()
+	if due.Before(p.nextAck) {
+		due = p.nextAck
+	}
+	switch {
+	case !owed || !p.acknowledges:
+	case due.After(now):
+		p.conn.timers.Schedule(&p.timer, due)
+	default:
+		p.nextAck = now.Add(ackSpacing)
+		p.conn.frame(wsBinary, socket.AckFrame(nil, p.receiver.Ack()))
+	}
+}
+
+// Fire is called by the wheel.
+func (p *native) Fire(_ *wheel.Timer, now time.Time) {
+	p.acknowledge(now)
+	p.conn.flush()
+}

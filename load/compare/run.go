@@ -1,0 +1,183 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"rollcall/load/measure"
+	"rollcall/load/target"
+)
+
+// load has a rate, with publishes at random moments, or keeps a number of them in flight.
+type load struct {
+	name     string
+	rate     float64
+	inFlight int
+	hot      bool
+}
+
+var loads = []load{
+	{name: "steady", rate: 200}, {name: "busy", inFlight: 64}, {name: "overload", inFlight: 1024}, {name: "hot", inFlight: 8, hot: true},
+}
+
+// run is one system's turn in a round.
+type run struct {
+	*options
+	system  system
+	cpus    cpus
+	log     io.Writer
+	dir     string
+	server  *server
+	client  *client
+	figures figures
+}
+
+func (r *run) play(ctx context.Context) (err error) {
+	scratch, err := target.NewScratch()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, scratch.Close(false)) }()
+	r.dir = scratch.Dir
+	if r.server, err = r.system.start(ctx, r); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.server.stop()) }()
+	address := netip.MustParseAddrPort(strings.TrimPrefix(r.server.URL, "http://"))
+	if r.client, err = newClient(newLedger(r.users, r.server.skips), int(address.Port())); err != nil {
+		return err
+	}
+	defer r.client.close()
+	err = r.connect(ctx)
+	for _, l := range loads {
+		if err == nil && r.loads.MatchString(l.name) {
+			err = r.measure(ctx, l)
+		}
+	}
+	return err
+}
+
+// during serves the connections for a time.
+func (r *run) during(ctx context.Context, d time.Duration, step func()) error {
+	end := time.Now().Add(d)
+	return r.client.until(ctx, func() bool {
+		step()
+		return r.client.now.After(end)
+	})
+}
+
+func (r *run) connect(ctx context.Context) error {
+	if err := r.during(ctx, time.Second, func() {}); err != nil {
+		return err
+	}
+	memory, from := resident(r.server.PID()), r.read()
+	if err := r.client.connect(ctx, r.users+1, r.server.speak); err != nil {
+		return err
+	}
+	to, f := r.read(), r.figures
+	err := r.during(ctx, 2*time.Second, func() {})
+	f["connect"] = float64(r.users) / to.at.Sub(from.at).Seconds()
+	f["memory"] = (resident(r.server.PID()) - memory) / 1024 / float64(r.users)
+	r.say("connect", "%8.0f/s  %s of CPU and %.1f KiB each", f["connect"], (to.cpu-from.cpu)/time.Duration(r.users), f["memory"])
+	return err
+}
+
+// reading is what has been used and done so far.
+type reading struct {
+	at                  time.Time
+	cpu                 time.Duration
+	others              float64 // seconds of CPU
+	delivered, received int
+}
+
+func (r *run) read() reading {
+	cpu := processTime(r.server.PID())
+	return reading{time.Now(), cpu, target.MachineUsage() - (cpu + processTime(os.Getpid())).Seconds(), r.client.delivered, r.client.received}
+}
+
+func (r *run) measure(ctx context.Context, l load) error {
+	c, f := r.client, r.figures
+	before, err := r.cpus.gauge()
+	if err != nil {
+		return err
+	}
+	publish, err := r.publisher(ctx, l)
+	if err != nil {
+		return err
+	}
+	if err := r.during(ctx, r.duration/2, publish); err != nil {
+		return err
+	}
+	c.latencies.Tick(c.now)
+	from := r.read()
+	if err := r.during(ctx, r.duration, publish); err != nil {
+		return err
+	}
+	to, latency := r.read(), c.latencies.Tick(c.now).Quant[measure.Received.String()]
+	if err := c.until(ctx, func() bool { return c.inFlight == 0 }); err != nil {
+		return err
+	}
+	after, err := r.cpus.gauge()
+	gauge, seconds, delivered := (before+after)/2, to.at.Sub(from.at).Seconds(), to.delivered-from.delivered
+	each := (to.cpu - from.cpu) / time.Duration(max(delivered, 1))
+	f[l.name+".cpu"], f[l.name+".p50"], f[l.name+".p99"] = float64(each)/float64(gauge), latency.P50/1e6, latency.P99/1e6
+	f[l.name+".rate"], f[l.name+".received"] = float64(delivered)/seconds/1000, float64(to.received-from.received)/seconds/1000
+	f["others"] = max(f["others"], (to.others-from.others)/seconds)
+	r.say(l.name, "%6.0f k/s  %s of CPU each = %.2f gauges of %s  server %.0f %% busy  p50 %.1f ms  p99 %.1f ms",
+		f[l.name+".rate"], each, f[l.name+".cpu"], gauge, 100*(to.cpu-from.cpu).Seconds()/seconds, latency.P50/1e6, latency.P99/1e6)
+	return err
+}
+
+// publisher returns a function that publishes what is due. Users take turns in a random order.
+func (r *run) publisher(ctx context.Context, l load) (func(), error) {
+	c := r.client
+	over := c.conns[:r.users+1]
+	if s := r.server; s.post != nil && (l.hot || s.postsAll) {
+		n := len(c.conns)
+		if err := c.connect(ctx, l.posters(), func() protocol { return s.post }); err != nil {
+			return nil, err
+		}
+		over = c.conns[n:]
+	}
+	random := rand.New(rand.NewPCG(2, 2))
+	order, turn, due := random.Perm(r.users), 0, time.Now()
+	if l.hot {
+		order = []int{r.users}
+	}
+	publish := func(due time.Time) {
+		user := order[turn%len(order)]
+		turn++
+		one := over[user%len(over)] // always the same, or the user's order is lost
+		one.protocol.publish(one, user, c.publish(user, due))
+		one.flush()
+	}
+	return func() {
+		for i := 0; i < 64 && c.inFlight < l.inFlight; i++ {
+			publish(c.now)
+		}
+		for ; l.rate > 0 && due.Before(c.now); due = due.Add(time.Duration(random.ExpFloat64() / l.rate * 1e9)) {
+			publish(due)
+		}
+	}, nil
+}
+
+// posters is the number of connections that publish by HTTP.
+func (l load) posters() int {
+	if l.hot {
+		return 1
+	}
+	return 8
+}
+
+func (r *run) say(what, format string, args ...any) {
+	_, _ = fmt.Fprintf(r.log, "%-12s %-9s %s\n", r.system.name, what, fmt.Sprintf(format, args...)) // the table's write tells
+}
