@@ -213,9 +213,10 @@ type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`   // Desktop, Web, Mobile
-	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"` // of the connection to resume
-	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`        // last sequence received in that session
+	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                      // Desktop, Web, Mobile
+	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                    // of the connection to resume
+	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                           // last sequence received in that session
+	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the client would like to acknowledge lazily
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +284,13 @@ func (x *Hello) GetAck() uint64 {
 		return x.Ack
 	}
 	return 0
+}
+
+func (x *Hello) GetLazyAcks() bool {
+	if x != nil {
+		return x.LazyAcks
+	}
+	return false
 }
 
 // SourcePublish names a source and its new value, in the same words as the
@@ -863,7 +871,8 @@ type Welcome struct {
 	PingMs        int64                  `protobuf:"varint,6,opt,name=ping_ms,json=pingMs,proto3" json:"ping_ms,omitempty"`
 	MaxMessage    uint32                 `protobuf:"varint,7,opt,name=max_message,json=maxMessage,proto3" json:"max_message,omitempty"`
 	Watching      uint32                 `protobuf:"varint,8,opt,name=watching,proto3" json:"watching,omitempty"`
-	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // where the identity provider has names
+	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`   // where the identity provider has names
+	LazyAcks      bool                   `protobuf:"varint,10,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // it may
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,6 +968,13 @@ func (x *Welcome) GetUserName() string {
 		return x.UserName
 	}
 	return ""
+}
+
+func (x *Welcome) GetLazyAcks() bool {
+	if x != nil {
+		return x.LazyAcks
+	}
+	return false
 }
 
 type Done struct {
@@ -1403,13 +1419,14 @@ const file_wire_proto_rawDesc = "" +
 	"\bactivity\x18\a \x01(\v2\x15.rollcall.v1.ActivityH\x00R\bactivity\x121\n" +
 	"\x05token\x18\b \x01(\v2\x19.rollcall.v1.TokenRefreshH\x00R\x05token\x12$\n" +
 	"\x03bye\x18\t \x01(\v2\x10.rollcall.v1.ByeH\x00R\x03byeB\a\n" +
-	"\x05frame\"}\n" +
+	"\x05frame\"\x9a\x01\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
 	"\x06device\x18\x03 \x01(\tR\x06device\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x10\n" +
-	"\x03ack\x18\x05 \x01(\x04R\x03ack\"\xaf\x03\n" +
+	"\x03ack\x18\x05 \x01(\x04R\x03ack\x12\x1b\n" +
+	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\"\xaf\x03\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -1449,7 +1466,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05batch\x18\x05 \x01(\v2\x12.rollcall.v1.BatchH\x00R\x05batch\x12'\n" +
 	"\x04pong\x18\x06 \x01(\v2\x11.rollcall.v1.PongH\x00R\x04pong\x12-\n" +
 	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06noticeB\a\n" +
-	"\x05frame\"\xf2\x01\n" +
+	"\x05frame\"\x8f\x02\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x10\n" +
@@ -1460,7 +1477,9 @@ const file_wire_proto_rawDesc = "" +
 	"\vmax_message\x18\a \x01(\rR\n" +
 	"maxMessage\x12\x1a\n" +
 	"\bwatching\x18\b \x01(\rR\bwatching\x12\x1b\n" +
-	"\tuser_name\x18\t \x01(\tR\buserName\"v\n" +
+	"\tuser_name\x18\t \x01(\tR\buserName\x12\x1b\n" +
+	"\tlazy_acks\x18\n" +
+	" \x01(\bR\blazyAcks\"v\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +

@@ -280,6 +280,16 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LazyAcks {
+		i--
+		if m.LazyAcks {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Ack != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ack))
 		i--
@@ -921,6 +931,16 @@ func (m *Welcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LazyAcks {
+		i--
+		if m.LazyAcks {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if len(m.UserName) > 0 {
 		i -= len(m.UserName)
 		copy(dAtA[i:], m.UserName)
@@ -1514,6 +1534,9 @@ func (m *Hello) SizeVT() (n int) {
 	if m.Ack != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ack))
 	}
+	if m.LazyAcks {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1802,6 +1825,9 @@ func (m *Welcome) SizeVT() (n int) {
 	l = len(m.UserName)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LazyAcks {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2539,6 +2565,26 @@ func (m *Hello) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LazyAcks", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LazyAcks = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4066,6 +4112,26 @@ func (m *Welcome) UnmarshalVT(dAtA []byte) error {
 			}
 			m.UserName = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LazyAcks", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LazyAcks = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
