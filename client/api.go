@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -62,8 +60,11 @@ func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 	return presence.Version(v), err
 }
 
-// maxNamed is the number of users in one request: the longest names still fit into 64 KiB.
-const maxNamed = 380
+// One request has 64 KiB, into which maxNamed of the longest ids fit. Names can be longer.
+const (
+	maxNamed     = 380
+	maxListBytes = 63 << 10
+)
 
 type userList struct {
 	Users []string `json:"users"`
@@ -72,34 +73,28 @@ type userList struct {
 // Read returns the presence of any number of users, one for each and in their order. They are
 // named as for Client.Watch.
 func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
-	names := make([]string, len(users))
-	for i, u := range users {
-		var err error
-		if names[i], err = canonical(u, presence.TenantID{}); err != nil {
+	texts := make([]string, len(users))
+	for i, user := range users {
+		u, err := parseUser(user, anyTenant)
+		if err != nil {
 			return nil, err
 		}
+		texts[i] = u.text
 	}
-	all := make([]Presence, 0, len(names))
-	for part := range slices.Chunk(names, maxNamed) {
-		var got struct{ Items []messages.ItemJSON }
-		if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/presence", body: userList{part}}, &got); err != nil {
-			return nil, fmt.Errorf("read presence: %w", err)
-		}
-		if len(got.Items) != len(part) {
-			return nil, fmt.Errorf("%w: %d items for %d users", ErrProtocol, len(got.Items), len(part))
-		}
-		for i := range got.Items {
-			it, err := itemOf(&got.Items[i])
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, shown(it, time.Now()))
+	items, err := a.items(ctx, "/v1/presence", texts)
+	if err != nil {
+		return nil, fmt.Errorf("read presence: %w", err)
+	}
+	all := make([]Presence, len(items))
+	for i := range items {
+		if all[i], err = presenceOf(&items[i]); err != nil {
+			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// Blocked lists whom the token's user has blocked.
+// Blocked lists whom the token's user has blocked, by id: see IDs.
 func (a *API) Blocked(ctx context.Context) ([]string, error) {
 	var got userList
 	err := a.call(ctx, request{method: http.MethodGet, path: "/v1/me/blocks"}, &got)
@@ -117,11 +112,11 @@ func (a *API) Unblock(ctx context.Context, user string) error {
 }
 
 func (a *API) block(ctx context.Context, method, user string) error {
-	name, err := canonical(user, presence.TenantID{})
+	u, err := parseUser(user, anyTenant)
 	if err != nil {
 		return err
 	}
-	return a.call(ctx, request{method: method, path: "/v1/me/blocks/" + url.PathEscape(name)}, nil)
+	return a.call(ctx, request{method: method, path: "/v1/me/blocks/" + url.PathEscape(u.text)}, nil)
 }
 
 // Settings are what people decide about themselves.

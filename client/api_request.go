@@ -133,7 +133,7 @@ func (a *API) dropToken() {
 // send makes one attempt and returns the body of a success, which the caller closes.
 func (a *API) send(ctx context.Context, to *gateway, token string, r request) (body io.ReadCloser, err error) {
 	var text []byte
-	header := http.Header{"Authorization": {"Bearer " + token}}
+	header := http.Header{"Authorization": {"Bearer " + token}, "User-Agent": {userAgent()}}
 	if r.body != nil {
 		if text, err = json.Marshal(r.body); err != nil {
 			return nil, err

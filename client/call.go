@@ -143,14 +143,17 @@ func (c *Client) settle(k *call, a *answer) {
 		}
 	case *messages.ClientFrame_Watch:
 		if a.err != nil {
+			if i := slices.IndexFunc(k.wish, isName); i >= 0 && errors.Is(a.err, messages.ErrBadID) {
+				a.err = badUser(k.wish[i])
+			}
 			c.forget(k.wish)
 			c.session.inherits = c.session.inherits || len(f.Watch.Remove) > 0 || perhapsDone(a.err)
 			return
 		}
 		c.session.synced = c.session.synced || k.syncs
 		c.session.inherits = c.session.inherits && !f.Watch.Replace
-		c.forget(a.done.Refused)
-		if refused := a.done.Refused; len(refused) > 0 {
+		if refused := c.asked(a.done.Refused); len(refused) > 0 {
+			c.forget(refused)
 			a.err, c.capacity = &Refused{refused}, int(a.done.Watching)
 		}
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,11 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"rollcall/messages"
-	"rollcall/presence"
 )
 
 // FromStart is a Feed.After before the oldest change that is kept.
@@ -26,7 +27,8 @@ var ErrResync error = &Error{Code: "resync", Text: "changes may be missing: read
 
 // Feed says which changes of the application's tenant to follow.
 type Feed struct {
-	// Users are any number of GUIDs or MRIs, without a tenant. None means all.
+	// Users are any number of GUIDs, MRIs or names, without a tenant. None means all,
+	// and then no change has a UserName: see API.IDs.
 	Users []string
 	// After is the token to go on from, or FromStart. Empty is from now on.
 	After string
@@ -66,7 +68,7 @@ func (a *API) FeedEnd(ctx context.Context) (end string, err error) {
 func (a *API) Follow(ctx context.Context, f Feed) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		r := feedReader{Feed: f, api: a, live: true, yield: yield}
-		err := r.nameUsers()
+		err := r.resolveUsers(ctx)
 		if err == nil {
 			err = r.follow(ctx)
 		}
@@ -81,23 +83,33 @@ type feedReader struct {
 	Feed
 	api    *API
 	live   bool
-	wanted map[string]bool // empty: all
+	wanted map[string]string // ids, with their names; empty: all
 	yield  func(Change, error) bool
 
 	lines   int  // read so far, but for errors
 	stopped bool // the caller has left the loop
 }
 
-func (r *feedReader) nameUsers() (err error) {
-	r.Users, err = canonicals(r.Users, presence.TenantID{})
-	r.wanted = make(map[string]bool, len(r.Users))
-	for _, u := range r.Users {
-		if strings.Contains(u, "/") {
-			return messages.ErrBadID.With(u + " names a tenant: a feed has users of the token's own tenant, by GUID or MRI")
+// resolveUsers replaces Users by their ids, with which take can filter the whole feed too.
+func (r *feedReader) resolveUsers(ctx context.Context) error {
+	users, err := distinct(r.Users, anyTenant)
+	if r.Users = users; slices.ContainsFunc(users, isName) {
+		r.Users, err = r.api.IDs(ctx, users...)
+	}
+	r.wanted = make(map[string]string, len(r.Users))
+	for i, id := range r.Users {
+		if strings.Contains(id, "/") {
+			return messages.ErrBadID.With(users[i] + " names a tenant: a feed has users of the token's own tenant, by GUID, MRI or name")
 		}
-		r.wanted[u] = true
+		u, _ := parseUser(users[i], anyTenant)
+		r.wanted[id] = cmp.Or(u.name, r.wanted[id])
 	}
 	return err
+}
+
+func (r *feedReader) wants(id string) bool {
+	_, ok := r.wanted[id]
+	return ok || len(r.wanted) == 0
 }
 
 // follow returns nil only when the caller has left the loop.
@@ -201,12 +213,13 @@ func (r *feedReader) take(text []byte) error {
 	case line.Token == "":
 		return fmt.Errorf("%w: a line without a token", ErrProtocol)
 	}
-	if line.Item != nil && (len(r.wanted) == 0 || r.wanted[line.Item.User]) {
-		it, err := itemOf(line.Item)
+	if line.Item != nil && r.wants(line.Item.User) {
+		line.Item.UserName = r.wanted[line.Item.User]
+		p, err := presenceOf(line.Item)
 		if err != nil {
 			return err
 		}
-		if r.stopped = !r.yield(Change{shown(it, time.Now()), line.Token, line.Late}, nil); r.stopped {
+		if r.stopped = !r.yield(Change{p, line.Token, line.Late}, nil); r.stopped {
 			return nil
 		}
 	}

@@ -75,7 +75,7 @@ type Client struct {
 	failures int           // attempts and connections that have ended
 	home     presence.TenantID
 	session  session
-	watched  map[string]bool     // wanted users, as the caller or the node calls them
+	watched  map[string]userRef  // wanted users, by id
 	latest   map[string]Presence // of watched users
 	capacity int                 // of the list at the node
 	calls    []*call             // not answered, oldest first

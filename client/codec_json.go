@@ -121,6 +121,7 @@ type jsonIn struct {
 	Resumed      bool                `json:"resumed"`
 	Watching     uint32              `json:"watching"`
 	User         string              `json:"user"`
+	UserName     string              `json:"userName"`
 	PingMs       int64               `json:"pingMs"`
 	MaxMessage   uint32              `json:"maxMessage"`
 	Version      string              `json:"version"`
@@ -145,7 +146,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 	case "welcome":
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Endpoint: in.Endpoint, Session: in.Session, Url: in.URL, Resumed: in.Resumed,
-			User: in.User, PingMs: in.PingMs, MaxMessage: in.MaxMessage,
+			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage,
 		}}
 	case "batch":
 		batch := &messages.Batch{Seq: in.Seq}
@@ -190,7 +191,7 @@ func itemOf(j *messages.ItemJSON) (*messages.PresenceItem, error) {
 	}
 	it := &messages.PresenceItem{
 		User: j.User, Version: v, Availability: j.Availability, Activity: j.Activity, Device: j.Device,
-		LastActive: millis(j.LastActive),
+		LastActive: millis(j.LastActive), UserName: j.UserName,
 	}
 	if o := j.OutOfOffice; o != nil {
 		it.OutOfOffice, it.OutOfOfficeMessage = true, o.Message

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -82,6 +83,9 @@ func (n *node) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 }
 
 func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !strings.HasPrefix(r.UserAgent(), "rollcall-go/") {
+		n.t.Errorf("the client calls itself %q", r.UserAgent())
+	}
 	if n.refuse != nil && n.refuse(w) {
 		return
 	}

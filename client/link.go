@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	}
 	s.id = w.Session
 	c.repeat(!w.Resumed || time.Since(s.lost) > graceLeft || c.used.After(s.heard))
-	c.move(State{Status: Connected, Resumed: w.Resumed, User: w.User, URL: w.Url, Server: l.to.server})
+	c.move(State{Status: Connected, Resumed: w.Resumed, User: w.User, UserName: w.UserName, URL: w.Url, Server: l.to.server})
 }
 
 // serve works until the connection is over and says why it ended.
@@ -263,10 +264,12 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 		return
 	}
 	for _, it := range b.Items {
-		if !c.watched[it.User] || !r.Apply(it.User, it.Version) {
+		u, watched := c.watched[it.User]
+		if !watched || !r.Apply(it.User, it.Version) {
 			continue
 		}
 		p := shown(it, now)
+		p.UserName = cmp.Or(u.name, p.UserName) // a node forgets names with the connection
 		c.latest[it.User] = p
 		c.feed.put(p)
 	}

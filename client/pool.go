@@ -34,7 +34,7 @@ func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 	c := &Client{
 		pool: p, cfg: cfg, gateways: to, first: len(p.members) == 0, wake: make(chan struct{}, 1), over: make(chan struct{}),
 		state: State{Status: Connecting, Since: time.Now()}, moved: make(chan struct{}), home: home, capacity: presence.MaxTargets,
-		session: session{inherits: cfg.named}, watched: map[string]bool{}, latest: map[string]Presence{},
+		session: session{inherits: cfg.named}, watched: map[string]userRef{}, latest: map[string]Presence{},
 	}
 	p.members = append(p.members, c)
 	p.wg.Go(func() {
@@ -84,12 +84,14 @@ func (c *Client) place(users []string, w *watchCalls) (rest []string) {
 	return users
 }
 
-// split divides users into those that this connection watches and the others.
+// split divides users into those that this connection watches and the others. It learns
+// the names of the former.
 func (c *Client) split(users []string) (own, others []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, u := range users {
-		if name, _ := canonical(u, c.home); c.watched[name] {
+		if id, _ := canonical(u, c.home); c.watched[id].id != "" {
+			c.want(u)
 			own = append(own, u)
 		} else {
 			others = append(others, u)

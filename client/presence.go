@@ -20,6 +20,7 @@ type Presence struct {
 	Note         *NoteShown
 	Location     *LocationShown
 	Received     time.Time // when this client got it
+	UserName     string    // the identity provider's name, of a user who was asked for by it
 }
 
 // OutOfOffice is there while the user is out of office; Message may be empty.
@@ -43,7 +44,7 @@ type LocationShown struct {
 // know are PresenceUnknown, so that a newer node does not stop an older client.
 func shown(it *messages.PresenceItem, now time.Time) Presence {
 	p := Presence{
-		User: it.User, Version: presence.Version(it.Version),
+		User: it.User, UserName: it.UserName, Version: presence.Version(it.Version),
 		LastActive: fromMillis(it.LastActive), Received: now,
 	}
 	p.Availability, _ = presence.ParseAvailability(it.Availability)
@@ -60,6 +61,14 @@ func shown(it *messages.PresenceItem, now time.Time) Presence {
 		p.Location.Type, _ = presence.ParseLocationType(it.LocationType)
 	}
 	return p
+}
+
+func presenceOf(j *messages.ItemJSON) (Presence, error) {
+	it, err := itemOf(j)
+	if err != nil {
+		return Presence{}, err
+	}
+	return shown(it, time.Now()), nil
 }
 
 func fromMillis(ms int64) time.Time {

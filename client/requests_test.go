@@ -222,7 +222,7 @@ func TestNamesOfUsers(t *testing.T) {
 		if err := watch(); err != nil {
 			t.Fatal(err)
 		}
-		for _, bad := range []string{"", "alice", "x/" + alice, alice + "/", "8:orgid:12", strings.Repeat("8:x", 100)} {
+		for _, bad := range []string{"", "alice,bob", "x/" + alice, alice + "/", "8:orgid:12", strings.Repeat("8:x", 100)} {
 			var e *client.Error
 			if err := c.Watch(t.Context(), bad); !errors.As(err, &e) || e.Code != "bad_id" {
 				t.Errorf("%q: %v, want bad_id", bad, err)

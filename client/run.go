@@ -140,7 +140,7 @@ func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
 	ws, resp, err := websocket.Dial(ctx, to.stream, &websocket.DialOptions{ //nolint:bodyclose // nothing is left to close: see its documentation
-		HTTPClient: c.http, Subprotocols: []string{c.codec.subprotocol()},
+		HTTPClient: c.http, Subprotocols: []string{c.codec.subprotocol()}, HTTPHeader: http.Header{"User-Agent": {userAgent()}},
 		OnPingReceived: func(context.Context, []byte) bool {
 			heard()
 			return true

@@ -35,6 +35,8 @@ type State struct {
 	User    string    // who the token's user is, known after the first connection
 	URL     string    // the endpoint's Trouter URL, for front ends that watch on its behalf
 	Server  string    // of Connected: the address of the node
+
+	UserName string // of User, where the identity provider has names
 }
 
 func (s State) signedOut() bool {
@@ -61,7 +63,7 @@ func (c *Client) watchState() (s State, moved <-chan struct{}, failures int) {
 func (c *Client) move(s State) {
 	s.Since = time.Now()
 	if s.User == "" {
-		s.User, s.URL = c.state.User, c.state.URL
+		s.User, s.UserName, s.URL = c.state.User, c.state.UserName, c.state.URL
 	}
 	c.state = s
 	close(c.moved)

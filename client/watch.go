@@ -1,10 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -25,11 +24,14 @@ const (
 // once what it is and then what becomes of it. Those watched already are left
 // as they are. More than 1,000 need Config.Connections.
 //
+// Where the identity provider has names instead of GUIDs, such as auth0|123, a name
+// can stand for the MRI, and comes back in Presence.UserName.
+//
 // It returns when the node has stored the list. Refused tells whom it has no
 // room for; after another error of the node the list is as before. When ctx
 // ends first the wish stands, and is carried out when the node can be reached.
 func (c *Client) Watch(ctx context.Context, users ...string) error {
-	users, err := canonicals(users, c.homeTenant())
+	users, err := distinct(users, c.homeTenant())
 	if err != nil {
 		return err
 	}
@@ -54,12 +56,12 @@ func (c *Client) Watch(ctx context.Context, users ...string) error {
 func (c *Client) addUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	users, _ = canonicals(users, c.home) // they are valid; the home tenant may be known by now
+	users, _ = distinct(users, c.home) // they are valid; the home tenant may be known by now
 	if len(users) > 0 && c.session.synced && c.session.inherits {
 		c.sync(nil) // so that whoever is new to us is new to the node
 	}
 	for _, u := range users {
-		c.watched[u] = true
+		c.want(u)
 	}
 	calls, err := c.addAll(users, func(part []string) *call {
 		return &call{frame: watchFrame(&messages.WatchRequest{Add: part}), wish: part}
@@ -67,12 +69,34 @@ func (c *Client) addUsers(users []string, w *watchCalls) {
 	w.add(c, calls, err)
 }
 
+// want notes a valid user as watched. A name that is known stays; c.mu is held.
+func (c *Client) want(user string) {
+	u, _ := parseUser(user, c.home)
+	if c.watched[u.id].name != "" {
+		return
+	}
+	c.watched[u.id] = u
+	if p, ok := c.latest[u.id]; ok && p.UserName == "" && u.name != "" {
+		p.UserName = u.name
+		c.latest[u.id] = p
+	}
+}
+
+// asked gives watched users as the caller has named them; c.mu is held.
+func (c *Client) asked(ids []string) []string {
+	users := make([]string, len(ids))
+	for i, id := range ids {
+		users[i] = cmp.Or(c.watched[id].text, id)
+	}
+	return users
+}
+
 // Unwatch ends following users: after it there is no change of theirs, save one
 // that is being handed over just now. Like Watch it stands when ctx ends before
 // the node has answered. Where there is no room for the request (overloaded) they
 // are followed as before.
 func (c *Client) Unwatch(ctx context.Context, users ...string) error {
-	users, err := canonicals(users, c.homeTenant())
+	users, err := distinct(users, c.homeTenant())
 	if err != nil {
 		return err
 	}
@@ -102,12 +126,14 @@ func (c *Client) removeUsers(users []string, w *watchCalls) {
 	w.add(c, calls, err)
 }
 
-// Watching lists the wanted users, in no order.
+// Watching lists the wanted users, in no order; by name where Watch got one.
 func (c *Client) Watching() []string {
 	users := []string{}
 	for _, m := range c.connections() {
 		m.mu.Lock()
-		users = slices.AppendSeq(users, maps.Keys(m.watched))
+		for _, u := range m.watched {
+			users = append(users, u.text)
+		}
 		m.mu.Unlock()
 	}
 	return users
@@ -175,77 +201,14 @@ func (c *Client) forget(users []string) {
 }
 
 // parts cuts a list into what fits into one frame each.
-func parts(users []string) [][]string {
-	var out [][]string
-	from, size := 0, 0
-	for i, u := range users {
-		if i-from == watchUsers || size+len(u) > watchBytes {
-			out = append(out, users[from:i])
-			from, size = i, 0
-		}
-		size += len(u) + len(`"",`)
-	}
-	if from < len(users) {
-		out = append(out, users[from:])
-	}
-	return out
-}
+func parts(users []string) [][]string { return chunks(users, watchUsers, watchBytes) }
 
 func watchFrame(r *messages.WatchRequest) *messages.ClientFrame {
 	return &messages.ClientFrame{Frame: &messages.ClientFrame_Watch{Watch: r}}
 }
 
-func canonicals(users []string, home presence.TenantID) ([]string, error) {
-	names := make([]string, 0, len(users))
-	seen := make(map[string]bool, len(users))
-	for _, u := range users {
-		name, err := canonical(u, home)
-		if err != nil {
-			return nil, err
-		}
-		if !seen[name] {
-			seen[name] = true
-			names = append(names, name)
-		}
-	}
-	return names, nil
-}
-
-// canonical is the user as the node calls it: the MRI, of another tenant's user
-// with the tenant before it. While the home tenant is not known yet, one of its
-// users named with the tenant keeps that.
-func canonical(user string, home presence.TenantID) (string, error) {
-	tenant, mri, foreign := strings.Cut(user, "/")
-	if !foreign {
-		tenant, mri = "", user
-	}
-	if len(mri) == len("00000000-0000-0000-0000-000000000000") && !strings.Contains(mri, ":") {
-		mri = "8:orgid:" + mri
-	}
-	mri, err := presence.ParseMRI(mri)
-	if err != nil {
-		return "", badUser(user)
-	}
-	if !foreign {
-		return mri, nil
-	}
-	t, err := presence.ParseTenant(tenant)
-	if err != nil {
-		return "", badUser(user)
-	}
-	if t == home {
-		return mri, nil
-	}
-	return presence.UserID{Tenant: t, MRI: mri}.String(), nil
-}
-
-func badUser(user string) error {
-	return messages.ErrBadID.With(fmt.Sprintf(
-		"%.64q names no user: use 8:orgid:<guid>, a GUID, or <tenant>/8:orgid:<guid>", user))
-}
-
 // settleHome learns the home tenant from the endpoint's URL and gives its users
-// the names that the node uses; c.mu is held.
+// the ids that the node uses; c.mu is held.
 func (c *Client) settleHome(endpointURL string) {
 	at := strings.LastIndex(endpointURL, "/trouter/")
 	if at < 0 || c.home != (presence.TenantID{}) {
@@ -260,10 +223,9 @@ func (c *Client) settleHome(endpointURL string) {
 		return
 	}
 	c.home = home
-	for u := range c.watched {
-		if name, err := canonical(u, home); err == nil && name != u {
-			delete(c.watched, u)
-			c.watched[name] = true
-		}
+	before := c.watched
+	c.watched = make(map[string]userRef, len(before))
+	for _, u := range before {
+		c.want(u.text)
 	}
 }

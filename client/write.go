@@ -187,7 +187,8 @@ func (c *Client) sync(waiting []*call) {
 	told := map[string]bool{}
 	for _, k := range waiting {
 		for _, u := range k.wish {
-			told[u] = true
+			id, _ := canonical(u, c.home)
+			told[id] = true
 		}
 	}
 	users := make([]string, 0, len(c.watched))

@@ -21,6 +21,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/gateway/graph"
 	"rollcall/gateway/native"
 	"rollcall/gateway/webhooks"
 	"rollcall/panics"
@@ -164,6 +165,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	}
 	n.webhooks = webhooks.New(webhooks.Config{
 		Actors: n.actors, Panics: n.panics, Hosts: c.Notify, Near: c.Issuer != nil, Log: c.Log, Now: c.Now, Registerer: n.registry,
+		UserNames: graph.UserNames,
 	})
 	n.Front = front.New(front.Config{
 		Webhooks: n.webhooks,

@@ -35,6 +35,9 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return Call{Door: HTTP, User: m.IntN(m.users), Method: "PUT", Path: "/v1/me/settings", Body: encode(object{"lastSeen": m.often(2)})}
 	},
+	func(m *maker) Call {
+		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/ids", Body: encode(object{"users": m.colleagues(650)})})
+	},
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
 	func(m *maker) Call {

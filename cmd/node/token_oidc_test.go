@@ -92,7 +92,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	dir, args := t.TempDir(), []string{"--issuer=" + issuer, "--audience=api://rollcall", "--audience=second", "--tenant=example"}
 	m, log := loggingNode(t, dir, args...)
 	user := wantStatus(t, 200, issuer+"/sign-in?user="+url.QueryEscape(namedUser), "", "")
-	granted := wantStatus(t, 200, issuer+"/token", "", "grant_type=client_credentials&scope=Presence.ReadWrite.All",
+	granted := wantStatus(t, 200, issuer+"/token", "", "grant_type=client_credentials&scope=Presence.ReadWrite.All+Presence.Changes.Read.All",
 		"Content-Type", "application/x-www-form-urlencoded", "Authorization", "Basic c2VydmljZTpzZWNyZXQ=")
 	app, err := readToken(strings.NewReader(granted))
 	if err != nil {
@@ -105,6 +105,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantStatus(t, 403, m.URL+"/v1/publish", user, `{"source":"note","note":"x","user":"bob"}`)
 	bob := wantStatus(t, 200, issuer+"/sign-in?user=bob", "", "") // not the demo user
 	watchByName(t, m, bob)
+	namesComeBack(t, m.URL, bob, app)
 	c, err := parsed(t, "publish", "--server="+m.URL, "--token="+app, "--user=bob", "--note=by command")
 	if err == nil {
 		_, err = run(t, &c.Publish)

@@ -3,7 +3,6 @@ package graph
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -203,32 +202,19 @@ func (c *call) until(text string) (time.Time, error) {
 
 // watched are the users whose presences a resource names, sorted.
 func (c *call) watched(resource string) ([]presence.UserID, error) {
-	path, query, _ := strings.Cut(resource, "?")
-	sub := *c
-	name, id := resolve(path)
-	var ids []string
-	switch {
-	case name == "me/presence" && !c.caller.Application:
+	path, _, _ := strings.Cut(resource, "?")
+	if name, _ := resolve(path); name == "me/presence" && !c.caller.Application {
 		return []presence.UserID{c.caller.User}, nil
-	case name == "communications/presences/{id}" || name == "users/{id}/presence":
-		ids = []string{id}
-	case name == "communications/presences":
-		var err error
-		if sub.query, err = url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")); err != nil {
-			return nil, bad("resource", "its query cannot be read")
-		}
-		if ids, err = sub.filteredIDs(); err != nil {
-			return nil, within("resource", err)
-		}
-	default:
-		return nil, bad("resource", "want communications/presences/{id} or communications/presences?$filter=id in ('{id}',...)")
+	}
+	ids, err := resourceIDs(resource)
+	if err != nil {
+		return nil, err
 	}
 	if len(ids) > front.MaxRead {
 		return nil, bad("resource", "%d users in one subscription, at most %d", len(ids), front.MaxRead)
 	}
 	targets := make([]presence.UserID, len(ids))
 	for i, id := range ids {
-		var err error
 		if targets[i], err = c.user(id); err != nil {
 			return nil, bad("resource", "%q is no user's GUID", clip(id))
 		}

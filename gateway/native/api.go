@@ -54,6 +54,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("POST /trouter/", a.serveTrouter)
 	a.mux.HandleFunc("GET /v1/presence", a.servePresence)
 	a.mux.HandleFunc("POST /v1/presence", a.servePresence)
+	a.mux.HandleFunc("POST /v1/ids", a.serveIDs)
 	a.mux.HandleFunc("GET /v1/me/blocks", a.serveBlocks)
 	a.mux.HandleFunc("PUT /v1/me/blocks/{user}", a.serveBlock)
 	a.mux.HandleFunc("DELETE /v1/me/blocks/{user}", a.serveBlock)

@@ -19,8 +19,8 @@ type lines struct {
 	w           http.ResponseWriter
 	rc          *http.ResponseController
 	now         func() time.Time
-	users       map[presence.UserID]bool // nil: all
-	checkpoints bool                     // positions are sent without a change, too
+	users       map[presence.UserID]string // with the names that the reader has used; nil: all
+	checkpoints bool                       // positions are sent without a change, too
 
 	begun    bool
 	reached  *changefeed.Position // nil: not known yet
@@ -76,15 +76,18 @@ func (l *lines) write(changes []changefeed.Change) error {
 // appendChanges adds a line for each change that the reader wants.
 func (l *lines) appendChanges(b []byte, changes []changefeed.Change) []byte {
 	for _, c := range changes {
-		if l.users != nil && !l.users[c.User] {
+		name, wanted := l.users[c.User]
+		if l.users != nil && !wanted {
 			continue
 		}
+		item := messages.Item(c.User.MRI, c.Version, c.State.Public())
+		item.UserName = name
 		l.token = c.Position.String()
 		line := plain(struct {
 			Token string            `json:"token"`
 			Late  bool              `json:"late,omitempty"`
 			Item  messages.ItemJSON `json:"item"`
-		}{l.token, c.Late, messages.Item(c.User.MRI, c.Version, c.State.Public())})
+		}{l.token, c.Late, item})
 		b = append(append(b, line...), '\n')
 	}
 	if l.checkpoints && len(changes) > 0 {

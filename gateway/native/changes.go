@@ -120,21 +120,21 @@ func boolParameter(q url.Values, name string) (bool, error) {
 	return on, nil
 }
 
-// feedUsers are the users whose changes a request asks for; nil is all of the tenant.
-func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identity) (map[presence.UserID]bool, error) {
+// feedUsers are the users whose changes a request asks for, with their names; nil is all of the tenant.
+func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identity) (map[presence.UserID]string, error) {
 	if r.Method != http.MethodPost && !r.URL.Query().Has("user") {
 		return nil, nil
 	}
-	users, _, err := a.asked(w, r, id)
+	users, names, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
-	wanted := make(map[presence.UserID]bool, len(users))
+	wanted := make(map[presence.UserID]string, len(users))
 	for i, u := range users {
 		if u.Tenant != id.Tenant {
 			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %d of the list is of another tenant, and not in this one's feed: watch them instead", i))
 		}
-		wanted[u] = true
+		wanted[u] = names[u]
 	}
 	return wanted, nil
 }

@@ -18,11 +18,11 @@ func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
-		Items []namedItem `json:"items"`
+		Items []messages.ItemJSON `json:"items"`
 	}{items})
 }
 
-func (a *API) read(w http.ResponseWriter, r *http.Request) ([]namedItem, error) {
+func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err
@@ -43,9 +43,10 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]namedItem, error) 
 	if err != nil {
 		return nil, err
 	}
-	items := make([]namedItem, len(snapshots))
+	items := make([]messages.ItemJSON, len(snapshots))
 	for i, s := range snapshots {
-		items[i] = namedItem{messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), names[s.User]}
+		items[i] = messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State)
+		items[i].UserName = names[s.User]
 	}
 	return items, nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // protoCodec is the subprotocol rollcall.v1.proto.
-type protoCodec struct{}
+type protoCodec struct{ names *userNames }
 
 func (protoCodec) op() wsconn.Op { return wsconn.Binary }
 
@@ -81,7 +81,7 @@ func source(m *messages.SourcePublish) front.Source {
 
 func (protoCodec) welcome(b []byte, w *welcome) []byte {
 	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
-		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User,
+		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
 		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching),
 	}}})
 }
@@ -91,12 +91,14 @@ const (
 	fieldFrameBatch = 5
 	fieldBatchSeq   = 1
 	fieldBatchItems = 2
+	fieldItemName   = 13
 )
 
-func (protoCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte {
+func (c protoCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte {
+	names := c.names.current()
 	size := protowire.SizeTag(fieldBatchSeq) + protowire.SizeVarint(seq)
 	for _, u := range updates {
-		size += protowire.SizeTag(fieldBatchItems) + protowire.SizeBytes(len(u.Proto(viewer)))
+		size += protowire.SizeTag(fieldBatchItems) + protowire.SizeBytes(len(namedProto(u, viewer, names)))
 	}
 	b = protowire.AppendTag(b, fieldFrameBatch, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(size))
@@ -104,7 +106,7 @@ func (protoCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates 
 	b = protowire.AppendVarint(b, seq)
 	for _, u := range updates {
 		b = protowire.AppendTag(b, fieldBatchItems, protowire.BytesType)
-		b = protowire.AppendBytes(b, u.Proto(viewer))
+		b = protowire.AppendBytes(b, namedProto(u, viewer, names))
 	}
 	return b
 }

@@ -66,7 +66,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 
 func codecOf(subprotocol string, names *userNames) codec {
 	if subprotocol == protocolProto {
-		return protoCodec{}
+		return protoCodec{names}
 	}
 	return jsonCodec{names}
 }

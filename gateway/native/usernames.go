@@ -1,7 +1,13 @@
 package native
 
 import (
-	"sync"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
@@ -10,26 +16,74 @@ import (
 	"rollcall/presence"
 )
 
-// namedItem is an item of a read.
-type namedItem struct {
-	messages.ItemJSON
+// namedUser is the id of a user, with the name from which it is derived.
+type namedUser struct {
+	User     string `json:"user"`
 	UserName string `json:"userName,omitempty"`
+}
+
+// serveIDs tells the ids of names. It reads nobody's data, so it needs no scope.
+func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
+	items, err := a.ids(w, r)
+	if err != nil {
+		front.WriteError(w, err)
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, struct {
+		Items []namedUser `json:"items"`
+	}{items})
+}
+
+// ids takes each text for one user, so that a name with a comma gets its id too.
+func (a *API) ids(w http.ResponseWriter, r *http.Request) ([]namedUser, error) {
+	id, err := a.front.Authenticate(r)
+	if err != nil {
+		return nil, err
+	}
+	var body struct {
+		Users []string `json:"users"`
+	}
+	switch err := front.DecodeJSON(w, r, &body); {
+	case err != nil:
+		return nil, err
+	case len(body.Users) == 0:
+		return nil, messages.ErrBadRequest.With("name at least one user")
+	case len(body.Users) > front.MaxRead:
+		return nil, front.ErrTooManyIDs
+	}
+	if err := a.front.TakeQuery(id); err != nil {
+		return nil, err
+	}
+	items := make([]namedUser, len(body.Users))
+	for i, text := range body.Users {
+		u, name, err := presence.ParseNamed(text, id.Tenant)
+		if err != nil {
+			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
+		}
+		if name != "" && !id.ByName {
+			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q names no user: those of this token's issuer have GUIDs, not names", text))
+		}
+		items[i] = namedUser{front.Name(u, id.Tenant), name}
+	}
+	return items, nil
 }
 
 // maxUserNames leaves room, beside a full list, for names whose watch was refused.
 const maxUserNames = 2 * presence.MaxTargets
 
 // userNames are the names by which one connection has called users. Nil has none.
+// The connection's reader replaces the map and never changes it: a batch is measured, then written.
 type userNames struct {
-	mu    sync.Mutex
-	names map[presence.UserID]string
+	names atomic.Pointer[map[presence.UserID]string]
 }
 
 func newUserNames(id *auth.Identity, named []string) *userNames {
 	if !id.ByName {
 		return nil
 	}
-	return &userNames{names: front.UserNames(id, named)}
+	n := &userNames{}
+	n.watch(id, actors.WatchChange{}, named)
+	return n
 }
 
 // watch follows a change of the list; added is c.Add as the client wrote it.
@@ -37,29 +91,38 @@ func (n *userNames) watch(id *auth.Identity, c actors.WatchChange, added []strin
 	if !id.ByName {
 		return
 	}
-	more := front.UserNames(id, added)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if c.Replace || n.names == nil {
-		n.names = make(map[presence.UserID]string)
+	names := make(map[presence.UserID]string)
+	if !c.Replace {
+		maps.Copy(names, n.current())
 	}
 	for _, u := range c.Remove {
-		delete(n.names, u)
+		delete(names, u)
 	}
-	for u, name := range more {
-		if len(n.names) < maxUserNames {
-			n.names[u] = name
+	for u, name := range front.UserNames(id, added) {
+		if len(names) < maxUserNames {
+			names[u] = name
 		}
 	}
+	n.names.Store(&names)
 }
 
-func (n *userNames) of(u presence.UserID) string {
-	if n == nil {
-		return ""
+func (n *userNames) current() map[presence.UserID]string {
+	if n == nil || n.names.Load() == nil {
+		return nil
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.names[u]
+	return *n.names.Load()
+}
+
+func (n *userNames) of(u presence.UserID) string { return n.current()[u] }
+
+// namedProto is an update as a PresenceItem, with the user's name if there is one.
+func namedProto(u *actors.Update, viewer presence.TenantID, names map[presence.UserID]string) []byte {
+	item, name := u.Proto(viewer), names[u.Publisher]
+	if name == "" {
+		return item
+	}
+	item = protowire.AppendTag(slices.Clip(item), fieldItemName, protowire.BytesType) // a copy: all watchers share the item
+	return protowire.AppendString(item, name)
 }
 
 // appendTo puts the user's name into the JSON item at the end of b.

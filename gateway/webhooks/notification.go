@@ -33,6 +33,7 @@ type resourceData struct {
 	Name         string `json:"@odata.id"`
 	Type         string `json:"@odata.type"`
 	ID           string `json:"id"`
+	UserName     string `json:"userName,omitempty"`     // not Graph's
 	Availability string `json:"availability,omitempty"` // in encrypted content only
 	Activity     string `json:"activity,omitempty"`
 }
@@ -54,7 +55,7 @@ func subscriptionOf(h *actors.HostedSubscription) *presence.Subscription {
 }
 
 // changes are the notifications of some updates.
-func changes(h *actors.HostedSubscription, updates []*actors.Update) ([]byte, error) {
+func changes(h *actors.HostedSubscription, updates []*actors.Update, names map[presence.UserID]string) ([]byte, error) {
 	var c collection
 	lock, err := newEncrypter(subscriptionOf(h))
 	if err != nil {
@@ -70,7 +71,7 @@ func changes(h *actors.HostedSubscription, updates []*actors.Update) ([]byte, er
 		}
 		n := head(h)
 		n.ID, n.Change, n.Resource, n.Organization = u.Version.String()+"_"+id, "updated", "communications/presences/"+id, n.Tenant
-		n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id}
+		n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id, UserName: names[u.Publisher]}
 		if lock != nil {
 			full := *n.Data
 			full.Availability, full.Activity = u.State.Availability.String(), u.State.Activity.String()

@@ -24,6 +24,8 @@ type Config struct {
 	Log        *slog.Logger
 	Now        func() time.Time
 	Registerer prometheus.Registerer
+	// UserNames finds the names by which a resource calls users. Without it notifications have ids alone.
+	UserNames func(tenant presence.TenantID, resource string) map[presence.UserID]string
 }
 
 // Notifier calls the receivers of the subscriptions that this node has. It is safe for concurrent use.
@@ -36,6 +38,7 @@ type Notifier struct {
 	log       *slog.Logger
 	now       func() time.Time
 	metrics   *metrics
+	userNames func(presence.TenantID, string) map[presence.UserID]string
 
 	running context.Context
 	stop    context.CancelFunc
@@ -50,7 +53,7 @@ type Notifier struct {
 func New(c Config) *Notifier {
 	n := &Notifier{
 		actors: c.Actors, addresses: addressPolicy{near: c.Near}, panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
-		subscriptions: map[actors.EndpointKey]*subscription{},
+		subscriptions: map[actors.EndpointKey]*subscription{}, userNames: c.UserNames,
 	}
 	for _, host := range c.Hosts {
 		n.addresses.hosts = append(n.addresses.hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), ".")))

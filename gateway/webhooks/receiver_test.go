@@ -33,6 +33,8 @@ type told struct {
 		Type string `json:"@odata.type"`
 		Name string `json:"@odata.id"`
 		ID   string `json:"id"`
+
+		UserName string `json:"userName"`
 	} `json:"resourceData"`
 	Content *struct {
 		Data, DataSignature, DataKey, EncryptionCertificateID, EncryptionCertificateThumbprint string

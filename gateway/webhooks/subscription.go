@@ -36,6 +36,7 @@ type subscription struct {
 	fresh   bool   // no other node can have told of it
 	host    string // of the receiver
 	targets []presence.UserID
+	names   map[presence.UserID]string // nil before the first notification
 	known   map[presence.UserID]knownState
 	waiting int       // notifications that the receiver has not taken
 	expires int64     // unix ms, as it was seen last
@@ -260,7 +261,10 @@ func (k *subscription) count(waiting int) {
 }
 
 func (k *subscription) send(s *actors.HostedSubscription, news []*actors.Update) error {
-	body, err := changes(s, news)
+	if k.names == nil && k.userNames != nil {
+		k.names = k.userNames(s.Key.User.Tenant, subscriptionOf(s).Resource)
+	}
+	body, err := changes(s, news, k.names)
 	if err != nil {
 		return err
 	}
