@@ -101,6 +101,8 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 		s.endpoints.onEndpointWatch(m, reply)
 	case *messages.Superseded:
 		s.endpoints.onSuperseded(m)
+	case *messages.Survey:
+		s.onSurvey(m, reply)
 	case *messages.FeedRead:
 		s.readFeed(m, reply)
 	case *messages.ReleaseSubscription:

@@ -67,6 +67,7 @@ type System struct {
 	closing      sync.Once
 
 	feedReads atomic.Pointer[FeedReads]
+	surveys   atomic.Pointer[Surveys]
 }
 
 // New loads the tenants' policies and starts the actors' engine.

@@ -75,6 +75,7 @@ type Node struct {
 	native   *native.API
 	webhooks *webhooks.Notifier
 	feed     *changefeed.Server
+	surveys  *surveyServer
 	server   *server
 	registry *prometheus.Registry
 	tracer   *tracing.Tracer
@@ -178,6 +179,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	})
 	n.actors.ServeFeed(n.feed.Serve)
 	n.native = native.New(n.Front, n.feed)
+	n.serveSurveys()
 	n.observe()
 	n.files = openFiles()
 	n.keepFiles()
@@ -278,6 +280,7 @@ func (n *Node) Close() error {
 		if n.server != nil {
 			n.err = n.server.close()
 		}
+		n.surveys.close()
 		if n.feed != nil {
 			n.feed.Close()
 		}

@@ -2566,7 +2566,8 @@ func (x *PolicyDigest) GetAfter() []byte {
 type Policies struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policies      []*Policy              `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"` // ask again after the last tenant
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                // ask again after the last tenant
+	Revocations   uint64                 `protobuf:"fixed64,3,opt,name=revocations,proto3" json:"revocations,omitempty"` // sum of those that the sender knows; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2613,6 +2614,13 @@ func (x *Policies) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *Policies) GetRevocations() uint64 {
+	if x != nil {
+		return x.Revocations
+	}
+	return 0
 }
 
 // PoliciesStored answers Policies that were told.
@@ -3046,10 +3054,11 @@ const file_node_proto_rawDesc = "" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\"6\n" +
 	"\fPolicyDigest\x12\x10\n" +
 	"\x03sum\x18\x01 \x01(\x06R\x03sum\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\fR\x05after\"O\n" +
+	"\x05after\x18\x02 \x01(\fR\x05after\"q\n" +
 	"\bPolicies\x12/\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x13.rollcall.v1.PolicyR\bpolicies\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\";\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
+	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xc2\x01\n" +
 	"\rEndpointWatch\x12%\n" +

@@ -2406,6 +2406,12 @@ func (m *Policies) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Revocations != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Revocations))
+		i--
+		dAtA[i] = 0x19
+	}
 	if m.More {
 		i--
 		if m.More {
@@ -3584,6 +3590,9 @@ func (m *Policies) SizeVT() (n int) {
 	}
 	if m.More {
 		n += 2
+	}
+	if m.Revocations != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9415,6 +9424,16 @@ func (m *Policies) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.More = bool(v != 0)
+		case 3:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Revocations", wireType)
+			}
+			m.Revocations = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Revocations = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
