@@ -11,7 +11,7 @@ class Proxy {
   private readonly open = new Set<WebSocketRoute>();
 
   async install(page: Page): Promise<void> {
-    await page.routeWebSocket(/\/v1\/stream$/, (socket) => {
+    await page.routeWebSocket(/\/v1\/stream\b/, (socket) => {
       if (this.cut) {
         void socket.close({ code: 4503, reason: 'the connection was cut' });
         return;

@@ -1,12 +1,14 @@
 // Single requests, without a connection: for servers, scripts and applications, and what a connection does not carry.
 
 import { errorOf, PresenceError } from './errors.js';
+import type { ExplainOptions, Explanation } from './explanation.js';
 import type { Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import { Tokens } from './tokens.js';
-import { nameOf, parts } from './users.js';
+import { isId, parts, spelled } from './users.js';
 
 const READ = 650; // users in one request
+const BODY = 64_000; // bytes of them
 const NAMED = 60; // users in a URL; of more, the others' changes are left out here
 const LATEST = 30_000; // ms that a request waits in all before its refusal is told
 const SPREAD = 100; // ms more at most with each try, so that requests which were refused together come back apart
@@ -26,6 +28,8 @@ export interface FeedChange {
   late?: boolean;
 }
 
+export type UserId = Pick<Presence, 'user' | 'userName'>;
+
 export interface Settings {
   /** Whether others see when one was there last. */
   lastSeen: boolean;
@@ -42,10 +46,20 @@ export class Api {
 
   /** The presence of users as it is, however many they are. */
   async read(users: readonly string[]): Promise<Presence[]> {
-    const names = [...new Set(users.map((user) => nameOf(user)))];
-    const items: Presence[] = [];
-    for (const part of parts(names, READ)) items.push(...(await this.#json<{ items: Presence[] }>('POST', '/v1/presence', { users: part })).items);
-    return items;
+    return this.#items('/v1/presence', [...new Set(users.map((user) => spelled(user)))]);
+  }
+
+  /** The id of each user, in their order. Nodes store no names: `blocked` and the feed of a whole tenant have these ids alone. */
+  ids(users: readonly string[]): Promise<UserId[]> {
+    return this.#items('/v1/ids', users);
+  }
+
+  /** Why somebody is shown so, now or at a moment of their history. */
+  async explain({ user, viewer, at, if: assumptions = [], timeZone = localZone() }: ExplainOptions = {}): Promise<Explanation> {
+    const query = new URLSearchParams(assumptions.map((assumption) => ['if', assumption]));
+    const given = { user, viewer, at: at instanceof Date ? at.toISOString() : at, tz: timeZone };
+    for (const [name, value] of Object.entries(given)) if (value) query.set(name, value);
+    return this.#json('GET', `/v1/explain?${query}`);
   }
 
   /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
@@ -59,11 +73,11 @@ export class Api {
   }
 
   async block(user: string): Promise<void> {
-    await this.#request('PUT', `/v1/me/blocks/${encodeURIComponent(nameOf(user))}`);
+    await this.#request('PUT', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
   }
 
   async unblock(user: string): Promise<void> {
-    await this.#request('DELETE', `/v1/me/blocks/${encodeURIComponent(nameOf(user))}`);
+    await this.#request('DELETE', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
   }
 
   settings(): Promise<Settings> {
@@ -79,18 +93,22 @@ export class Api {
    * `after: 'start'`. It goes on over lost connections; it ends with the error `resync` where changes may be missing.
    */
   async *changes({ users, after, signal }: { users?: readonly string[]; after?: string; signal?: AbortSignal } = {}): AsyncGenerator<FeedChange, void> {
-    const names = users && new Set(users.map((user) => nameOf(user)));
-    if (users?.some((user) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed are named without a tenant' });
+    const given = users?.map((user) => spelled(user));
+    let names: Map<string, string | undefined> | undefined;
     for (let tries = 0; !signal?.aborted; ) {
       try {
+        if (given) names ??= await this.#feedUsers(given);
         const query = new URLSearchParams({ follow: 'true', checkpoints: 'true', ...(after && { after }) });
-        if (names && names.size <= NAMED) for (const name of names) query.append('user', name);
+        if (names && names.size <= NAMED) for (const id of names.keys()) query.append('user', id);
         const answer = await this.#once('GET', `/v1/changes?${query}`, undefined, signal);
         for await (const line of lines(answer.body!)) {
           tries = 0;
           if (line.error) throw new PresenceError(line.error);
           after = line.token;
-          if (line.item && (!names || names.has(line.item.user))) yield line as FeedChange;
+          if (!line.item || (names && !names.has(line.item.user))) continue;
+          const userName = names?.get(line.item.user);
+          if (userName) line.item.userName = userName;
+          yield line as FeedChange;
         }
       } catch (err) {
         if (signal?.aborted) return;
@@ -100,6 +118,19 @@ export class Api {
         await pause(Math.max(retryAfterMs, backoff(tries++)), signal);
       }
     }
+  }
+
+  // The ids of a feed's users, with their names.
+  async #feedUsers(users: string[]): Promise<Map<string, string | undefined>> {
+    const ids: UserId[] = [...users.filter(isId).map((user) => ({ user })), ...(await this.ids(users.filter((user) => !isId(user))))];
+    if (ids.some(({ user }) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed are named without a tenant' });
+    return new Map(ids.map(({ user, userName }) => [user, userName]));
+  }
+
+  async #items<T>(path: string, users: readonly string[]): Promise<T[]> {
+    const items: T[] = [];
+    for (const part of parts(users, READ, BODY)) items.push(...(await this.#json<{ items: T[] }>('POST', path, { users: part })).items);
+    return items;
   }
 
   async #json<T>(method: string, path: string, body?: object): Promise<T> {
@@ -144,6 +175,12 @@ export class Api {
     const { error } = (await answer.json().catch(() => ({}))) as { error?: Failure };
     throw new PresenceError(error ?? { code: 'no_answer', message: `${method} ${path} was answered with ${answer.status}` });
   }
+}
+
+// A machine without a time zone has one that no node knows.
+function localZone(): string | undefined {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  return timeZone === 'Etc/Unknown' ? undefined : timeZone;
 }
 
 type Line = Partial<FeedChange> & { error?: Failure };

@@ -3,12 +3,13 @@ import { Api, type ApiOptions } from './api.js';
 import { endpointOf } from './endpoint.js';
 import { errorOf, PresenceError } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
+import { Ids } from './ids.js';
 import type { DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import type { State } from './stream.js';
 import { Tabs } from './tabs.js';
 import { Tokens } from './tokens.js';
-import { nameOf } from './users.js';
+import { spelled } from './users.js';
 
 export interface ClientOptions extends ApiOptions {
   /** Whether the user of this page or program is shown as available while somebody is at it. In pages that is so unless it is false. */
@@ -45,6 +46,7 @@ export class Client {
   readonly api: Api;
   #o: ClientOptions;
   #tokens: Tokens;
+  #ids: Ids;
   #tabs?: Tabs;
   #state: State = { status: 'connecting' };
   #memory: Memory = { usedAt: Date.now() }; // to open a page is a sign of its user
@@ -64,6 +66,7 @@ export class Client {
     if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws as WebSocket' });
     this.#tokens = new Tokens(options.token);
     this.api = new Api(options, this.#tokens);
+    this.#ids = new Ids(this.api, { found: (ids) => this.#want(ids), error: (err) => this.#emit('error', err) });
     if (inPage) {
       const life = {
         sleep: () => this.#tabs?.sleep(),
@@ -84,7 +87,7 @@ export class Client {
 
   /** Calls `changed` with what each user's presence is and with all that becomes of it. Returns how to end that. */
   watch(users: string | readonly string[], changed: (presence: Presence) => void): () => void {
-    const names = [...new Set([users].flat().map((user) => nameOf(user)))];
+    const names = [...new Set([users].flat().map((user) => spelled(user)))];
     const watcher = (presence: Presence) => changed(presence); // the same function may watch twice
     for (const name of names) {
       const all = this.#watchers.get(name) ?? new Set();
@@ -109,7 +112,7 @@ export class Client {
 
   /** The newest presence of a watched user. */
   get(user: string): Presence | undefined {
-    return this.#latest.get(this.#watchers.has(user) ? user : nameOf(user));
+    return this.#latest.get(this.#watchers.has(user) ? user : spelled(user));
   }
 
   /** Tells what a source says of the user, and resolves when the node has stored it. */
@@ -201,16 +204,21 @@ export class Client {
     queueMicrotask(() => {
       if (!this.#add.size && !this.#remove.size) return;
       this.#remove.forEach((user) => this.#latest.delete(user));
-      this.#tabs?.send({ do: 'want', add: [...this.#add], remove: [...this.#remove] });
+      const [add, remove] = [this.#ids.add(this.#add), this.#ids.remove(this.#remove)];
       this.#add.clear();
       this.#remove.clear();
+      this.#want(add, remove);
     });
+  }
+
+  #want(add: string[], remove: string[] = []): void {
+    if (add.length || remove.length) this.#tabs?.send({ do: 'want', add, remove });
   }
 
   #hear(news: News): void {
     switch (news.tell) {
       case 'start': // the hub is a new one: it hears all again
-        this.#tabs?.send({ do: 'want', add: [...this.#watchers.keys()], remove: [] });
+        this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
         break;
       case 'items':
@@ -234,20 +242,23 @@ export class Client {
     }
   }
 
-  // Somebody of the home tenant may be watched by the name with the tenant.
-  #show(item: Presence): void {
-    for (const name of [item.user, `${this.#tokens.claims.tid}/${item.user}`]) {
-      const watchers = this.#watchers.get(name);
-      if (!watchers || item.version <= (this.#latest.get(name)?.version ?? '')) continue;
-      this.#latest.set(name, item);
-      watchers.forEach((watcher) => watcher(item));
-      this.#emit('presence', item);
+  // One person may be watched by id, by name and with the tenant in front.
+  #show(told: Presence): void {
+    for (const [user, userName] of this.#ids.usersOf(told.user)) {
+      if (told.version <= (this.#latest.get(user)?.version ?? '')) continue;
+      const item = userName ? { ...told, userName } : told;
+      const watchers = this.#watchers.get(user);
+      this.#latest.set(user, item);
+      watchers?.forEach((watcher) => watcher(item));
+      if (watchers) this.#emit('presence', item);
     }
   }
 
   #enter(state: State): void {
     if (this.#state.status === 'ended') return;
     this.#state = state;
+    if (state.status === 'connected') this.#want(this.#ids.online(state.tenant ?? this.#tokens.claims.tid));
+    else this.#ids.offline();
     this.#emit('state', state);
   }
 

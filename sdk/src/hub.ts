@@ -5,7 +5,7 @@ import type { Device, DeviceKind, Done, Failure, Presence, Source } from './prot
 import { Servers } from './servers.js';
 import { Stream, type State } from './stream.js';
 import type { Tokens } from './tokens.js';
-import { nameOf } from './users.js';
+import { spelled } from './users.js';
 
 const ROOM = 1_000; // users that one endpoint may watch, unless the tenant allows fewer
 const MOST = 6; // endpoints, of the 20 that one user may have
@@ -144,10 +144,10 @@ export class Hub {
   // Watching.
 
   #want(tab: string, of: Tab, add: string[], remove: string[]): void {
-    const home = this.#o.tokens.claims.tid;
-    const names = add.map((user) => nameOf(user, home));
+    const home = this.#o.tokens.claims.tid; // tabs with an older SDK leave it in ids
+    const names = add.map((user) => spelled(user, home));
     names.forEach((user) => of.users.add(user));
-    const dropped = remove.map((user) => nameOf(user, home)).filter((user) => of.users.delete(user));
+    const dropped = remove.map((user) => spelled(user, home)).filter((user) => of.users.delete(user));
     this.#drop(dropped);
     this.#place(names);
     const items = names.map((user) => this.#latest.get(user)).filter((item) => item !== undefined);

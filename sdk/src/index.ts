@@ -1,5 +1,7 @@
-export { Api, type ApiOptions, type FeedChange, type Settings } from './api.js';
+export { Api, type ApiOptions, type FeedChange, type Settings, type UserId } from './api.js';
 export { Client, connect, type ClientOptions } from './client.js';
 export { PresenceError } from './errors.js';
+export type * from './explanation.js';
 export * from './protocol.js';
 export type { State, Status } from './stream.js';
+export { version } from './version.js';

@@ -18,6 +18,8 @@ export type DeviceKind = 'Desktop' | 'Web' | 'Mobile';
 export interface Presence {
   /** The MRI, `8:orgid:<guid>`; of another tenant's user `<tenant>/8:orgid:<guid>`. */
   user: string;
+  /** The identity provider's name, such as `auth0|123`, of a user who was asked for by it. */
+  userName?: string;
   /** Higher is newer; compare as text. */
   version: string;
   availability: Availability;
@@ -129,6 +131,7 @@ export interface Welcome {
   resumed: boolean;
   watching: number;
   user: string;
+  userName?: string;
   pingMs: number;
   maxMessage: number;
 }
@@ -196,7 +199,7 @@ export const closeCodes: Record<number, Closing> = {
   1009: { ...misunderstood, why: 'a message was too large' },
   1011: { why: 'an error inside the node' },
   4401: { end: 'strikes', why: 'the token is not valid' },
-  4403: { end: 'now', why: 'the token does not allow this' },
+  4403: { end: 'now', why: 'the token does not allow this, or an operator closed the connection' },
   4408: { why: 'the connection was silent or too slow' },
   4409: { end: 'now', why: 'the same endpoint connected elsewhere' },
   4429: { waitMs: 30_000, why: 'too many frames, or too many endpoints of one user' },

@@ -13,6 +13,7 @@ import { Budget, Requests } from './requests.js';
 import type { Servers } from './servers.js';
 import { Timers } from './timers.js';
 import type { Tokens } from './tokens.js';
+import { version } from './version.js';
 import { Watching } from './watching.js';
 
 const ANSWER = 10_000; // ms for the welcome, and for any word after something was asked
@@ -21,6 +22,7 @@ const SETTLED = 10_000; // ms after which a connection was a good one
 const GRACE = 10_000; // ms for which a lost connection leaves the device's session as it is, with something to spare
 const RENEW_AGAIN = 10_000;
 const STRIKES = 3;
+const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
 
 export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
 
@@ -34,6 +36,12 @@ export interface State {
   error?: PresenceError;
   /** Whose token it is, known after the first connection. */
   user?: string;
+  /** That user's name, where the identity provider has names. */
+  userName?: string;
+  /** That user's tenant. */
+  tenant?: string;
+  /** The id under which operators find this device. */
+  endpoint?: string;
   /** The address of the node. */
   server?: string;
 }
@@ -157,7 +165,7 @@ export class Stream {
       return;
     }
     if (this.state.status !== 'connecting') return;
-    const socket = new WebSocket(`${servers.present.replace('http', 'ws')}/v1/stream`, 'rollcall.v1.json');
+    const socket = new WebSocket(`${servers.present.replace('http', 'ws')}/v1/stream?client=rollcall-js/${version}`, 'rollcall.v1.json');
     this.#socket = socket;
     const mine = (run: () => void) => socket === this.#socket && run();
     socket.onopen = () => mine(() => this.#hello(token));
@@ -173,7 +181,7 @@ export class Stream {
     this.#send({ type: 'hello', token, endpoint, device, ...resume });
   }
 
-  #welcome({ session, resumed, pingMs, user }: Welcome): void {
+  #welcome({ session, resumed, pingMs, user, userName, endpoint, url }: Welcome): void {
     const now = Date.now();
     this.#openedAt = now;
     this.#session = session;
@@ -186,7 +194,8 @@ export class Stream {
     this.#asleep = false;
     this.#deviceDue = !resumed || now - this.#lostAt > GRACE || this.#o.idle() < now - this.#lostAt;
     this.#planRenewal();
-    this.#enter({ status: 'connected', resumed, user, server: this.#o.servers.present });
+    const tenant = TENANT.exec(url)?.[1];
+    this.#enter({ status: 'connected', resumed, user, userName, tenant, endpoint, server: this.#o.servers.present });
   }
 
   // Receiving.
@@ -368,7 +377,8 @@ export class Stream {
   }
 
   #enter(state: State): void {
-    this.state = { user: this.state.user, ...state };
+    const { user, userName, tenant, endpoint } = this.state;
+    this.state = { user, userName, tenant, endpoint, ...state };
     this.#o.on.state(this.state);
   }
 }

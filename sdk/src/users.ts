@@ -1,35 +1,50 @@
-// Names of users, and lists of them cut to what one request takes.
+// Ids and names of users, and lists of them cut to what one request takes.
 
 import { PresenceError } from './errors.js';
 
 const GUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const MRI = /^\d+:[A-Za-z0-9:._@+-]+$/;
+const NO_NAME = /^([0-9a-f-]{36}\/)?(name:)?\s*$|[\p{Cc}\p{Cs}\ufffd,;]|^(?!(.*\/)?name:).*8:orgid:/iu;
+const MARKS = /^([0-9a-fA-F-]{36}\/)?(name:)?/;
+const NAME_BYTES = 255;
 
-/** A user as the node says it: a GUID becomes an MRI, and nobody of the home tenant has the tenant before the name. */
-export function nameOf(user: string, home?: string): string {
-  const text = user.trim();
+const encoder = new TextEncoder();
+const bytes = (text: string) => encoder.encode(text).length;
+
+// A GUID becomes an MRI, and nobody of the home tenant has the tenant in front.
+function idOf(text: string, home?: string): string | undefined {
   const cut = text.indexOf('/');
   const tenant = text.slice(0, Math.max(cut, 0)).toLowerCase();
   let mri = text.slice(cut + 1);
   const last = mri.slice(mri.lastIndexOf(':') + 1).toLowerCase();
   if (GUID.test(last)) mri = mri.includes(':') ? mri.slice(0, -last.length) + last : `8:orgid:${last}`;
-  if (!MRI.test(mri) || (cut >= 0 && !GUID.test(tenant))) {
-    throw new PresenceError({ code: 'bad_id', message: `"${user}" names no user: use a GUID, 8:orgid:<guid>, or <tenant>/8:orgid:<guid>` });
-  }
+  if (!MRI.test(mri) || (cut >= 0 && !GUID.test(tenant))) return undefined;
   return cut < 0 || tenant === home ? mri : `${tenant}/${mri}`;
 }
 
-/** Cuts a list into parts of at most so many users and characters. */
-export function parts(users: string[], most: number, size = Infinity): string[][] {
+export const isId = (user: string): boolean => !!idOf(user);
+
+/** An id as the node says it, or an identity provider's name as it is. */
+export function spelled(user: string, home?: string): string {
+  const text = user.trim();
+  const id = idOf(text, home);
+  if (id) return id;
+  if (!NO_NAME.test(text) && bytes(text.replace(MARKS, '')) <= NAME_BYTES) return text;
+  throw new PresenceError({ code: 'bad_id', message: `"${user}" names no user: use a GUID, 8:orgid:<guid>, <tenant>/8:orgid:<guid>, or a name of up to 255 bytes without comma or semicolon` });
+}
+
+/** Cuts a list into parts of at most so many users and bytes. */
+export function parts(users: readonly string[], most: number, size: number): string[][] {
   const out: string[][] = [];
   let room = 0;
   for (const user of users) {
     const last = out.at(-1);
-    room -= user.length + 3; // quotation marks and comma
+    const length = bytes(JSON.stringify(user)) + 1;
+    room -= length;
     if (last && last.length < most && room >= 0) last.push(user);
     else {
       out.push([user]);
-      room = size - user.length - 3;
+      room = size - length;
     }
   }
   return out;

@@ -42,6 +42,14 @@ test('sees what somebody publishes, and what becomes of it', async () => {
   assert.equal(seen.at(-1), 'DoNotDisturb', 'a watch that has ended says nothing');
 });
 
+test('a name where users have none is an error, and the others are watched', async () => {
+  const alice = client('alice');
+  alice.watch(['bob', ids.carol], () => {});
+  const { code, message } = await new Promise((resolve) => alice.on('error', resolve));
+  assert.match(`${code} ${message}`, /^bad_id "bob" names no user/);
+  await until(() => alice.get(ids.carol));
+});
+
 test('watches more people than one endpoint may', async () => {
   const users = Array.from({ length: 1200 }, (_, i) => `8:orgid:00000000-0000-4000-8000-${String(i).padStart(12, '0')}`);
   const carol = client('carol');

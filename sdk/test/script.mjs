@@ -27,7 +27,8 @@ export class Script {
     this.WebSocket = class {
       readyState = 0;
       constructor(url) {
-        script.urls.push(url);
+        script.urls.push(url.split('?')[0]);
+        this.url = new URL(url);
         script.sockets.push(this);
         queueMicrotask(() => {
           if (!script.up) return this.end(1006);

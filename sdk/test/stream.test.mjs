@@ -1,5 +1,6 @@
 // The connection against a scripted node with a clock of its own: what it sends, in which order, and what it makes of faults.
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, mock, test } from 'node:test';
 import { ids } from './node.mjs';
 import { item, pass, Script, scripted, settle, tokenFor, version } from './script.mjs';
@@ -17,6 +18,7 @@ test('begins with hello, the list and the device', async () => {
   const { client, script } = await scripted({ present: true, endpoint: 'tab-1' });
   client.watch([ids.bob, ids.bob.slice(8).toUpperCase()], () => {});
   await settle();
+  assert.equal(script.socket.url.searchParams.get('client'), `rollcall-js/${JSON.parse(readFileSync(new URL('../package.json', import.meta.url))).version}`);
   const [hello, list, device, watch] = script.frames;
   assert.deepEqual({ ...hello, token: '' }, { type: 'hello', token: '', endpoint: 'tab-1', device: 'Desktop', socket: 0 });
   assert.deepEqual([list.type, list.replace, list.add], ['watch', true, []]);
@@ -301,5 +303,5 @@ test('says at once what cannot work', async () => {
   await assert.rejects(scripted({ server: 'presence' }), { code: 'bad_option' });
   await assert.rejects(scripted({ token: 'text' }), { code: 'bad_option' });
   const { client } = await scripted();
-  assert.throws(() => client.watch('bob', () => {}), { code: 'bad_id' });
+  for (const user of ['', 'name:', 'bob,carol', 'é'.repeat(128), `x/${ids.bob}`]) assert.throws(() => client.watch(user, () => {}), { code: 'bad_id' });
 });

@@ -1,6 +1,8 @@
-// Tokens with a short life, signed with the development key that a test has made for its node.
+// Tokens that a test signs itself: with the development key that it has made for its node, or as an issuer.
 import { generateKeyPairSync, sign } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -16,8 +18,25 @@ export async function makeKey() {
 export function endingIn(token, seconds, privateKey) {
   const [head, body] = token.split('.');
   const claims = JSON.parse(Buffer.from(body, 'base64url'));
+  return signed(head, claims, seconds, privateKey);
+}
+
+const encode = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
+
+function signed(head, claims, seconds, key) {
   const now = Math.floor(Date.now() / 1000);
-  const changed = Buffer.from(JSON.stringify({ ...claims, iat: now, nbf: now - 5, exp: now + seconds })).toString('base64url');
-  const signature = sign('sha256', Buffer.from(`${head}.${changed}`), { key: privateKey, dsaEncoding: 'ieee-p1363' });
-  return `${head}.${changed}.${signature.toString('base64url')}`;
+  const text = `${head}.${encode({ ...claims, iat: now, nbf: now - 5, exp: now + seconds })}`;
+  return `${text}.${sign('sha256', Buffer.from(text), { key, dsaEncoding: 'ieee-p1363' }).toString('base64url')}`;
+}
+
+/** An issuer after RFC 9068, whose application is the subject `app`. One document is its configuration and its keys. */
+export async function startIssuer() {
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const head = { alg: 'ES256', kid: 'one' };
+  const keys = [{ ...publicKey.export({ format: 'jwk' }), ...head }];
+  const server = createServer((_, answer) => answer.end(JSON.stringify({ issuer: url, jwks_uri: `${url}/keys`, keys }))).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${server.address().port}`;
+  const token = (sub, scope) => signed(encode(head), { iss: url, aud: 'rollcall', client_id: 'app', sub, scope }, 3600, privateKey);
+  return { url, token, close: () => server.close() };
 }

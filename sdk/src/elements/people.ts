@@ -3,7 +3,7 @@
 import type { Availability, Presence } from '../protocol.js';
 
 export interface Person {
-  /** A GUID or an MRI. */
+  /** A GUID, an MRI, or the identity provider's name. */
   user: string;
   name: string;
   /** A second line, such as a title or a team. */

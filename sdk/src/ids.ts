@@ -1,0 +1,100 @@
+// The ids of watched users. A connection knows users by id alone, and only a node can tell the id of a name.
+
+import type { Api, UserId } from './api.js';
+import { errorOf, type PresenceError } from './errors.js';
+import { backoff } from './servers.js';
+import { isId, spelled } from './users.js';
+
+interface Listener {
+  /** The ids of names that were looked up. */
+  found(ids: string[]): void;
+  error(err: PresenceError): void;
+}
+
+export class Ids {
+  #api: Api;
+  #on: Listener;
+  #known = new Map<string, UserId>();
+  #users = new Map<string, Set<string>>(); // by id
+  #missing = new Set<string>();
+  #home?: string;
+  #online = false;
+  #asking = false;
+  #tries = 0;
+  #timer?: ReturnType<typeof setTimeout>;
+
+  constructor(api: Api, on: Listener) {
+    this.#api = api;
+    this.#on = on;
+  }
+
+  get all(): string[] {
+    return [...this.#users.keys()];
+  }
+
+  /** The ways in which the app calls the user of an id, each with its name. */
+  usersOf(id: string): [user: string, userName?: string][] {
+    return [...(this.#users.get(id) ?? [])].map((user) => [user, this.#known.get(user)!.userName]);
+  }
+
+  /** Returns the ids that are known at once; `found` tells the others. */
+  add(users: Iterable<string>): string[] {
+    const ids: string[] = [];
+    for (const user of users) {
+      if (isId(user) && (this.#home !== undefined || !user.includes('/'))) ids.push(this.#set(user, { user: spelled(user, this.#home) }));
+      else this.#missing.add(user);
+    }
+    void this.#ask();
+    return ids;
+  }
+
+  /** Returns the ids that nobody needs any more. */
+  remove(users: Iterable<string>): string[] {
+    return [...users].flatMap((user) => {
+      const id = this.#known.get(user)?.user ?? '';
+      this.#missing.delete(user);
+      this.#known.delete(user);
+      const others = this.#users.get(id);
+      return others?.delete(user) && !others.size && this.#users.delete(id) ? [id] : [];
+    });
+  }
+
+  /** There is a connection, as somebody of this tenant. Returns the ids that have waited for the tenant. */
+  online(home = ''): string[] {
+    if (this.#online) return [];
+    this.#online = true;
+    this.#home = home;
+    return this.add([...this.#missing]);
+  }
+
+  offline(): void {
+    this.#online = false;
+    clearTimeout(this.#timer);
+  }
+
+  #set(user: string, id: UserId): string {
+    this.#missing.delete(user);
+    this.#known.set(user, id);
+    this.#users.set(id.user, (this.#users.get(id.user) ?? new Set<string>()).add(user));
+    return id.user;
+  }
+
+  // One request at a time: names that come meanwhile go together.
+  async #ask(): Promise<void> {
+    if (this.#asking || !this.#online || !this.#missing.size) return;
+    const users = [...this.#missing];
+    this.#asking = true;
+    clearTimeout(this.#timer);
+    const answer = await this.#api.ids(users).catch((err) => errorOf(err, 'no_answer'));
+    this.#asking = false;
+    if (Array.isArray(answer)) {
+      this.#tries = 0;
+      this.#on.found(users.flatMap((user, i) => (this.#missing.has(user) ? this.#set(user, answer[i]!) : [])));
+      return this.#ask();
+    }
+    if (answer.code === 'bad_id') users.forEach((user) => this.#missing.delete(user));
+    if (!this.#online) return;
+    this.#timer = setTimeout(() => this.#ask(), Math.max(answer.retryAfterMs ?? 0, backoff(this.#tries++)));
+    this.#on.error(answer);
+  }
+}
