@@ -142,7 +142,7 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 	n.cluster.credentials = secrets
 	return peers.Start(peers.Config{
 		System: n.actors.Cluster().System, Cluster: c.Cluster.Name, Self: n.self, Bind: c.Cluster.Peer, Credentials: secrets,
-		Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Fatal: c.Fatal,
+		Log: n.peerLog(), Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Fatal: c.Fatal,
 		Node: n.actors.Cluster(), Clock: n.clock, Met: n.cluster.admission.wake, Advertise: c.Cluster.PeerAdvertise,
 	})
 }
@@ -159,7 +159,7 @@ func (n *Node) leave() {
 	}
 	if m.gossip != nil {
 		if err := m.gossip.Leave(leaveTime); err != nil {
-			n.log.Warn("not every member was told that this one leaves: they will find out", "error", err)
+			n.peerLog().Warn("not every member was told that this one leaves: they will find out", "error", err)
 		}
 	}
 	m.admission.close()
