@@ -50,7 +50,7 @@ const MaxBackupParts = 1000
 // What is wrong with a file that is no backup, or no whole one.
 var (
 	// ErrNoBackup: the file is something else.
-	ErrNoBackup = errors.New("this is no Rollcall backup: name a file that node backup has written")
+	ErrNoBackup = errors.New("this is no Rollcall backup: name a file that the backup command has written")
 	// ErrBackupFormat: another version of Rollcall has written it.
 	ErrBackupFormat = errors.New("the backup has a format that this version does not know: restore it with the version of Rollcall that wrote it")
 	// ErrBackupDamaged: it is cut off or has changed since it was written.

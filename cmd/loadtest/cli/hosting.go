@@ -21,7 +21,7 @@ import (
 type Hosting struct {
 	Join         []string `placeholder:"SEED" help:"Gossip address of a node of the cluster, as 10.0.0.1:7946. May be repeated. Default: asked of the first --admin."`
 	Cluster      string   `help:"Name of the cluster. Default: asked of the first --admin, else rollcall."`
-	Secrets      string   `type:"existingdir" placeholder:"DIR" help:"Certificates and gossip keys for the load gateway, as node certs makes them. Needed beyond loopback addresses."`
+	Secrets      string   `type:"existingdir" placeholder:"DIR" help:"Certificates and gossip keys for the load gateway, as the certs command makes them. Needed beyond loopback addresses."`
 	GossipListen string   `placeholder:"HOST:PORT" help:"Where the cluster reaches the load gateway's membership. Default: a free port of the address that leads to --join."`
 	PeerListen   string   `placeholder:"HOST:PORT" help:"Where it reaches its data port. Default: a free port beside it."`
 }
