@@ -63,7 +63,7 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 // fanOut posts the update to endpoints of this gateway. One whose mailbox is
 // full is told by a flag that it has to catch up.
 func (t *endpoints) fanOut(u *Update, to []uint32) {
-	u.of = t.sys.watchedUsers.onVersion(u.Publisher, u.Version)
+	u.of = t.sys.watchedUsers.onVersion(u.Publisher, u.Version, len(to))
 	if u.trace != "" {
 		u.span = t.sys.tracer.Child(u.trace, spanDeliver, t.sys.now())
 		u.span.SetInt("rollcall.watchers", len(to))

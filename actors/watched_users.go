@@ -22,6 +22,7 @@ type watchedUser struct {
 
 	// guarded by its shard:
 	endpointCount int32
+	sent          uint32           // states for those endpoints since EachWatched
 	registrations uint64           // sum of the spread numbers of those that are registered
 	version       presence.Version // the newest that has come
 }
@@ -121,14 +122,18 @@ func (p *watchedUsers) newest(x *watchedUser) presence.Version {
 	return x.version
 }
 
-// onVersion notes a version that has come and returns the user, nil where no
+// onVersion notes a version that has come for so many endpoints and returns the user, nil where no
 // endpoint of this gateway shows it.
-func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version) *watchedUser {
+func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoints int) *watchedUser {
 	s := p.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.byID[id]
-	if x != nil && v > x.version {
+	if x == nil {
+		return nil
+	}
+	x.sent += uint32(endpoints)
+	if v > x.version {
 		p.alter(x, x.registrations, v)
 	}
 	return x
@@ -161,4 +166,29 @@ func (p *watchedUsers) find(id presence.UserID) *watchedUser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.byID[id]
+}
+
+// EachWatched calls visit for each user whom this gateway's endpoints show, with the number of these and
+// the states that came for them since the last call. No lock is held during visit.
+func (s *System) EachWatched(visit func(u presence.UserID, watchers, sent int)) {
+	type count struct {
+		of             *watchedUser
+		watchers, sent int
+	}
+	var counts []count
+	for i := range s.watchedUsers.shards {
+		part := &s.watchedUsers.shards[i]
+		counts = counts[:0]
+		part.mu.Lock()
+		for _, x := range part.all {
+			if x != nil {
+				counts = append(counts, count{x, int(x.endpointCount), int(x.sent)})
+				x.sent = 0
+			}
+		}
+		part.mu.Unlock()
+		for _, c := range counts {
+			visit(c.of.id, c.watchers, c.sent)
+		}
+	}
 }

@@ -23,6 +23,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
 	"rollcall/gateway/native"
+	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -82,12 +83,13 @@ type Node struct {
 	self     topology.Member // as others see it
 	cluster  *membership     // nil: the node is alone
 	names    memberNames
+	program  program
 	log      *slog.Logger
 
 	clock *clock.Clock
 	now   func() time.Time // the clock's
 	stop  context.CancelFunc
-	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys
+	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys, the top lists
 	once  sync.Once
 	err   error // of Close
 
@@ -109,6 +111,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.registry.MustRegister(c.Build.metric())
 	background, stop := context.WithCancel(context.Background())
 	n.stop = stop
+	n.program = program{c.Build, c.Server.Settings, c.Server.RecentLog}
 	n.nameMembers(&c)
 	n.guard(&c)
 	n.drain.init(c.Drain, c.DrainDelay)
@@ -119,6 +122,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	n.wg.Go(func() { n.wakeUp(background) })
 	n.wg.Go(func() { n.refreshKeys(background) })
+	n.wg.Go(func() { n.collectUsage(background) })
 	return n, nil
 }
 
@@ -164,13 +168,15 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 			return err
 		}
 	}
+	ledger := usage.NewLedger(c.Now, n.actors.EachWatched)
 	n.webhooks = webhooks.New(webhooks.Config{
+		Usage:  ledger,
 		Actors: n.actors, Panics: n.panics, Hosts: c.Notify, Near: c.Issuer != nil, Log: c.Log, Now: c.Now, Registerer: n.registry,
 		UserNames: graph.UserNames,
 	})
 	n.Front = front.New(front.Config{
-		Webhooks: n.webhooks,
-		Actors:   n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
+		Webhooks: n.webhooks, Usage: ledger,
+		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -30,6 +31,7 @@ type ServerConfig struct {
 	AdminTokens func() []string                             // of which a caller of Admin needs one, unless it is on loopback; nil: none
 	Settings    func() []SettingReport                      // nil: they are not shown
 	Reload      func(context.Context) (ReloadReport, error) // nil: there is nothing to read again
+	RecentLog   func() []json.RawMessage                    // for a diagnosis; nil: it has no log
 }
 
 // Times and sizes of HTTP.
@@ -57,7 +59,7 @@ type server struct {
 func newServer(c *Config, n *Node) *server {
 	s := &server{node: n, config: c.Server, fatal: c.Fatal, policies: &policies{front: n.Front}}
 	s.public = &http.Server{Handler: n.Front.Wrap(n.Front.Pages(n.drain.withoutKeepAlive(s.publicRoutes(c)))), ConnState: n.Front.Conns.ConnState}
-	s.public.Handler = c.Server.Proxies.Forwarded(s.public.Handler)
+	s.public.Handler = c.Server.Proxies.Forwarded(n.Front.Metered(s.public.Handler))
 	s.admin = &http.Server{Handler: n.Front.Wrap(s.adminRoutes()), ConnState: n.Front.Conns.OperatorState}
 	for _, h := range []*http.Server{s.public, s.admin} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout
@@ -105,6 +107,8 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("GET /admin/v1/config", s.settings)
 	mux.HandleFunc("POST /admin/v1/reload", s.reload)
 	mux.HandleFunc("POST /admin/v1/token", s.explainToken)
+	mux.HandleFunc("GET /admin/v1/top", s.top)
+	mux.HandleFunc("GET /admin/v1/diagnose", s.diagnose)
 	store := &reading{node: s.node}
 	mux.HandleFunc("GET /admin/v1/backup", store.backup)
 	mux.HandleFunc("GET /admin/v1/check", store.check)

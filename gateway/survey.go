@@ -27,7 +27,10 @@ var errOlderRelease = messages.ErrOldMember.With("it is of an older release")
 // surveyTopics are what a node can be asked about itself. Neighbouring releases ask each other,
 // so names and JSON fields stay.
 func (n *Node) surveyTopics() map[string]surveyTopic {
-	return map[string]surveyTopic{}
+	return map[string]surveyTopic{
+		"top":      topic(n.localTop),
+		"diagnose": topic(n.localDiagnosis),
+	}
 }
 
 // surveyTopic answers a question; both are JSON.

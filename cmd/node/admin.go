@@ -76,6 +76,10 @@ type drawing func(out io.Writer, r *gateway.ClusterReport, now time.Time)
 // show draws what the node says, once or until the context ends. A node that
 // has answered and does not any more may come back.
 func (e *ClusterView) show(ctx context.Context, out io.Writer, query string, draw drawing) error {
+	return e.repeat(ctx, out, func(now time.Time) (string, error) { return e.render(ctx, query, draw, now) })
+}
+
+func (e *ClusterView) repeat(ctx context.Context, out io.Writer, render func(now time.Time) (string, error)) error {
 	f, ok := out.(*os.File)
 	screen := e.Watch && !e.JSON && ok && terminal(f)
 	last := ""
@@ -86,7 +90,7 @@ func (e *ClusterView) show(ctx context.Context, out io.Writer, query string, dra
 		if e.Watch && !screen {
 			now = time.Time{} // what is the same shall look the same
 		}
-		text, err := e.render(ctx, query, draw, now)
+		text, err := render(now)
 		if ctx.Err() != nil {
 			return nil // interrupted
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/alecthomas/kong"
@@ -27,6 +28,9 @@ type commands struct {
 	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and end it."`
 	Forget  Forget  `cmd:"" help:"Drop a member that will not come back from every node's list."`
 
+	Top      Top      `cmd:"" help:"Show the busiest users, tenants, applications and addresses of the last minutes."`
+	Diagnose Diagnose `cmd:"" help:"Write an archive of all nodes' state for a bug report, without people's data."`
+
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Have a node read its configuration again, as SIGHUP does, and say what needs a restart."`
 
@@ -46,8 +50,13 @@ func main() {
 		return
 	}
 	var c commands
-	k := kong.Parse(&c, kong.Name(serve.Program()),
+	parser := kong.Must(&c, kong.Name(serve.Program()),
 		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
+	k, err := parser.Parse(os.Args[1:])
+	if err != nil && serve.LogUnparsed(os.Args[1:], err) {
+		parser.Stderr = io.Discard
+	}
+	parser.FatalIfErrorf(err)
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {
 		if !errors.Is(err, serve.ErrLogged) {

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"time"
 
@@ -57,6 +58,7 @@ func (s *Flags) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	slog.SetDefault(m.log.Logger) // for code without a log of its own, whose lines would be plain
 	m.logStart()
 	if !m.log.json {
 		m.announce(os.Stdout)

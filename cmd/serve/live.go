@@ -57,6 +57,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 		}
 	}
 	c.Name, c.Server.Settings, c.Server.Reload = s.name(), l.inForce, m.Reload
+	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
 	if m.node, err = gateway.Start(ctx, c); err != nil {
 		return err

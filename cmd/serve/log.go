@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/lmittmann/tint"
+
+	"rollcall/cmd/settings"
+	"rollcall/presence"
 )
 
 // LogFlags say what is logged. They may change while the node runs.
@@ -38,18 +41,29 @@ type nodeLog struct {
 	json     bool
 	level    slog.LevelVar
 	requests atomic.Bool
+	recent   recentLog
 }
 
 // newLog writes to w as "json" or as text, from level info on until set is called.
 func newLog(form string, w io.Writer) *nodeLog {
 	l := &nodeLog{json: form == "json"}
-	if l.json {
-		l.Logger = slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &l.level}))
-		return l
+	options := &slog.HandlerOptions{Level: &l.level, ReplaceAttr: idsAsText}
+	var h slog.Handler = slog.NewJSONHandler(w, options)
+	if !l.json {
+		f, ok := w.(*os.File)
+		h = tint.NewTextHandler(w, &tint.Options{Level: &l.level, NoColor: !ok || !terminal(f)})
 	}
-	f, ok := w.(*os.File)
-	l.Logger = slog.New(tint.NewTextHandler(w, &tint.Options{Level: &l.level, NoColor: !ok || !terminal(f)}))
+	l.Logger = slog.New(keeping{h, slog.NewJSONHandler(&l.recent, options)})
 	return l
+}
+
+// idsAsText keeps JSON from writing a tenant as 16 numbers.
+func idsAsText(_ []string, a slog.Attr) slog.Attr {
+	switch id := a.Value.Any().(type) {
+	case presence.UserID, presence.TenantID:
+		return slog.String(a.Key, fmt.Sprint(id))
+	}
+	return a
 }
 
 // set applies the flags, or none of them. It is safe while others log.
@@ -79,6 +93,12 @@ func logFailure(form string, w io.Writer, err error) error {
 	}
 	l.Error("the node ends", "error", err)
 	return fmt.Errorf("%w (%w)", err, ErrLogged)
+}
+
+// LogUnparsed logs why a node's settings cannot be parsed, if they ask for JSON, and reports whether it did.
+func LogUnparsed(args []string, err error) bool {
+	serves := len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
+	return serves && errors.Is(logFailure(strings.ToLower(settings.Peek("log", args, os.Getenv)), os.Stderr, err), ErrLogged)
 }
 
 // logStart says which program serves where.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/gateway/usage"
 	"rollcall/limit"
 )
 
@@ -18,6 +19,7 @@ import (
 // and the sockets and streams that live on by themselves.
 type ConnLimiter struct {
 	limits  Limits
+	usage   *usage.Ledger // nil: refusals are not ranked
 	proxies Proxies
 	now     func() time.Time
 
@@ -179,6 +181,9 @@ func (l *ConnLimiter) attribute(c net.Conn, source net.Addr) bool {
 	if surplus != nil {
 		l.refused(RefusedAddress)
 		hangUp(surplus)
+	}
+	if surplus == c && l.usage != nil {
+		l.usage.Refused(source64(remote))
 	}
 	return surplus != c
 }

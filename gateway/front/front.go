@@ -13,6 +13,7 @@ import (
 	"rollcall/actors"
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/auth"
+	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/limit"
 	"rollcall/messages"
@@ -21,10 +22,11 @@ import (
 	"rollcall/wheel"
 )
 
-// Config says what a Front stands on. All but Webhooks, Limits, Origins, Proxies and LogRequests are required.
+// Config says what a Front stands on. All but Webhooks, Usage, Limits, Origins, Proxies and LogRequests are required.
 type Config struct {
 	Actors     *actors.System
 	Webhooks   *webhooks.Notifier // nil: nobody can subscribe to calls
+	Usage      *usage.Ledger      // nil: one that nobody collects
 	Verifier   *auth.Verifier
 	Base       string // public URL of the node without a slash at its end
 	Now        func() time.Time
@@ -86,12 +88,15 @@ type Front struct {
 // New checks nothing: its parts were checked when they were made.
 func New(c Config) *Front {
 	c.Limits = c.Limits.defaults()
+	if c.Usage == nil {
+		c.Usage = usage.NewLedger(c.Now, c.Actors.EachWatched)
+	}
 	f := &Front{Config: c, Conns: newConnLimiter(c.Limits, c.Now), seed: maphash.MakeSeed(), metrics: newCounts(c.Registerer)}
 	f.Panics = panics.New(c.Log, f.metrics.panics.Inc, nil)
 	f.refused = ratelog.New(c.Log, c.Now)
 	f.SetOrigins(c.Origins)
 	f.Conns.refused = func(why Refused) { f.RefuseConnection(why) }
-	f.Conns.proxies = c.Proxies
+	f.Conns.proxies, f.Conns.usage = c.Proxies, c.Usage
 	f.tokenRefusals = newTokenRefusals(c.Registerer)
 	f.callers.init()
 	f.tenants.init()

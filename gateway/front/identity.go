@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/gateway/auth"
+	"rollcall/gateway/usage"
 	"rollcall/presence"
 )
 
@@ -29,6 +30,7 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 		f.refuseToken(err)
 		return nil, err
 	}
+	usage.From(ctx).Identify(&id)
 	return &id, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/gateway/usage"
 	"rollcall/messages"
 )
 
@@ -25,7 +26,7 @@ const MaxFields = 64
 func (f *Front) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		began := time.Now()
-		rec := &recorder{ResponseWriter: w, upgrade: r.Header.Get("Upgrade") != ""}
+		rec := &recorder{ResponseWriter: w, meter: usage.From(r.Context()), upgrade: r.Header.Get("Upgrade") != ""}
 		id := requestID(rec, r)
 		if parent := r.Header.Get("Traceparent"); parent != "" {
 			r = r.WithContext(f.Actors.WithTraceParent(r.Context(), parent))
@@ -130,6 +131,7 @@ func (f *Front) panicked(w *recorder, id string, v any) {
 // recorder keeps the status for the log.
 type recorder struct {
 	http.ResponseWriter
+	meter   *usage.Meter
 	upgrade bool // was asked for
 	status  int
 	opened  time.Time // when the connection became a socket or stream
@@ -147,6 +149,9 @@ func (w *recorder) WriteHeader(status int) {
 	if w.status == 0 {
 		w.status = status
 	}
+	if status >= http.StatusBadRequest {
+		w.meter.Add(usage.Refusals, 1)
+	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
@@ -154,6 +159,7 @@ func (w *recorder) Write(b []byte) (int, error) {
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}
+	w.meter.Add(usage.Bytes, len(b))
 	return w.ResponseWriter.Write(b)
 }
 

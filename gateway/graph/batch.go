@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/messages"
 )
 
@@ -167,6 +168,9 @@ func (a *API) serveItem(c *call, it *item, blocked bool) itemAnswer {
 	}
 	if sub.method == http.MethodHead {
 		ans.body = nil
+	}
+	if ans.status >= http.StatusBadRequest {
+		usage.From(c).Add(usage.Refusals, 1)
 	}
 	out := itemAnswer{ID: it.ID, Status: ans.status, Headers: ans.header, Body: ans.body}
 	if ans.body != nil {

@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -30,6 +31,7 @@ func (a *API) publish(c *call, ok int, s front.Source, adjust ...func(*actors.Pu
 	for _, f := range adjust {
 		f(&p)
 	}
+	usage.From(c).Published(u)
 	_, err = a.front.Actors.Publish(c, u, p)
 	return answer{status: ok}, a.front.Actor(err)
 }

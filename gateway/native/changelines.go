@@ -7,6 +7,7 @@ import (
 
 	"rollcall/changefeed"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -16,6 +17,7 @@ const changesQuiet = 5 * time.Second
 
 // lines is the body of a change feed under way.
 type lines struct {
+	meter       *usage.Meter
 	w           http.ResponseWriter
 	rc          *http.ResponseController
 	now         func() time.Time
@@ -83,6 +85,7 @@ func (l *lines) appendChanges(b []byte, changes []changefeed.Change) []byte {
 		item := messages.Item(c.User.MRI, c.Version, c.State.Public())
 		item.UserName = name
 		l.token = c.Position.String()
+		l.meter.Add(usage.Deliveries, 1)
 		line := plain(struct {
 			Token string            `json:"token"`
 			Late  bool              `json:"late,omitempty"`

@@ -13,6 +13,7 @@ import (
 	"rollcall/changefeed"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -29,7 +30,7 @@ const feedType = "application/x-ndjson"
 // serveChanges writes a tenant's feed, one change a line, and with follow goes
 // on with what comes.
 func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
-	lines := &lines{w: w, rc: http.NewResponseController(w), now: a.front.Now}
+	lines := &lines{w: w, meter: usage.From(r.Context()), rc: http.NewResponseController(w), now: a.front.Now}
 	id, f, err := a.follow(r)
 	if err == nil {
 		lines.checkpoints, err = boolParameter(r.URL.Query(), "checkpoints")
@@ -57,6 +58,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	right.begin(reading(cancel), a.front.Wheel, id.Expires)
 	right.live(id)
 	defer right.end()
+	lines.meter.Open() // until the request ends
 	lines.follow(&f)
 	err = a.feed.Follow(ctx, f)
 	switch {

@@ -9,6 +9,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 )
@@ -33,7 +34,10 @@ func built(build func(b []byte) []byte, use func(b []byte) error) error {
 // queue puts a frame into the outbox. A client that lets it overflow is too
 // slow.
 func (s *stream) queue(build func(b []byte) []byte) {
-	err := built(build, func(b []byte) error { return s.ws.Queue(s.codec.op(), b) })
+	err := built(build, func(b []byte) error {
+		s.meter.Add(usage.Bytes, len(b))
+		return s.ws.Queue(s.codec.op(), b)
+	})
 	if errors.Is(err, wsconn.ErrSlow) {
 		s.ws.Close(messages.CloseSlow, "slow_consumer")
 	}
@@ -55,6 +59,7 @@ func (s *stream) Welcome(a actors.Attached) {
 
 // SendBatch is of actors.Conn.
 func (s *stream) SendBatch(seq uint64, updates []*actors.Update) {
+	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
 }
 

@@ -11,6 +11,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 )
@@ -21,6 +22,7 @@ type events struct {
 	api     *API
 	out     *wsconn.Stream
 	slot    front.ConnSlot
+	meter   usage.Meter
 	key     actors.EndpointKey
 	id      *auth.Identity
 	names   *userNames
@@ -53,6 +55,8 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	e.out, e.slot = out, slot
+	a.front.InitMeter(&e.meter, r)
+	e.meter.Identify(e.id)
 	e.lease.begin(e, a.front.Wheel, a.front.Now().Add(helloWithin))
 	a.register(e)
 	attach.Conn = e
@@ -104,6 +108,8 @@ func (a *API) eventsCaller(r *http.Request, ticket, last string) (*auth.Identity
 func (e *events) serve(attach actors.Attach) {
 	defer e.api.leave(e)
 	defer e.slot.Release()
+	e.meter.Open()
+	defer e.meter.Close()
 	defer e.lease.end()
 	defer e.api.front.Panics.One("an event stream")
 	defer e.out.Close()
@@ -127,12 +133,14 @@ func (e *events) serve(attach actors.Attach) {
 
 // fail ends a stream that could not begin.
 func (e *events) fail(err error) {
+	e.meter.Add(usage.Refusals, 1)
 	e.event("error", "", plain(front.Body(front.Refusal(e.api.front.Actor(err)))))
 	e.out.Close()
 }
 
 // event queues one event. A client that lets the outbox overflow is too slow.
 func (e *events) event(name, id string, data []byte) {
+	e.meter.Add(usage.Bytes, len(data))
 	err := built(func(b []byte) []byte {
 		if id != "" {
 			b = append(append(append(b, "id: "...), id...), '\n')
@@ -162,6 +170,7 @@ func (e *events) Welcome(a actors.Attached) {
 
 // SendBatch is of actors.Conn.
 func (e *events) SendBatch(seq uint64, updates []*actors.Update) {
+	e.meter.Add(usage.Deliveries, len(updates))
 	_ = built(func(b []byte) []byte {
 		return append(appendBatch(append(b, '{'), seq, e.key.User.Tenant, updates, e.names), '}')
 	}, func(data []byte) error {

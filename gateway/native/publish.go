@@ -6,6 +6,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/presence"
 )
 
@@ -54,6 +55,7 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request) (s actors.Snapshot
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
+	usage.From(ctx).Published(user)
 	if link != nil {
 		s, err = link.PublishWait(ctx, p)
 	} else {

@@ -12,6 +12,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -31,6 +32,7 @@ type stream struct {
 	ws    *wsconn.Conn
 	codec codec
 	slot  front.ConnSlot
+	meter usage.Meter
 
 	// Touched by the reading goroutine alone.
 	limits frameLimits
@@ -58,6 +60,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s := &stream{api: a, ws: ws, slot: slot}
+	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
 	a.register(s)
@@ -75,6 +78,8 @@ func codecOf(subprotocol string, names *userNames) codec {
 func (s *stream) serve() {
 	defer s.api.leave(s)
 	defer s.slot.Release()
+	s.meter.Open()
+	defer s.meter.Close()
 	defer s.api.front.Panics.One("a connection")
 	defer func() {
 		s.lease.end()
@@ -91,6 +96,7 @@ var received = sync.Pool{New: func() any { return new(frame) }}
 // onMessage handles one frame. What it returns ends the connection.
 func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	now := s.api.front.Now()
+	s.meter.Add(usage.Bytes, len(payload))
 	f := received.Get().(*frame)
 	defer received.Put(f)
 	*f = frame{}
@@ -115,6 +121,7 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 }
 
 func (s *stream) refusal(err error) *messages.Error {
+	s.meter.Add(usage.Refusals, 1)
 	return front.Refusal(s.api.front.Actor(err))
 }
 
@@ -170,6 +177,7 @@ func (s *stream) publish(f *frame) error {
 // publishFor hands a publish to the endpoint, if it is about the endpoint's own user. An
 // application's is about somebody else, and is waited for here, which keeps their order.
 func (s *stream) publishFor(user presence.UserID, id uint64, p actors.Publish) error {
+	s.meter.Published(user)
 	if user == s.key.User {
 		return s.link.Publish(id, p)
 	}
@@ -265,6 +273,7 @@ func (s *stream) identify(ctx context.Context, raw string) (*auth.Identity, erro
 	if err != nil {
 		return nil, err
 	}
+	s.meter.Identify(id)
 	return id, readsOthers(id)
 }
 
@@ -299,6 +308,7 @@ func (s *stream) refresh(f *frame) error {
 	if err := readsOthers(id); err != nil {
 		return s.refuse(f.ID, err)
 	}
+	s.meter.Identify(id)
 	s.lease.live(id)
 	s.done(f.ID)
 	return nil

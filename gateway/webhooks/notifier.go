@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/actors"
+	"rollcall/gateway/usage"
 	"rollcall/panics"
 	"rollcall/presence"
 )
@@ -18,8 +19,9 @@ import (
 // Config of Notifier. All but Hosts and Near are required.
 type Config struct {
 	Actors     *actors.System
-	Hosts      []string // of receivers whose addresses need not be public
-	Near       bool     // loopback addresses may be called, by plain http too: development mode
+	Hosts      []string      // of receivers whose addresses need not be public
+	Near       bool          // loopback addresses may be called, by plain http too: development mode
+	Usage      *usage.Ledger // nil: deliveries are not ranked
 	Panics     *panics.Log
 	Log        *slog.Logger
 	Now        func() time.Time
@@ -34,6 +36,7 @@ type Notifier struct {
 	addresses addressPolicy
 	client    *http.Client
 	slots     callSlots
+	usage     *usage.Ledger
 	panics    *panics.Log
 	log       *slog.Logger
 	now       func() time.Time
@@ -53,7 +56,7 @@ type Notifier struct {
 func New(c Config) *Notifier {
 	n := &Notifier{
 		actors: c.Actors, addresses: addressPolicy{near: c.Near}, panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
-		subscriptions: map[actors.EndpointKey]*subscription{}, userNames: c.UserNames,
+		subscriptions: map[actors.EndpointKey]*subscription{}, usage: c.Usage, userNames: c.UserNames,
 	}
 	for _, host := range c.Hosts {
 		n.addresses.hosts = append(n.addresses.hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), ".")))

@@ -3,11 +3,14 @@ package webhooks
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"time"
 
 	"rollcall/actors"
+	"rollcall/gateway/auth"
+	"rollcall/gateway/usage"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
@@ -26,6 +29,7 @@ type subscription struct {
 	*Notifier
 	key     actors.EndpointKey
 	changed chan struct{} // latest has
+	meter   usage.Meter
 
 	latest   actors.HostedSubscription // guarded by Notifier.mu
 	taken    bool                      // since the last check; guarded by Notifier.mu
@@ -61,6 +65,12 @@ func newSubscription(h *Notifier, s actors.HostedSubscription) *subscription {
 	if to, err := url.Parse(w.Subscription.URL); err == nil {
 		k.host = to.Host
 	}
+	maker := &auth.Identity{Tenant: s.Key.User.Tenant, App: w.Subscription.Application}
+	if !s.Key.User.Application() {
+		maker.User = s.Key.User
+	}
+	k.meter.Init(h.usage, netip.Addr{})
+	k.meter.Identify(maker)
 	return k
 }
 
@@ -71,6 +81,10 @@ func (k *subscription) run() {
 	defer k.metrics.subscription.Dec()
 	k.slots.acquire(k.host) // keeps in mind whether it answers
 	defer k.slots.release(k.host)
+	if k.usage != nil {
+		k.meter.Open()
+		defer k.meter.Close()
+	}
 	k.takeOver()
 	for try := 1; k.ending.Err() == nil; try++ {
 		began := k.now()
@@ -268,6 +282,8 @@ func (k *subscription) send(s *actors.HostedSubscription, news []*actors.Update)
 	if err != nil {
 		return err
 	}
+	k.meter.Add(usage.Deliveries, len(news))
+	k.meter.Add(usage.Bytes, len(body))
 	return k.notify(k.ending, subscriptionOf(s).URL, body)
 }
 
