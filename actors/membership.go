@@ -99,6 +99,8 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 		reply(s.policySync.pageAfter(m))
 	case *messages.EndpointWatch:
 		s.endpoints.onEndpointWatch(m, reply)
+	case *messages.ReadSources, *messages.ReadHistory, *messages.PullHistory, *messages.EraseHistory:
+		s.histories.take(m, reply)
 	case *messages.Superseded:
 		s.endpoints.onSuperseded(m)
 	case *messages.Survey:

@@ -28,6 +28,7 @@ type record struct {
 // a visible change that came by itself and arms the timer for the next one.
 func (r *record) settle(now time.Time) {
 	u := r.user
+	r.keepErased()
 	r.endLeases(now)
 	if ended := r.endSurplus(now); len(ended) > 0 { // what came from elsewhere was too much
 		r.commit(&pendingCommit{elements: ended})
@@ -160,6 +161,7 @@ func (r *record) date(ms []presence.Mutation, said, now time.Time) presence.Stam
 		said = now
 	}
 	var c presence.Clock
+	c.Observe(r.Erased())
 	for i := range ms {
 		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
 			return presence.Stamp{Version: r.clock.Next(now), Node: r.user.sys.seed}

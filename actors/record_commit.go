@@ -25,6 +25,7 @@ type pendingCommit struct {
 	version        presence.Version
 	announced      bool
 	announceAlways bool  // announced even if it looks the same
+	erases         bool  // the state forgets when the user was there last
 	wholeRecord    bool  // elements has all of the record
 	byTime         bool  // it stores what time has changed, nothing that somebody has said
 	cause          cause // the oldest publish in it
@@ -74,6 +75,7 @@ func (r *record) commit(f *pendingCommit) {
 		r.queued.replaced = append(r.queued.replaced, f.replaced...)
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
+		r.queued.erases = r.queued.erases || f.erases
 		r.queued.byTime = r.queued.byTime && f.byTime
 		if r.queued.cause.received == 0 {
 			r.queued.cause = f.cause
@@ -82,10 +84,14 @@ func (r *record) commit(f *pendingCommit) {
 	}
 	now := u.sys.now()
 	r.Compact(now, keepCleared)
+	changed := f.elements
 	if r.maybeLost { // what comes from now on is not in it, what was forgotten is in f alone
 		f.elements, f.wholeRecord, r.maybeLost = slices.Concat(f.elements, r.Elements()), true, false
 	}
 	state, next := r.aggregate(now)
+	if f.erases {
+		state, next = presence.Aggregate(&r.Record, now, u.rules().Rules)
+	}
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
 	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would show them to everybody
@@ -94,7 +100,7 @@ func (r *record) commit(f *pendingCommit) {
 	}
 	r.pending = f
 	u.sys.store.Commit(persistence.Commit{
-		User: u.id, Elements: f.elements, State: state, Version: f.version, Wake: next,
+		User: u.id, Elements: f.elements, State: state, Version: f.version, Wake: next, History: r.historyOf(f, changed, now),
 	}, f.announced, func(copies int, err error) { u.mailbox.PostOwn(commitDone{copies, err}) })
 }
 

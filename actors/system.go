@@ -64,6 +64,7 @@ type System struct {
 	gained       chan struct{}
 	handoffs     handoffs
 	ownerGrace   ownerGrace
+	histories    *histories // nil: the node keeps none
 	closing      sync.Once
 
 	feedReads atomic.Pointer[FeedReads]
@@ -107,6 +108,7 @@ func New(c Config) (*System, error) {
 			Notify: s.endpoints.onNotify, Control: s.control, Changed: s.changed, Reregister: s.endpoints.registerAgain, Handoff: s.handoffs.run,
 		},
 	})
+	s.histories = startHistories(s)
 	s.stalls.start(s)
 	s.pings.start(s)
 	if s.copies != nil {
@@ -150,5 +152,6 @@ func (s *System) Close() {
 		s.endpoints.closeAll()
 		s.node.Close()
 		s.endpoints.endAll()
+		s.histories.close()
 	})
 }

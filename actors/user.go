@@ -126,6 +126,10 @@ func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
 		u.lists.onSubscriptionsLoaded(ctx, m)
 	case *messages.ListBlocks:
 		u.record.onListBlocks(ctx, m, sender)
+	case *messages.ReadSources:
+		u.answer(ctx, sender, u.record.sources(m))
+	case *messages.Erase:
+		u.record.onErase(ctx, sender)
 	case *messages.Recheck:
 		u.onRecheck(m)
 	case *messages.Adopt:

@@ -12,6 +12,8 @@ import (
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
+	"rollcall/persistence"
+	"rollcall/persistence/history"
 	"rollcall/replication"
 	"rollcall/tracing"
 	"rollcall/trouter"
@@ -81,7 +83,8 @@ func (n *Node) openActors(c *Config) (err error) {
 	n.self = n.member(c)
 	n.copies, err = replication.New(replication.Config{
 		Disk: n.store, Node: n.store.Node(), Self: n.self, Ack: c.Ack, Min: c.Min,
-		Wheel: n.wheel, Now: c.Now, Log: c.Log, Registerer: n.registry, Fatal: c.Fatal,
+		History: history.Open(filepath.Join(c.Store.Dir, persistence.HistoryDir), n.store.Writable),
+		Wheel:   n.wheel, Now: c.Now, Log: c.Log, Registerer: n.registry, Fatal: c.Fatal,
 	})
 	if err != nil {
 		return err

@@ -77,6 +77,8 @@ func (s *server) publicRoutes(c *Config) http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", s.node.native)
+	mux.HandleFunc("GET /v1/explain", s.explainForClient)
+	mux.HandleFunc("DELETE /v1/users/{user}", s.eraseForClient)
 	mux.Handle("/trouter/", s.node.native)
 	mux.HandleFunc("/livez", live)
 	mux.HandleFunc("/readyz", s.ready)
@@ -102,6 +104,8 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/admin/v1/tenants/", s.policies)
 	mux.HandleFunc("GET /admin/v1/cluster", s.cluster)
+	mux.HandleFunc("GET /admin/v1/explain", s.explainForOperator)
+	mux.HandleFunc("POST /admin/v1/erase", s.eraseForOperator)
 	mux.HandleFunc("POST /admin/v1/drain", s.drain)
 	mux.HandleFunc("POST /admin/v1/forget", s.forget)
 	mux.HandleFunc("GET /admin/v1/config", s.settings)

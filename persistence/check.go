@@ -30,6 +30,7 @@ type CheckReport struct {
 	Node     uint64 `json:"node,string"`
 	Shards   int    `json:"shards"` // of which something is stored
 	Users    int    `json:"users"`
+	Erased   int    `json:"erased"`   // further users, of whom only cleared elements are left
 	Sessions int    `json:"sessions"` // live by what is stored; renewals are not
 	Leased   int    `json:"leased"`   // that live with a device and have not ended
 	Lists    int    `json:"lists"`    // live ones
@@ -157,7 +158,10 @@ func (k *check) orphan(what string) {
 // user counts what is stored of one user.
 func (k *check) user(w *walked) error {
 	r := &k.report
-	if r.Users++; k.cfg.Progress != nil && r.Users%progressEvery == 0 {
+	c := w.copy()
+	if erased(c.Elements) {
+		r.Erased++
+	} else if r.Users++; k.cfg.Progress != nil && r.Users%progressEvery == 0 {
 		k.cfg.Progress(r.Users)
 	}
 	if !k.has[w.shard] {
@@ -170,7 +174,6 @@ func (k *check) user(w *walked) error {
 	if !w.stored.Wake.IsZero() {
 		r.Waking++
 	}
-	c := w.copy()
 	if k.ahead(&c) {
 		r.Ahead++
 		r.AheadUsers = few(r.AheadUsers, w.user)
@@ -185,6 +188,17 @@ func (k *check) user(w *walked) error {
 		r.GhostUsers = few(r.GhostUsers, w.user)
 	}
 	return nil
+}
+
+// erased tells whether a user was erased and has stored nothing since.
+func erased(elements []presence.Element) (marked bool) {
+	for _, e := range elements {
+		if e.Value != nil {
+			return false
+		}
+		marked = marked || e.Key == presence.ErasedKey
+	}
+	return marked
 }
 
 func few(list []string, u presence.UserID) []string {

@@ -15,6 +15,7 @@ type Commit struct {
 	Version  presence.Version // of State; 0: nothing is said of it
 	Wake     time.Time        // when the presence next changes by itself; zero: never
 	Feed     *FeedEntry       // not nil: State is a visible change and enters the feed; filled in by Commit
+	History  []byte           // a history.Record that goes along to other nodes; the store ignores it
 }
 
 // FeedEntry is one visible change, as its origin has numbered it.

@@ -63,6 +63,7 @@
 //
 //	identity   who this directory is: format, node id, whether it is complete
 //	badger/    the store; it holds the same identity inside
+//	history/   the causes of recent changes (package history)
 //	ballast    space held back; given up when the disk is nearly full
 //
 // The disk guard looks at the free space each second. Below 512 MiB or 5 %

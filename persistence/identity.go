@@ -22,6 +22,9 @@ const (
 	halfWritten  = ".new"
 )
 
+// HistoryDir is the folder of package history in a data directory. It is no part of the format.
+const HistoryDir = "history"
+
 // The states of a directory. One that is being made holds no user data yet; one that
 // is in use has a log of its newest commits; in a closed one Badger was told to move
 // it into tables, and may not have come to the end. The first release, which reads

@@ -41,7 +41,7 @@ func keepOwner(dir string) error {
 		}
 		return err
 	}
-	for _, ours := range []string{identityFile, badgerDir, ballastFile} {
+	for _, ours := range []string{identityFile, badgerDir, ballastFile, HistoryDir} {
 		err = errors.Join(err, filepath.WalkDir(filepath.Join(dir, ours), give))
 	}
 	return err

@@ -134,6 +134,9 @@ func (cm *commit) onHandedOver() {
 // has read the user without it, and hears of it as of another node's change.
 func (cm *commit) onWritten(err error) {
 	c := cm.copies
+	if err == nil {
+		c.cfg.History.Append(cm.History)
+	}
 	var merged func(persistence.Commit)
 	c.step(func(m *protocol.Machine, now time.Time) {
 		if err == nil && cm.reportedFailed {

@@ -25,6 +25,7 @@ var errInvalid = errors.New("replication: a message of another node is not valid
 
 func fromCommit(c *persistence.Commit) *messages.UserCopy {
 	m := c.Message()
+	m.History = c.History
 	if f := c.Feed; f != nil { // the copy says the rest
 		m.Feed = &messages.FeedEntry{Origin: f.Origin, Seq: f.Seq, Prev: f.Prev, At: f.At.UnixMilli()}
 	}
@@ -71,6 +72,7 @@ func (k checker) commit(m *messages.UserCopy) (c persistence.Commit, err error) 
 	if err = checkState(&c.State); err != nil {
 		return c, err
 	}
+	c.History = m.History
 	if f := m.Feed; f != nil {
 		if c.Version == 0 || !numbered(f) && f.Origin|f.Seq|f.Prev != 0 {
 			return c, fmt.Errorf("%w: feed entry %d of %x", errInvalid, f.Seq, f.Origin)

@@ -190,6 +190,11 @@ func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed
 	if errors.As(err, &refused) { // the others are stored
 		err = nil
 	}
+	for i := range cs {
+		if err == nil && refused[i] == nil {
+			c.cfg.History.Append(cs[i].History)
+		}
+	}
 	var merged func(persistence.Commit)
 	c.step(func(m *protocol.Machine, now time.Time) {
 		merged = c.onRemoteChange

@@ -188,6 +188,7 @@ func inPieces(m *messages.UserCopy) []*messages.UserCopy {
 	}
 	last := all[len(all)-1]
 	last.State, last.Version, last.Wake, last.Feed = m.State, m.Version, m.Wake, m.Feed
+	last.History = m.History
 	return all
 }
 

@@ -15,6 +15,7 @@ import (
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence"
+	"rollcall/persistence/history"
 	"rollcall/presence"
 	"rollcall/replication/protocol"
 	"rollcall/wheel"
@@ -32,6 +33,7 @@ type Config struct {
 	Log        *slog.Logger          // nil: none
 	Registerer prometheus.Registerer // nil: no metrics
 	Fatal      func(error)           // ends the process in order; nil: a panic does it
+	History    *history.Log          // gets the history of the commits that are stored here; nil: none is kept
 }
 
 // orders is how many locks the shards share, a power of two.
@@ -137,8 +139,22 @@ func (c *Replicator) Start(send func(to string, m proto.Message) error, merged f
 
 // CommitPolicy stores a policy on this node only.
 func (c *Replicator) CommitPolicy(p presence.Policy, done func(error)) {
-	c.cfg.Disk.CommitPolicy(p, done)
+	c.cfg.Disk.CommitPolicy(p, func(err error) {
+		if err == nil {
+			c.cfg.History.Append(history.PolicyRecord(p))
+		}
+		done(err)
+	})
 }
+
+// LocalCopy is what this node has stored of a user. It reads in the caller's goroutine.
+func (c *Replicator) LocalCopy(u presence.UserID) (persistence.Commit, error) {
+	stored, _, err := c.cfg.Disk.Copy(u)
+	return stored, err
+}
+
+// History is that of the Config.
+func (c *Replicator) History() *history.Log { return c.cfg.History }
 
 // Min is how many nodes must be there for a commit to be tried.
 func (c *Replicator) Min() int { return c.cfg.Min }

@@ -71,6 +71,10 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return Call{Door: HTTP, Method: "GET", Path: pick(m, []string{"/livez", "/readyz"})}
 	},
+	func(m *maker) Call {
+		q := url.Values{"viewer": {m.somebody()}, "if": []string{"blocked", "policy idleAfter=1s"}[:m.IntN(3)]}
+		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/explain?" + q.Encode()}
+	},
 	(*maker).policy,
 	func(m *maker) Call {
 		return Call{Door: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "GET", Path: policyPath}

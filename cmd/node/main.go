@@ -19,6 +19,9 @@ type commands struct {
 	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what the program does without a command."`
 	Token Token       `cmd:"" help:"Print an access token from a node in development mode; token explain says why a node accepts or refuses one."`
 
+	Explain Explain `cmd:"" help:"Say why a user is shown as they are, now or at a past moment."`
+	Erase   Erase   `cmd:"" help:"Delete what is stored of users, with their history, on all nodes."`
+
 	Publish Publish `cmd:"" help:"Publish a user's state or note."`
 	Watch   Watch   `cmd:"" help:"Watch users: a live table, or lines where the output is no terminal."`
 

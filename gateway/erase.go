@@ -1,0 +1,62 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/front"
+	"rollcall/presence"
+)
+
+// EraseReport is the answer of DELETE /v1/users/{user} and POST /admin/v1/erase.
+type EraseReport struct {
+	User     string   `json:"user"`
+	Found    bool     `json:"found"` // something was stored of the user
+	Warnings []string `json:"warnings"`
+}
+
+// eraseForClient serves DELETE /v1/users/{user}.
+func (s *server) eraseForClient(w http.ResponseWriter, r *http.Request) {
+	id, err := s.node.Front.Authenticate(r)
+	if err != nil {
+		front.WriteError(w, err)
+		return
+	}
+	var report EraseReport
+	u, err := front.ParseUser(id, r.PathValue("user"))
+	if err == nil {
+		err = requireAdministrator(id, u, auth.PresenceReadWriteAll)
+	}
+	if err == nil {
+		report, err = s.node.erase(r.Context(), u)
+	} else if tooOften := s.node.Front.TakeQuery(id); tooOften != nil { // refusals must not fill the log
+		front.WriteError(w, tooOften)
+		return
+	}
+	s.auditUser(w, r, "erase", front.Viewer(id).String(), u, err)
+	s.writeReport(w, report, err)
+}
+
+// eraseForOperator serves POST /admin/v1/erase.
+func (s *server) eraseForOperator(w http.ResponseWriter, r *http.Request) {
+	var report EraseReport
+	u, err := operatorUser(r.URL.Query().Get("user"), r.URL.Query().Get("tenant"))
+	if err == nil {
+		report, err = s.node.erase(r.Context(), u)
+	}
+	s.auditUser(w, r, "erase", "operator", u, err)
+	s.writeReport(w, report, err)
+}
+
+func (n *Node) erase(ctx context.Context, u presence.UserID) (EraseReport, error) {
+	if !u.Tracked() {
+		return EraseReport{}, errNoPresence
+	}
+	e, err := n.actors.Erase(ctx, u)
+	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
+	for _, id := range append(e.Silent, n.membersAway()...) {
+		report.Warnings = append(report.Warnings, n.nameOrID(id)+" was not reached: its disk keeps what it has until it is back.")
+	}
+	return report, err
+}

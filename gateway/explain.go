@@ -1,0 +1,213 @@
+package gateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"rollcall/cluster/gossip"
+	"rollcall/cluster/topology"
+	"rollcall/gateway/auth"
+	"rollcall/gateway/explain"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+const maxSuppositions = 16
+
+// explainForClient serves GET /v1/explain.
+func (s *server) explainForClient(w http.ResponseWriter, r *http.Request) {
+	id, q, err := s.admitExplain(r)
+	var report *explain.Report
+	if err == nil {
+		report, err = s.node.explain(r, q)
+	}
+	if err == nil {
+		report.UserName = front.UserNames(id, r.URL.Query()["user"])[q.User]
+	}
+	if id != nil {
+		s.auditUser(w, r, "explain", front.Viewer(id).String(), q.User, err)
+	}
+	s.writeReport(w, report, err)
+}
+
+// admitExplain lets people ask about themselves, and administrators about their tenant. A
+// caller beyond its rate has no identity here, and so cannot fill the log.
+func (s *server) admitExplain(r *http.Request) (id *auth.Identity, q explain.Question, err error) {
+	if id, err = s.node.Front.Authenticate(r); err == nil {
+		err = s.node.Front.TakeQuery(id)
+	}
+	if err != nil {
+		return nil, q, err
+	}
+	query := r.URL.Query()
+	if q.User = id.User; query.Get("user") != "" {
+		q.User, err = front.ParseUser(id, query.Get("user"))
+	}
+	if err == nil && query.Get("viewer") != "" {
+		q.Viewer, err = front.ParseUser(id, query.Get("viewer"))
+	}
+	switch {
+	case err != nil:
+		return id, q, err
+	case q.User == presence.UserID{}:
+		return id, q, messages.ErrBadRequest.With("name a user: an application has no presence")
+	case q.User == id.User:
+		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
+	}
+	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
+}
+
+// requireAdministrator wants a right to people's presence too: the right to set a policy has never given that.
+func requireAdministrator(id *auth.Identity, u presence.UserID, also auth.Scope) error {
+	switch want := auth.PolicyWrite | also; {
+	case !id.Scopes.Has(want):
+		return messages.ErrForbidden.With("this is for the tenant's administrators: an application's token with " + strings.Join(want.Names(), " and "))
+	case u.Tenant != id.Tenant:
+		return messages.ErrForbidden.With("the user is of another tenant")
+	}
+	return nil
+}
+
+// explainForOperator serves GET /admin/v1/explain.
+func (s *server) explainForOperator(w http.ResponseWriter, r *http.Request) {
+	var (
+		q      explain.Question
+		report *explain.Report
+		err    error
+	)
+	query := r.URL.Query()
+	q.User, err = operatorUser(query.Get("user"), query.Get("tenant"))
+	if err == nil && query.Get("viewer") != "" {
+		q.Viewer, err = operatorUser(query.Get("viewer"), q.User.Tenant.String())
+	}
+	if err == nil {
+		report, err = s.node.explain(r, q)
+	}
+	s.auditUser(w, r, "explain", "operator", q.User, err)
+	s.writeReport(w, report, err)
+}
+
+// auditUser logs who has asked for what about whom, also where it was refused.
+func (s *server) auditUser(w http.ResponseWriter, r *http.Request, what, by string, u presence.UserID, err error) {
+	outcome := "ok"
+	if err != nil {
+		outcome = front.Refusal(err).Code
+	}
+	s.node.log.Info("audit: "+what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcome, "id", w.Header().Get("request-id"))
+}
+
+func (s *server) writeReport(w http.ResponseWriter, report any, err error) {
+	if err != nil {
+		front.WriteError(w, s.node.Front.Actor(err))
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, report)
+}
+
+// explain answers a question whose user and viewer are admitted.
+func (n *Node) explain(r *http.Request, q explain.Question) (*explain.Report, error) {
+	if err := n.completeQuestion(&q, r.URL.Query()); err != nil {
+		return nil, err
+	}
+	evidence, err := n.actors.Evidence(r.Context(), q.User, q.Viewer)
+	if err != nil {
+		return nil, err
+	}
+	report, err := explain.Build(q, evidence)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range n.membersAway() {
+		report.MayBeOld(n.nameOrID(id) + " is away, and may know more if it is only cut off")
+	}
+	return report, nil
+}
+
+var errNoPresence = messages.ErrBadID.With("this kind of address has no presence")
+
+func (n *Node) completeQuestion(q *explain.Question, query url.Values) (err error) {
+	q.If, q.NodeName, q.ChangePolicy = query["if"], n.nameOrID, changedPolicy
+	switch {
+	case !q.User.Tracked():
+		return errNoPresence
+	case len(q.If) > maxSuppositions:
+		return messages.ErrBadRequest.With("if: at most 16 in one question")
+	}
+	if err := front.Query(query, "user", "viewer", "at", "if", "tz"); err != nil {
+		return err
+	}
+	if q.Zone, err = explain.ParseZone(query.Get("tz")); err != nil {
+		return err
+	}
+	q.At, err = explain.ParseMoment(query.Get("at"), n.now().In(q.Zone))
+	return err
+}
+
+// membersAway are the ids of members that kept users and have gone without a word.
+func (n *Node) membersAway() (ids []string) {
+	if n.cluster == nil {
+		return nil
+	}
+	for _, p := range n.cluster.gossip.Status().Members {
+		if p.State == gossip.Dead && p.Roles&topology.Presence != 0 {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+func (n *Node) nameOrID(id string) string {
+	if id == n.self.ID {
+		return cmp.Or(n.names.own.Name, id)
+	}
+	if g := n.names.gossip.Load(); g != nil {
+		return cmp.Or(g.NameOf(id), id)
+	}
+	return id
+}
+
+// changedPolicy is p with some fields set, which are written as in a PUT or as name=value.
+func changedPolicy(p presence.Policy, settings string) (presence.Policy, error) {
+	body := []byte(settings)
+	if !strings.HasPrefix(settings, "{") {
+		body, _ = json.Marshal(settingsFields(settings)) // texts and booleans cannot fail
+	}
+	j := fromPolicy(&p)
+	err := front.DecodeStrict(body, &j)
+	if err == nil {
+		p, err = j.policy(p.Tenant)
+	}
+	if err == nil {
+		err = p.Check()
+	}
+	if err != nil {
+		return p, messages.ErrBadRequest.With("if: policy: " + strings.TrimSuffix(err.Error(), ": "+presence.ErrPolicy.Error()))
+	}
+	return p, nil
+}
+
+// settingName finds where a setting begins: a value may have blanks and commas.
+var settingName = regexp.MustCompile(`[ ,;]*([A-Za-z]+) ?= ?`)
+
+func settingsFields(settings string) map[string]any {
+	fields := map[string]any{}
+	for setting := range strings.SplitSeq(strings.TrimSpace(settingName.ReplaceAllString(settings, "\n$1=")), "\n") {
+		name, value, hasValue := strings.Cut(setting, "=")
+		switch lower := strings.ToLower(value); {
+		case strings.EqualFold(name, "tenants"):
+			fields[name] = append([]string{}, presence.SplitIDs([]string{value + ","})...)
+		case !hasValue, lower == "true", lower == "on":
+			fields[name] = true
+		case lower == "false", lower == "off":
+			fields[name] = false
+		default:
+			fields[name] = value
+		}
+	}
+	return fields
+}

@@ -1,0 +1,215 @@
+//go:build unix
+
+package explain_test
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"rollcall/gateway"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/explain"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/persistence/history"
+	"rollcall/presence"
+)
+
+const connections = 64
+
+func must(b *testing.B, err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+func person(i int64) presence.UserID {
+	return presence.UserID{Tenant: devissuer.HomeTenant, MRI: fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i)}
+}
+
+// publishers make visible changes that nobody watches, four of each user, with as little work of
+// their own as HTTP allows.
+type publishers struct {
+	nodes []*gatewaytest.Node
+	count atomic.Int64
+}
+
+// run publishes while next is true, which may wait.
+func (p *publishers) run(b *testing.B, next func(i int64) bool) {
+	var wg sync.WaitGroup
+	for c := range connections {
+		n := p.nodes[c%len(p.nodes)]
+		host, token := strings.TrimPrefix(n.URL, "http://"), n.App(b)
+		wg.Go(func() {
+			if err := p.connection(host, token, next); err != nil {
+				b.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func (p *publishers) connection(host, token string, next func(int64) bool) error {
+	conn, err := net.Dial("tcp", host)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	answers := bufio.NewReader(conn)
+	for i := p.count.Add(1); next(i); i = p.count.Add(1) {
+		says := [2]string{`"Away","activity":"Away"`, `"Busy","activity":"InACall"`}[i/500%2]
+		body := `{"source":"app","key":"pbx","user":"` + person(1+i/2000*500+i%500).MRI + `","availability":` + says + `}`
+		_, _ = fmt.Fprintf(conn, "POST /v1/publish HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", host, token, len(body), body)
+		res, err := http.ReadResponse(answers, nil)
+		if err != nil {
+			return err
+		}
+		text, _ := io.ReadAll(res.Body)
+		if _ = res.Body.Close(); res.StatusCode != http.StatusOK {
+			return fmt.Errorf("publish: %s", text)
+		}
+	}
+	return nil
+}
+
+func cpu(b *testing.B) float64 {
+	var u syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return float64(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// BenchmarkHistoryCost compares the CPU of the cheapest publish (one node, no watcher, no fsync)
+// with the history on and off, in rounds that take turns. Use -benchtime 200000x.
+func BenchmarkHistoryCost(b *testing.B) {
+	size := min(b.N, 10_000)
+	n := gatewaytest.Start(b, gatewaytest.Options{})
+	p := publishers{nodes: []*gatewaytest.Node{n}}
+	round := func(keep time.Duration) float64 {
+		policy := presence.DefaultPolicy(devissuer.HomeTenant)
+		policy.History = keep
+		_, err := n.Front.Actors.SetPolicy(b.Context(), policy)
+		must(b, err)
+		runtime.GC()
+		before, last := cpu(b), p.count.Load()+int64(size)
+		p.run(b, func(i int64) bool { return i <= last })
+		if b.N > 1 {
+			time.Sleep(time.Second) // the writing of the files belongs to this round
+		}
+		return (cpu(b) - before) / float64(size)
+	}
+	var without, added []float64
+	for i := range b.N / size {
+		var cost [2]float64
+		for _, on := range []int{i % 2, 1 - i%2} {
+			cost[on] = round(time.Duration(on) * presence.DefaultHistory)
+		}
+		without, added = append(without, cost[0]), append(added, 100*(cost[1]/cost[0]-1))
+	}
+	b.ReportMetric(percentile(without, 50), "ns/op")
+	b.ReportMetric(percentile(added, 50), "%-for-history")
+}
+
+func percentile(list []float64, p int) float64 {
+	slices.Sort(list)
+	return list[len(list)*p/100]
+}
+
+// startWithHistory starts a node that has as many entries of a user as are kept, in a file that
+// is nearly full of those of others.
+func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []string) *gatewaytest.Node {
+	dir := filepath.Join(b.TempDir(), "data")
+	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1})
+	must(b, err)
+	must(b, store.Close())
+	log := history.Open(filepath.Join(dir, persistence.HistoryDir), func() bool { return true })
+	users := []presence.UserID{u}
+	for i := 0; len(users) < 25; i++ {
+		if other := (presence.UserID{Tenant: u.Tenant, MRI: fmt.Sprint("8:", i)}); other.Shard() == u.Shard() {
+			users = append(users, other)
+		}
+	}
+	for i := range history.MaxEntries {
+		id := new(presence.Clock).Next(end.Add(time.Duration(i-history.MaxEntries) * time.Minute))
+		session := presence.Session{Availability: presence.Away, Activity: presence.ActAway, LastActive: id.Millis()}
+		e := presence.Element{Key: presence.SessionKey(u.MRI), Stamp: presence.Stamp{Version: id, Node: 1}, Value: session}
+		for _, u := range users {
+			log.Append(history.NewRecord(u, id, &messages.Sources{Elements: []*messages.Element{messages.FromElement(e)}, Changed: 1, At: id.Millis()}))
+		}
+		must(b, log.Flush(history.Retention{Now: end, Of: func(presence.TenantID) time.Duration { return presence.DefaultHistory }}))
+	}
+	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
+}
+
+func startThree(b *testing.B, u presence.UserID) (nodes []*gatewaytest.Node) {
+	var join []string
+	now := time.Now()
+	for range 3 {
+		nodes = append(nodes, startWithHistory(b, u, now, join))
+		join = []string{nodes[0].Report().Gossip.Addr}
+	}
+	for slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
+		r := n.Report()
+		return r.Copies.Durability < 3 || !r.Shards.Settled
+	}) {
+		if time.Since(now) > 2*time.Minute {
+			b.Fatal("the nodes did not meet")
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return nodes
+}
+
+// BenchmarkExplainUnderLoad finds how many publishes three nodes take, gives them half of that,
+// and asks about a user with the longest history 20 times a second. Use -benchtime 500x.
+func BenchmarkExplainUnderLoad(b *testing.B) {
+	u := person(0)
+	p := publishers{nodes: startThree(b, u)}
+	begun := time.Now()
+	p.run(b, func(i int64) bool { return i <= min(50*int64(b.N), 30_000) })
+	done := p.count.Load()
+	gap := 2 * time.Since(begun) / time.Duration(done)
+	var over atomic.Bool
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer over.Store(true)
+	begun = time.Now()
+	load.Go(func() {
+		p.run(b, func(i int64) bool {
+			time.Sleep(time.Until(begun.Add(time.Duration(i-done) * gap)))
+			return !over.Load()
+		})
+	})
+	var took []float64
+	for i := range b.N {
+		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond)))
+		asked := time.Now()
+		res, err := http.Get(p.nodes[i%3].Admin + "/admin/v1/explain?user=" + u.String())
+		must(b, err)
+		body, _ := io.ReadAll(res.Body)
+		took = append(took, time.Since(asked).Seconds()*1000)
+		must(b, res.Body.Close())
+		var r explain.Report
+		if res.StatusCode != http.StatusOK || i == 0 && (json.Unmarshal(body, &r) != nil || len(r.History.Entries) != history.MaxEntries) {
+			b.Fatalf("%d entries: %.300s", len(r.History.Entries), body)
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(p.count.Load()-done)/time.Since(begun).Seconds(), "publishes/s")
+	b.ReportMetric(percentile(took, 50), "p50-ms")
+	b.ReportMetric(percentile(took, 99), "p99-ms")
+}

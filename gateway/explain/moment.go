@@ -1,0 +1,148 @@
+package explain
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// findMoment sets the sources, the policy and the block of the moment in question.
+func (b *builder) findMoment() error {
+	now := b.present.at
+	switch {
+	case b.At.After(now.Add(presence.MaxAhead)):
+		return messages.ErrBadRequest.With("at: " + b.clock(b.At) + " has not come yet, it is " + b.clock(now))
+	case b.At.IsZero() || !b.At.Before(now):
+		b.At, b.moment, b.before = time.Time{}, b.present.movedTo(now), len(b.history)
+	case b.policy.History == 0:
+		return messages.ErrBadRequest.With("at: the tenant's policy turns the history off")
+	case b.At.Before(b.start):
+		return messages.ErrBadRequest.With("at: the tenant keeps the history for " + spanText(b.policy.History) + ", since " + b.clock(b.start))
+	default:
+		if err := b.findPast(); err != nil {
+			return err
+		}
+	}
+	b.policy, b.blocked = b.policyThen(b.User.Tenant), b.blockedThen()
+	return nil
+}
+
+func (b *builder) findPast() error {
+	for b.before < len(b.history) && !b.history[b.before].at.After(b.At) {
+		b.before++
+	}
+	switch {
+	case b.before > 0:
+		b.moment = b.history[b.before-1].heldUntil(b.At)
+		if b.gapBefore(b.before) {
+			b.report.MayBeOld("changes after " + b.clock(b.history[b.before-1].at) + " are missing in the history")
+		}
+	case max(b.present.version, b.present.record.Newest()).Millis() <= b.At.UnixMilli(): // nothing has changed since
+		b.moment = b.present.heldUntil(b.At)
+	case len(b.history) == 0:
+		return messages.ErrBadRequest.With("at: nothing is recorded of this user")
+	case b.history[0].previous == 0: // before the first publish
+		b.moment = &snapshot{at: b.At}
+	default:
+		return messages.ErrBadRequest.With("at: what is recorded of this user begins at " + b.history[0].at.In(b.Zone).Format(time.DateTime))
+	}
+	return nil
+}
+
+// gapBefore tells whether a change is missing before an entry of the history, or before the
+// present, which follows the last one.
+func (b *builder) gapBefore(i int) bool {
+	previous := b.present.version
+	if i < len(b.history) {
+		previous = b.history[i].previous
+	}
+	return i > 0 && previous > b.history[i-1].version
+}
+
+func (b *builder) policyThen(t presence.TenantID) presence.Policy {
+	for _, p := range slices.Backward(b.policies[t]) {
+		if b.At.IsZero() || p.Version.Millis() <= b.At.UnixMilli() {
+			return p
+		}
+	}
+	const assumed = "No policy is recorded for that time: the default is assumed."
+	if len(b.policies) > 1 && !slices.Contains(b.report.Warnings, assumed) {
+		b.warn(assumed)
+	}
+	return presence.DefaultPolicy(t)
+}
+
+// blockedThen goes by the last change of the block before the moment, or else undoes the first one after it.
+func (b *builder) blockedThen() bool {
+	key := presence.BlockKey(b.Viewer)
+	block, known := b.present.record.Get(key)
+	if b.At.IsZero() || known && block.Stamp.Version.Millis() <= b.At.UnixMilli() {
+		return block.Value != nil
+	}
+	for i, s := range slices.Backward(b.history) {
+		if e, ok := s.record.Get(key); ok && i < b.before {
+			return e.Value != nil
+		} else if ok {
+			block, known = e, true
+		}
+	}
+	return known && block.Value == nil
+}
+
+// since is the index of the entry with which a status began, or -1; exact is false where it
+// may have begun before that.
+func (b *builder) since(state presence.State) (first int, exact bool) {
+	first = -1
+	for i := b.before - 1; i >= 0 && !b.gapBefore(i+1); i-- {
+		if !sameStatus(b.history[i].state, state) {
+			return first, true
+		}
+		first = i
+	}
+	return first, first == 0 && b.history[0].previous == 0
+}
+
+// shortLease is less than the lease of a connected device ever has left.
+const shortLease = 20 * time.Second
+
+// connected tells whether an element is a session whose lease will be renewed.
+func (b *builder) connected(e presence.Element) bool {
+	s, ok := e.Value.(presence.Session)
+	return ok && s.Leased && (!b.At.IsZero() || timeOf(e.Expires).Sub(b.moment.at) > min(b.policy.Grace, shortLease))
+}
+
+// next is the change that did follow a past moment, or the one that comes if devices stay
+// connected and nobody does anything.
+func (b *builder) next(state presence.State) *Change {
+	if !b.At.IsZero() {
+		for _, c := range b.report.History.Entries {
+			differs := c.Availability != state.Availability.String() || c.Activity != state.Activity.String()
+			if len(b.If) == 0 && c.At.After(b.At) && differs && c.Availability != presence.PresenceUnknown.String() {
+				return &c
+			}
+		}
+		return nil
+	}
+	from := b.moment.movedTo(b.moment.at)
+	from.state = state
+	for _, e := range b.moment.record.Kind(presence.KindSession) {
+		if b.connected(e) {
+			from.record.GraceLease(e.Key, math.MaxInt64)
+		}
+	}
+	for {
+		_, at := presence.AggregateAfter(&from.record, from.at, from.rules, from.state)
+		if at.IsZero() {
+			return nil
+		}
+		to := from.movedTo(at)
+		if to.state = to.explain().State; to.state.Visible(state) {
+			c := newChange(to, causesByTime(from.movedTo(at.Add(-time.Millisecond)), to))
+			return &c
+		}
+		from = to
+	}
+}

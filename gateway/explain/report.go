@@ -1,0 +1,179 @@
+package explain
+
+import (
+	"cmp"
+	"time"
+
+	"rollcall/actors"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Question is what a caller wants explained.
+type Question struct {
+	User   presence.UserID
+	Viewer presence.UserID // zero: none
+	At     time.Time       // zero: now
+	If     []string
+	Zone   *time.Location // of the times in sentences
+
+	NodeName     func(id string) string
+	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // for If
+}
+
+// Report is the answer; docs/explain.md has the fields.
+type Report struct {
+	Summary  string            `json:"summary"`
+	User     string            `json:"user"`
+	UserName string            `json:"userName,omitempty"`
+	Now      time.Time         `json:"now"`
+	At       time.Time         `json:"at"`
+	Since    time.Time         `json:"since,omitzero"`
+	Presence messages.ItemJSON `json:"presence"`
+	Rule     string            `json:"rule"`
+	Sources  []Source          `json:"sources"`
+	Next     *Change           `json:"next,omitempty"`
+	Viewer   *Viewer           `json:"viewer,omitempty"`
+	If       []string          `json:"if,omitempty"`
+	History  History           `json:"history"`
+	Node     string            `json:"node"`
+	Stale    bool              `json:"stale"`
+	Warnings []string          `json:"warnings"`
+}
+
+// Source is what one source has said, and what has become of it.
+type Source struct {
+	Key        string    `json:"key"`
+	Kind       string    `json:"kind"`
+	Name       string    `json:"name"`
+	Said       string    `json:"said"`
+	SaidAt     time.Time `json:"saidAt"`
+	Until      time.Time `json:"until,omitzero"`
+	LastActive time.Time `json:"lastActive,omitzero"`
+	Node       string    `json:"node,omitempty"`
+	Outcome    string    `json:"outcome"`
+	Reason     string    `json:"reason"`
+}
+
+// Viewer is what one viewer gets, and why.
+type Viewer struct {
+	User     string            `json:"user"`
+	View     string            `json:"view"`
+	Rule     string            `json:"rule"`
+	Reason   string            `json:"reason"`
+	Presence messages.ItemJSON `json:"presence"`
+}
+
+// History is the timeline, the oldest change first.
+type History struct {
+	Retention string   `json:"retention"`
+	Entries   []Change `json:"entries"`
+}
+
+// Change is a cause, and the state after it.
+type Change struct {
+	At           time.Time `json:"at"`
+	Availability string    `json:"availability"`
+	Activity     string    `json:"activity"`
+	Kind         string    `json:"kind"`
+	Cause        string    `json:"cause"`
+	Node         string    `json:"node,omitempty"`
+	Gap          bool      `json:"gap,omitempty"` // changes before it are missing
+}
+
+// MayBeOld marks the report as stale, with the reason.
+func (r *Report) MayBeOld(because string) {
+	r.Stale = true
+	r.Warnings = append(r.Warnings, "This may be old or incomplete: "+because+".")
+}
+
+// builder holds one report while it is made.
+type builder struct {
+	Question
+	report   Report
+	policies map[presence.TenantID][]presence.Policy
+	present  *snapshot
+	history  []*snapshot
+	start    time.Time // of the retention
+
+	// Of the moment in question, with the suppositions.
+	moment  *snapshot
+	before  int // entries of history up to it
+	policy  presence.Policy
+	blocked bool
+}
+
+// Build answers a question. Its errors are *messages.Error: the question is at fault.
+func Build(q Question, e *actors.Evidence) (*Report, error) {
+	b := &builder{Question: q, policies: e.Policies, present: newSnapshot(e.Now)}
+	for _, m := range e.History {
+		b.history = append(b.history, newSnapshot(m))
+	}
+	own := e.Policies[q.User.Tenant]
+	b.policy = own[len(own)-1]
+	b.start = b.present.at.Add(-b.policy.History)
+	r := &b.report
+	*r = Report{
+		User: q.User.MRI, Now: b.present.at, If: q.If, Node: q.NodeName(e.Now.Node), Warnings: []string{},
+		History: History{presence.FormatDuration(b.policy.History), b.timeline()},
+	}
+	b.warnOfNodes(e)
+	if err := b.findMoment(); err != nil {
+		return nil, err
+	}
+	for _, text := range q.If {
+		if err := b.suppose(text); err != nil {
+			return nil, err
+		}
+	}
+	x := b.moment.explain()
+	r.At, r.Rule, r.Sources, r.Next = cmp.Or(b.At, b.present.at).UTC(), x.Rule.String(), b.sources(&x), b.next(x.State)
+	r.Presence = messages.Item(r.User, b.moment.version, x.State)
+	r.Summary = b.summary(&x)
+	if q.Viewer != (presence.UserID{}) {
+		b.addViewer(x.State)
+	}
+	return r, nil
+}
+
+func (b *builder) warnOfNodes(e *actors.Evidence) {
+	if e.Now.Incomplete {
+		b.report.MayBeOld("it is the copy on " + b.report.Node + ", and the node that knows best has not answered")
+	}
+	for _, id := range e.Silent {
+		b.report.MayBeOld(b.NodeName(id) + ", which keeps a copy, has not answered")
+	}
+	for _, id := range e.Older {
+		b.warn(b.NodeName(id) + " is of an older release, which keeps no history.")
+	}
+}
+
+func (b *builder) warn(text string) { b.report.Warnings = append(b.report.Warnings, text) }
+
+var accessReasons = map[presence.Access]string{
+	presence.AccessPrivacy:          "the user's organisation is in privacy mode",
+	presence.AccessFederation:       "the policy of the user's organisation does not federate with the viewer's",
+	presence.AccessViewerFederation: "the policy of the viewer's organisation does not federate with the user's",
+	presence.AccessBlock:            "the user has blocked them",
+	presence.AccessSameTenant:       "both are of one organisation and no block applies",
+	presence.AccessFederated:        "their organisations federate and no block applies",
+}
+
+// addViewer puts the viewer into the summary too, where they see something else than everybody.
+func (b *builder) addViewer(state presence.State) {
+	theirs := b.policyThen(b.Viewer.Tenant)
+	access := presence.DecideAccess(b.Viewer, b.User, presence.Compile(&theirs), presence.Compile(&b.policy), b.blocked)
+	seen, version, rule, because := state.Seen(access.View()), b.moment.version, access.String(), accessReasons[access]
+	if b.Viewer == b.User {
+		seen, rule, because = state, "self", "people see all of themselves"
+	}
+	reason := "The viewer " + b.tense("sees ", "saw ", "would see ") + stateText(seen.Availability, seen.Activity) + " because " + because + "."
+	if access.View() != presence.Full {
+		version, b.report.Summary = 0, reason+" To others: "+lowerFirst(b.report.Summary)
+	}
+	b.report.Viewer = &Viewer{
+		User: front.Name(b.Viewer, b.User.Tenant), View: access.View().String(), Rule: rule, Reason: reason,
+		Presence: messages.Item(b.report.User, version, seen),
+	}
+}

@@ -1,0 +1,205 @@
+package explain
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"rollcall/gateway/front"
+	"rollcall/presence"
+)
+
+// cause is one reason for a change. Its text is in the present tense, for past and coming changes alike.
+type cause struct{ kind, text string }
+
+func newChange(s *snapshot, causes []cause) Change {
+	c := Change{At: timeOf(s.at.UnixMilli()), Availability: s.state.Availability.String(), Activity: s.state.Activity.String()}
+	var texts []string
+	for _, one := range causes {
+		if !slices.Contains(texts, one.text) {
+			c.Kind, texts = causes[0].kind, append(texts, one.text)
+		}
+	}
+	c.Cause = strings.Join(texts, "; ")
+	return c
+}
+
+func (b *builder) timeline() []Change {
+	list := make([]Change, 0, len(b.history))
+	for i, s := range b.history {
+		if causes := b.causes(i); len(causes) > 0 {
+			c := newChange(s, causes)
+			c.Node, c.Gap = b.NodeName(s.message.Node), b.gapBefore(i)
+			if c.At.Before(b.start) {
+				c.At = b.start
+			}
+			list = append(list, c)
+		}
+	}
+	return b.withPolicies(list)
+}
+
+// causes are those of an entry of the history; none where it only repeats the one before.
+func (b *builder) causes(i int) (list []cause) {
+	was, is := &snapshot{}, b.history[i]
+	if is.at.Before(b.start) {
+		return []cause{{"start", "the history begins"}}
+	}
+	if i > 0 {
+		was = b.history[i-1]
+	}
+	for _, e := range is.changed {
+		list = append(list, b.causeOf(e, was, is))
+	}
+	switch {
+	case len(list) > 0:
+		return list
+	case i == 0 || b.gapBefore(i):
+		return []cause{{"merge", "what came before is not recorded"}}
+	case was.rules != is.rules:
+		list = []cause{{"policy", "the tenant's new policy applies"}}
+	}
+	if list = append(list, causesByTime(was, is)...); len(list) == 0 && !sameStatus(was.state, is.state) {
+		return []cause{{"merge", "what another node knew is merged"}}
+	}
+	return list
+}
+
+// causeOf words an element that a commit has changed.
+func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
+	if kind, _ := e.Key.Split(); kind == presence.KindBlock {
+		return b.causeOfBlock(e)
+	}
+	old, _ := was.record.Get(e.Key)
+	old.Key = e.Key
+	before, _ := old.Value.(presence.Session)
+	s, isSession := e.Value.(presence.Session)
+	switch {
+	case e.Value == nil && leaseEnded(e):
+		return cause{"lost", sourceName(old) + " loses its connection" + b.toNode(was.gateway(e.Key)) + " and does not come back"}
+	case e.Value == nil && sourceKind(e.Key) == "device":
+		return cause{"publish", sourceName(old) + " signs out"}
+	case e.Value == nil:
+		return cause{"publish", sourceName(old) + " is cleared"}
+	case isSession && e.Said(is.rules.IdleAfter) != e.Stamp.Version.Millis():
+		return idleCause(e, s, is)
+	case isSession && s.Leased && before.Availability == presence.Available && s.Availability == presence.Available && !isIdle(s, is):
+		return cause{"publish", sourceName(e) + " is used again"}
+	case isSession:
+		return cause{"publish", sourceName(e) + " says " + saidText(e.Value)}
+	case e.Key == presence.NoteKey || e.Key == presence.CalendarKey:
+		return cause{"publish", sourceName(e) + " is set"}
+	}
+	return cause{"publish", sourceName(e) + " is set: " + saidText(e.Value)}
+}
+
+// leaseEnded tells a device that was lost from one that has signed out.
+func leaseEnded(cleared presence.Element) bool {
+	return sourceKind(cleared.Key) == "device" && cleared.Expires != 0 && cleared.Stamp.Version.Millis() >= cleared.Expires
+}
+
+func (b *builder) toNode(id string) string {
+	if id == "" {
+		return ""
+	}
+	return " to " + b.NodeName(id)
+}
+
+func isIdle(s presence.Session, at *snapshot) bool {
+	return s.Availability == presence.Available && at.at.Sub(timeOf(s.LastActive)) >= at.rules.IdleAfter
+}
+
+func idleCause(e presence.Element, s presence.Session, at *snapshot) cause {
+	return cause{"fade", sourceName(e) + " is idle for " + spanText(at.at.Sub(timeOf(s.LastActive)))}
+}
+
+func (b *builder) causeOfBlock(e presence.Element) cause {
+	_, who := e.Key.Split()
+	if u, err := presence.ParseTarget(who, b.User.Tenant); err == nil {
+		who = front.Name(u, b.User.Tenant)
+	}
+	switch {
+	case e.Key == presence.ErasedKey:
+		return cause{"erase", "the user's data is erased"}
+	case e.Key == presence.LastSeenKey:
+		return cause{"block", "the user sets lastSeen to " + strconv.FormatBool(e.Value == nil)}
+	case e.Value == nil:
+		return cause{"block", "the user unblocks " + who}
+	}
+	return cause{"block", "the user blocks " + who}
+}
+
+// causesByTime are what has ended, begun or faded between two moments.
+func causesByTime(was, is *snapshot) (list []cause) {
+	for _, old := range was.record.Elements() {
+		e, _ := is.record.Get(old.Key)
+		switch s, _ := old.Value.(presence.Session); {
+		case !old.Live(was.at) || old.Live(is.at) || e.Live(is.at):
+		case s.Leased:
+			list = append(list, cause{"lost", sourceName(old) + " does not come back"})
+		default:
+			list = append(list, cause{"expiry", sourceName(old) + " expires"})
+		}
+	}
+	list = append(list, calendarCauses(was, is)...)
+	if x := is.explain(); len(list) == 0 && was.state.Visible(is.state) {
+		for _, in := range x.Inputs {
+			if s, ok := in.Value.(presence.Session); ok && in.Live(is.at) && isIdle(s, is) {
+				list = append(list, idleCause(in.Element, s, is))
+			}
+		}
+	}
+	return list
+}
+
+func calendarCauses(was, is *snapshot) (list []cause) {
+	running := func(s *snapshot) []presence.Entry {
+		e, _ := s.record.Get(presence.CalendarKey)
+		c, _ := e.Value.(presence.Calendar)
+		return slices.DeleteFunc(slices.Clone(c.Entries), func(e presence.Entry) bool { return e.Start > s.at.UnixMilli() || e.End <= s.at.UnixMilli() })
+	}
+	for _, e := range running(was) {
+		if e.End <= is.at.UnixMilli() {
+			list = append(list, cause{"calendar", entryNames[e.Kind] + " ends"})
+		}
+	}
+	for _, e := range running(is) {
+		if e.Start > was.at.UnixMilli() {
+			list = append(list, cause{"calendar", entryNames[e.Kind] + " begins"})
+		}
+	}
+	return list
+}
+
+// withPolicies adds the changes of the user's own tenant's policy that bear on what is seen.
+func (b *builder) withPolicies(list []Change) []Change {
+	was := presence.DefaultPolicy(b.User.Tenant)
+	for _, p := range b.policies[b.User.Tenant] {
+		at, fields := timeOf(p.Version.Millis()), changedFields(&was, &p)
+		if was = p; len(fields) == 0 || !at.After(b.start) {
+			continue
+		}
+		c := newChange(&snapshot{at: at}, []cause{{"policy", "the tenant's policy changes: " + strings.Join(fields, ", ")}})
+		i := 0
+		for ; i < len(list) && list[i].At.Before(at); i++ {
+			c.Availability, c.Activity = list[i].Availability, list[i].Activity
+		}
+		list = slices.Insert(list, i, c)
+	}
+	return list
+}
+
+// changedFields names no values: only administrators may read a policy.
+func changedFields(a, b *presence.Policy) (names []string) {
+	for name, same := range map[string]bool{
+		"federation": a.Federation == b.Federation, "tenants": slices.Equal(a.List, b.List), "privacyMode": a.Privacy == b.Privacy,
+		"lastSeen": a.Rules.Unseen == b.Rules.Unseen, "idleAfter": a.Rules.IdleAfter == b.Rules.IdleAfter,
+		"awayAfter": a.Rules.AwayAfter == b.Rules.AwayAfter, "grace": a.Grace == b.Grace, "history": a.History == b.History,
+	} {
+		if !same {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
