@@ -1,9 +1,10 @@
-// Debian's chromium; five of the flags keep it from calling home at every start.
+// Debian's headless Chromium; five of the flags keep it from calling home at every start.
 export const chromium = {
-  executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
+  executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell',
   args: [
     '--no-sandbox',
     '--disable-gpu',
+    '--disable-software-rasterizer', // no page here needs WebGL, whose stand-in is slow to start
     '--disable-quic',
     '--no-first-run',
     '--disable-background-networking',

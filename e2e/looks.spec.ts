@@ -1,23 +1,12 @@
 // What people see, in light, dark and narrow, and what a screen reader gets of it. Screenshots stay in test-results under
 // fixed names; PICTURE=<file> also writes the README's picture.
-import AxeBuilder from '@axe-core/playwright';
-import type { Page } from '@playwright/test';
 import { copyFile, stat } from 'node:fs/promises';
 import { samples } from '../web/src/directory';
 import { Application, HOME } from './application';
+import { accessible, shoot } from './looks';
 import { connected, expect, test } from './windows';
 
 const MOST_BYTES = 200 * 1024; // of the README's picture
-
-async function accessible(page: Page): Promise<void> {
-  const { violations } = await new AxeBuilder({ page }).analyze();
-  const found = violations.map((v) => `${v.impact}: ${v.id}: ${v.nodes.map((n) => `${n.target} ${n.failureSummary}`).join(' | ')}`);
-  expect(found).toEqual([]);
-}
-
-async function shoot(page: Page, name: string): Promise<void> {
-  await page.screenshot({ path: `test-results/${name}.png`, animations: 'disabled' });
-}
 
 const note = (text: string) => ({ source: 'note', note: text });
 const at = (locationType: string) => ({ source: 'location', key: 'manual', locationType });

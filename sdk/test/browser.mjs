@@ -8,7 +8,7 @@ import { Node } from './node.mjs';
 
 const home = new URL('..', import.meta.url).pathname;
 const types = { '.js': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
-const flags = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
+const flags = ['--no-sandbox', '--disable-gpu', '--disable-software-rasterizer', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 
 /** Serves a folder and `pages`, by path; starts a node for their origin, and a browser. */
 export async function site(pages = {}, folder = home) {
@@ -21,7 +21,7 @@ export async function site(pages = {}, folder = home) {
   const origin = `http://127.0.0.1:${server.address().port}`;
   const [node, browser] = await Promise.all([
     Node.start('--origin', origin),
-    chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium', args: flags }),
+    chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell', args: flags }),
   ]);
   return {
     origin, node, browser,

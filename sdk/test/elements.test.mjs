@@ -64,7 +64,7 @@ test('they are accessible: axe finds nothing, in light and dark, and forced colo
   await tab.addScriptTag({ content: axe });
   for (const colorScheme of ['light', 'dark']) {
     await tab.emulateMedia({ colorScheme });
-    const { violations } = await tab.evaluate(() => axe.run());
+    const { violations } = await tab.evaluate(() => axe.run({ resultTypes: ['violations'] }));
     assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), []);
   }
   await tab.getByRole('img', { name: 'In a call' }).waitFor();
