@@ -142,6 +142,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.client.onDetach(m)
 	case bye:
 		e.onBye(m)
+	case *inspection:
+		m.run(e)
 	case evict:
 		e.onEvict(m)
 	case endpointTick:

@@ -97,6 +97,8 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 		s.policySync.learn(m, func(err error) { reply(&messages.PoliciesStored{Error: messages.StatusOf(err)}) })
 	case *messages.PolicyDigest:
 		reply(s.policySync.pageAfter(m))
+	case *messages.ListRevocations:
+		s.node.Go(func() { reply(s.revocations.pageAfter(string(m.After))) })
 	case *messages.EndpointWatch:
 		s.endpoints.onEndpointWatch(m, reply)
 	case *messages.ReadSources, *messages.ReadHistory, *messages.PullHistory, *messages.EraseHistory:

@@ -65,6 +65,7 @@ func (h *policySync) spread(p *messages.Policy, safe func(error)) {
 // stores what its disk has refused before.
 func (h *policySync) compare() {
 	h.store(h.sys.policies.unsaved(), func(error) {})
+	h.sys.revocations.tidy()
 	if !h.complete.Load() {
 		return // everybody is being asked
 	}
@@ -75,7 +76,7 @@ func (h *policySync) compare() {
 	}
 }
 
-// ask learns what a member knows, page by page. After each page, or what
+// ask learns a member's policies and revocations, page by page. After each page, or what
 // came instead, it says whether that was all.
 func (h *policySync) ask(member string, after []byte, said func(all bool, err error)) {
 	m := &messages.PolicyDigest{Sum: h.sys.policies.sum(), After: after}
@@ -90,11 +91,12 @@ func (h *policySync) ask(member string, after []byte, said func(all bool, err er
 		}
 		h.learn(page, func(error) { // what this node could not store it knows all the same
 			n := len(page.Policies)
-			more := page.More && n > 0
-			said(!more, nil)
-			if more {
-				h.ask(member, page.Policies[n-1].Tenant, said)
+			if !page.More || n == 0 {
+				h.sys.revocations.catchUp(member, page.Revocations, "", func(err error) { said(err == nil, err) })
+				return
 			}
+			said(false, nil)
+			h.ask(member, page.Policies[n-1].Tenant, said)
 		})
 	})
 }
@@ -168,7 +170,7 @@ func (h *policySync) store(list []presence.Policy, done func(error)) {
 
 // pageAfter answers a digest with as many policies as go into a message.
 func (h *policySync) pageAfter(m *messages.PolicyDigest) proto.Message {
-	answer := &messages.Policies{}
+	answer := &messages.Policies{Revocations: h.sys.revocations.Sum()}
 	if len(m.After) == 0 && m.Sum == h.sys.policies.sum() {
 		return answer
 	}

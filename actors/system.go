@@ -14,6 +14,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/panics"
+	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication"
 	"rollcall/tracing"
@@ -21,20 +22,21 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of a System. All fields but Joining, Copies, Tracer and Fatal are required.
+// Config of a System. All fields but Joining, Copies, Revocations, Tracer and Fatal are required.
 type Config struct {
-	Self       topology.Member // this node: id, incarnation and roles
-	Joining    bool            // serves nothing before the first list of members
-	Seed       uint64          // this node's number in stamps, unique among nodes
-	Store      Store
-	Copies     *replication.Replicator // the Store where it has copies on other nodes; nil: it has none
-	Log        *slog.Logger
-	Wheel      *wheel.Wheel
-	Now        func() time.Time
-	Registerer prometheus.Registerer
-	Tracer     *tracing.Tracer
-	Limits     trouter.Limits
-	Fatal      func(error) // ends the process in order; nil: a panic does it
+	Self        topology.Member // this node: id, incarnation and roles
+	Joining     bool            // serves nothing before the first list of members
+	Seed        uint64          // this node's number in stamps, unique among nodes
+	Store       Store
+	Copies      *replication.Replicator // the Store where it has copies on other nodes; nil: it has none
+	Revocations *persistence.Store      // keeps those of tokens; nil: they end with the process
+	Log         *slog.Logger
+	Wheel       *wheel.Wheel
+	Now         func() time.Time
+	Registerer  prometheus.Registerer
+	Tracer      *tracing.Tracer
+	Limits      trouter.Limits
+	Fatal       func(error) // ends the process in order; nil: a panic does it
 }
 
 // System is the actors of one node and the client for all actors of the
@@ -55,6 +57,7 @@ type System struct {
 	panics       *panics.Log
 	policies     policies
 	policySync   policySync
+	revocations  Revocations
 	endpoints    endpoints
 	listLimiter  watchListLimiter
 	watchedUsers watchedUsers
@@ -88,6 +91,9 @@ func New(c Config) (*System, error) {
 	s.policySync.init(s)
 	if err := s.policies.load(c.Store); err != nil {
 		return nil, fmt.Errorf("actors: load the tenants' policies: %w", err)
+	}
+	if err := s.revocations.load(s, c.Revocations); err != nil {
+		return nil, fmt.Errorf("actors: load the revocations of tokens: %w", err)
 	}
 	var replicas cluster.Replication
 	if c.Copies != nil {

@@ -114,6 +114,8 @@ func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
 		u.watchers.onUnregister(m)
 	case *messages.Read:
 		u.watchers.onRead(ctx, m, sender)
+	case *messages.ListWatchers:
+		u.answer(ctx, sender, u.watchers.list(m.Gateway))
 	case *messages.Subscribe:
 		u.lists.onSubscribe(ctx, m, sender)
 	case listLoaded:

@@ -84,12 +84,13 @@ type Node struct {
 	cluster  *membership     // nil: the node is alone
 	names    memberNames
 	program  program
+	demo     bool // the development issuer's users can sign in
 	log      *slog.Logger
 
 	clock *clock.Clock
 	now   func() time.Time // the clock's
 	stop  context.CancelFunc
-	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys, the top lists
+	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys, the top lists, revocations
 	once  sync.Once
 	err   error // of Close
 
@@ -123,6 +124,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.wg.Go(func() { n.wakeUp(background) })
 	n.wg.Go(func() { n.refreshKeys(background) })
 	n.wg.Go(func() { n.collectUsage(background) })
+	n.wg.Go(func() { n.enforceRevocations(background) })
 	return n, nil
 }
 
@@ -169,6 +171,8 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		}
 	}
 	ledger := usage.NewLedger(c.Now, n.actors.EachWatched)
+	c.Verifier.UseRevocations(n.actors.Revocations().OfToken)
+	n.demo = c.Issuer != nil
 	n.webhooks = webhooks.New(webhooks.Config{
 		Usage:  ledger,
 		Actors: n.actors, Panics: n.panics, Hosts: c.Notify, Near: c.Issuer != nil, Log: c.Log, Now: c.Now, Registerer: n.registry,

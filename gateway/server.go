@@ -113,6 +113,13 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("POST /admin/v1/token", s.explainToken)
 	mux.HandleFunc("GET /admin/v1/top", s.top)
 	mux.HandleFunc("GET /admin/v1/diagnose", s.diagnose)
+	mux.HandleFunc("GET /admin/v1/delivery", withQuery(s.node, s.node.delivery))
+	mux.HandleFunc("GET /admin/v1/devices", withQuery(s.node, s.node.devices))
+	mux.HandleFunc("GET /admin/v1/connections", withQuery(s.node, s.node.listConnections))
+	mux.HandleFunc("DELETE /admin/v1/connections", withQuery(s.node, s.node.closeConnections))
+	mux.HandleFunc("GET /admin/v1/revocations", withQuery(s.node, s.node.listRevocations))
+	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(s.node, s.node.revoke))
+	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(s.node, s.node.liftRevocation))
 	store := &reading{node: s.node}
 	mux.HandleFunc("GET /admin/v1/backup", store.backup)
 	mux.HandleFunc("GET /admin/v1/check", store.check)

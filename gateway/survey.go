@@ -28,8 +28,13 @@ var errOlderRelease = messages.ErrOldMember.With("it is of an older release")
 // so names and JSON fields stay.
 func (n *Node) surveyTopics() map[string]surveyTopic {
 	return map[string]surveyTopic{
-		"top":      topic(n.localTop),
-		"diagnose": topic(n.localDiagnosis),
+		"top":         topic(n.localTop),
+		"diagnose":    topic(n.localDiagnosis),
+		"connections": topic(n.localConnections),
+		"delivery":    topic(n.localDelivery),
+		"devices":     topic(n.localDevices),
+		"revoke":      topic(n.localRevoke),
+		"revocations": topic(n.localRevocationSum),
 	}
 }
 

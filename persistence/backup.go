@@ -20,7 +20,7 @@ import (
 // largeCopy is the size beyond which a user is written in several records.
 const largeCopy = 256 << 10
 
-// Backup writes one part of a backup: all users and policies as they were at one
+// Backup writes one part of a backup: all users, policies and revocations as they were at one
 // moment, from a single read transaction, in the caller's goroutine. The feed is
 // not in it. h says what the part is of; Node and Taken are set here. Commits go
 // on meanwhile; Close waits for the end, so ctx or an error of w should bring it
@@ -39,6 +39,9 @@ func (s *Store) Backup(ctx context.Context, w io.Writer, h BackupHead, progress 
 			return b.user(u.copy())
 		})
 		if err != nil {
+			return err
+		}
+		if err := s.backUpRevocations(txn, b); err != nil {
 			return err
 		}
 		return s.scanPolicies(txn, func(payload []byte) error {
@@ -72,6 +75,8 @@ type backupWriter struct {
 	sum   hash.Hash
 	count BackupCount
 	frame []byte
+
+	revocationRecords uint64 // which the end counts as policies
 }
 
 // errBackup marks what is wrong with the writing of a backup, not with the store.
@@ -146,7 +151,9 @@ func (b *backupWriter) policy(payload []byte) error {
 
 // end writes the last record, which says that the part is whole.
 func (b *backupWriter) end() error {
-	frame := frameRecord(nil, recordEnd, endRecord(b.count, b.sum.Sum(nil)))
+	count := b.count
+	count.Policies += b.revocationRecords
+	frame := frameRecord(nil, recordEnd, endRecord(count, b.sum.Sum(nil)))
 	n, err := b.w.Write(frame)
 	b.count.Bytes += int64(n)
 	if err = errors.Join(err, b.w.Flush()); err != nil {

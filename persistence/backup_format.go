@@ -24,7 +24,7 @@ import (
 //	            h  BackupHead in JSON, once, the first
 //	            u  messages.UserCopy
 //	            m  more of the same user, who has very much; both merge
-//	            p  messages.Policy
+//	            p  messages.Policy, which may follow messages.Revocations
 //	            e  the end, once, the last: users, policies and records before it,
 //	               8 bytes each, SHA-256 of the part up to here
 const (

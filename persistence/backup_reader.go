@@ -56,7 +56,7 @@ func (r BackupRecord) User() (c Commit, ok bool, err error) {
 
 // Policy gives a tenant's policy; ok is false for another record.
 func (r BackupRecord) Policy() (p presence.Policy, ok bool, err error) {
-	if r.kind != recordRule {
+	if r.kind != recordRule || r.hasRevocations() {
 		return p, false, nil
 	}
 	p, err = decodePolicy(r.payload)
@@ -202,8 +202,11 @@ func (r *BackupReader) read() (rec BackupRecord, err error) {
 	}
 	r.sum.Write(r.buf)
 	r.part.add(one)
+	if rec = (BackupRecord{kind, payload, at}); rec.hasRevocations() {
+		one.Policies = 0
+	}
 	r.total.add(one)
-	return BackupRecord{kind, payload, at}, nil
+	return rec, nil
 }
 
 // frame reads a record whole; its bytes stay in buf until the next.

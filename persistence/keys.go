@@ -16,7 +16,7 @@ const (
 	kindBlock    kind = 'b' // [shard][tenant][mri] 0 [element key]
 	kindPolicy   kind = 't' // [tenant]
 	kindFeed     kind = 'f' // [tenant][origin][sequence of the last entry]: a page
-	kindMeta     kind = 'm' // "identity" | 'f' [tenant][origin]
+	kindMeta     kind = 'm' // "identity" | 'f' [tenant][origin] | 'r' [tenant][mri] 0 [application]
 )
 
 const (

@@ -1,6 +1,10 @@
 package persistence
 
-import "rollcall/presence"
+import (
+	"bytes"
+
+	"rollcall/presence"
+)
 
 // OnLoss names who is told of a shard in which something was quarantined that could
 // not be read: other nodes may have it. It is called once, before anything is
@@ -36,6 +40,8 @@ func ownerName(key []byte) string {
 		return "a list of " + ownerID(ownerIn(key)).String()
 	case ofUser(key):
 		return "a block of " + ownerID(ownerIn(key)).String()
+	case bytes.HasPrefix(key, []byte(revocationPrefix)):
+		return "a revocation of tokens"
 	case k == kindPolicy && len(key) == 1+tenantSize:
 		return "the policy of tenant " + presence.TenantID(key[1:]).String()
 	case k == kindFeed && len(key) == feedKeySize:

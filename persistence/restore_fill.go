@@ -30,6 +30,8 @@ func (r *restore) fill(s *Store) error {
 			return err
 		case ok:
 			return f.add(c, len(rec.payload))
+		case rec.hasRevocations():
+			return rec.eachRevocation(f.revocation)
 		}
 		p, _, err := rec.Policy()
 		if err != nil {

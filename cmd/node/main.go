@@ -31,8 +31,13 @@ type commands struct {
 	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and end it."`
 	Forget  Forget  `cmd:"" help:"Drop a member that will not come back from every node's list."`
 
-	Top      Top      `cmd:"" help:"Show the busiest users, tenants, applications and addresses of the last minutes."`
-	Diagnose Diagnose `cmd:"" help:"Write an archive of all nodes' state for a bug report, without people's data."`
+	Top         Top         `cmd:"" help:"Show the busiest users, tenants, applications and addresses of the last minutes."`
+	Diagnose    Diagnose    `cmd:"" help:"Write an archive of all nodes' state for a bug report, without people's data."`
+	Delivery    Delivery    `cmd:"" help:"Say which devices have acknowledged a user's change, which lag, and which are not told."`
+	Devices     Devices     `cmd:"" help:"Say what a user's devices were last told, and what waits for them."`
+	Connections Connections `cmd:"" help:"List the connections of all nodes."`
+	Disconnect  Disconnect  `cmd:"" help:"Close one connection, or those of a user or an application."`
+	Revoke      Revoke      `cmd:"" help:"Refuse a user's or an application's tokens on all nodes; list or lift such revocations."`
 
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Have a node read its configuration again, as SIGHUP does, and say what needs a restart."`

@@ -46,11 +46,12 @@ const (
 	ReasonApplication Reason = "application"
 	ReasonPermissions Reason = "permissions"
 	ReasonUser        Reason = "user"
+	ReasonRevoked     Reason = "revoked"
 )
 
 // Reasons lists all that ReasonOf returns.
 func Reasons() []Reason {
-	all := []Reason{ReasonMissing, ReasonSize, ReasonUnavailable, ReasonExpired}
+	all := []Reason{ReasonMissing, ReasonSize, ReasonUnavailable, ReasonExpired, ReasonRevoked}
 	for _, c := range checks {
 		all = append(all, c.reason)
 	}

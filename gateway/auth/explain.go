@@ -41,6 +41,11 @@ func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
 			break
 		}
 	}
+	v.noteIssued(t)
+	if err := v.Revoked(&t.id); err != nil {
+		e.Accepted = false
+		e.Findings = append(e.Findings, Finding{Check: ReasonRevoked, Text: refuse(ReasonRevoked, err).detail})
+	}
 	return e
 }
 

@@ -63,7 +63,7 @@ func (t *token) checkTenant() error {
 	case t.from.TenantClaim != "" && value == "":
 		return fmt.Errorf("%s, want the tenant's id or name (--tenant-claim)", t.claims.show(claim))
 	case t.from.TenantClaim != "" && (!isGUID || presence.IsNameGUID(guid)):
-		t.id.Tenant = presence.NameGUID(presence.NameGUID(urlNamespace, t.from.url), value)
+		t.id.Tenant = t.from.namedTenant(value)
 		return t.checkOwner(false)
 	case !isGUID:
 		return fmt.Errorf("%s, want a GUID: set --tenant for an issuer of one organisation, or --tenant-claim", t.claims.show(claim))

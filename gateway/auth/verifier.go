@@ -24,12 +24,16 @@ type Identity struct {
 	Expires     time.Time // from this moment on the token is refused: exp and 60 s of leeway
 	UserName    string    // the name from which User's GUID is derived; empty where the issuer gave a GUID
 	ByName      bool      // the issuer has a Mapping, so the caller may call users by name
+
+	issued int64 // iat in unix ms, if the Verifier uses revocations
 }
 
 // Verifier checks tokens. It is safe for concurrent use.
 type Verifier struct {
 	now     func() time.Time
 	trusted atomic.Pointer[trusted]
+
+	revocations atomic.Pointer[Revocations]
 }
 
 // trusted is one configuration, with the tokens that were accepted under it.
@@ -90,7 +94,7 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 	now, t := v.now(), v.trusted.Load()
 	hash := sha256.Sum256([]byte(raw))
 	if id, ok := t.cache.get(hash, now); ok {
-		return id, nil
+		return v.unlessRevoked(id, hash)
 	}
 	tok := &token{ctx: ctx, trusted: t, now: now, raw: raw}
 	for _, c := range checks {
@@ -98,8 +102,9 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 			return Identity{}, fmt.Errorf("token %x: %w", hash[:4], refuse(c.reason, err))
 		}
 	}
+	v.noteIssued(tok)
 	t.cache.put(hash, tok.id, now)
-	return tok.id, nil
+	return v.unlessRevoked(tok.id, hash)
 }
 
 func tooLarge(raw string) error {

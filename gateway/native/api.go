@@ -29,18 +29,16 @@ type API struct {
 	cancel context.CancelFunc
 
 	mu       sync.Mutex
-	open     map[closer]struct{}
-	refusing bool // new connections
+	open     map[connection]arrival
+	arrived  int64 // the time of the last arrival
+	refusing bool  // new connections
 	closed   bool
 	live     sync.WaitGroup // sockets and streams
 }
 
-// closer is a connection that the node can tell to go elsewhere.
-type closer interface{ goAway(h actors.Hint) }
-
 // New makes the surface; Close ends its connections.
 func New(f *front.Front, feed *changefeed.Server) *API {
-	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[closer]struct{})}
+	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[connection]arrival)}
 	a.closes = newCloses(f.Registerer)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
@@ -99,18 +97,21 @@ func (a *API) enter() error {
 	return nil
 }
 
-// register makes Close reach a connection that has entered.
-func (a *API) register(c closer) {
+// register makes Close and operators reach a connection that has entered.
+func (a *API) register(c connection, r *http.Request) {
+	from := newArrival(r, a.front.Now())
 	a.mu.Lock()
-	a.open[c] = struct{}{}
+	from.at = max(from.at, a.arrived+1)
+	a.open[c], a.arrived = from, from.at
 	closed := a.closed
 	a.mu.Unlock()
 	if closed {
 		c.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 	}
+	a.endIfRevoked(c)
 }
 
-func (a *API) leave(c closer) {
+func (a *API) leave(c connection) {
 	a.mu.Lock()
 	delete(a.open, c)
 	a.mu.Unlock()
@@ -156,7 +157,7 @@ func (a *API) spread(n int) time.Duration {
 func (a *API) Close() {
 	a.mu.Lock()
 	a.refusing, a.closed = true, true
-	all := make([]closer, 0, len(a.open))
+	all := make([]connection, 0, len(a.open))
 	for c := range a.open {
 		all = append(all, c)
 	}

@@ -50,10 +50,12 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	defer a.give(slot)
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	defer context.AfterFunc(a.ctx, func() { cancel(nil) })()
+	reader := &feedReader{id, cancel}
+	defer a.leave(reader)
+	defer slot.Release()
+	a.register(reader, r)
 	var right lease
 	right.begin(reading(cancel), a.front.Wheel, id.Expires)
 	right.live(id)
@@ -63,9 +65,9 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	err = a.feed.Follow(ctx, f)
 	switch {
 	case lines.err != nil:
-	case errors.Is(context.Cause(ctx), auth.ErrExpired):
+	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), ctx.Err()): // by its token or an operator
 		lines.begin()
-		lines.last(auth.ErrExpired)
+		lines.last(context.Cause(ctx))
 	case ctx.Err() != nil:
 	case err == nil:
 		lines.begin()

@@ -14,6 +14,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // events is one stream of server-sent events: the actors.Conn of an endpoint
@@ -31,6 +32,7 @@ type events struct {
 	ticket  string    // that opened it; empty: a token did
 	own     *watching // nil: the client watches and acknowledges by requests
 	brief   bool      // the client did not name its endpoint: nothing is kept for it
+	device  presence.Device
 }
 
 const eventType = "text/event-stream"
@@ -54,11 +56,11 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		a.give(slot)
 		return
 	}
-	e.out, e.slot = out, slot
+	e.out, e.slot, e.device = out, slot, attach.Device
 	a.front.InitMeter(&e.meter, r)
 	e.meter.Identify(e.id)
 	e.lease.begin(e, a.front.Wheel, a.front.Now().Add(helloWithin))
-	a.register(e)
+	a.register(e, r)
 	attach.Conn = e
 	go e.serve(attach)
 }
@@ -95,7 +97,11 @@ func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err e
 
 func (a *API) eventsCaller(r *http.Request, ticket, last string) (*auth.Identity, error) {
 	if ticket != "" {
-		return a.tickets.holder(ticket, last, a.front.Now())
+		id, err := a.tickets.holder(ticket, last, a.front.Now())
+		if err != nil {
+			return nil, err
+		}
+		return id, a.front.Verifier.Revoked(id)
 	}
 	id, err := a.front.Authenticate(r)
 	if err == nil {

@@ -63,7 +63,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
-	a.register(s)
+	a.register(s, r)
 	go s.serve()
 }
 
@@ -256,6 +256,9 @@ func (s *stream) attach(f *frame) error {
 	s.key = actors.EndpointKey{User: front.EndpointOwner(id), ID: f.Endpoint}
 	s.names.watch(id, actors.WatchChange{}, nil)
 	s.lease.live(id)
+	if s.api.endIfRevoked(s) {
+		return auth.ErrRevoked
+	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, Conn: s,
 	})
@@ -310,6 +313,7 @@ func (s *stream) refresh(f *frame) error {
 	}
 	s.meter.Identify(id)
 	s.lease.live(id)
+	s.api.endIfRevoked(s)
 	s.done(f.ID)
 	return nil
 }

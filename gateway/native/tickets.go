@@ -82,6 +82,12 @@ func (t *tickets) opened(text, session string) {
 	}
 }
 
+func (t *tickets) drop(text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.given, text)
+}
+
 // serveTicket gives a ticket for an event stream at this node.
 func (a *API) serveTicket(w http.ResponseWriter, r *http.Request) {
 	id, err := a.front.Authenticate(r)

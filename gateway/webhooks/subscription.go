@@ -209,6 +209,9 @@ func (k *subscription) check() (again time.Duration, over bool) {
 	if s.Value == nil {
 		return 0, true
 	}
+	if k.revoked(s) {
+		return checkEvery, k.remove(s)
+	}
 	if s.Expires != k.expires { // it is new, or was renewed
 		k.expires = s.Expires
 		end := time.UnixMilli(s.Expires)
@@ -238,7 +241,7 @@ func (k *subscription) deliverBatch(b batch) bool {
 	})
 	if len(news) > 0 {
 		s := k.current(k)
-		if s.Value == nil || k.ending.Err() != nil {
+		if s.Value == nil || k.ending.Err() != nil || k.revoked(s) {
 			return false // it is over, or another node's
 		}
 		k.count(len(news))

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"rollcall/gateway"
+)
+
+// Connections are the flags of node connections.
+type Connections struct {
+	User        *string `arg:"" optional:"" help:"Only this user's: a GUID, or the name in the user's tokens."`
+	Inquiry     `embed:""`
+	ID          *string `name:"id" help:"Only the connection with this id."`
+	Application *string `placeholder:"ID" help:"Only those with tokens of this application."`
+	Device      *string `help:"Only this endpoint id, or Desktop, Web or Mobile."`
+	Address     *string `help:"Only from this address or network, as 10.0.0.0/8."`
+	Client      *string `placeholder:"TEXT" help:"Only clients with this in their name and version."`
+	Kind        *string `help:"Only websocket, events or feed."`
+	MinAge      *string `placeholder:"DURATION" help:"Only those open for at least so long, as 2h."`
+	MaxAge      *string `placeholder:"DURATION" help:"Only those open for at most so long."`
+	MinQueue    *string `placeholder:"N" help:"Only those with at least so many states not acknowledged."`
+	Limit       *string `placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
+}
+
+func (c *Connections) filter() parameters {
+	return parameters{
+		"user": c.User, "id": c.ID, "application": c.Application, "device": c.Device, "address": c.Address, "client": c.Client,
+		"kind": c.Kind, "minAge": c.MinAge, "maxAge": c.MaxAge, "minQueue": c.MinQueue, "limit": c.Limit,
+	}
+}
+
+// Run lists them.
+func (c *Connections) Run(ctx context.Context) error {
+	_, err := inquire(ctx, &c.Inquiry, http.MethodGet, "connections", c.filter(), drawConnections("open"))
+	return err
+}
+
+// Disconnect are the flags of node disconnect.
+type Disconnect struct {
+	Filter    Connections `embed:""`
+	Reconnect bool        `help:"Tell the clients to connect again. Without it they are told not to."`
+}
+
+// Run fails if nothing was closed, or something may be left.
+func (d *Disconnect) Run(ctx context.Context) error {
+	p := d.Filter.filter()
+	p["reconnect"] = new(strconv.FormatBool(d.Reconnect))
+	r, err := inquire(ctx, &d.Filter.Inquiry, http.MethodDelete, "connections", p, drawConnections("closed"))
+	switch {
+	case err != nil:
+		return err
+	case len(r.Missing) > 0 && (d.Filter.ID == nil || r.Total == 0):
+		return errors.New("not all nodes have answered: connections there may still be open")
+	case r.Total == 0:
+		return errors.New("no connection matches")
+	}
+	return nil
+}
+
+func drawConnections(state string) func(io.Writer, *gateway.ConnectionsReport) {
+	return func(w io.Writer, r *gateway.ConnectionsReport) {
+		writeLine(w, "%s %s", quantity(r.Total, "connection"), state)
+		if r.Total > 0 {
+			writeRow(w, "ID", "NODE", "USER", "NAME", "ENDPOINT", "DEVICE", "KIND", "ADDRESS", "AGE", "WATCHES", "QUEUE", "LAG", "CLIENT")
+		}
+		for _, c := range r.Connections {
+			writeRow(w, c.ID, c.Node, shortUser(c.User), c.Name, c.Endpoint, c.Device, c.Kind, c.Address, age(time.Since(c.Since)),
+				strconv.Itoa(c.Watching), strconv.Itoa(c.Queue), lagCell(c.LagMS), c.Client)
+		}
+		writeLeftOut(w, len(r.Connections), r.Total)
+		printMissing(w, r.Missing)
+	}
+}

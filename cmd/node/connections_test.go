@@ -1,0 +1,251 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"github.com/coder/websocket"
+
+	"rollcall/cluster/topology"
+	"rollcall/gateway"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/front"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/gateway/graph"
+	"rollcall/persistence"
+)
+
+// operated is a node in this process with its clients and its operator.
+type operated struct {
+	*gatewaytest.Node
+	t   *testing.T
+	ctx context.Context
+}
+
+func operate(t *testing.T, dir string, c *gateway.ClusterConfig) operated {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	withGraph := func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) }
+	o := operated{gatewaytest.Start(t, gatewaytest.Options{Dir: dir, Cluster: c, Graph: withGraph}), t, ctx}
+	o.until(`"ready"`, func() string { return o.answer("GET", "/readyz", "", "") })
+	return o
+}
+
+func (o operated) until(want string, get func() string) string {
+	o.t.Helper()
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		if got := get(); regexp.MustCompile(want).MatchString(got) {
+			return got
+		} else if o.ctx.Err() != nil {
+			o.t.Fatalf("want %s in\n%s", want, got)
+		}
+	}
+}
+
+func (o operated) has(got, want string) {
+	o.t.Helper()
+	if !regexp.MustCompile(want).MatchString(got) {
+		o.t.Fatalf("want %s in\n%s", want, got)
+	}
+}
+
+// run returns the output of a command, and its error.
+func (o operated) run(line string) string {
+	var c struct {
+		Connections Connections `cmd:""`
+		Disconnect  Disconnect  `cmd:""`
+		Delivery    Delivery    `cmd:""`
+		Devices     Devices     `cmd:""`
+		Revoke      Revoke      `cmd:""`
+	}
+	out := &strings.Builder{}
+	c.Connections.out, c.Disconnect.Filter.out, c.Delivery.out, c.Devices.out, c.Revoke.out = out, out, out, out, out
+	k, err := kong.Must(&c, kong.BindTo(o.ctx, (*context.Context)(nil))).Parse(append(strings.Fields(line), "--admin", o.Admin))
+	if err == nil {
+		err = k.Run()
+	}
+	if err != nil {
+		return out.String() + "failed: " + err.Error()
+	}
+	return out.String()
+}
+
+func (o operated) says(line, want string) string {
+	o.t.Helper()
+	return o.until(want, func() string { return o.run(line) })
+}
+
+func (o operated) answer(method, path, token, body string) string {
+	status, text := request(o.t, method, o.URL+path, token, body)
+	return fmt.Sprint(status, " ", text)
+}
+
+// socket watches alice and acknowledges nothing. The function waits for its end.
+func (o operated) socket(login, endpoint string) func() string {
+	ws, _, err := websocket.Dial(o.ctx, o.URL+"/v1/stream?client=Desk%1B/1.2", nil) //nolint:bodyclose // the socket has it
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	hello := fmt.Sprintf(`{"type":"hello","token":%q,"endpoint":%q,"device":"Desktop"}`, o.User(o.t, login), endpoint)
+	for _, text := range []string{hello, `{"type":"watch","add":["` + aliceID + `"]}`} {
+		_ = ws.Write(o.ctx, websocket.MessageText, []byte(text)) // the end says why
+	}
+	end := make(chan string, 1)
+	go func() {
+		for err == nil {
+			_, _, err = ws.Read(o.ctx)
+		}
+		end <- err.Error()
+	}()
+	return func() string { return <-end }
+}
+
+// stream opens a long answer. The function waits for its end.
+func (o operated) stream(path, token string) func() string {
+	req, _ := http.NewRequestWithContext(o.ctx, http.MethodGet, o.URL+path, nil)
+	req.Header.Set("Authorization", "Bearer "+token)
+	res, err := http.DefaultClient.Do(req) //nolint:bodyclose // by the function
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return func() string {
+		text, _ := io.ReadAll(res.Body)
+		_ = res.Body.Close()
+		return string(text)
+	}
+}
+
+// subscribe returns a function that waits for the first lifecycle notification.
+func (o operated) subscribe(token string) func() string {
+	told := make(chan string, 10)
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "lifecycleEvent") {
+			told <- string(body)
+		}
+		_, _ = io.WriteString(w, r.URL.Query().Get("validationToken"))
+	}))
+	o.t.Cleanup(receiver.Close)
+	o.has(o.answer("POST", "/v1.0/subscriptions", token, fmt.Sprintf(
+		`{"changeType":"updated","notificationUrl":%q,"lifecycleNotificationUrl":%[1]q,"resource":"communications/presences/%s","expirationDateTime":%q}`,
+		receiver.URL, strings.TrimPrefix(aliceID, "8:orgid:"), time.Now().Add(time.Hour).UTC().Format(time.RFC3339))), "^201")
+	return func() string {
+		select {
+		case text := <-told:
+			return text
+		case <-o.ctx.Done():
+			return ""
+		}
+	}
+}
+
+func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
+	t.Parallel()
+	one := operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
+	one.says("revoke dave --reason left", "Stored on 1 node")
+	m, _ := one.Membership()
+	door := operate(t, "", &gateway.ClusterConfig{
+		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
+	})
+	door.says("revoke --list", `dave .* all, until lifted +left\n$`)
+	door.has(door.socket("dave", "d")(), "4401")
+
+	listsAndCloses(one, door)
+	revokes(one, door)
+
+	// The backup of a node that keeps no users.
+	dir := t.TempDir()
+	_, backup := request(t, "GET", door.Admin+"/admin/v1/backup", "", "")
+	c := persistence.RestoreConfig{Dir: filepath.Join(dir, "data"), Files: []string{filepath.Join(dir, "b")}, Store: persistence.Config{Ballast: -1}}
+	if err := os.WriteFile(c.Files[0], []byte(backup), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := persistence.Restore(t.Context(), c); err != nil || r.Policies != 0 || r.Check.Orphans != 0 {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	restored := operate(t, c.Dir, nil)
+	restored.has(restored.answer("GET", "/v1/me/blocks", restored.User(t, "dave"), ""), "^401.*revoked")
+	restored.has(restored.answer("GET", "/v1/me/blocks", restored.User(t, "bob"), ""), "^200")
+}
+
+func listsAndCloses(one, door operated) {
+	t := one.t
+	one.has(one.answer("POST", "/v1/publish", one.User(t, "alice"), busyCall), "^200")
+	laptop, desk := door.socket("bob", "laptop"), one.socket("bob", "desk")
+	events := door.stream("/v1/events?endpoint=tab&watch="+aliceID, door.User(t, "carol"))
+	feed := one.stream("/v1/changes?follow=true", one.App(t))
+	one.says("delivery alice", `Busy/InACall.*\n3 devices: 1 acknowledged, 2 lagging.\n.*\nlagging .* desk .*not acknowledged`)
+	one.says("delivery alice --viewer carol --json", `"acknowledged":1,"lagging":0`)
+	one.says("devices carol", `acknowledged .* a11ce\S+ +Busy/InACall`)
+	one.says("devices bob --device laptop", `(?s)^1 device .*1 state not acknowledged.*lagging .*Busy/InACall`)
+	one.says("devices carol --about bob", "does not watch bob")
+	for filter, want := range map[string]string{
+		"--limit 1": `(?s)^4 .*127.0.0.1 .*Desk/1.2\n1 of 4`, "bob": "^2 ", aliceID: "^0 ", "--tenant " + devissuer.GuestTenant.String(): "^0 ",
+		"--device laptop": "^1 ", "--device desktop": "^2 ", "--kind feed": "^1 ", "--client GO-http": "^2 ", "--application other": "^0 ",
+		"--address 127.0.0.0/8": "^4 ", "--address ::1": "^0 ", "--min-age 1h": "^0 ", "--max-age 1h": "^4 ", "--max-age 1ns": "^0 ",
+		"--min-queue 1": "^2 ", "--limit 1001": "from 1 to 1000", "nobody": "give the user's GUID",
+	} {
+		door.says("connections "+filter, want)
+	}
+	one.has(one.run("disconnect"), "failed.*is required")
+	one.has(one.run("disconnect bob --device="), "failed.*not empty")
+	_, refusal := request(t, "DELETE", one.Admin+"/admin/v1/connections?user=bob&devise=desk", "", "")
+	one.has(refusal, "devise.*no such parameter")
+
+	var r gateway.ConnectionsReport
+	if err := json.Unmarshal([]byte(one.says("connections --device laptop --json", `"total":1`)), &r); err != nil {
+		t.Fatal(err)
+	}
+	one.run("disconnect --id " + r.Connections[0].ID)
+	one.has(laptop(), "4403.*closed_by_operator")
+	door.run("disconnect bob --reconnect")
+	one.has(desk(), "4503")
+	one.run("disconnect carol")
+	one.has(events(), `"code":4403`)
+	door.run("disconnect --application " + devissuer.DemoApp)
+	one.has(feed(), "an operator has closed")
+	one.says("disconnect bob", "failed: no connection matches")
+}
+
+func revokes(one, door operated) {
+	t := one.t
+	bob := door.User(t, "bob")
+	socket, events, removed := door.socket("bob", "laptop"), door.stream("/v1/events?endpoint=tab", bob), door.subscribe(bob)
+	ticket := regexp.MustCompile(`/v1/events\?ticket=\w+`).FindString(door.answer("POST", "/v1/ticket", bob, ""))
+	feed := door.stream("/v1/changes?follow=true", door.App(t))
+	one.says("connections", "^3 ")
+
+	one.says("revoke bob --issued-before now", "Stored on 2 nodes")
+	door.has(door.answer("GET", "/v1/me/blocks", bob, ""), "^401.*revoked") // it is in the cache
+	door.has(door.answer("GET", ticket+"&endpoint=e", "", ""), "^401.*revoked")
+	door.has(socket(), "4401")
+	door.has(events(), `"code":4401`)
+	door.has(removed(), "subscriptionRemoved")
+	_, explained := request(t, "POST", door.Admin+"/admin/v1/token", "", `{"token":"`+bob+`"}`)
+	door.has(explained, `"accepted":false.*"check":"revoked"`)
+	door.until(`^200.*"value":\[\]`, func() string { return door.answer("GET", "/v1.0/subscriptions", door.User(t, "bob"), "") })
+	one.says("connections", "^1 ")
+
+	one.says("revoke --application "+devissuer.DemoApp+" --from "+time.Now().Add(300*time.Millisecond).Format(time.RFC3339Nano), "Stored on 2")
+	door.has(feed(), "token_invalid.*revoked")
+	door.says("revoke --lift --application "+devissuer.DemoApp, "lifted on 2 nodes")
+	one.says("revoke --lift bob", "lifted on 2 nodes")
+	door.has(door.answer("GET", "/v1/me/blocks", bob, ""), "^200")
+	for line, want := range map[string]string{
+		"": "is required", "--lift carol": "no such revocation", "bob --application a": "either", "bob --from soon": "want now, or a time",
+		"bob --issued-before 2999-01-01T00:00:00Z": "future", "bob --reason " + strings.Repeat("x", 257): "at most 256",
+	} {
+		one.has(one.run("revoke "+line), "failed.*"+want)
+	}
+}

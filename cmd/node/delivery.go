@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"rollcall/actors"
+	"rollcall/gateway"
+)
+
+// Delivery are the flags of node delivery.
+type Delivery struct {
+	User    string `arg:"" help:"Whose change: a GUID, or the name in the user's tokens."`
+	Inquiry `embed:""`
+	Viewer  *string `placeholder:"USER" help:"Only this user's devices, also those that do not watch."`
+	Change  *string `placeholder:"VERSION" help:"The version of an earlier change. Default: the last."`
+	Limit   *string `placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
+}
+
+// Run says how far the change has got.
+func (d *Delivery) Run(ctx context.Context) error {
+	p := parameters{"user": &d.User, "viewer": d.Viewer, "version": d.Change, "limit": d.Limit}
+	_, err := inquire(ctx, &d.Inquiry, http.MethodGet, "delivery", p, d.draw)
+	return err
+}
+
+func (d *Delivery) draw(w io.Writer, r *gateway.DeliveryReport) {
+	switch {
+	case r.Version == "":
+		writeLine(w, "%s has never published.", d.User)
+	case r.Availability == "":
+		writeLine(w, "The change of %s at %s (%s).", d.User, timeCell(r.At), r.Version)
+	default:
+		writeLine(w, "The last change of %s: %s at %s (%s).", d.User, stateCell(r.ChangeReport), timeCell(r.At), r.Version)
+	}
+	var counts []string
+	total := 0
+	for _, status := range []actors.DeliveryStatus{actors.Acknowledged, actors.Lagging, actors.Untold, actors.Uncertain} {
+		if n := r.Counts[status]; n > 0 {
+			counts, total = append(counts, fmt.Sprintf("%d %s", n, status)), total+n
+		}
+	}
+	switch {
+	case total > 0:
+		writeLine(w, "%s: %s.", quantity(total, "device"), strings.Join(counts, ", "))
+		writeRow(w, "STATUS", "LAG", "USER", "NAME", "ENDPOINT", "DEVICE", "NODE", "WHY")
+	case d.Viewer != nil:
+		writeLine(w, "No connected device of %s was found.", *d.Viewer)
+	default:
+		writeLine(w, "No connected device was found that watches %s.", d.User)
+	}
+	for _, x := range r.Devices {
+		writeRow(w, string(x.Status), lagCell(x.LagMS), shortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node, x.Why)
+	}
+	writeLeftOut(w, len(r.Devices), total)
+	printMissing(w, r.Missing)
+}
+
+func stateCell(c gateway.ChangeReport) string {
+	if c.Availability == c.Activity {
+		return c.Availability
+	}
+	return c.Availability + "/" + c.Activity
+}
+
+// Devices are the flags of node devices.
+type Devices struct {
+	User    string `arg:"" help:"Whose devices: a GUID, or the name in the user's tokens."`
+	Inquiry `embed:""`
+	Device  *string `help:"Only this endpoint id, or Desktop, Web or Mobile."`
+	About   *string `placeholder:"USER" help:"Only what they were told about this user."`
+	Limit   string  `default:"20" placeholder:"N" help:"Rows to show for each device, up to 1000. Default: 20."`
+}
+
+// Run says what each device was told last, and what waits for it.
+func (d *Devices) Run(ctx context.Context) error {
+	p := parameters{"user": &d.User, "device": d.Device, "about": d.About, "limit": &d.Limit}
+	_, err := inquire(ctx, &d.Inquiry, http.MethodGet, "devices", p, d.draw)
+	return err
+}
+
+func (d *Devices) draw(w io.Writer, r *gateway.DevicesReport) {
+	writeLine(w, "%s of %s", quantity(len(r.Devices), "device"), d.User)
+	for _, x := range r.Devices {
+		state := "connected"
+		if !x.Disconnected.IsZero() {
+			state = "disconnected since " + timeCell(x.Disconnected)
+		}
+		writeRow(w)
+		writeLine(w, "%s at %s: %s, watches %s, %s not acknowledged",
+			memberLabel(x.Device, x.Endpoint), x.Node, state, quantity(x.Watching, "user"), quantity(x.Queue, "state"))
+		if len(x.Watches) > 0 {
+			writeRow(w, "STATUS", "LAG", "ABOUT", "STATE", "AS OF", "WHY")
+		}
+		for _, watch := range x.Watches {
+			writeRow(w, string(watch.Status), lagCell(watch.LagMS), shortUser(watch.User), stateCell(watch.ChangeReport), timeCell(watch.At), watch.Why)
+		}
+		if d.About == nil {
+			writeLeftOut(w, len(x.Watches), x.Watching)
+		} else if len(x.Watches) == 0 {
+			writeLine(w, "It does not watch %s.", *d.About)
+		}
+	}
+	printMissing(w, r.Missing)
+}

@@ -1,0 +1,191 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/actors"
+	"rollcall/gateway/front"
+	"rollcall/gateway/native"
+	"rollcall/presence"
+)
+
+// ConnectionsReport is the answer of GET and DELETE /admin/v1/connections.
+type ConnectionsReport struct {
+	Total       int                `json:"total"`       // that match, or were closed
+	Connections []ConnectionReport `json:"connections"` // up to the limit: the furthest behind first, then the newest
+	Missing     []MissingNode      `json:"missing"`
+}
+
+// DeviceName says whose device a row is about, and where it is connected.
+type DeviceName struct {
+	Node     string `json:"node"`
+	User     string `json:"user"`
+	Name     string `json:"name,omitempty"`     // from the user's token
+	Endpoint string `json:"endpoint,omitempty"` // that of a Graph subscription begins with @
+	Device   string `json:"device,omitempty"`
+}
+
+// ConnectionReport is one connection.
+type ConnectionReport struct {
+	ID string `json:"id"`
+	DeviceName
+	Kind        string    `json:"kind"` // websocket, events, feed
+	Application string    `json:"application,omitempty"`
+	Address     string    `json:"address"`
+	Client      string    `json:"client"`
+	Since       time.Time `json:"since"`
+	Watching    int       `json:"watching"`
+	Queue       int       `json:"queue"` // states that are not acknowledged
+	LagMS       int64     `json:"lagMs"` // the age of the oldest of them
+}
+
+// connectionsQuestion is a filter, in which a zero field matches all, and what to do.
+type connectionsQuestion struct {
+	ID, Application, Device, Client, Kind string
+
+	User           presence.UserID
+	Tenant         presence.TenantID
+	Networks       front.Proxies
+	MinAge, MaxAge time.Duration
+	MinQueue       int
+
+	Limit            int
+	Close, Reconnect bool
+}
+
+func readConnectionFilter(q *adminQuery) connectionsQuestion {
+	f := connectionsQuestion{
+		ID: q.text("id"), Application: q.text("application"), Device: q.text("device"),
+		Client: strings.ToLower(q.text("client")), Kind: strings.ToLower(q.text("kind")),
+		Tenant: parameter(q, "tenant", q.node.namedTenant), User: q.user("user"),
+		Networks: parameter(q, "address", func(text string) (front.Proxies, error) { return front.ParseProxies([]string{text}) }),
+		MinAge:   q.duration("minAge"), MaxAge: q.duration("maxAge"), MinQueue: q.number("minQueue", math.MaxInt32), Limit: q.limit(),
+	}
+	if !slices.Contains([]string{"", native.KindWebSocket, native.KindEvents, native.KindFeed}, f.Kind) {
+		q.fail("kind", "want websocket, events or feed")
+	}
+	return f
+}
+
+func (n *Node) listConnections(q *adminQuery) (*ConnectionsReport, error) {
+	f := readConnectionFilter(q)
+	if err := q.check(); err != nil {
+		return nil, err
+	}
+	return n.surveyConnections(q.request.Context(), &f), nil
+}
+
+func (n *Node) closeConnections(q *adminQuery) (*ConnectionsReport, error) {
+	f := readConnectionFilter(q)
+	f.Close, f.Reconnect = true, parameter(q, "reconnect", strconv.ParseBool)
+	if err := q.check("id", "user", "application"); err != nil {
+		return nil, err
+	}
+	r := n.surveyConnections(q.request.Context(), &f)
+	q.audit("connections closed", "closed", r.Total)
+	return r, nil
+}
+
+func (n *Node) surveyConnections(ctx context.Context, f *connectionsQuestion) *ConnectionsReport {
+	answers, missing := survey[ConnectionsReport](ctx, n, "connections", f)
+	r := &ConnectionsReport{Missing: missing}
+	for _, a := range answers {
+		r.Total += a.Answer.Total
+		r.Connections = append(r.Connections, a.Answer.Connections...)
+	}
+	r.Connections = firstRows(r.Connections, f.Limit, compareConnections)
+	return r
+}
+
+func compareConnections(a, b ConnectionReport) int {
+	return cmp.Or(cmp.Compare(b.LagMS, a.LagMS), b.Since.Compare(a.Since))
+}
+
+func (n *Node) localConnections(ctx context.Context, f connectionsQuestion) (r ConnectionsReport, err error) {
+	now := n.now()
+	list := slices.DeleteFunc(n.native.Connections(), func(c native.Connection) bool {
+		return !f.matches(&c, now) || f.ID != "" && f.ID != n.connectionID(&c)
+	})
+	statuses, err := n.statusesOf(ctx, list)
+	if err != nil {
+		return r, err
+	}
+	for _, c := range list {
+		s := statuses[c.Key]
+		if s.Queue < f.MinQueue {
+			continue
+		}
+		if f.Close {
+			c.Close(f.Reconnect)
+		}
+		r.Connections = append(r.Connections, ConnectionReport{
+			ID: n.connectionID(&c), DeviceName: n.deviceName(c.Key, c.Device, nameInToken(&c)), Kind: c.Kind, Application: c.Identity.App,
+			Address: c.Address.String(), Client: c.Client, Since: c.Since.UTC(), Watching: s.Watching, Queue: s.Queue, LagMS: s.Lag.Milliseconds(),
+		})
+	}
+	r.Total, r.Connections = len(r.Connections), firstRows(r.Connections, f.Limit, compareConnections)
+	return r, nil
+}
+
+func (f *connectionsQuestion) matches(c *native.Connection, now time.Time) bool {
+	age := max(now.Sub(c.Since), 0)
+	return (f.User == presence.UserID{} || f.User == c.Key.User) &&
+		(f.Tenant == presence.TenantID{} || f.Tenant == c.Identity.Tenant) &&
+		(f.Application == "" || strings.EqualFold(f.Application, c.Identity.App)) &&
+		(f.Kind == "" || f.Kind == c.Kind) &&
+		isDevice(f.Device, c.Key, c.Device) &&
+		(f.Client == "" || strings.Contains(strings.ToLower(c.Client), f.Client)) &&
+		(f.Networks == nil || slices.ContainsFunc(f.Networks, func(p netip.Prefix) bool { return p.Contains(c.Address) })) &&
+		age >= f.MinAge && (f.MaxAge == 0 || age <= f.MaxAge)
+}
+
+// isDevice matches an endpoint's id or a kind of device; empty matches all.
+func isDevice(wanted string, k actors.EndpointKey, kind presence.Device) bool {
+	return wanted == "" || wanted == k.ID || strings.EqualFold(wanted, kind.String())
+}
+
+func (n *Node) statusesOf(ctx context.Context, list []native.Connection) (map[actors.EndpointKey]actors.EndpointStatus, error) {
+	byKey := make(map[actors.EndpointKey]actors.EndpointStatus, len(list))
+	for i := range list {
+		byKey[list[i].Key] = actors.EndpointStatus{}
+	}
+	statuses, err := n.actors.EndpointStatuses(ctx, func(k actors.EndpointKey) bool {
+		_, ok := byKey[k]
+		return ok
+	})
+	for _, s := range statuses {
+		byKey[s.Key] = s
+	}
+	return byKey, err
+}
+
+// connectionID is the microsecond of its start, after the end of the node's random id.
+func (n *Node) connectionID(c *native.Connection) string {
+	return n.self.ID[max(len(n.self.ID)-4, 0):] + strconv.FormatInt(c.Since.UnixMicro(), 36)
+}
+
+func nameInToken(c *native.Connection) string { return cmp.Or(c.Identity.UserName, c.Identity.Name) }
+
+func (n *Node) deviceName(k actors.EndpointKey, kind presence.Device, name string) DeviceName {
+	d := DeviceName{Node: cmp.Or(n.names.own.Name, n.self.ID), User: k.User.String(), Name: name, Endpoint: k.ID}
+	if kind != presence.DeviceUnknown {
+		d.Device = kind.String()
+	}
+	return d
+}
+
+// connectedNames are those of the users who are connected to this node.
+func (n *Node) connectedNames() map[presence.UserID]string {
+	names := map[presence.UserID]string{}
+	for _, c := range n.native.Connections() {
+		names[c.Key.User] = nameInToken(&c)
+	}
+	return names
+}

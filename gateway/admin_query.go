@@ -1,0 +1,177 @@
+package gateway
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Bounds of the rows in an answer to an operator.
+const (
+	defaultRows = 100
+	maxRows     = 1000
+)
+
+// adminQuery reads the parameters of an operator's request and keeps the first mistake. It is strict,
+// since a filter that is ignored would close other connections than were meant.
+type adminQuery struct {
+	node    *Node
+	request *http.Request
+	values  url.Values
+	known   map[string]bool
+	err     error
+}
+
+// withQuery serves a route whose answer is JSON.
+func withQuery[A any](n *Node, answer func(*adminQuery) (A, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		q := &adminQuery{node: n, request: r, known: map[string]bool{}}
+		var err error
+		if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
+			q.fail("query", err.Error())
+		}
+		a, err := answer(q)
+		if err != nil {
+			front.WriteError(w, n.Front.Actor(err))
+			return
+		}
+		front.WriteJSON(w, http.StatusOK, a)
+	}
+}
+
+func (q *adminQuery) fail(name, why string) {
+	if q.err == nil {
+		q.err = messages.ErrBadRequest.With(name + ": " + why)
+	}
+}
+
+// check is called when all parameters are read.
+func (q *adminQuery) check(required ...string) error {
+	for name := range q.values {
+		if !q.known[name] {
+			q.fail(fmt.Sprintf("%.64q", name), "no such parameter, want "+strings.Join(slices.Sorted(maps.Keys(q.known)), ", "))
+		}
+	}
+	if len(required) > 0 && !slices.ContainsFunc(required, q.values.Has) {
+		q.fail(strings.Join(required, " or "), "is required")
+	}
+	return q.err
+}
+
+// audit logs a request with its caller.
+func (q *adminQuery) audit(what string, more ...any) {
+	q.node.log.Info("audit: "+what, append([]any{"query", q.values.Encode(), "by", q.request.RemoteAddr}, more...)...)
+}
+
+func (q *adminQuery) text(name string) string {
+	q.known[name] = true
+	text := strings.ToValidUTF8(strings.TrimSpace(q.values.Get(name)), "")
+	if q.values.Has(name) && (text == "" || len(q.values[name]) > 1) {
+		q.fail(name, "want one value that is not empty")
+	}
+	return text
+}
+
+// parameter is zero where the request has none of that name.
+func parameter[T any](q *adminQuery, name string, parse func(string) (T, error)) (value T) {
+	if text := q.text(name); text != "" {
+		var err error
+		if value, err = parse(text); err != nil {
+			q.fail(name, front.Refusal(messages.ErrBadRequest.With(err.Error())).Text)
+		}
+	}
+	return value
+}
+
+func (q *adminQuery) number(name string, most int) int {
+	return parameter(q, name, func(text string) (int, error) {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 || n > most {
+			return 0, fmt.Errorf("want a number from 1 to %d", most)
+		}
+		return n, nil
+	})
+}
+
+func (q *adminQuery) limit() int {
+	if n := q.number("limit", maxRows); n != 0 {
+		return n
+	}
+	return defaultRows
+}
+
+func (q *adminQuery) duration(name string) time.Duration {
+	return parameter(q, name, func(text string) (time.Duration, error) {
+		if d, err := time.ParseDuration(text); err == nil && d > 0 {
+			return d, nil
+		}
+		return 0, fmt.Errorf("want a duration as 90s or 2h, not %.64q", text)
+	})
+}
+
+func (q *adminQuery) moment(name string, now time.Time) time.Time {
+	return parameter(q, name, func(text string) (time.Time, error) {
+		if strings.EqualFold(text, "now") {
+			return now, nil
+		}
+		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Unix() > 0 {
+			return t, nil
+		}
+		return time.Time{}, fmt.Errorf("want now, or a time as 2026-03-01T17:00:00+01:00, not %.64q", text)
+	})
+}
+
+func (q *adminQuery) user(name string) presence.UserID {
+	tenant := q.text("tenant")
+	return parameter(q, name, func(text string) (presence.UserID, error) { return q.node.namedUser(text, tenant) })
+}
+
+// namedTenant reads a tenant's GUID or name; empty is the only one there is.
+func (n *Node) namedTenant(name string) (presence.TenantID, error) {
+	t, ok := n.Front.Verifier.FindTenant(name)
+	switch {
+	case ok:
+		return t, nil
+	case name != "":
+		return t, messages.ErrBadID.With(fmt.Sprintf("%.64q is not the name of one tenant: give its GUID", name))
+	case n.demo:
+		return devissuer.HomeTenant, nil
+	}
+	return t, messages.ErrBadID.With("the node serves several tenants: name the tenant too")
+}
+
+// namedUser reads a user as operators type it: a GUID, an MRI or the name in the user's tokens, with
+// or without the tenant's GUID and a slash in front.
+func (n *Node) namedUser(user, tenant string) (presence.UserID, error) {
+	home, noTenant := n.namedTenant(tenant)
+	if noTenant != nil && tenant != "" {
+		return presence.UserID{}, noTenant
+	}
+	if p, ok := devissuer.Find(user); ok && n.demo && (tenant == "" || p.Tenant == home) {
+		return presence.OrgUser(p.Tenant, p.ID)
+	}
+	u, name, err := presence.ParseNamed(user, home)
+	switch {
+	case err != nil && noTenant != nil:
+		return u, noTenant
+	case err == nil && name != "" && !n.Front.Verifier.HasNames(u.Tenant):
+		return u, messages.ErrBadID.With(fmt.Sprintf("the issuer's tokens have GUIDs, not names as %.64q: give the user's GUID", name))
+	}
+	return u, err
+}
+
+// firstRows sorts a list and cuts it to a limit. The result is not nil.
+func firstRows[T any](list []T, limit int, compare func(a, b T) int) []T {
+	slices.SortFunc(list, compare)
+	return append([]T{}, list[:min(len(list), max(limit, 0))]...)
+}

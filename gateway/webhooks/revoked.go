@@ -1,0 +1,37 @@
+package webhooks
+
+import (
+	"errors"
+	"time"
+
+	"rollcall/actors"
+	"rollcall/messages"
+)
+
+// EndRevoked deletes the subscriptions whose makers' tokens are revoked. It does not wait.
+func (n *Notifier) EndRevoked() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, k := range n.subscriptions {
+		if k.latest.Value != nil && n.revoked(&k.latest) {
+			select {
+			case k.changed <- struct{}{}:
+			default: // it will look
+			}
+		}
+	}
+}
+
+func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
+	return n.actors.Revocations().EndsSubscription(s.Key.User, subscriptionOf(s).Application, time.UnixMilli(s.Stamp.Version.Millis()))
+}
+
+// remove deletes the subscription and tells its maker. It is false if that must be tried again.
+func (k *subscription) remove(s *actors.HostedSubscription) bool {
+	_, err := k.actors.Renew(k.ending, k.key.User, actors.Renewal{ID: s.ID, End: true})
+	if err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
+		return false
+	}
+	k.announce(s, removed)
+	return true
+}
