@@ -1,6 +1,6 @@
 // Screenshots, which stay in test-results, and the check of accessibility.
 import AxeBuilder from '@axe-core/playwright';
-import type { Page } from '@playwright/test';
+import { expect, type Page } from '@playwright/test';
 
 export async function accessible(page: Page): Promise<void> {
   // The page has no frames, for whose sake axe would otherwise open a second tab.
