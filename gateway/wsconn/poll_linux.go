@@ -31,7 +31,7 @@ type attempt struct {
 	b   []byte
 	n   int
 	err error
-	try func(fd uintptr) bool
+	try func(fd uintptr)
 }
 
 var attempts = sync.Pool{New: func() any {
@@ -40,17 +40,15 @@ var attempts = sync.Pool{New: func() any {
 	return a
 }}
 
-// write always answers true: a full socket must not park the caller.
-func (a *attempt) write(fd uintptr) bool {
-	a.n, a.err = unix.Write(int(fd), a.b)
+func (a *attempt) write(fd uintptr) {
+	a.n, a.err = sysWrite(fd, a.b)
 	for errors.Is(a.err, unix.EINTR) {
-		a.n, a.err = unix.Write(int(fd), a.b)
+		a.n, a.err = sysWrite(fd, a.b)
 	}
 	if errors.Is(a.err, unix.EAGAIN) {
 		a.err = nil
 	}
 	a.n = max(a.n, 0)
-	return true
 }
 
 // writeNow writes what the kernel takes without waiting and returns how much
@@ -59,7 +57,7 @@ func writeNow(rc syscall.RawConn, b []byte) (int, error) {
 	a := attempts.Get().(*attempt)
 	defer attempts.Put(a)
 	a.b, a.n, a.err = b, 0, nil
-	err := rc.Write(a.try)
+	err := rc.Control(a.try) // keeps the descriptor open, and leaves the poller alone
 	if err == nil {
 		err = a.err
 	}
@@ -115,7 +113,7 @@ func (s *socket) readReady(fd uintptr, on func(chunk []byte) bool) (bool, error)
 	buf := getBuffer(readSize)
 	defer putBuffer(buf)
 	for {
-		n, err := unix.Read(int(fd), (*buf)[:readSize])
+		n, err := sysRead(fd, (*buf)[:readSize])
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return false, nil
