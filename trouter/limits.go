@@ -10,8 +10,8 @@ import (
 // ErrLimits is returned by Limits.Validate.
 var ErrLimits = errors.New("trouter: limits out of range")
 
-// MaxWindow is the largest number of batches an endpoint may have in flight.
-// Receivers rely on it.
+// MaxWindow is the largest number of batches an endpoint may have in flight,
+// unless its client acknowledges lazily. Receivers rely on it.
 const MaxWindow = 4
 
 // Limits bound what one endpoint may cost. They are shared by all queues of a
@@ -24,6 +24,8 @@ type Limits struct {
 	QueueBytes int           // encoded bytes of all pending and in-flight items together
 	TTL        time.Duration // age at which an undelivered item makes the endpoint need a resync
 	Stall      time.Duration // time without a new acknowledgement after which a socket is given up
+
+	skipped uint8 // steps of Backoff
 }
 
 // DefaultLimits are used where the operator says nothing else.

@@ -32,7 +32,7 @@ type Batch[V any] struct {
 	since    time.Duration // arrival of its oldest item
 	progress time.Duration // of the oldest batch: since when no acknowledgement came
 	bytes    int32
-	tries    uint8 // sends on the present socket
+	tries    uint8 // step of Backoff: sends on the present socket, and those skipped
 }
 
 // Outcome says what Put did.
@@ -125,7 +125,7 @@ func (q *Queue[V]) Next(now time.Time, lim *Limits) (Batch[V], bool) {
 	b := Batch[V]{
 		Seq: q.seq, Items: q.pending[:n:n], Sent: 1,
 		sentAt: t, since: sinceTicks(q.pending[0].at), progress: t,
-		bytes: int32(bytes), tries: 1,
+		bytes: int32(bytes), tries: 1 + lim.skipped,
 	}
 	// The rest moves to memory of its own: an acknowledged batch must not stay
 	// alive because of items that came after it.

@@ -15,12 +15,13 @@ const AckDelay = 750 * time.Millisecond
 // overtaken on the way, and says when to acknowledge what. The zero value is a
 // receiver before its first batch.
 type Receiver struct {
-	versions map[string]uint64
-	seq      uint64 // every batch up to here has arrived
-	ahead    uint64 // bit i: batch seq+1+i has arrived; bit 0 is never set
-	owed     int    // batches that arrived since the last Ack
-	due      time.Time
-	window   int
+	versions  map[string]uint64
+	seq       uint64 // every batch up to here has arrived
+	ahead     uint64 // bit i: batch seq+1+i has arrived; bit 0 is never set
+	owed      int    // batches that arrived since the last Ack
+	owedBytes int
+	due       time.Time
+	window    int
 }
 
 // Open says what the server's window is, 1 to MaxWindow; without it MaxWindow
@@ -50,7 +51,7 @@ func (r *Receiver) Batch(seq uint64, now time.Time) bool {
 	if r.owed >= r.prompt() {
 		r.owe(now)
 	} else {
-		r.owe(now.Add(AckDelay))
+		r.owe(now.Add(r.delay()))
 	}
 	return true
 }
@@ -85,7 +86,7 @@ func (r *Receiver) AckDue() (time.Time, bool) { return r.due, !r.due.IsZero() }
 // Ack is the cumulative acknowledgement to send now; after it none is owed. If
 // it gets lost, a re-sent batch asks for it again.
 func (r *Receiver) Ack() uint64 {
-	r.owed, r.due = 0, time.Time{}
+	r.owed, r.owedBytes, r.due = 0, 0, time.Time{}
 	return r.seq
 }
 
@@ -98,7 +99,7 @@ func (r *Receiver) Last() uint64 { return r.seq }
 // new session, whose numbers start at 1, is Reset(0).
 func (r *Receiver) Reset(seq uint64) {
 	r.seq, r.ahead = seq, 0
-	r.owed, r.due = 0, time.Time{}
+	r.owed, r.owedBytes, r.due = 0, 0, time.Time{}
 }
 
 func (r *Receiver) isAhead(seq uint64) bool {

@@ -54,6 +54,9 @@ func (q *Queue[V]) Deadline(lim *Limits) (time.Time, bool) {
 		at = min(at, q.flight[0].progress+lim.Stall)
 		for i := range q.flight {
 			at = min(at, q.flight[i].resendAt())
+			if q.flight[i].Sent == 1 {
+				break // so are those behind it, which were sent later
+			}
 		}
 	}
 	return q.base.Add(at), true
