@@ -19,8 +19,7 @@ type Mailbox struct {
 	slot    *slot // where a virtual actor is found; nil for a plain one
 	addr    Address
 	invoker actor.MessageInvoker
-	drain   func()
-	flush   func()
+	hooks   TurnHooks // may be nil
 
 	nextFlush *Mailbox // in its worker's list
 	flushing  bool     // is in that list; the worker's own
@@ -40,9 +39,16 @@ type Mailbox struct {
 }
 
 // burst is what waits in a mailbox; empty ones are shared by all.
-type burst struct{ messages []any }
+type burst struct {
+	messages []any
+	room     [2]any // for the first ones, in the same cache line
+}
 
-var bursts = sync.Pool{New: func() any { return new(burst) }}
+var bursts = sync.Pool{New: func() any {
+	b := new(burst)
+	b.messages = b.room[:0]
+	return b
+}}
 
 // Post queues a message. It answers ErrOverloaded when the queue is full and
 // ErrClosed when the actor has stopped; the caller still owns the message then.
@@ -159,14 +165,7 @@ func (m *Mailbox) UserMessageCount() int {
 	return m.waiting()
 }
 
-// OnDrained sets what is called in the actor's turn after each burst. It is
-// set by the actor while it starts.
-func (m *Mailbox) OnDrained(f func()) { m.drain = f }
-
-// OnFlush sets what Flush asks for. It is set by the actor while it starts.
-func (m *Mailbox) OnFlush(f func()) { m.flush = f }
-
-// Flush asks, from within the actor's turn, for its OnFlush to be called once
+// Flush asks, from within the actor's turn, for its Flushed to be called once
 // when nothing more urgent is waiting. What comes in until then goes out with
 // it: the busier the node, the more.
 func (m *Mailbox) Flush() {
@@ -178,7 +177,7 @@ func (m *Mailbox) Flush() {
 
 func (m *Mailbox) flushed() {
 	m.flushing = false
-	m.guard(m.flush)
+	m.guard(TurnHooks.Flushed)
 }
 
 // self is the PID of the activation: the invoker is its context.
@@ -219,8 +218,8 @@ func (m *Mailbox) handle(messages []any) {
 			return
 		}
 	}
-	if m.drain != nil {
-		m.guard(m.drain)
+	if m.hooks != nil {
+		m.guard(TurnHooks.Drained)
 	}
 }
 
@@ -229,6 +228,7 @@ func (b *burst) release() {
 		return
 	}
 	clear(b.messages)
+	clear(b.room[:])
 	b.messages = b.messages[:0]
 	bursts.Put(b)
 }
@@ -285,19 +285,21 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 			ok = false
 		}
 	}()
-	m.invoker.InvokeUserMessage(msg)
+	if m.hooks == nil || !m.hooks.Shortcut(msg) {
+		m.invoker.InvokeUserMessage(msg)
+	}
 	return true
 }
 
 // guard runs a part of the actor that no message has started.
-func (m *Mailbox) guard(f func()) {
+func (m *Mailbox) guard(f func(TurnHooks)) {
 	defer func() {
 		if r := recover(); r != nil {
 			m.node.panicked(r, nil)
 			m.abandon(nil)
 		}
 	}()
-	f()
+	f(m.hooks)
 }
 
 // sweep posts Idle to an actor that got nothing since the last sweep.
