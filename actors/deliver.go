@@ -28,6 +28,15 @@ func (t *endpoints) deliver(gateway string, u *Update, to []uint32) {
 	})
 }
 
+// snapshot sends a state that no publish has caused to one endpoint.
+func (t *endpoints) snapshot(gateway string, endpoint uint32, publisher presence.UserID, v presence.Version, s presence.State) {
+	if gateway != t.sys.node.Name {
+		t.deliver(gateway, &Update{Publisher: publisher, Version: v, State: s}, []uint32{endpoint})
+		return
+	}
+	t.post(t.sys.watchedUsers.onSnapshot(publisher, v, s), publisher, []uint32{endpoint})
+}
+
 // release tells endpoints of one gateway process that the publisher's list of
 // them is gone.
 func (t *endpoints) release(gateway string, publisher presence.UserID, to []uint32) {
@@ -54,6 +63,10 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 		t.sys.metrics.dropped.Inc()
 		return
 	}
+	if len(n.Endpoints) == 1 && n.Received == 0 && n.Trace == "" {
+		t.snapshot(t.sys.node.Name, n.Endpoints[0], publisher, presence.Version(n.Version), messages.ToState(&state))
+		return
+	}
 	t.fanOut(&Update{
 		Publisher: publisher, Version: presence.Version(n.Version),
 		State: messages.ToState(&state), cause: cause{n.Received, n.Trace}, due: n.Due,
@@ -64,8 +77,9 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 // full is told by a flag that it has to catch up.
 func (t *endpoints) fanOut(u *Update, to []uint32) {
 	u.of = t.sys.watchedUsers.onVersion(u.Publisher, u.Version, len(to))
+	u.arrived = t.sys.now()
 	if u.trace != "" {
-		u.span = t.sys.tracer.Child(u.trace, spanDeliver, t.sys.now())
+		u.span = t.sys.tracer.Child(u.trace, spanDeliver, u.arrived)
 		u.span.SetInt("rollcall.watchers", len(to))
 	}
 	for len(to) > relaySize {

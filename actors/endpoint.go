@@ -47,7 +47,8 @@ type endpoint struct {
 	limits  *trouter.Limits
 	queue   trouter.Queue[*Update]
 	counted counted
-	due     int64 // of the first update that the coming write has; 0: none, or it has waited for the client
+	due     int64     // of the first update that the coming write has; 0: none, or it has waited for the client
+	armed   time.Time // for when the timer is; zero: it has fired
 	timer   wheel.Timer
 }
 
@@ -72,10 +73,8 @@ type (
 )
 
 func newEndpoint(s *System, k EndpointKey, number uint32) *endpoint {
-	e := &endpoint{sys: s, key: k, number: number, secret: newSecret(), limits: &s.limits}
-	if k.isSubscription() {
-		e.limits = &callLimits
-	}
+	e := &endpoint{sys: s, key: k, number: number, secret: newSecret()}
+	e.limits = e.limitsFor(false)
 	e.viewer = &messages.User{Tenant: e.key.User.Tenant[:], Mri: k.User.MRI}
 	e.client.endpoint, e.session.endpoint, e.watches.endpoint = e, e, e
 	return e
@@ -106,22 +105,28 @@ const DefaultOrg = "default"
 
 func (e *endpoint) start(m *cluster.Mailbox) {
 	e.mailbox = m
-	m.OnDrained(e.settle)
-	m.OnFlush(e.flush)
+	m.SetHooks(e)
 	e.timer.Target = e
 }
 
 // Fire is called by the wheel.
 func (e *endpoint) Fire(*wheel.Timer, time.Time) { e.mailbox.PostOwn(endpointTick{}) }
 
-// Receive dispatches. A burst of updates ends in one flush.
+// Shortcut takes the updates. A burst of them ends in one flush.
+func (e *endpoint) Shortcut(msg any) bool {
+	u, ok := msg.(*Update)
+	if ok && !e.ended {
+		e.onUpdate(u)
+	}
+	return ok
+}
+
+// Receive dispatches the other messages.
 func (e *endpoint) Receive(ctx actor.Context) {
 	if e.ended {
 		return
 	}
 	switch m := ctx.Message().(type) {
-	case *Update:
-		e.onUpdate(m)
 	case ack:
 		e.onAck(m)
 	case *publish:
@@ -193,7 +198,15 @@ func (e *endpoint) onUpdate(u *Update) {
 	}
 	e.queue.Put(trouter.Item[*Update]{
 		Publisher: u.of.number, Version: uint64(u.Version), Size: u.size(), Value: u,
-	}, e.sys.now(), e.limits)
+	}, e.arrival(u), e.limits)
+}
+
+// arrival spares a reading of the clock for each watcher of a change.
+func (e *endpoint) arrival(u *Update) time.Time {
+	if u.arrived.IsZero() {
+		return e.sys.now()
+	}
+	return u.arrived
 }
 
 func (e *endpoint) onShed(m dropQueue) {
@@ -202,31 +215,28 @@ func (e *endpoint) onShed(m dropQueue) {
 	}
 }
 
-// settle ends a turn: what the burst has led to is put in order, and written as
+// Drained ends a turn: what the burst has led to is put in order, and written as
 // soon as nothing more urgent is waiting on this processor.
-func (e *endpoint) settle() {
+func (e *endpoint) Drained() {
 	if e.ended {
 		return
 	}
-	now := e.sys.now()
-	if e.overflowed.Swap(false) {
-		e.watches.resync(now)
-	} else if e.queue.NeedsResync() && e.queue.InFlight() == 0 {
-		e.watches.resync(now)
+	if e.overflowed.Load() && e.overflowed.Swap(false) || e.queue.NeedsResync() && e.caughtUp() {
+		e.watches.resync(e.sys.now())
 	}
-	e.watches.askNext(now)
+	e.watches.askNext()
 	e.count()
 	if e.client.conn != nil && (e.client.unwritten || e.queue.Len() > 0 && e.queue.InFlight() < e.limits.Window) {
 		e.mailbox.Flush()
 		return
 	}
 	e.due = 0
-	e.arm(now)
+	e.arm(e.sys.now())
 }
 
-// flush sends what has collected since the connection was last written to, in
+// Flushed sends what has collected since the connection was last written to, in
 // one write.
-func (e *endpoint) flush() {
+func (e *endpoint) Flushed() {
 	if e.ended {
 		return
 	}

@@ -28,13 +28,14 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.device, e.session.returning = m.Device, m.Session != ""
 	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), time.Time{}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
+	e.limits = e.limitsFor(m.LazyAcks)
 	resumed := e.resumeToken != (secret{}) && m.Session == e.resumeToken.String() && m.Ack <= e.queue.LastSeq()
 	if !resumed {
 		e.begin()
 		e.watches.clientVersions = m.Have
 	}
 	e.client.conn.Welcome(Attached{
-		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: len(e.watches.list),
+		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: len(e.watches.list), LazyAcks: m.LazyAcks,
 	})
 	e.client.unwritten = true
 	m.done <- &Link{endpoint: e, epoch: e.client.epoch}
@@ -47,6 +48,24 @@ func (e *endpoint) onAttach(m *attach) {
 		return
 	}
 	e.watches.read()
+}
+
+func (e *endpoint) limitsFor(lazyAcks bool) *trouter.Limits {
+	switch {
+	case e.key.isSubscription():
+		return &callLimits
+	case lazyAcks:
+		return &e.sys.lazyLimits
+	}
+	return &e.sys.limits
+}
+
+// caughtUp reports whether the client has acknowledged all that it would without a wait.
+func (e *endpoint) caughtUp() bool {
+	if e.limits == &e.sys.lazyLimits && e.client.conn != nil {
+		return e.queue.InFlight() < trouter.LazyWindow/2 && e.queue.Bytes() <= waveQueueBytes
+	}
+	return e.queue.InFlight() == 0
 }
 
 // begin starts a new session without the queue and the versions of the old one.
@@ -101,6 +120,7 @@ func (e *endpoint) end() {
 // onTick sends batches again, drops expired ones, checks the connection and ends the endpoint
 // after its grace.
 func (e *endpoint) onTick() {
+	e.armed = time.Time{}
 	now := e.sys.now()
 	if !e.client.lostAt.IsZero() && !now.Before(e.client.lostAt.Add(EndpointGrace)) {
 		e.end()
@@ -135,7 +155,10 @@ func (e *endpoint) arm(now time.Time) {
 	if next.Before(now) {
 		next = now
 	}
-	e.sys.wheel.Schedule(&e.timer, next)
+	if !next.Equal(e.armed) {
+		e.armed = next
+		e.sys.wheel.Schedule(&e.timer, next)
+	}
 }
 
 // supersededElsewhere says that the client has connected to another gateway.

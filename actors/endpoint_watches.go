@@ -243,10 +243,29 @@ func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	if p == nil {
 		return 0, false
 	}
-	i, ok := slices.BinarySearchFunc(ws.list, p, func(w watchEntry, p *watchedUser) int {
-		return int(int64(w.number) - int64(p.number))
-	})
-	return i, ok && !p.released.Load()
+	i := ws.search(p.number)
+	return i, i < len(ws.list) && ws.list[i].number == p.number && !p.released.Load()
+}
+
+// search is the first place whose number is not below this one. The last steps of a binary search would each
+// wait for memory; reads in strides do not depend on each other.
+func (ws *endpointWatches) search(number uint32) int {
+	const stride = 4 // entries in a cache line
+	list, i, end := ws.list, 0, len(ws.list)
+	for end-i > 16*stride {
+		if half := (i + end) / 2; list[half].number < number {
+			i = half + 1
+		} else {
+			end = half
+		}
+	}
+	for i+stride < end && list[i+stride].number < number {
+		i += stride
+	}
+	for i < end && list[i].number < number {
+		i++
+	}
+	return i
 }
 
 // onUnwanted ends a registration that outlived its watch. One that was made

@@ -162,6 +162,8 @@ type Attach struct {
 	Ack     uint64                               // last sequence received in that session
 	Have    map[presence.UserID]presence.Version // of watched users, from elsewhere; not kept
 	Conn    Conn
+
+	LazyAcks bool // see trouter.LazyWindow
 }
 
 // Attached is the answer to a hello.
@@ -170,6 +172,7 @@ type Attached struct {
 	Session  string
 	Resumed  bool // what was not acknowledged follows; the watches are as they were
 	Watching int  // when resumed
+	LazyAcks bool
 }
 
 // Attach connects a client to its endpoint, which is made if need be. The

@@ -46,7 +46,7 @@ func (a *registrationWave) remove(p *watchedUser, answered bool) {
 // askNext sends the next wave of registrations if its turn has come. Those that
 // nobody has answered go out again at the end: a busy publisher may have
 // dropped them.
-func (ws *endpointWatches) askNext(now time.Time) {
+func (ws *endpointWatches) askNext() {
 	e := ws.endpoint
 	a := &ws.wave
 	if len(a.pending) == 0 && a.unanswered == 0 {
@@ -57,6 +57,7 @@ func (ws *endpointWatches) askNext(now time.Time) {
 		a.deadline = time.Time{} // an acknowledgement or a connection brings the next turn
 		return
 	}
+	now := e.sys.now()
 	if a.unanswered > 0 && now.Before(a.deadline) {
 		return
 	}

@@ -52,6 +52,7 @@ type System struct {
 	wheel        *wheel.Wheel
 	now          func() time.Time
 	limits       trouter.Limits
+	lazyLimits   trouter.Limits
 	metrics      *metrics
 	tracer       *tracing.Tracer
 	panics       *panics.Log
@@ -81,7 +82,7 @@ func New(c Config) (*System, error) {
 	}
 	s := &System{
 		seed: c.Seed, store: c.Store, copies: c.Copies, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
-		limits: c.Limits, metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
+		limits: c.Limits, lazyLimits: c.Limits.Lazy(), metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
 	}
 	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)
 	s.endpoints.init(s)

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"sync/atomic"
+	"time"
 
 	"rollcall/messages"
 	"rollcall/presence"
@@ -17,6 +18,7 @@ type Update struct {
 	cause
 	due     int64         // received, plus the time for which pacing has held it back; 0: not known
 	span    *tracing.Span // of its delivery by this gateway
+	arrived time.Time     // at this gateway; zero for a snapshot
 	of      *watchedUser
 	renders [4]render
 	wire    render

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"rollcall/presence"
 	"rollcall/shard"
@@ -22,9 +23,10 @@ type watchedUser struct {
 
 	// guarded by its shard:
 	endpointCount int32
-	sent          uint32           // states for those endpoints since EachWatched
-	registrations uint64           // sum of the spread numbers of those that are registered
-	version       presence.Version // the newest that has come
+	sent          uint32               // states for those endpoints since EachWatched
+	registrations uint64               // sum of the spread numbers of those that are registered
+	version       presence.Version     // the newest that has come
+	snapshot      weak.Pointer[Update] // the last one, while an endpoint holds it
 }
 
 func (p *watchedUser) shard() uint16 { return uint16(p.hash % shard.Count) }
@@ -91,7 +93,7 @@ func (p *watchedUsers) at(number uint32) *watchedUser {
 }
 
 func (p *watchedUsers) release(x *watchedUser) {
-	s := p.shard(x.id)
+	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x.endpointCount--; x.endpointCount == 0 {
@@ -104,7 +106,7 @@ func (p *watchedUsers) release(x *watchedUser) {
 
 // setRegistered notes that an endpoint is registered with the user, or no more.
 func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
-	s := p.shard(x.id)
+	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change := mix(uint64(endpoint))
@@ -116,7 +118,7 @@ func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
 
 // newest is the newest version that has come of a user.
 func (p *watchedUsers) newest(x *watchedUser) presence.Version {
-	s := p.shard(x.id)
+	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return x.version
@@ -137,6 +139,28 @@ func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoin
 		p.alter(x, x.registrations, v)
 	}
 	return x
+}
+
+// onSnapshot is onVersion for a state that goes to one endpoint. Watchers that come at about the same time share
+// one update and its encodings. The version alone does not say that they may: viewers see different states under it.
+func (p *watchedUsers) onSnapshot(id presence.UserID, v presence.Version, state presence.State) *Update {
+	s := p.shard(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.byID[id]
+	if x == nil {
+		return &Update{Publisher: id, Version: v, State: state}
+	}
+	if v > x.version {
+		p.alter(x, x.registrations, v)
+	}
+	x.sent++
+	u := x.snapshot.Value()
+	if u == nil || u.Version != v || u.State != state {
+		u = &Update{Publisher: id, Version: v, State: state, of: x}
+		x.snapshot = weak.Make(u)
+	}
+	return u
 }
 
 // alter is called with the shard's lock held.

@@ -197,7 +197,7 @@ func (w *watchers) onRead(ctx actor.Context, m *messages.Read, sender *actor.PID
 // send gives one endpoint one state.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
-	w.user.sys.endpoints.deliver(g.gateway.name, &Update{Publisher: w.user.id, Version: v, State: s}, []uint32{endpoint})
+	w.user.sys.endpoints.snapshot(g.gateway.name, endpoint, w.user.id, v, s)
 }
 
 func (w *watchers) of(name string) *gatewayWatchers {

@@ -69,6 +69,7 @@ func (m *maker) socket(c Call) []Call {
 	defer func() { m.room = bodyRoom }()
 	hello := object{"token": "{{token}}", "endpoint": pick(m, endpoints)}
 	m.maybe(hello, "device", m.word(pick(m, devices)))
+	m.maybe(hello, "lazyAcks", true)
 	list := []Call{frame(c, "hello", hello, nil, 0)}
 	count := m.size(1, 12)
 	for i := range count {

@@ -35,6 +35,7 @@ type frame struct {
 	Device   string   `json:"device"`
 	Session  string   `json:"session"`
 	Ack      uint64   `json:"ack"`
+	LazyAcks bool     `json:"lazyAcks"`
 	Seq      uint64   `json:"seq"`
 	Add      []string `json:"add"`
 	Remove   []string `json:"remove"`
@@ -54,7 +55,7 @@ func (f *frame) Fields() []string {
 	case typePublish:
 		return append(f.Source.Fields(), "type", "id")
 	case typeHello:
-		own = "token endpoint device session ack"
+		own = "token endpoint device session ack lazyAcks"
 	case typeWatch:
 		own = "add remove replace"
 	case typeUnwatch:
@@ -107,6 +108,7 @@ type welcome struct {
 	UserName   string `json:"userName,omitempty"`
 	PingMS     int64  `json:"pingMs"`
 	MaxMessage int    `json:"maxMessage"`
+	LazyAcks   bool   `json:"lazyAcks,omitempty"`
 }
 
 // maxMessage bounds a client's message, in bytes.
@@ -147,6 +149,6 @@ type codec interface {
 func newWelcome(f *front.Front, k actors.EndpointKey, a *actors.Attached, userName string) *welcome {
 	return &welcome{
 		Endpoint: k.ID, Session: a.Session, URL: a.Address.URL(f.Base), Resumed: a.Resumed, Watching: a.Watching,
-		User: k.User.MRI, UserName: userName, PingMS: actors.PingEvery.Milliseconds(), MaxMessage: maxMessage,
+		User: k.User.MRI, UserName: userName, PingMS: actors.PingEvery.Milliseconds(), MaxMessage: maxMessage, LazyAcks: a.LazyAcks,
 	}
 }

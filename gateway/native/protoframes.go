@@ -30,6 +30,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	case *messages.ClientFrame_Hello:
 		f.Type, f.Token, f.Endpoint = typeHello, x.Hello.GetToken(), x.Hello.GetEndpoint()
 		f.Device, f.Session, f.Ack = x.Hello.GetDevice(), x.Hello.GetSession(), x.Hello.GetAck()
+		f.LazyAcks = x.Hello.GetLazyAcks()
 	case *messages.ClientFrame_Publish:
 		f.Type, f.Source = typePublish, source(x.Publish)
 	case *messages.ClientFrame_Watch:
@@ -82,7 +83,7 @@ func source(m *messages.SourcePublish) front.Source {
 func (protoCodec) welcome(b []byte, w *welcome) []byte {
 	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
-		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching),
+		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching), LazyAcks: w.LazyAcks,
 	}}})
 }
 

@@ -258,7 +258,7 @@ func (s *stream) attach(f *frame) error {
 		return auth.ErrRevoked
 	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
-		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, Conn: s,
+		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s,
 	})
 	if err != nil {
 		return err

@@ -87,7 +87,7 @@ func (p *native) encode(f *messages.ClientFrame) []byte {
 
 func (p *native) open(c *conn) {
 	p.conn, p.timer.Target = c, p
-	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop"}
+	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop", LazyAcks: true}
 	p.upgrade(c, "/v1/stream", socket.Subprotocol, p.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: hello}}))
 }
 
@@ -108,6 +108,7 @@ func (p *native) onMessage(c *conn, m []byte) error {
 	case other.GetError() != nil:
 		return fmt.Errorf("got %v", other)
 	case other.GetWelcome() != nil:
+		p.receiver.SetLazy(other.GetWelcome().LazyAcks)
 		watch := new(messages.WatchRequest)
 		for _, u := range c.watchedBy(c.user) {
 			watch.Add = append(watch.Add, p.users[u].MRI)
@@ -120,7 +121,7 @@ func (p *native) onMessage(c *conn, m []byte) error {
 }
 
 func (p *native) onBatch(c *conn, b socket.Batch) error {
-	fresh := p.receiver.Batch(b.Seq, c.now)
+	fresh := p.receiver.SizedBatch(b.Seq, len(b.Items), c.now)
 	p.acknowledge(c.now)
 	switch {
 	case !fresh:
