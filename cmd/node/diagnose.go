@@ -84,6 +84,9 @@ func (d *Diagnose) gather(ctx context.Context, node *AdminClient, b *bundle) err
 	if err := node.askJSON(ctx, http.MethodGet, "/admin/v1/cluster", &view); err != nil || b.has(view.Self) {
 		return err
 	}
+	if view.Self == "" {
+		return fmt.Errorf("%s did not answer with a cluster: is it a node's --admin-listen?", node.Admin)
+	}
 	report, err := d.fetch(ctx, node)
 	if err != nil {
 		return err
@@ -91,7 +94,7 @@ func (d *Diagnose) gather(ctx context.Context, node *AdminClient, b *bundle) err
 	b.add(report)
 	if d.User != "" && b.explanation == nil {
 		if b.explanation, err = node.ask(ctx, http.MethodGet, "/admin/v1/explain?user="+url.QueryEscape(d.User)); err != nil {
-			b.problems = append(b.problems, fmt.Errorf("--user is left out: %w", err))
+			fmt.Fprintln(os.Stderr, "warning: --user is left out:", err) // not in the archive: it may name the user
 		}
 	}
 	if b.top != nil {

@@ -1,0 +1,231 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"rollcall/gateway"
+	"rollcall/presence"
+)
+
+// Each planted text has the word "planted" in it, or is one of these.
+const (
+	plantedTenant  = "7e4a4700-9d3e-4b61-8f21-00000000beef"
+	plantedAddress = "203.0.113.77"
+)
+
+// plantedIssuer signs any claims.
+func plantedIssuer(t *testing.T) (issuer string, sign func(claims string) string) {
+	t.Helper()
+	key, text := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), base64.RawURLEncoding.EncodeToString
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"issuer":"http://%[1]s/planted","jwks_uri":"http://%[1]s/keys","keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":%q}]}`,
+			r.Host, text(key.Public().(ed25519.PublicKey)))
+	}))
+	t.Cleanup(s.Close)
+	return s.URL + "/planted", func(claims string) string {
+		body := text([]byte(`{"alg":"EdDSA","kid":"k"}`)) + "." +
+			text(fmt.Appendf(nil, `{"iss":"%s/planted","iat":%d,"exp":%d,%s}`, s.URL, time.Now().Unix(), time.Now().Add(time.Hour).Unix(), claims))
+		return body + "." + text(ed25519.Sign(key, []byte(body)))
+	}
+}
+
+func TestTopAndDiagnose(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	issuer, sign := plantedIssuer(t)
+	flags := []string{
+		"--issuer=" + issuer, "--audience=a", "--tenant=" + plantedTenant, "--trusted-proxy=127.0.0.1", "--log-level=debug", "--log-requests",
+		"--admin-token-file=" + saveIn(t, dir, "token", "planted-admin-token"), "--trace-ratio=0",
+		"--otlp-endpoint=" + issuer,
+	}
+	one := joined(t, dir, "n1", append(flags, "--name=n1", "--gossip-listen=127.0.0.1:0")...)
+	two := joined(t, dir, "n2", append(flags, "--name=n2", "--join="+one.gossip)...)
+	settled(t, one, two)
+	plant(t, one, two, sign)
+	checkTop(t, one)
+
+	var files map[string]string
+	within(t, one, func() string { // on a busy machine a node may be late
+		files = diagnosed(t, Diagnose{Admin: []string{one.admin, two.admin}, CPU: time.Second, User: plantedTenant + "/planted-ann"})
+		if files["explanation.json"] == "" || strings.Contains(files["summary.txt"]+files["top.txt"], "without node") {
+			return "incomplete: " + files["summary.txt"]
+		}
+		return ""
+	})
+	for _, n := range []string{"n1/", "n2/"} {
+		for name, part := range map[string]string{
+			"settings.yaml": `tenant: ["tenant-1"]`, "members.txt": "alive", "shards.txt": "served", "cluster.json": "tableHash", "log.jsonl": "has started",
+			"metrics.txt": "rollcall_build_info", "cpu.pprof": "nanoseconds", "heap.pprof": "inuse_space", "goroutine.pprof": "rollcall/gateway",
+		} {
+			wantParts(t, files[n+name], part)
+		}
+	}
+	wantParts(t, files["top.txt"], "tenant-1/user-1", "tenant-1/application-1", "address-1")
+	wantParts(t, one.log.String(), "planted-audience", "planted-bot", plantedTenant)
+	wantParts(t, files["n1/log.jsonl"], "a token was refused", `"by":"application-`, `"tenant":"tenant-1"`)
+	wantParts(t, files["explanation.json"], "InACall")
+	wantParts(t, files["summary.txt"], "in the clear", "user-1.")
+
+	two.end(t, syscall.SIGKILL)
+	one.awaitText(t, one.log.String, "a member is gone")
+	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.admin}}) // the first is no node
+	wantParts(t, files["summary.txt"], "n1", "n2")
+	wantParts(t, files["n1/log.jsonl"], "a member is gone")
+	wantParts(t, files["top.txt"], "on 1 of 2 nodes")
+	if files["explanation.json"] != "" {
+		t.Error("an explanation that was not asked for")
+	}
+}
+
+// plant has ann publish at one node while ben watches her at the other.
+func plant(t *testing.T, one, two *member, sign func(string) string) {
+	t.Helper()
+	const person = `"aud":"a","azp":"planted-app","name":"Planted","scp":"Presence.ReadWrite Presence.Read.All","sub":`
+	ann := sign(person + `"planted-ann"`)
+	bot := sign(`"aud":"a","sub":"planted-bot","client_id":"planted-bot","scope":"Presence.ReadWrite.All Presence.Policy.ReadWrite.All Presence.Changes.Read.All"`)
+	for _, r := range []struct {
+		status                    int
+		method, path, token, body string
+	}{
+		{200, "POST", "/v1/publish", ann, `{"source":"note","note":"planted note"}`},
+		{200, "POST", "/v1.0/me/presence/setPresence", ann, `{"sessionId":"planted-app","availability":"Busy","activity":"InACall"}`},
+		{200, "POST", "/v1/publish", bot, `{"source":"app","user":"planted-ann","key":"planted","availability":"Away"}`},
+		{200, "PUT", "/admin/v1/tenants/" + plantedTenant + "/policy", bot, `{"org":"planted"}`},
+		{400, "POST", "/v1/publish", ann, `{"source":"planted"}`},
+		{401, "PUT", "/v1/me/blocks/planted-ben", sign(`"aud":"planted-audience","sub":"planted-cay"`), ""},
+	} {
+		within(t, one, func() string {
+			status, body := request(t, r.method, one.url+r.path, r.token, r.body, "X-Forwarded-For", plantedAddress)
+			if status == http.StatusServiceUnavailable {
+				return body
+			} else if status != r.status {
+				t.Fatalf("%s: %d %s\n%s", r.path, status, body, one.log)
+			}
+			return ""
+		})
+	}
+	one.awaitText(t, func() string {
+		_, body := request(t, http.MethodGet, one.url+"/v1/changes?after=start", bot, "")
+		return body
+	}, "planted note")
+	watchAnn(t, two, sign(person+`"planted-ben"`))
+}
+
+func watchAnn(t *testing.T, m *member, token string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c, _, err := websocket.Dial(ctx, m.url+"/v1/stream", nil) //nolint:bodyclose // the socket owns it
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.CloseNow() })
+	for _, frame := range []string{
+		`{"type":"hello","endpoint":"planted","token":"` + token + `"}`,
+		`{"type":"publish","source":"client","availability":"Away"}`, `{"type":"planted"}`, `{"type":"watch","add":["planted-ann"]}`,
+	} {
+		err = errors.Join(err, c.Write(ctx, websocket.MessageText, []byte(frame)))
+	}
+	for frame := []byte(nil); err == nil && !bytes.Contains(frame, []byte("planted note")); {
+		_, frame, err = c.Read(ctx)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checkTop allows for requests and batches that were repeated.
+func checkTop(t *testing.T, m *member) {
+	t.Helper()
+	top := Top{AdminClient: AdminClient{Admin: m.admin}, Minutes: 15}
+	render := func() string { return fmt.Sprint(top.render(t.Context())) }
+	for _, row := range []string{ // publishes, deliveries, refusals, bytes, fanout, watchers
+		`([3-9]|\d\d+) 0 N N N 1 \S+ planted-ann`, `1 N N N 0 0 \S+ planted-ben`, `([4-9]|\d\d+) N N N N 1 ` + plantedTenant,
+		`([3-9]|\d\d+) N N N 0 1 \S+/planted-app`, `N N \d+ N 0 0 \S+/planted-bot`, `([3-9]|\d\d+) 0 N N 0 0 ` + plantedAddress,
+	} {
+		m.awaitText(t, render, strings.NewReplacer("N", `[1-9]\d*`, " ", " +").Replace(`(?m)^ `+row+`$`))
+	}
+	top.Kind, top.By, top.Limit, top.JSON = "users", "Publishes", 1, true
+	within(t, m, func() string {
+		var r gateway.TopReport
+		text, err := top.render(t.Context())
+		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
+		if rows := r.Tables["users"].Rows; len(r.Tables) != 1 || len(rows) != 1 || rows[0].Counts["watchers"] != 1 {
+			return fmt.Sprint(text, err)
+		}
+		return ""
+	})
+	top.Minutes = 16
+	wantParts(t, render(), "from 1 to 15")
+}
+
+// diagnosed returns an archive's files by node name and file name, having searched them for what was planted.
+func diagnosed(t *testing.T, d Diagnose) map[string]string {
+	t.Helper()
+	d.Output = path.Join(t.TempDir(), "report")
+	if err := d.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Run(t.Context()); !errors.Is(err, os.ErrExist) {
+		t.Errorf("over an existing file: %v", err)
+	}
+	tenant, _ := presence.ParseTenant(plantedTenant)
+	ann, _ := presence.NamedUser(tenant, "planted-ann")
+	guid, _ := ann.GUID()
+	planted := regexp.MustCompile(`(?i)planted|InACall|eyJhbGci|8:orgid|` + plantedTenant[:13] + "|" + regexp.QuoteMeta(plantedAddress) + "|" + guid)
+	packed, _ := os.ReadFile(d.Output)
+	files, archive := map[string]string{}, tar.NewReader(bytes.NewReader(gunzipped(t, packed)))
+	for h, err := archive.Next(); !errors.Is(err, io.EOF); h, err = archive.Next() {
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(archive)
+		if path.Ext(h.Name) == ".pprof" {
+			body = gunzipped(t, body)
+		}
+		name := regexp.MustCompile(`-\w+/`).ReplaceAllString(strings.TrimPrefix(h.Name, "rollcall-diagnose/"), "/")
+		files[name] = string(body)
+		if found := planted.Find(body); found != nil && name != "explanation.json" {
+			t.Errorf("%s has %s", name, found)
+		}
+	}
+	return files
+}
+
+func gunzipped(t *testing.T, b []byte) []byte {
+	t.Helper()
+	r, err := gzip.NewReader(bytes.NewReader(b))
+	if err == nil {
+		b, err = io.ReadAll(r)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestUnparsableSettingsInAJSONLog(t *testing.T) {
+	t.Parallel()
+	file := saveIn(t, t.TempDir(), "broken.yaml", "listen: [\nlog: json\n")
+	exits(t, 1, `^\{.*"level":"ERROR".*broken.yaml:1: this is not YAML.*\}\n$`, "--config", file)
+}
