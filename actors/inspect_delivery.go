@@ -20,7 +20,7 @@ const (
 	Acknowledged DeliveryStatus = "acknowledged" // that change or a later one
 	Lagging      DeliveryStatus = "lagging"
 	Untold       DeliveryStatus = "untold"  // and it will not be told
-	Uncertain    DeliveryStatus = "unknown" // a later change waits, and earlier acknowledgements are not kept
+	Uncertain    DeliveryStatus = "unknown" // what would tell is not kept
 )
 
 // Progress is how far a change has got on its way to one device.
@@ -102,10 +102,8 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	const unsure = "the user's node waits for other nodes"
 	i, registered := slices.BinarySearch(c.owner.Endpoints, e.number)
 	switch {
-	case !registered && got == 1: // see onRegister
-		return Progress{Status: Untold, Why: "the user had as many watchers as the policy allows"}
 	case !registered:
-		return e.lagging("it is not registered with the user's node yet")
+		return c.unregistered(e, got)
 	case presence.View(c.owner.Views[i]) == presence.Hidden:
 		return Progress{Status: Untold, Why: "the user has blocked this viewer"}
 	case presence.View(c.owner.Views[i]) == presence.Unknown && c.owner.Unsure:
@@ -124,6 +122,21 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 		return e.lagging("held back, since the user changes often (changeInterval)")
 	}
 	return e.lagging("it has not reached the device's gateway")
+}
+
+// unregistered does not know what the viewer may see. A disconnected endpoint stays so after the
+// user has moved. Its version may be that of a block or a policy, unless it is that of a change.
+func (c *trackedChange) unregistered(e *endpoint, got presence.Version) Progress {
+	const why = "it is not registered with the user's node"
+	switch {
+	case got == 1 && c.owner.Version != 0 && e.client.conn != nil: // see onRegister
+		return Progress{Status: Untold, Why: "the user had as many watchers as the policy allows"}
+	case got < cmp.Or(c.version, 1) || e.queue.NeedsResync():
+		return e.lagging(why)
+	case got == c.version || uint64(got) == c.owner.Version:
+		return c.inQueue(e)
+	}
+	return Progress{Status: Uncertain, Why: why}
 }
 
 // queueClockStep is above the error of the times in a queue.

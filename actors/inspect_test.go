@@ -68,6 +68,9 @@ func TestDeliveriesSayWhoLagsAndWhoIsNotTold(t *testing.T) {
 		devices[slow].setDeaf(false)
 		time.Sleep(10 * time.Second)
 		w.delivered(alice, last, slow, Acknowledged, "")
+		devices[bob].link.Closed()
+		_ = w.node.Tell(userAddress(alice), &messages.Unregister{Gateway: w.node.Name, Endpoint: devices[bob].link.endpoint.number})
+		w.delivered(alice, last, bob, Acknowledged, "") // as after a move of the user
 		w.Shed(1)
 		if list, _ := w.Deliveries(t.Context(), alice, last, gone); len(list) != 1 || list[0].Status != Lagging {
 			t.Errorf("a state that was dropped from the queue: %+v", list)

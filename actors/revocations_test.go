@@ -1,12 +1,16 @@
 package actors
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -57,6 +61,31 @@ func TestNodesLearnTheRevocationsThatTheyMissed(t *testing.T) {
 			t.Error("a revocation that is spent, or is none, was kept")
 		}
 	})
+}
+
+func TestRevocationsHoldAndAreStoredLaterWhenTheDiskRefuses(t *testing.T) {
+	t.Parallel()
+	open := func() *persistence.Store {
+		s, err := persistence.Open(persistence.Config{Dir: t.TempDir(), NoSync: true, Ballast: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	var v Revocations
+	if err := errors.Join(v.load(&System{now: time.Now, metrics: newMetrics(prometheus.NewRegistry())}, open()), v.disk.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if v.Put(t.Context(), &messages.Revocation{Tenant: home[:], Mri: alice.MRI, Version: 2}) == nil || v.OfToken(alice, "", time.Now()) == nil {
+		t.Error("want an error, and the revocation in force")
+	}
+	v.disk = open()
+	v.tidy()
+	older := v.Put(t.Context(), &messages.Revocation{Tenant: home[:], Mri: alice.MRI, Version: 1, Lifted: true})
+	stored, err := v.disk.Revocations()
+	if err = errors.Join(older, err, v.disk.Close()); err != nil || len(stored) != 1 || stored[0].Lifted {
+		t.Errorf("stored %v, %v", stored, err)
+	}
 }
 
 func TestNodeThatJoinsKnowsAllRevocationsWhenReady(t *testing.T) {

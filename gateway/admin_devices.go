@@ -88,7 +88,7 @@ func (n *Node) watchReports(ctx context.Context, viewer presence.UserID, watches
 		switch {
 		case err != nil || w.Status != actors.Acknowledged:
 		case present[i].Version > w.Version:
-			w.Status, w.Why = actors.Lagging, "it has this version, but a later change has not reached its gateway"
+			w.Status, w.Why = actors.Lagging, "it has this version, not the last one: ask about the delivery of that"
 			w.Lag = max(n.now().Sub(time.UnixMilli(present[i].Version.Millis())), 0)
 		case present[i].State.Availability == presence.PresenceUnknown:
 			w.Why = "a policy hides the user, or the user's node does not answer"

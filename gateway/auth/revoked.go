@@ -24,7 +24,7 @@ func (v *Verifier) Revoked(id *Identity) error {
 	if find == nil {
 		return nil
 	}
-	r := (*find)(presence.UserID{Tenant: id.Tenant, MRI: id.User.MRI}, id.App, time.UnixMilli(id.issued))
+	r := (*find)(presence.UserID{Tenant: id.Tenant, MRI: id.User.MRI}, id.App, time.UnixMilli(id.IssuedMS))
 	if r == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (v *Verifier) Revoked(id *Identity) error {
 func (v *Verifier) noteIssued(t *token) {
 	if v.revocations.Load() != nil {
 		iat, _ := t.claims.date("iat")
-		t.id.issued = iat.UnixMilli()
+		t.id.IssuedMS = iat.UnixMilli()
 	}
 }
 

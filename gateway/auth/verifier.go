@@ -24,8 +24,7 @@ type Identity struct {
 	Expires     time.Time // from this moment on the token is refused: exp and 60 s of leeway
 	UserName    string    // the name from which User's GUID is derived; empty where the issuer gave a GUID
 	ByName      bool      // the issuer has a Mapping, so the caller may call users by name
-
-	issued int64 // iat in unix ms, if the Verifier uses revocations
+	IssuedMS    int64     // iat in unix ms, if the Verifier uses revocations
 }
 
 // Verifier checks tokens. It is safe for concurrent use.

@@ -52,6 +52,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
+	defer context.AfterFunc(a.ctx, func() { cancel(nil) })()
 	reader := &feedReader{id, cancel}
 	defer a.leave(reader)
 	defer slot.Release()
