@@ -39,7 +39,7 @@ func (e *Closed) Error() string {
 	if e.Text != "" {
 		text += " (" + e.Text + ")"
 	}
-	if advice := messages.CloseCodes[uint16(e.Code)].Advice; advice != "" && e.Reason != "closed_by_operator" {
+	if advice := messages.CloseCodes[uint16(e.Code)].Advice; advice != "" && e.Text != "closed_by_operator" {
 		text += ": " + advice
 	}
 	return text
