@@ -186,6 +186,7 @@ func TestUpdatePolicyKeepsAChangeMadeMeanwhile(t *testing.T) {
 		}
 		p.Org = "contoso"
 	}))
+	want.History = new(24 * time.Hour) // a Policy without it has left it as it was
 	if want.Version, want.Org = got.Version, "contoso"; calls != 2 || !reflect.DeepEqual(got, want) {
 		t.Errorf("after %d calls %+v, want %+v", calls, got, want)
 	}

@@ -25,6 +25,7 @@ type Policy struct {
 	Grace          time.Duration       // for which a device without a connection still counts
 	ChangeInterval time.Duration       // the least between two changes shown of one user
 	Quotas         map[string]int      // by the protocol's names, such as "endpoints"
+	History        *time.Duration      // for which causes are kept; zero keeps none. Nil leaves it, and comes from nodes without history
 }
 
 // Policy returns that of a tenant, named by its GUID. It needs a token of one of the tenant's
@@ -69,7 +70,7 @@ func (a *API) policy(ctx context.Context, tenant string, r request) (p Policy, f
 func readPolicy(text []byte) (Policy, error) {
 	j := struct {
 		Policy
-		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval string
+		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval, History string
 	}{Policy: Policy{LastSeen: true}} // the first release has no such field
 	errs := []error{json.Unmarshal(text, &j), nil, nil}
 	p := j.Policy
@@ -84,6 +85,9 @@ func readPolicy(text []byte) (Policy, error) {
 	}
 	p.IdleAfter, p.AwayAfter = duration(j.IdleAfter), duration(j.AwayAfter)
 	p.Grace, p.ChangeInterval = duration(j.Grace), duration(j.ChangeInterval)
+	if j.History != "" {
+		p.History = new(duration(j.History))
+	}
 	return p, errors.Join(errs...)
 }
 
@@ -93,6 +97,9 @@ func (p *Policy) write(fields map[string]any) {
 	fields["federation"], fields["tenants"] = p.Federation.String(), p.Tenants
 	fields["idleAfter"], fields["awayAfter"] = presence.FormatDuration(p.IdleAfter), presence.FormatDuration(p.AwayAfter)
 	fields["grace"], fields["changeInterval"] = presence.FormatDuration(p.Grace), presence.FormatDuration(p.ChangeInterval)
+	if p.History != nil {
+		fields["history"] = presence.FormatDuration(*p.History)
+	}
 	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses the name
 		fields["lastSeen"] = p.LastSeen
 	}
