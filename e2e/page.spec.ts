@@ -130,7 +130,7 @@ test('the keyboard alone is enough', async ({ open }) => {
   await expect(page.getByRole('dialog', { name: 'Carol Cooper' })).toBeVisible();
   await press('Escape', '/', 'd', 'y', 'Enter');
   await expect(page.getByRole('dialog', { name: 'Dave Dyer' })).toBeVisible();
-  await press('Escape', ...Array(8).fill('Tab'));
+  await press('Escape', ...Array(9).fill('Tab'));
   await expect(alice.button('Do not disturb')).toHaveCSS('outline-style', 'solid');
   await press('Space');
   await expect(alice.status).toHaveText('Do not disturb');

@@ -35,7 +35,7 @@ export interface Explanation {
   viewer?: ExplainedView;
   if?: string[];
   /** All of it, oldest first, whatever `at` is. `retention` is ISO 8601, and `PT0S` where the tenant keeps none. */
-  history: { retention: string; entries: HistoryEntry[] };
+  history: { retention: string; entries: Transition[] };
   /** The node whose data this is. */
   node: string;
   /** The answer may be old; `warnings` say why. */
@@ -71,9 +71,6 @@ export interface Transition {
   availability: Availability;
   activity: Activity;
   cause: string;
-}
-
-export interface HistoryEntry extends Transition {
   kind: 'start' | 'publish' | 'lost' | 'fade' | 'expiry' | 'calendar' | 'policy' | 'block' | 'erase' | 'merge';
   node?: string;
   /** Changes before this one are missing. */

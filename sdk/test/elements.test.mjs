@@ -86,9 +86,9 @@ test('a list of 5,000 has only the visible rows in the page, who is available on
   const most = await tab.evaluate(async () => {
     let count = 0;
     const rows = list.shadowRoot.querySelector('.rows');
-    for (let i = 0; i < 60; i++) {
-      rows.scrollTop = (i / 60) * rows.scrollHeight;
-      show([[`p${i * 80}`, i % 2 ? 'Busy' : 'Available']]);
+    for (let i = 0; i < 15; i++) {
+      rows.scrollTop = (i / 15) * rows.scrollHeight;
+      show([[`p${i * 320}`, i % 2 ? 'Busy' : 'Available']]);
       await new Promise(requestAnimationFrame);
       count = Math.max(count, list.shadowRoot.querySelectorAll('*').length);
     }

@@ -97,7 +97,10 @@ async function play() {
   await wire.frame((f) => f.type === 'notice' && f.code === 'token_expiring');
   await wire.ask({ type: 'token', token });
   await wire.ask({ type: 'unwatch', users: [ids.dave] });
-  wire.own = await new Api({ server: node.url, token: () => token }).read([ids.alice]);
+  const api = new Api({ server: node.url, token: () => token });
+  wire.own = await api.read([ids.alice]);
+  wire.why = await api.explain({ viewer: ids.bob, if: ['blocked'] });
+  assert.deepEqual([wire.why.rule, wire.why.viewer.rule], ['preferred', 'block']);
   await wire.ask({ type: 'bye' });
   assert.equal((await wire.closed).code, 1000);
   await wire.frame((f) => f.type === 'pong');
@@ -105,12 +108,14 @@ async function play() {
 }
 
 /** A module that holds frames as values of the types, and compares the fields that were seen with those of the types. */
-function moduleOf({ received, sent, own }, documented) {
+function moduleOf({ received, sent, own, why }, documented) {
   const fields = (values) => [...new Set(values.flatMap(Object.keys))].map((name) => JSON.stringify(name)).join(' | ');
   const kinds = [...new Set(received.map(({ type }) => type))];
   const items = [...received.flatMap((frame) => frame.items ?? []), ...own];
   const parts = ['note', 'outOfOffice', 'location', 'forced'];
   return `import type { ClientFrame, Presence, ServerFrame } from '../src/protocol.js';
+import type { Explanation } from '../src/explanation.js';
+export const why: Explanation = ${JSON.stringify(why, null, 1)};
 export const received: ServerFrame[] = ${JSON.stringify([...received, ...documented], null, 1)};
 export const sent: ClientFrame[] = ${JSON.stringify(sent, null, 1)};
 export const own: Presence[] = ${JSON.stringify(own, null, 1)};

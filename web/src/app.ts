@@ -6,9 +6,11 @@ import { showChanges } from './changes.js';
 import { showConnection } from './connection.js';
 import { contactOf, MOST_CONTACTS, samples, type Entry } from './directory.js';
 import { $, h, pageAs, trouble, write } from './dom.js';
+import { ExplainPanel } from './explain.js';
 import { TimedClient } from './latency.js';
 import { showMe } from './me.js';
 import { showPeople } from './people.js';
+import { BugReport } from './report.js';
 
 const query = new URLSearchParams(location.search);
 
@@ -44,7 +46,9 @@ function showBoard(viewer: Entry, login: string, others: Entry[]): void {
   client.on('error', trouble);
   showConnection(client);
   showMe(client, me);
-  showPeople(client, contacts);
+  const report = new BugReport(client, [me, ...contacts]);
+  client.log = (line) => report.note(line);
+  showPeople(client, contacts, new ExplainPanel(client, me, contacts));
   showChanges(client, me, contacts);
   $('board').hidden = $('session').hidden = false;
 }

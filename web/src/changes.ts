@@ -3,7 +3,7 @@
 import type { Client, Presence } from '@rollcall/sdk';
 import { noteOf, placeOf, words } from '@rollcall/sdk/elements';
 import type { Contact } from './directory.js';
-import { $, h, timeOfDay, write } from './dom.js';
+import { $, h, signOf, timeOfDay, write } from './dom.js';
 import { clock, onPublished, spell, type Published } from './latency.js';
 
 const KEPT = 40;
@@ -28,9 +28,7 @@ function difference(before: Presence, now: Presence): string {
 }
 
 function lineOf({ contact, presence, said, at }: Change): HTMLElement {
-  const badge = h('presence-badge', { 'aria-hidden': 'true' });
-  badge.presence = presence;
-  return h('li', {}, h('time', {}, timeOfDay(at)), badge, h('p', {}, h('bdi', {}, contact.name), ' ', said), h('span', { class: 'took', 'aria-hidden': 'true' }));
+  return h('li', {}, h('time', {}, timeOfDay(at)), signOf(presence), h('p', {}, h('bdi', {}, contact.name), ' ', said), h('span', { class: 'took', 'aria-hidden': 'true' }));
 }
 
 class Log {

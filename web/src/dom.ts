@@ -1,6 +1,7 @@
 // Small steps on the page's elements, and its one place for what went wrong.
 
-import { write } from '../../sdk/src/elements/dom.js';
+import type { Shown } from '@rollcall/sdk/elements';
+import { h, write } from '../../sdk/src/elements/dom.js';
 
 export { h, write } from '../../sdk/src/elements/dom.js';
 
@@ -12,13 +13,28 @@ export function $<E extends HTMLElement = HTMLElement>(id: string): E {
 
 export const timeOfDay = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' }).format;
 
+const dayOf = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' }).format;
+
+/** The time of day, with the day unless that is today. */
+export function moment(at: string | number): string {
+  const date = new Date(at);
+  return date.toDateString() === new Date().toDateString() ? timeOfDay(date) : `${dayOf(date)}, ${timeOfDay(date)}`;
+}
+
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** The sign of a presence whose words stand beside it. */
+export function signOf(presence: Shown): HTMLElement {
+  return Object.assign(h('presence-badge', { 'aria-hidden': 'true' }), { presence });
+}
+
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 /** Shows an error for a while, above dialogs too. */
 export function trouble({ message, retryAfterMs }: { message: string; retryAfterMs?: number }): void {
   const again = retryAfterMs ? ` Try again at ${timeOfDay(Date.now() + retryAfterMs)}.` : '';
   $('trouble').togglePopover(true);
-  write($('trouble'), `${message.charAt(0).toUpperCase()}${message.slice(1)}.${again}`);
+  write($('trouble'), `${capital(message)}.${again}`);
   clearTimeout(timer);
   timer = setTimeout(() => $('trouble').togglePopover(false), TROUBLE_TIME);
 }

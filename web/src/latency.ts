@@ -1,7 +1,7 @@
 // How long a change was on its way, on the machine where both ends are: from the click in one tab until the node's batch is
 // here again, or in another tab of the same browser. No DOM.
 
-import { Client, type Done, type Source } from '@rollcall/sdk';
+import { Client, type Done, type PresenceError, type Source } from '@rollcall/sdk';
 
 const CHANNEL = 'rollcall.published';
 
@@ -19,10 +19,18 @@ export const clock = (): number => Date.now();
 /** A client that tells all tabs when each of its publishes began. */
 export class TimedClient extends Client {
   #channel = new BroadcastChannel(CHANNEL);
+  /** Hears of each publish of this tab and of its answer, without what the user has written. */
+  log?: (line: string) => void;
 
   override async publish(source: Source): Promise<Done> {
     const at = clock();
-    const done = await super.publish(source);
+    const what = `publish ${source.source}${'clear' in source ? ' clear' : 'availability' in source ? ` ${source.availability}` : ''}`;
+    this.log?.(`${what} sent`);
+    const done = await super.publish(source).catch((err: PresenceError) => {
+      this.log?.(`${what} failed: ${err.code}`);
+      throw err;
+    });
+    this.log?.(`${what} stored as ${done.version}`);
     this.#channel.postMessage({ user: this.state.user, version: done.version, at });
     return done;
   }

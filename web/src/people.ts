@@ -5,12 +5,13 @@ import { lastSeen, noteOf, placeOf, words, type PresenceList, type Shown } from 
 import { whenConnected } from './connection.js';
 import type { Contact } from './directory.js';
 import { $, h, pageAs, trouble, write } from './dom.js';
+import type { ExplainPanel } from './explain.js';
 
 const AGE_EVERY = 20_000; // ms, for "last seen"
 
-export function showPeople(client: Client, contacts: Contact[]): void {
+export function showPeople(client: Client, contacts: Contact[], why: ExplainPanel): void {
   const list = $<PresenceList>('people');
-  const card = new Card(client, (blocked) => {
+  const card = new Card(client, why, (blocked) => {
     list.people = contacts.map((contact) => (blocked.includes(contact.user) ? { ...contact, tag: contact.tag ? `${contact.tag}, blocked` : 'blocked' } : contact));
   });
   list.people = contacts;
@@ -30,11 +31,15 @@ class Card {
   #blocked: string[] = [];
   #reads = 0;
 
-  constructor(private readonly client: Client, private readonly blocksChanged: (blocked: string[]) => void) {
+  constructor(private readonly client: Client, why: ExplainPanel, private readonly blocksChanged: (blocked: string[]) => void) {
     whenConnected(client, () => this.#readBlocks());
     client.on('presence', ({ user }) => user === this.#contact?.user && this.#paint());
     setInterval(() => this.#paint(), AGE_EVERY);
     $('person-close').onclick = () => this.#dialog.close();
+    $('person-why').onclick = () => {
+      this.#dialog.close();
+      why.open(this.#contact);
+    };
   }
 
   open(contact: Contact): void {

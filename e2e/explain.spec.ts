@@ -1,0 +1,67 @@
+// Why somebody is shown so, and their own half of a bug report.
+import { readFile } from 'node:fs/promises';
+import { accessible, shoot } from './looks';
+import { connected, expect, test } from './windows';
+
+test('the panel explains now, a viewer, and a moment of the timeline', async ({ open }) => {
+  const alice = await open('alice', { reducedMotion: 'reduce' });
+  const { page } = alice;
+  const summary = page.locator('#why-summary');
+  await expect(alice.status).toHaveText('Available');
+  for (const [button, status] of [['Call', 'In a call'], ['Appear away', 'Away']]) {
+    await alice.button(button).click();
+    await expect(alice.status).toHaveText(status);
+  }
+  await alice.row('bob').click();
+  await alice.button('Block').click();
+  await expect(alice.button('Unblock')).toBeVisible();
+  await alice.button('What they see of you').click();
+  await expect(summary).toHaveText(/shown as Away/);
+  await expect(page.locator('[data-outcome=won]')).toContainText('Away');
+  await expect(page.locator('[data-outcome=lost]')).toContainText([/^LostCall/, /^LostThis browser/]);
+  await expect(page.locator('#why-view')).toContainText(/Offline.*block/);
+  await expect(page.getByRole('radiogroup')).toContainText('blocks Bob Baker');
+  await shoot(page, 'why-light');
+
+  await page.locator('#why-entries label', { hasText: 'In a call' }).last().click();
+  await expect(summary).toContainText('Busy');
+  await expect(page.locator('#why-next')).toContainText('Away at');
+  await page.keyboard.press('ArrowDown');
+  await expect(summary).toContainText('Available');
+  await page.setViewportSize({ width: 340, height: 740 });
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await shoot(page, 'why-phone');
+  await accessible(page);
+  expect(await page.locator('#why').evaluate((panel) => panel.scrollWidth - panel.clientWidth)).toBe(0);
+  await page.getByRole('slider').press('End');
+  await expect(summary).toHaveText(/shown as Away/);
+});
+
+test('a bug report has clock, connection and messages, no token and no note, and needs no node', async ({ node, open }) => {
+  const late = 600_000;
+  const alice = await open('alice', {
+    reducedMotion: 'reduce', permissions: ['clipboard-read', 'clipboard-write'], prepare: (page) => page.clock.setSystemTime(Date.now() - late),
+  });
+  const { page } = alice;
+  const text = page.getByRole('textbox', { name: 'Bug report' });
+  await connected(alice);
+  await alice.share('at the dentist');
+  await expect(page.locator('#changes')).toContainText('dentist');
+  await alice.button('Why?').click();
+  await alice.button('Bug report').click();
+  await expect(text).toHaveValue(/Clock/);
+  await alice.button('Copy').click();
+  await expect(page.locator('#report-done')).toHaveText('Copied.');
+  const copied = await page.evaluate(() => navigator.clipboard.readText());
+  expect(Number(/(\d+) ms behind/.exec(copied)![1]) / late).toBeCloseTo(1, 0);
+  expect(copied).toMatch(/Endpoint web-.*publish note.*received\n.*Available\/Available A\d+.*shows\n.*b0b00000\S+ Offline/s);
+  expect(copied).not.toMatch(/eyJ|dentist/);
+  await shoot(page, 'report');
+
+  await page.keyboard.press('Escape');
+  await node.kill();
+  await expect(alice.link).not.toHaveAttribute('data-status', 'connected');
+  await page.keyboard.press('Enter');
+  const [file] = await Promise.all([page.waitForEvent('download'), alice.button('Save').click()]);
+  expect(await readFile(await file.path(), 'utf8')).toMatch(/No answer.*waiting, no_answer/s);
+});
