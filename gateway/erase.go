@@ -41,7 +41,7 @@ func (s *server) eraseForClient(w http.ResponseWriter, r *http.Request) {
 // eraseForOperator serves POST /admin/v1/erase.
 func (s *server) eraseForOperator(w http.ResponseWriter, r *http.Request) {
 	var report EraseReport
-	u, err := operatorUser(r.URL.Query().Get("user"), r.URL.Query().Get("tenant"))
+	u, err := s.node.namedUser(r.URL.Query().Get("user"), r.URL.Query().Get("tenant"))
 	if err == nil {
 		report, err = s.node.erase(r.Context(), u)
 	}

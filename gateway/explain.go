@@ -57,7 +57,7 @@ func (s *server) admitExplain(r *http.Request) (id *auth.Identity, q explain.Que
 	case q.User == presence.UserID{}:
 		return id, q, messages.ErrBadRequest.With("name a user: an application has no presence")
 	case q.User == id.User:
-		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
+		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll)
 	}
 	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
 }
@@ -81,9 +81,12 @@ func (s *server) explainForOperator(w http.ResponseWriter, r *http.Request) {
 		err    error
 	)
 	query := r.URL.Query()
-	q.User, err = operatorUser(query.Get("user"), query.Get("tenant"))
+	q.User, err = s.node.namedUser(query.Get("user"), query.Get("tenant"))
 	if err == nil && query.Get("viewer") != "" {
-		q.Viewer, err = operatorUser(query.Get("viewer"), q.User.Tenant.String())
+		q.Viewer, err = s.node.namedUser(query.Get("viewer"), q.User.Tenant.String())
+		if err != nil && s.node.demo { // a demo user of the other tenant
+			q.Viewer, err = s.node.namedUser(query.Get("viewer"), "")
+		}
 	}
 	if err == nil {
 		report, err = s.node.explain(r, q)

@@ -45,8 +45,9 @@ func person(i int64) presence.UserID {
 // publishers make visible changes that nobody watches, four of each user, with as little work of
 // their own as HTTP allows.
 type publishers struct {
-	nodes []*gatewaytest.Node
-	count atomic.Int64
+	nodes  []*gatewaytest.Node
+	tenant presence.TenantID
+	count  atomic.Int64
 }
 
 // run publishes while next is true, which may wait.
@@ -54,9 +55,10 @@ func (p *publishers) run(b *testing.B, next func(i int64) bool) {
 	var wg sync.WaitGroup
 	for c := range connections {
 		n := p.nodes[c%len(p.nodes)]
-		host, token := strings.TrimPrefix(n.URL, "http://"), n.App(b)
+		token, err := n.Issuer.AppToken(p.tenant, time.Hour)
+		must(b, err)
 		wg.Go(func() {
-			if err := p.connection(host, token, next); err != nil {
+			if err := p.connection(strings.TrimPrefix(n.URL, "http://"), token, next); err != nil {
 				b.Error(err)
 			}
 		})
@@ -94,16 +96,19 @@ func cpu(b *testing.B) float64 {
 }
 
 // BenchmarkHistoryCost compares the CPU of the cheapest publish (one node, no watcher, no fsync)
-// with the history on and off, in rounds that take turns. Use -benchtime 200000x.
+// in a tenant with a history and one without, in rounds that take turns. Use -benchtime 200000x.
 func BenchmarkHistoryCost(b *testing.B) {
 	size := min(b.N, 10_000)
 	n := gatewaytest.Start(b, gatewaytest.Options{})
 	p := publishers{nodes: []*gatewaytest.Node{n}}
-	round := func(keep time.Duration) float64 {
-		policy := presence.DefaultPolicy(devissuer.HomeTenant)
-		policy.History = keep
-		_, err := n.Front.Actors.SetPolicy(b.Context(), policy)
-		must(b, err)
+	dave, _ := devissuer.Find("dave")
+	off := presence.DefaultPolicy(dave.Tenant)
+	off.History = 0
+	_, err := n.Front.Actors.SetPolicy(b.Context(), off)
+	must(b, err)
+	tenants := [2]presence.TenantID{off.Tenant, devissuer.HomeTenant}
+	round := func(tenant presence.TenantID) float64 {
+		p.tenant = tenant
 		runtime.GC()
 		before, last := cpu(b), p.count.Load()+int64(size)
 		p.run(b, func(i int64) bool { return i <= last })
@@ -116,7 +121,7 @@ func BenchmarkHistoryCost(b *testing.B) {
 	for i := range b.N / size {
 		var cost [2]float64
 		for _, on := range []int{i % 2, 1 - i%2} {
-			cost[on] = round(time.Duration(on) * presence.DefaultHistory)
+			cost[on] = round(tenants[on])
 		}
 		without, added = append(without, cost[0]), append(added, 100*(cost[1]/cost[0]-1))
 	}
@@ -150,21 +155,24 @@ func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []str
 		for _, u := range users {
 			log.Append(history.NewRecord(u, id, &messages.Sources{Elements: []*messages.Element{messages.FromElement(e)}, Changed: 1, At: id.Millis()}))
 		}
+		if i%10 < 9 {
+			continue
+		}
 		must(b, log.Flush(history.Retention{Now: end, Of: func(presence.TenantID) time.Duration { return presence.DefaultHistory }}))
 	}
 	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 }
 
-func startThree(b *testing.B, u presence.UserID) (nodes []*gatewaytest.Node) {
+func startCluster(b *testing.B, size int, u presence.UserID) (nodes []*gatewaytest.Node) {
 	var join []string
 	now := time.Now()
-	for range 3 {
+	for range size {
 		nodes = append(nodes, startWithHistory(b, u, now, join))
 		join = []string{nodes[0].Report().Gossip.Addr}
 	}
 	for slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
 		r := n.Report()
-		return r.Copies.Durability < 3 || !r.Shards.Settled
+		return r.Copies.Durability < size || !r.Shards.Settled
 	}) {
 		if time.Since(now) > 2*time.Minute {
 			b.Fatal("the nodes did not meet")
@@ -178,7 +186,7 @@ func startThree(b *testing.B, u presence.UserID) (nodes []*gatewaytest.Node) {
 // and asks about a user with the longest history 20 times a second. Use -benchtime 500x.
 func BenchmarkExplainUnderLoad(b *testing.B) {
 	u := person(0)
-	p := publishers{nodes: startThree(b, u)}
+	p := publishers{nodes: startCluster(b, min(b.N, 3), u), tenant: u.Tenant} // a single iteration stays short
 	begun := time.Now()
 	p.run(b, func(i int64) bool { return i <= min(50*int64(b.N), 30_000) })
 	done := p.count.Load()
@@ -198,7 +206,7 @@ func BenchmarkExplainUnderLoad(b *testing.B) {
 	for i := range b.N {
 		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond)))
 		asked := time.Now()
-		res, err := http.Get(p.nodes[i%3].Admin + "/admin/v1/explain?user=" + u.String())
+		res, err := http.Get(p.nodes[i%len(p.nodes)].Admin + "/admin/v1/explain?user=" + u.String())
 		must(b, err)
 		body, _ := io.ReadAll(res.Body)
 		took = append(took, time.Since(asked).Seconds()*1000)

@@ -189,6 +189,11 @@ func TestCopyThatWasAwayDoesNotUndoAnErasure(t *testing.T) {
 		_, err := link.WatchWait(w.t.Context(), actors.WatchChange{Add: []presence.UserID{bob}})
 		w.must(err)
 		link.Closed()
+		_, err = w.Subscribe(w.t.Context(), user, presence.Element{
+			Key: presence.SubscriptionKey("s"), Expires: time.Now().Add(time.Hour).UnixMilli(),
+			Value: presence.Watch{Targets: []presence.UserID{bob}, Subscription: &presence.Subscription{}},
+		})
+		w.must(err)
 		w.put(pbx, inACall, time.Hour)
 		w.put(presence.BlockKey(bob), presence.Block{}, 0)
 		other.stop()

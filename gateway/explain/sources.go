@@ -86,7 +86,7 @@ func reason(in presence.Input, x *presence.Explanation) string {
 		}
 		return "ranks highest"
 	case presence.OutcomeShown:
-		return "shown beside the status"
+		return "beside the status"
 	case presence.OutcomeUpcoming:
 		return "has not begun"
 	case presence.OutcomeEnded:

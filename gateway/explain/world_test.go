@@ -12,6 +12,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/actors/testnet"
+	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/persistence/history"
 	"rollcall/persistence/storetest"
@@ -74,7 +75,7 @@ func (w *world) must(err error) {
 func (w *world) add() *node {
 	number := uint64(len(w.nodes) + 1)
 	n := &node{
-		self: topology.Member{ID: fmt.Sprint("n", number), Roles: topology.Gateway | topology.Presence, Protocol: 4},
+		self: topology.Member{ID: fmt.Sprint("n", number), Roles: topology.Gateway | topology.Presence, Protocol: peers.Protocol},
 		disk: storetest.New(number, time.Now), log: history.Open(w.t.TempDir(), func() bool { return true }),
 	}
 	w.nodes = append(w.nodes, n)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -62,7 +63,7 @@ func bucketOf(number uint16) int { return int(number) / (shard.Count / Buckets) 
 // Append takes a record into memory, and ignores what is none. A nil Log takes nothing.
 func (l *Log) Append(record []byte) {
 	r := first(record)
-	if l == nil || r == nil {
+	if l == nil || !r.sound() {
 		return
 	}
 	b := &l.buckets[bucketOf(r.shard())]
@@ -171,13 +172,7 @@ func (b *bucket) view(match func(Record) bool, use func([]Record)) error {
 	if _, err := b.load(content); err != nil {
 		return err
 	}
-	var list []Record
-	for r := range records(content.Bytes()) {
-		if match(r) {
-			list = append(list, r)
-		}
-	}
-	use(list)
+	use(slices.Collect(matching(content.Bytes(), match)))
 	return nil
 }
 

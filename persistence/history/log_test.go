@@ -80,10 +80,11 @@ func TestDamageCostsOneRecord(t *testing.T) {
 	b[atSize] ^= 1
 	must(t, os.WriteFile(l.buckets[0].path, b[:len(b)-2], 0o600))
 	l = open(l.dir)
+	l.Append(entry(ben, 0, "behind the tear"))
 	l.Append(entry(ann, 0, "later"))
 	must(t, l.Flush(day))
 	want(t, open(l.dir), ann, "sound", "later")
-	want(t, l, ben)
+	want(t, l, ben, "behind the tear")
 }
 
 func TestRetention(t *testing.T) {

@@ -101,27 +101,38 @@ func (r Record) shard() uint16 { return binary.BigEndian.Uint16(r[atShard:]) % s
 func (r Record) user() []byte  { return r[atTenant : atMRI+int(r[atLength])] }
 func (r Record) erases() bool  { return len(r.Payload()) == 0 }
 
-// first is the record that b begins with, or nil.
+// first is the record that b begins with, or nil. Its checksum is not verified.
 func first(b []byte) Record {
 	if len(b) < atMRI || !bytes.HasPrefix(b, magic) {
 		return nil
 	}
 	size := int(binary.BigEndian.Uint16(b[atSize:]))
-	if size < atMRI+int(b[atLength]) || size > len(b) || Record(b).sum() != crc32.Checksum(b[atSize:size], castagnoli) {
+	if size < atMRI+int(b[atLength]) || size > len(b) {
 		return nil
 	}
 	return b[:size:size]
 }
 
+func (r Record) sound() bool { return r != nil && r.sum() == crc32.Checksum(r[atSize:], castagnoli) }
+
 // records are the sound ones in b, whose memory they share.
-func records(b []byte) iter.Seq[Record] {
+func records(b []byte) iter.Seq[Record] { return matching(b, func(Record) bool { return true }) }
+
+// matching saves the checksum of an unwanted record that ends where another begins: that is
+// most of the time of a read.
+func matching(b []byte, wanted func(Record) bool) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for rest := b; len(rest) > 0; {
 			r := first(rest)
-			if r != nil && !yield(r) {
+			step := len(r)
+			switch {
+			case r != nil && !wanted(r) && bytes.HasPrefix(rest[step:], magic):
+			case !r.sound():
+				step = 1
+			case wanted(r) && !yield(r):
 				return
 			}
-			rest = rest[max(len(r), 1):]
+			rest = rest[step:]
 		}
 	}
 }
@@ -153,7 +164,7 @@ func newest(list []Record, room int) (kept []Record, size int) {
 // Union merges what Read has given on several nodes into one user's entries, the oldest first.
 func Union(copies ...[]byte) []Record {
 	var list []Record
-	for _, b := range copies {
+	for _, b := range slices.CompactFunc(slices.Clone(copies), bytes.Equal) {
 		list = slices.AppendSeq(list, records(b))
 	}
 	list, _ = newest(ordered(list), maxUserBytes)
