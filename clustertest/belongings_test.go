@@ -119,6 +119,7 @@ func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error)
 	errs := []error{get("/v1/me/blocks", b.person(0)), get(b.policyPath(), b.app())}
 	if policy, ok := all[b.policyPath()].(map[string]any); ok {
 		delete(policy, "lastSeen") // the first release does not know it: there it is as if it were true
+		delete(policy, "history")
 	}
 	for i := range sayings(time.Now()) {
 		errs = append(errs, get("/v1/presence?user="+url.QueryEscape(userMRI(i)), b.person(i)))

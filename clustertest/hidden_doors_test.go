@@ -148,6 +148,11 @@ var openings = []opening{
 		return a.many("/v1.0/communications/presences?$filter="+url.QueryEscape("id in ('"+strings.Join(guids(people), "','")+"')"), nil)
 	}},
 	{"Graph's $batch", true, false, readers, batched},
+	{"GET /v1/explain", false, true, nil, func(a *asker, people []*someone) ([]*shownItem, error) { // no viewer is an administrator
+		var answer struct{ Presence *shownItem }
+		err := a.get("/v1/explain?user="+url.QueryEscape(people[0].nameFor(a.who)), nil, &answer)
+		return []*shownItem{answer.Presence}, err
+	}},
 	{namedEvents, false, false, readers, firstEvents},
 	{namedChanges, true, false, []string{"Presence.Changes.Read.All"}, newestChanges},
 }

@@ -152,7 +152,7 @@ func TestPolicyIsReadAndWritten(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	first := call(t, http.MethodGet, policyURL(n.Admin), n.App(t), "")
 	const usual = `{"version":"A00000000000000000000","org":"","federation":"open","tenants":[],"privacyMode":false,"lastSeen":true,` +
-		`"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT2S","quotas":{"endpoints":20,` +
+		`"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT2S","history":"P1D","quotas":{"endpoints":20,` +
 		`"watchesPerEndpoint":1000,"watchers":100000,"coalesceAt":10000,"devicePublishPerMinute":60,"devicePublishBurst":5,` +
 		`"userPublishPerMinute":300,"userPublishBurst":20,"tenantPublishPerUser":20,"targetsPerHour":5000,"targetsPerDay":20000}}`
 	if first.status != http.StatusOK || first.body != usual {
@@ -160,9 +160,9 @@ func TestPolicyIsReadAndWritten(t *testing.T) {
 	}
 	guest := devissuer.GuestTenant.String()
 	set := call(t, http.MethodPut, policyURL(n.URL), n.App(t), `{"federation":"allowList","tenants":["`+guest+`"],"org":"acme",
-		"idleAfter":"PT1M","changeInterval":"PT0S","quotas":{"endpoints":3}}`)
+		"idleAfter":"PT1M","changeInterval":"PT0S","history":"0","quotas":{"endpoints":3}}`)
 	for _, want := range []string{
-		`"federation":"allowList"`, guest, `"org":"acme"`, `"idleAfter":"PT1M"`, `"awayAfter":"PT10M"`, `"changeInterval":"PT0S"`,
+		`"federation":"allowList"`, guest, `"org":"acme"`, `"idleAfter":"PT1M"`, `"awayAfter":"PT10M"`, `"changeInterval":"PT0S","history":"PT0S"`,
 		`"endpoints":3,"watchesPerEndpoint":1000`,
 	} {
 		if set.status != http.StatusOK || !strings.Contains(set.body, want) {
