@@ -33,7 +33,7 @@ deploy-test: ## this machine's packages, the image, the chart and the compose fi
 	@$(STEP) deploy-test tools/deploytest
 
 .PHONY: trial
-trial: ## the steps of docs/operations.md with the deb, in a virtual machine; needs root
+trial: ## the steps of docs/operations.md with the deb, in a container with systemd; needs root
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
