@@ -46,7 +46,7 @@ func (h *handoffs) run(ctx context.Context, _ uint16, active []*cluster.Mailbox)
 		moved  int
 		failed error
 	)
-	for range handoffsAtOnce {
+	for range min(handoffsAtOnce, len(known)) {
 		wg.Go(func() {
 			defer h.sys.panics.All("the handover of users")
 			for u := range work {

@@ -148,10 +148,12 @@ func (d *interestSync) compareInterest() {
 		if !ok {
 			return
 		}
-		if shards[o.ID] == nil {
-			shards[o.ID] = &shard.Set{}
+		set := shards[o.ID]
+		if set == nil {
+			set = &shard.Set{}
+			shards[o.ID] = set
 		}
-		shards[o.ID].Add(i)
+		set.Add(i)
 	}
 	for owner, set := range shards {
 		d.askOwner(owner, set, func(differ map[uint16]sumDifference) { d.recheckLater(owner, differ, maxRechecks) })

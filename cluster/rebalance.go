@@ -98,7 +98,8 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	var left atomic.Bool
 	work := make(chan uint16)
 	var wg sync.WaitGroup
-	for range handoffWorkers {
+	pending := r.pending(t)
+	for range min(handoffWorkers, len(pending)) {
 		wg.Go(func() {
 			defer r.node.panics.All("the handover of shards")
 			for shard := range work {
@@ -117,7 +118,7 @@ func (r *rebalancer) round(ctx context.Context) bool {
 			}
 		})
 	}
-	for _, shard := range r.pending(t) {
+	for _, shard := range pending {
 		if ctx.Err() != nil || r.node.shards.generation.Load() != generation {
 			left.Store(true)
 			break
