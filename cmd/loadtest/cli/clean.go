@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"strings"
 
 	"rollcall/load/population"
 	"rollcall/load/run"
@@ -16,6 +18,7 @@ type Clean struct {
 	Seed     *uint64 `help:"As in the test."`
 	Users    int     `help:"As in the test."`
 	Scale    float64 `help:"As in the test."`
+	Erase    bool    `help:"Erase the people too, with their history, through the first --admin. Its token is read from ROLLCALL_ADMIN_TOKEN."`
 
 	Remote `embed:"" group:"The nodes, as in the test"`
 }
@@ -24,6 +27,9 @@ type Clean struct {
 func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 	if len(c.Target) == 0 {
 		return errors.New("--target is missing: name the nodes that the test ran against")
+	}
+	if c.Erase && len(c.Admin) == 0 {
+		return errors.New("--erase needs --admin: name the admin listener of a node")
 	}
 	o := &Options{Seed: c.Seed, Users: c.Users, Scale: c.Scale, Remote: c.Remote}
 	s, err := o.scenario(c.Scenario)
@@ -38,6 +44,9 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 	if err := o.reach(ctx, p); err != nil {
 		return err
 	}
+	if c.Erase {
+		return erase(ctx, out, p.config)
+	}
 	devices := make([]int32, len(p.config.People.Devices))
 	for d := range devices {
 		devices[d] = int32(d)
@@ -47,6 +56,15 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	_, err = fmt.Fprintln(out, cleaned)
+	return err
+}
+
+func erase(ctx context.Context, out io.Writer, c run.Config) error {
+	_, _ = fmt.Fprintf(out, "erasing the %d people of %s, seed %d\n", len(c.Identity.Users()), c.Scenario.Name, c.Scenario.Seed) // a remark
+	if err := run.New(c).Erase(ctx, c.Admins[0], strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN"))); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(out, "The test's people are erased.")
 	return err
 }
 

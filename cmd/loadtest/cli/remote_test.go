@@ -136,6 +136,11 @@ func TestAtAStandingNode(t *testing.T) {
 	_, err = loadtest(t, n.args("clean", file)...)
 	must(t, err)
 	n.awaitStore(t, `"lists":0,`)
+
+	n.awaitStore(t, `"users":40,`) // half of them those of the file
+	_, err = loadtest(t, n.args("clean", file, "--erase", "--admin", n.Admin)...)
+	must(t, err)
+	n.awaitStore(t, `"users":20,`)
 }
 
 func TestTwoRunsWithTheSamePeopleStop(t *testing.T) {
