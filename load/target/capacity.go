@@ -38,8 +38,8 @@ const (
 	perPairElsewhere = 12  // every part makes up all lists
 	perStoredHere    = 320 // the names of somebody who does not come
 	perUserHere      = 1 << 10
-	perHostedHere    = 5 << 10 // a virtual endpoint: the load gateway's actor, and the device
-	perHostedPair    = 110     // there
+	perHostedHere    = 8 << 10 // a virtual endpoint: the load gateway's actor, and the device
+	perHostedPair    = 160     // there
 	base             = 96 << 20
 	perSocketNode    = 28 << 10
 	perPairNode      = 320 // the registration, the lasting list, and what the endpoint has

@@ -282,7 +282,7 @@ func (n *Node) stop(hard bool) error {
 		return n.Kill()
 	}
 	_ = p.cmd.Process.Signal(sigCont) // it may be paused
-	err := n.end(syscall.SIGTERM, stopTime)
+	err := n.end(syscall.SIGTERM, drainTime)
 	if n.running(true) != nil {
 		err = errors.Join(err, n.Kill())
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -43,10 +44,17 @@ func clusterArgs(dir string, nodes int) ([]string, error) {
 	return args, err
 }
 
+// gatewayGCPercent halves the number of collections, each of which makes a load gateway with
+// gigabytes of endpoints late for seconds. target.Need counts on it.
+const gatewayGCPercent = 200
+
 // host starts the load gateway where the scenario has virtual users.
 func (o *Options) host(ctx context.Context, p *prepared) error {
 	if devices, _ := p.config.People.Hosted(); devices == 0 {
 		return nil
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gatewayGCPercent)
 	}
 	c := virtual.Config{Users: p.config.Identity.Users()}
 	if people := p.config.People; people.Part.Of > 0 { // it stores its share of those who do not come

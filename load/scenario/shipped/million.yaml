@@ -14,8 +14,9 @@ population:
   team: 8
   contacts: {median: 83, sigma: 0.6, most: 400}
   hot: {users: 5, watchers: 20_000}
-connect: {over: 10m}
-# People use their desktops. Otherwise all would fade to idle and to away at the pace of the logins, 666 changes a second.
+# Where the CPUs do not bear this pace, people wait outside and not in the queues of those who are there.
+connect: {over: 12m, in_flight: 64}
+# People use their desktops. Otherwise all would fade to idle and to away at the pace of the logins.
 activity: {kind: rate, rate: 200, pause: 3s, input_every: 4m}
 objectives:
   - lost == 0
