@@ -6,6 +6,8 @@ SHELL := /bin/bash
 
 STEP := tools/step
 FUZZTIME ?= 5s
+# One package more than there are CPUs, since many tests wait for real nodes.
+TESTFLAGS := -vet=off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
 export GOFLAGS := $(sort -trimpath $(GOFLAGS)) # what one clone has compiled, another one does not compile again
 export PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD := 1
 
@@ -38,15 +40,19 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 
 .PHONY: quick
 quick: build vet lint ## the daily round: build, vet, linter, Go tests without the race detector; three minutes, less after small changes
-	@$(STEP) test-quick go test -vet=off ./...
+	@$(STEP) test-quick go test $(TESTFLAGS) ./...
 
 .PHONY: test
 test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
-	@tools/beside "test-go" "e2e acceptance sdk monitoring"
+	@tools/beside "test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
 test-go: ## the Go tests alone; the packages that take longest begin
-	@$(STEP) test-go go test -race -vet=off -shuffle=on -timeout 20m ./persistence ./actors ./...
+	@GORACE=atexit_sleep_ms=0 $(STEP) test-go go test -race $(TESTFLAGS) -shuffle=on -timeout 20m ./persistence ./actors ./...
+
+.PHONY: test-norace
+test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
+	@$(STEP) test-norace tools/norace
 
 SEEDS ?= 20000
 FIRST ?= 1
@@ -124,13 +130,19 @@ upgrade-test: ## nodes of the first release are replaced by today's program one 
 	@$(STEP) upgrade-test tools/clustertest upgrade
 
 .PHONY: check
-check: modules fmt-check build side-by-side cluster-test-short upgrade-test ## everything that must hold before a commit; with -k it goes on after a failure
+check: modules fmt-check build check-clusters check-tests ## everything that must hold before a commit; with -k it goes on after a failure
 
-# Compilers and the race detector compute, browsers and downloads mostly wait. The cluster tests have the machine
-# for themselves: they tell a node that is down by its silence.
-.PHONY: side-by-side
-side-by-side:
-	@tools/beside "vet lint test-go" "generate-check page-check e2e acceptance sdk monitoring deploy-test demo-check bench"
+# Tests of real clusters mostly wait, and tell a node that is down by its silence. Only compilers run beside them:
+# these give way, and have no deadline.
+.PHONY: check-clusters check-tests compile-race
+check-clusters:
+	@tools/beside "vet lint compile-race" "generate-check page-check cluster-test-short upgrade-test deploy-test demo-check e2e acceptance sdk"
+
+check-tests:
+	@tools/beside "test-go" "test-norace monitoring bench"
+
+compile-race:
+	@$(STEP) compile-race go list -race -export -test -f '{{""}}' ./...
 
 .PHONY: modules
 modules: ## fetch the Go modules

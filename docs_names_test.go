@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"rollcall/norace"
 )
 
 // aboutCode are the pages whose names with a slash are all those of files and folders; elsewhere most are routes.
@@ -23,6 +25,7 @@ var (
 
 // TestNamesInDocs: a file, a folder or a symbol of the code that a page names in backticks is there.
 func TestNamesInDocs(t *testing.T) {
+	norace.Only(t)
 	root := os.DirFS(".")
 	files, err := scan(root)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"rollcall/norace"
 )
 
 var (
@@ -26,6 +28,7 @@ var named = []string{".go", ".ts", ".js", ".md", ".yml", ".proto", ""}
 
 // TestLinks: what a page links to is there, and so is each page that a file of the project names.
 func TestLinks(t *testing.T) {
+	norace.Only(t)
 	broken, pages := deadLinks(t, os.DirFS("."))
 	if pages < 10 {
 		t.Fatalf("%d pages found: the links were not checked", pages)

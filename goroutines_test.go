@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"rollcall/norace"
 )
 
 // A panic ends the process, unless the function that a goroutine begins with defers one
@@ -40,6 +42,7 @@ type start struct {
 }
 
 func TestGoroutinesOutliveAPanic(t *testing.T) {
+	norace.Only(t)
 	files, err := scan(os.DirFS("."))
 	if err != nil {
 		t.Fatal(err)

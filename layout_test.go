@@ -5,6 +5,8 @@ package rollcall_test
 import (
 	"os"
 	"testing"
+
+	"rollcall/norace"
 )
 
 // layers orders the folders; an import may only go to a lower number, never sideways.
@@ -31,6 +33,7 @@ var layers = map[string]int{
 	"limit":                0,
 	"saved":                0,
 	"shard":                0,
+	"norace":               0,
 }
 
 // unlayered holds the folders that stand outside the layers, with all that each may import.
@@ -106,6 +109,7 @@ var bannedWords = []string{"manager", "helper", "helpers", "util", "utils", "imp
 var skippedFolders = []string{"bin", "data", "internalwarm", "node_modules", "testdata", "vendor"}
 
 func TestLayout(t *testing.T) {
+	norace.Only(t)
 	files, err := scan(os.DirFS("."))
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/gateway"
 	"rollcall/load/scenario"
+	"rollcall/norace"
 )
 
 var writeSurface = flag.String("surface", "", "file to which the names that users rely on are written: done once, for each release")
@@ -21,6 +22,7 @@ var writeSurface = flag.String("surface", "", "file to which the names that user
 // those of each release: metrics, routes, fields of administration, fields of scenarios. New ones
 // may come. Flags are compared in cmd/node and cmd/loadtest, the Go SDK in client.
 func TestReleasesKeepTheirNames(t *testing.T) {
+	norace.Only(t)
 	names := slices.Concat(nodeNames(t), adminFields(), scenarioNames("", ""))
 	for _, metric := range scenario.Metrics() {
 		names = append(names, "scenario metric "+metric)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -39,6 +40,7 @@ type story struct {
 // happens, as it is, and once. ROLLCALL_SEED plays one story again, ROLLCALL_STORIES is
 // how many more there are than the fixed one.
 func TestAnyLife(t *testing.T) {
+	norace.Only(t)
 	seeds := []uint64{1}
 	if more, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES")); err == nil {
 		for range more {

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
@@ -32,6 +33,7 @@ func manyBlocks(u presence.UserID, count int) persistence.Commit {
 // is read through every node, moves, and hinders no publish. It can shrink, and
 // does not grow.
 func TestLongBlockListKeepsWorking(t *testing.T) {
+	norace.Only(t)
 	const count = 25_000
 	inNetwork(t, func(t *testing.T, n *network) {
 		u := userAt(home, "strict")

@@ -11,14 +11,18 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"
 )
 
 // A reader at any node is told every change of every user.
-func TestFeedOfFiveNodes(t *testing.T)   { readEverywhere(t, 5) }
-func TestFeedOfTwentyNodes(t *testing.T) { readEverywhere(t, 20) }
+func TestFeedOfFiveNodes(t *testing.T) { readEverywhere(t, 5) }
+func TestFeedOfTwentyNodes(t *testing.T) {
+	norace.Only(t)
+	readEverywhere(t, 20)
+}
 
 func readEverywhere(t *testing.T, nodes int) {
 	inFeedNet(t, nodes, func(n *feedNet) {
@@ -233,6 +237,7 @@ func TestFeedFromALogThatNobodyKnows(t *testing.T) {
 
 // A cluster that grows beyond three nodes and shrinks again loses no reader.
 func TestFeedOfAClusterThatGrowsAndShrinks(t *testing.T) {
+	norace.Only(t)
 	inFeedNet(t, 3, func(n *feedNet) {
 		users := usersOf(30)
 		p := n.someNodes()[0]

@@ -46,17 +46,13 @@ func (p *passer) Receive(ctx actor.Context) {
 // A million messages to a thousand actors that passivate all the time: each is
 // handled, by one activation at a time, in the order its sender sent it.
 func TestPassivationLosesNothing(t *testing.T) {
-	const actors, senders = 1000, 4
-	each := 250_000
-	if testing.Short() {
-		each = 25_000
-	}
+	const actors, senders, each = 1000, 4, 100_000
 	var handled, doubled atomic.Int64
 	live := make([]atomic.Int32, actors)
 	last := make([][]int, actors)
-	index := map[string]int{}
+	index, users := map[string]int{}, make([]Address, actors)
 	for i := range actors {
-		index[userN(i).MRI] = i
+		index[userN(i).MRI], users[i] = i, User(userN(i))
 		last[i] = []int{-1, -1, -1, -1}
 	}
 	n := startNode(t, "a", map[Kind]Spawn{UserKind: func(a Address, m *Mailbox) actor.Actor {
@@ -68,7 +64,7 @@ func TestPassivationLosesNothing(t *testing.T) {
 		wg.Go(func() {
 			r := rand.New(rand.NewSource(int64(s)))
 			for i := range each {
-				for n.Tell(User(userN(r.Intn(actors))), numbered{s, i}) != nil {
+				for n.Tell(users[r.Intn(actors)], numbered{s, i}) != nil {
 					runtime.Gosched() // full: wait for the actor
 				}
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -233,6 +234,7 @@ func TestBackupEndsWithItsReader(t *testing.T) {
 }
 
 func TestAUserWithVeryMuchIsSeveralRecords(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	u, now := user(contoso, 1), time.Now()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -165,6 +166,7 @@ func cut(share float64) func([]byte) []byte {
 }
 
 func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	image := crashedImage(t)
 	sst, mem, manifest := "badger/*.sst", "badger/*.mem", "badger/MANIFEST"

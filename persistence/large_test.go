@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -88,6 +89,7 @@ func blocks(n int) (all []presence.Element) {
 
 // All blocks of a user are more than a transaction takes.
 func TestAUserWithManyBlocks(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	const n = 25_000
 	state := presence.State{Availability: presence.Busy}
@@ -115,6 +117,7 @@ func TestAUserWithManyBlocks(t *testing.T) {
 }
 
 func TestABackupOfLargeUsersIsRestored(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	s := atNoon(t)
 	var users []Commit

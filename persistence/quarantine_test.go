@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -165,6 +166,7 @@ func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func
 
 // Whoever meets a value that cannot be read goes past it, and the store goes on.
 func TestNoReaderStumblesOverAnUnreadableValue(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
 	keys := map[string][]byte{

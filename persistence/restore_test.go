@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -113,6 +114,7 @@ func isWorded(err error) bool {
 }
 
 func TestEveryCutAndEveryFlippedBitIsNoticed(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	whole := bytes.Join([][]byte{sample(t, BackupHead{Part: 1, Of: 2}), sample(t, BackupHead{Part: 2, Of: 2})}, nil)
 	if err := readAll(whole); err != nil {

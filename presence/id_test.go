@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/norace"
 	"rollcall/shard"
 )
 
@@ -121,6 +122,7 @@ func TestShardGolden(t *testing.T) {
 // chi-squared over the shards: its mean is 4095 and its deviation 90, so the
 // bounds are five deviations wide.
 func TestShardSpread(t *testing.T) {
+	norace.Only(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for name, next := range map[string]func(i int) UserID{
 		"random work users": func(int) UserID {

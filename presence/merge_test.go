@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"rollcall/norace"
 )
 
 func joined(a, b *Record) *Record {
@@ -22,6 +24,7 @@ func same(t *rapid.T, what string, a, b *Record) {
 }
 
 func TestMergeIsCommutativeAssociativeIdempotent(t *testing.T) {
+	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, c := genRecord(t, "a"), genRecord(t, "b"), genRecord(t, "c")
 		same(t, "a+b = b+a", joined(a, b), joined(b, a))
@@ -151,6 +154,7 @@ func genMutation(t *rapid.T) Mutation {
 }
 
 func TestCopiesThatMeetInAnyOrderAreEqual(t *testing.T) {
+	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		base := genRecord(t, "base")
 		var nodes []*node

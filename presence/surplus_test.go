@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"rollcall/norace"
 )
 
 // shed is what an owner does when applications keep too much.
@@ -36,6 +38,7 @@ func (u *user) liveOf(application string) (n int) {
 // An application that thinks of a new id for each call replaces its own sessions:
 // no device's, and none of an application that has fewer.
 func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
+	norace.Only(t)
 	u := newUser(t)
 	u.must(u.client("desk", "Busy/Busy", Desktop), u.appSession("calendar", "calendar", 4*time.Hour), u.appSession("door", "d1", 4*time.Hour), u.appSession("door", "d2", 4*time.Hour))
 	for i := range 1000 {
@@ -61,6 +64,7 @@ func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
 
 // Whatever integrations leave behind in a day, the record stays small.
 func TestARecordStaysSmall(t *testing.T) {
+	norace.Only(t)
 	for name, publish := range map[string]func(u *user, id string){
 		"sessions that are left": func(u *user, id string) { u.must(u.appSession("a", id, 5*time.Minute)) },
 		"sessions that are cleared": func(u *user, id string) {
@@ -91,6 +95,7 @@ func TestARecordStaysSmall(t *testing.T) {
 
 // Copies that have met agree on what is too much, and on what they forget.
 func TestCopiesAgreeOnWhatIsTooMuch(t *testing.T) {
+	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		crowded := func(label string) *Record {
 			var r Record

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -46,6 +47,7 @@ func blocking(u presence.UserID, people int) persistence.Commit {
 // The largest users reach the other nodes as any do: all at once, in one commit
 // that is larger than a message, and by the pages that fill a new node.
 func TestLargestUsersAreCopied(t *testing.T) {
+	norace.Only(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
 		n.start(2, newDisk(2), Config{Ack: 2})
@@ -80,6 +82,7 @@ func TestLargestUsersAreCopied(t *testing.T) {
 // A commit whose first part a node has not stored does not count as stored there,
 // though it has taken the rest.
 func TestPartOfACommitThatIsRefused(t *testing.T) {
+	norace.Only(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
 		picky := &refusingDisk{Disk: newDisk(2)}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"rollcall/norace"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"
@@ -49,6 +50,7 @@ func TestTableIsAFunctionOfTheSetOfMembers(t *testing.T) {
 }
 
 func TestEveryTableHolds(t *testing.T) {
+	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable(1, rapid.SliceOfN(anyMember(rapid.String()), 1, 100).Draw(t, "members"))
 		owning, zones := 0, map[string]bool{}
@@ -84,6 +86,7 @@ func TestEveryTableHolds(t *testing.T) {
 // A process that starts again, elsewhere and in other roles, gets back what it
 // had: who owns what depends on the IDs of those who own.
 func TestOwnershipOutlastsTheProcess(t *testing.T) {
+	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		m := NewTable(1, rapid.SliceOfN(anyMember(rapid.String()), 1, 20).Draw(t, "members")).Members
 		again := slices.Clone(m)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"rollcall/norace"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"
@@ -75,6 +76,7 @@ func checkBalance(t rapid.TB, table *Table, n int) {
 }
 
 func TestNobodyOwnsFarMoreThanTheAverage(t *testing.T) {
+	norace.Only(t)
 	for kind, name := range names {
 		t.Run(kind, func(t *testing.T) {
 			for n := 1; n <= 100; n++ {
@@ -107,6 +109,7 @@ func leave(full *Table, who int) float64 {
 // it where the bound is reached often, that is from 75 members on:
 // docs/adr/0004 has how often.
 func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
+	norace.Only(t)
 	const mean, single = 1.2, 1.4
 	for kind, name := range names {
 		t.Run(kind, func(t *testing.T) {
@@ -135,6 +138,7 @@ func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
 // Copies are where the next owner looks for them, unless it is in the owner's
 // zone.
 func TestNextOwnerHoldsTheShard(t *testing.T) {
+	norace.Only(t)
 	for _, n := range []int{4, 10, 40, 100} {
 		full := NewTable(1, list(n, 1, names["hosts"]))
 		moved, missing := 0, 0

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"rollcall/messages"
+	"rollcall/norace"
 )
 
 // sent is what plans have sent, by the names of a surface.
@@ -52,6 +53,7 @@ func init() {
 // TestEverythingIsSent: each route, field, frame and source that the gateway's
 // source has is in the plans. A new one needs a value in this package.
 func TestEverythingIsSent(t *testing.T) {
+	norace.Only(t)
 	s := readSurface(t)
 	for name, table := range map[string]map[string]string{
 		"route": s.routes, "field": s.fields, "frame": s.frames, "source": s.sources, "path": s.graph,
@@ -221,6 +223,7 @@ func fieldsOf(m protoreflect.MessageDescriptor) map[string]string {
 
 // TestAPlanFollowsFromItsSeed: else no failure could be played again.
 func TestAPlanFollowsFromItsSeed(t *testing.T) {
+	norace.Only(t)
 	text := func(seed uint64) string { return string(encode(Make(seed, []string{Kill, Restart}))) }
 	first := text(7)
 	if text(7) != first {

@@ -3,9 +3,12 @@ package front
 import (
 	"testing"
 	"time"
+
+	"rollcall/norace"
 )
 
 func TestTableIsBounded(t *testing.T) {
+	norace.Only(t)
 	var tb table[int, int]
 	tb.init()
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)

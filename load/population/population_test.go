@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"rollcall/norace"
 )
 
 var office = Config{
@@ -20,6 +22,7 @@ var office = Config{
 }
 
 func TestSameSeedSamePeople(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	print := func(seed uint64) string {
 		p := Generate(office, seed)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/load/population"
+	"rollcall/norace"
 )
 
 // played reads a scenario of 1,000 people in teams of 5.
@@ -25,6 +26,7 @@ func about(got, want int) bool { return math.Abs(float64(got-want)) <= 0.12*floa
 
 // A second of the load is an hour, from Friday 00:00 on.
 func TestWhoIsAtWork(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	s, p, events := played(t, `duration: 48s
 activity:
@@ -64,6 +66,7 @@ activity:
 
 // A second of the load is a minute.
 func TestMeetingsAndCalls(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	const day = "duration: 240s\nactivity: {kind: day, start: '09:00', shifts: [{start: '07:30', end: '17:00', "
 	_, _, events := played(t, day+"meetings: 0.5}]}")

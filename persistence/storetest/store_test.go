@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.uber.org/goleak"
 
+	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -85,6 +86,7 @@ var _, _ disk = (*Store)(nil), (*persistence.Store)(nil)
 
 // Whatever is done to both, a store in memory and one on a disk say the same.
 func TestTwinOfTheStoreOnDisk(t *testing.T) {
+	norace.Only(t)
 	real, err := persistence.Open(persistence.Config{Dir: t.TempDir(), Ballast: -1, NoSync: true, Now: atNoon})
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,10 @@
 package protocol
 
-import "testing"
+import (
+	"testing"
+
+	"rollcall/norace"
+)
 
 // Each seeded bug must be found within so many seeds.
 var seededBugs = map[string]struct {
@@ -17,6 +21,7 @@ var seededBugs = map[string]struct {
 }
 
 func TestPlantedMistakesAreFound(t *testing.T) {
+	norace.Only(t)
 	for name, c := range seededBugs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

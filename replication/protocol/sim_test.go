@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"rollcall/norace"
 )
 
 func TestMain(m *testing.M) {
@@ -24,6 +26,7 @@ func number(name string, otherwise uint64) uint64 {
 // TestAnyHistory plays many seeds: ROLLCALL_SIM_SEEDS is how many,
 // ROLLCALL_SIM_FIRST the first; ROLLCALL_SIM_SEED plays a single one.
 func TestAnyHistory(t *testing.T) {
+	norace.Only(t)
 	if seed := number("ROLLCALL_SIM_SEED", 0); seed != 0 {
 		report(t, seed, seededBug{})
 		return
@@ -60,10 +63,6 @@ func report(t *testing.T, seed uint64, p seededBug) {
 		return
 	}
 	story := w.story[max(0, len(w.story)-storyLines):]
-	race := ""
-	if raceOn {
-		race = "-race "
-	}
-	t.Errorf("%s\n%s\nplay it again: ROLLCALL_SIM_SEED=%d go test %s-run TestAnyHistory -v ./replication/protocol",
-		w.failure, strings.Join(story, "\n"), seed, race)
+	t.Errorf("%s\n%s\nplay it again: ROLLCALL_SIM_SEED=%d go test -run TestAnyHistory -v ./replication/protocol",
+		w.failure, strings.Join(story, "\n"), seed)
 }

@@ -18,12 +18,7 @@ const (
 )
 
 // chaos is the virtual time of faults, publishes and registrations.
-func chaos() time.Duration {
-	if raceOn {
-		return 9 * time.Second
-	}
-	return 16 * time.Second
-}
+const chaos = 16 * time.Second
 
 // seededBug is a mistake that is to be found.
 type seededBug struct {
@@ -164,13 +159,13 @@ func play(seed uint64, p seededBug, telling bool) *world {
 	w.after(0, w.nextOp)
 	w.after(w.gap(), w.nextFault)
 	w.after(0, w.lookForRest)
-	w.until(chaos())
+	w.until(chaos)
 	w.settleDown()
 	w.after(repair, w.checkRepaired)
 	begin := w.messages
-	w.until(chaos() + quiet - window)
+	w.until(chaos + quiet - window)
 	late, ticks := w.messages, w.ticks
-	w.until(chaos() + quiet)
+	w.until(chaos + quiet)
 	if w.failure == "" {
 		w.checkRest(late-begin, w.messages-late, w.ticks-ticks)
 	}
