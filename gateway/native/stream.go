@@ -45,8 +45,7 @@ type stream struct {
 	refused  sync.Map     // id of a publish under way to what was left out of it
 }
 
-// serveStream makes the request a socket and lets net/http go: the socket's
-// reader is all that is left of it.
+// serveStream makes the request a socket and lets net/http go.
 func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	slot, ok := a.admit(w, r)
 	if !ok {
@@ -62,7 +61,8 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
 	a.register(s, r)
-	go s.serve()
+	s.meter.Open()
+	ws.Start(s.onMessage, s.onEnd)
 }
 
 func codecOf(subprotocol string, names *userNames) codec {
@@ -72,11 +72,9 @@ func codecOf(subprotocol string, names *userNames) codec {
 	return jsonCodec{names}
 }
 
-// serve is the connection's goroutine.
-func (s *stream) serve() {
+func (s *stream) onEnd(why error) {
 	defer s.api.leave(s)
 	defer s.slot.Release()
-	s.meter.Open()
 	defer s.meter.Close()
 	defer s.api.front.Panics.One("a connection")
 	defer func() {
@@ -85,7 +83,7 @@ func (s *stream) serve() {
 			s.link.Closed()
 		}
 	}()
-	s.api.closes.count(s.ws.Serve(s.onMessage))
+	s.api.closes.count(why)
 }
 
 // received holds frames for reuse: nothing keeps one after it was handled.

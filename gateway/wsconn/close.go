@@ -124,7 +124,7 @@ func closeBody(e *CloseError) []byte {
 func (c *Conn) Close(code uint16, reason string) {
 	c.beginClose(&CloseError{Code: code, Reason: reason})
 	if c.claim() {
-		go c.run(func(Op, []byte) error { return nil })
+		go c.run()
 	}
 }
 

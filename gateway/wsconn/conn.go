@@ -17,22 +17,24 @@ import (
 // none of them but Serve waits for the peer.
 type Conn struct {
 	socket
+	polled
 	heard       atomic.Int64 // monotonic instant of the last whole frame
 	dec         decoder
 	cfg         *Config
 	onMessage   func(op Op, payload []byte) error
+	onEnd       func(error) // may be nil
+	early       []byte      // came with the handshake
 	subprotocol string
 	why         *CloseError // set once, under mu
 	served      bool        // under mu
 	ponged      bool        // touched by consume only
+	stopped     bool        // take has answered false
 	readErr     error       // of the turn that ended the reading
 }
 
 // Serve reads until the connection ends, calls onMessage for every whole
 // message, one at a time and in order, and answers pings and the close
-// handshake by itself. It waits in the caller's goroutine: call it in a fresh
-// one and let the HTTP handler return, so that net/http's goroutine and
-// buffers are released. It returns a *CloseError, never nil, after the last
+// handshake by itself. It returns a *CloseError, never nil, after the last
 // callback, when the socket is closed and the drain goroutine has ended. A
 // second call only waits for the end. The callback must not wait for Done.
 //
@@ -42,11 +44,30 @@ type Conn struct {
 // with 1011. After Close no more messages are handed over.
 func (c *Conn) Serve(onMessage func(op Op, payload []byte) error) error {
 	if c.claim() {
-		c.run(onMessage)
-	} else {
-		<-c.Done()
+		c.begin(onMessage, nil)
 	}
+	<-c.Done()
 	return c.why
+}
+
+// Start is Serve without a goroutine that waits. onEnd gets what Serve returns, and must not panic.
+func (c *Conn) Start(onMessage func(op Op, payload []byte) error, onEnd func(error)) {
+	if c.claim() {
+		c.begin(onMessage, onEnd)
+		return
+	}
+	go func() { // it was closed before
+		defer c.caught()
+		<-c.Done()
+		onEnd(c.why)
+	}()
+}
+
+func (c *Conn) begin(onMessage func(op Op, payload []byte) error, onEnd func(error)) {
+	c.onMessage, c.onEnd = onMessage, onEnd
+	if !c.cfg.pollers.add(c) {
+		go c.run()
+	}
 }
 
 // Closing reports whether either side has begun to end the connection.
@@ -61,24 +82,45 @@ func (c *Conn) claim() bool {
 	return first
 }
 
-func (c *Conn) run(onMessage func(op Op, payload []byte) error) {
-	defer c.end()
+// run is the goroutine of a connection that is ending, or that the poller cannot wait for.
+func (c *Conn) run() {
+	defer func() {
+		c.end()
+		if c.onEnd != nil {
+			c.onEnd(c.why)
+		}
+	}()
 	defer c.caught()
-	c.cfg.workers.join()
-	defer c.cfg.workers.leave()
-	c.onMessage = onMessage
-	var err error
-	if len(c.dec.tail) == 0 || c.take(nil) { // frames that came with the handshake
-		err = c.receive()
+	defer func() { // also after runtime.Goexit
+		if c.stopped {
+			c.linger()
+		}
+	}()
+	c.cfg.pollers.remove(c)
+	if c.readErr == nil && !c.stopped && c.takeEarly() {
+		c.readErr = c.read(c.take)
 	}
-	if err == nil {
-		c.linger()
-	}
-	c.settle(err)
+	c.settle(c.readErr)
 }
 
-// take is consume on a goroutine of the worker pool.
-func (c *Conn) take(chunk []byte) bool { return c.cfg.workers.process(task{c: c, chunk: chunk}) }
+func (c *Conn) takeEarly() bool {
+	early := c.early
+	c.early = nil
+	return early == nil || c.take(early)
+}
+
+var errGoexit = errors.New("wsconn: callback ended its goroutine")
+
+// take is consume, and the boundary at which a panic ends: of the callback, or over what the peer has sent.
+func (c *Conn) take(chunk []byte) (more bool) {
+	defer func() {
+		if c.stopped = !more; c.stopped { // every other reason has been given by now
+			c.beginClose(closing(errGoexit))
+		}
+	}()
+	defer c.caught()
+	return c.consume(chunk)
+}
 
 // consume feeds the decoder and answers false when there is nothing more to
 // read.

@@ -8,8 +8,7 @@
 // connections, and starts no timer: pings and idle limits belong to whoever
 // holds the connections.
 //
-//	             Serve: the one goroutine of an idle connection
-//	peer ──────▶ parked, no buffer ─▶ decoder ─▶ onMessage(op, payload)
+//	peer ──────▶ poller ─▶ worker  ─▶ decoder ─▶ onMessage(op, payload)
 //	                                     │ pong, close echo
 //	                                     ▼
 //	any goroutine ── Queue ───────▶ outbox (pooled, none while empty)
@@ -22,8 +21,8 @@
 // the connection ends is lost, and the layer above must be able to send it
 // again. Queue, Flush, Send, Ping and Close never wait for the peer.
 //
-// Memory: on Linux a plain connection waits for its peer without a read
-// buffer, in a goroutine that keeps its first 2 KiB of stack because callbacks
-// run on a few goroutines shared by all connections of a Config. Where the descriptor cannot be polled (TLS, other systems) reads
-// block with a small buffer and every flush goes through the drain goroutine.
+// Memory: on Linux a plain connection waits for its peer without a buffer and
+// without a goroutine, until it begins to end. Where the descriptor cannot be
+// polled (TLS, other systems) a goroutine blocks with a small buffer and every
+// flush goes through the drain goroutine.
 package wsconn

@@ -25,67 +25,58 @@ func pollable(nc net.Conn) syscall.RawConn {
 	return rc
 }
 
-// attempt is one non-blocking write. It is pooled together with its bound
-// method, so that a flush allocates nothing.
+// attempt is one non-blocking read or write. It is pooled together with its bound
+// method, so that it allocates nothing.
 type attempt struct {
-	b   []byte
-	n   int
-	err error
-	try func(fd uintptr)
+	call func(fd uintptr, b []byte) (int, error)
+	b    []byte
+	n    int
+	err  error
+	try  func(fd uintptr)
 }
 
 var attempts = sync.Pool{New: func() any {
 	a := new(attempt)
-	a.try = a.write
+	a.try = a.run
 	return a
 }}
 
-func (a *attempt) write(fd uintptr) {
-	a.n, a.err = sysWrite(fd, a.b)
+func (a *attempt) run(fd uintptr) {
+	a.n, a.err = a.call(fd, a.b)
 	for errors.Is(a.err, unix.EINTR) {
-		a.n, a.err = sysWrite(fd, a.b)
+		a.n, a.err = a.call(fd, a.b)
 	}
-	if errors.Is(a.err, unix.EAGAIN) {
-		a.err = nil
+}
+
+func tryNow(rc syscall.RawConn, call func(uintptr, []byte) (int, error), b []byte) (int, error) {
+	a := attempts.Get().(*attempt)
+	defer attempts.Put(a)
+	a.call, a.b, a.n, a.err = call, b, 0, nil
+	err := rc.Control(a.try) // keeps the descriptor open, and leaves Go's poller alone
+	if err == nil {
+		err = a.err
 	}
-	a.n = max(a.n, 0)
+	a.b = nil
+	return max(a.n, 0), err
 }
 
 // writeNow writes what the kernel takes without waiting and returns how much
 // that was. A full socket is not an error.
 func writeNow(rc syscall.RawConn, b []byte) (int, error) {
-	a := attempts.Get().(*attempt)
-	defer attempts.Put(a)
-	a.b, a.n, a.err = b, 0, nil
-	err := rc.Control(a.try) // keeps the descriptor open, and leaves the poller alone
-	if err == nil {
-		err = a.err
+	n, err := tryNow(rc, sysWrite, b)
+	if errors.Is(err, unix.EAGAIN) {
+		return 0, nil
 	}
-	a.b = nil
-	return a.n, err
+	return n, err
 }
 
-// receive takes in the peer's bytes until they end, the connection closes, or
-// the time set by endWithin is over. While there is nothing to read the
-// goroutine is parked and no buffer is held; a goroutine of the worker pool does the
-// reading, since already taking a buffer needs more stack than a parked reader
-// should keep.
-func (c *Conn) receive() error {
-	if c.rc == nil {
-		return c.readBlocking(c.take)
+// readNow reads what is there. An empty socket is not an error.
+func readNow(rc syscall.RawConn, b []byte) (int, error) {
+	n, err := tryNow(rc, sysRead, b)
+	if errors.Is(err, unix.EAGAIN) {
+		return 0, nil
 	}
-	err := c.rc.Read(func(fd uintptr) bool {
-		return !c.cfg.workers.process(task{c: c, ready: true, fd: fd})
-	})
-	if c.readErr != nil {
-		return c.readErr
-	}
-	return err
-}
-
-func (c *Conn) readReady(fd uintptr) (done bool) {
-	done, c.readErr = c.socket.readReady(fd, c.consume)
-	return done
+	return n, readError(n, err)
 }
 
 // read passes the peer's bytes to on, in the caller's goroutine, until on

@@ -13,9 +13,15 @@ func pollable(net.Conn) syscall.RawConn { return nil }
 // writeNow takes nothing, so that every flush goes through the drain goroutine.
 func writeNow(syscall.RawConn, []byte) (int, error) { return 0, nil }
 
-func (c *Conn) receive() error { return c.readBlocking(c.take) }
+// Each connection waits by itself.
+type (
+	pollers struct{}
+	polled  struct{}
+)
 
-func (c *Conn) readReady(uintptr) (done bool) { return true }
+func (*pollers) add(*Conn) bool { return false }
+
+func (*pollers) remove(*Conn) {}
 
 func (s *socket) read(on func(chunk []byte) bool) error { return s.readBlocking(on) }
 

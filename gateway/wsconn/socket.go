@@ -23,14 +23,15 @@ type socket struct {
 	endBy        atomic.Int64 // monotonic instant at which reading must stop; 0: none
 	sealed       atomic.Bool  // nothing may be queued any more
 
-	mu      sync.Mutex
-	ended   bool    // the socket is being closed: no more writes
-	over    bool    // nothing of the connection is left
-	inDrain int     // bytes that are with the drain goroutine
-	out     *[]byte // queued bytes; nil when there are none
-	failed  error   // the write error after which nothing can be sent
-	done    chan struct{}
-	drained chan struct{} // closed by the drain goroutine; nil when there is none
+	mu       sync.Mutex
+	ended    bool    // the socket is being closed: no more writes
+	over     bool    // nothing of the connection is left
+	inDrain  int     // bytes that are with the drain goroutine
+	out      *[]byte // queued bytes; nil when there are none
+	failed   error   // the write error after which nothing can be sent
+	onEnding func()  // called by endWithin; may be nil
+	done     chan struct{}
+	drained  chan struct{} // closed by the drain goroutine; nil when there is none
 }
 
 // sendBuffer is asked of the kernel for each connection. Left to itself the
@@ -214,6 +215,9 @@ func (s *socket) armWrite() {
 // endWithin bounds reading and writing from now on. The caller holds mu.
 func (s *socket) endWithin(d time.Duration) {
 	s.endBy.Store(monotonic() + int64(d))
+	if s.onEnding != nil {
+		s.onEnding()
+	}
 	at := time.Now().Add(d)
 	_ = s.nc.SetReadDeadline(at) // fails only on a closed socket, which needs none
 	if s.drained != nil {

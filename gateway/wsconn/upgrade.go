@@ -34,7 +34,7 @@ type Config struct {
 
 	answerWait time.Duration // shortened by tests; 0: defaultCloseWait
 	panics     atomic.Uint64
-	workers    workerPool
+	pollers    pollers
 }
 
 // Panics counts the connections that were closed for a panic.
@@ -68,7 +68,7 @@ func (e *HandshakeError) Error() string {
 // WebSocket request, or not version 13), with a text that says what is wrong.
 // Extensions, compression among them, are never agreed.
 //
-// The caller must call Serve or Close on the result.
+// The caller must call Start, Serve or Close on the result.
 func (c *Config) Upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error) {
 	subprotocol, refused := c.check(r)
 	if refused != nil {
@@ -90,7 +90,7 @@ func (c *Config) Upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error) 
 	conn.open(nc, c)
 	conn.dec.maxMessage, conn.dec.maxFragments = int32(min(c.maxMessage(), math.MaxInt32)), int32(min(c.maxFragments(), math.MaxInt32))
 	if early, _ := rw.Reader.Peek(rw.Reader.Buffered()); len(early) > 0 { // Peek of what is buffered cannot fail
-		conn.dec.tail = append([]byte(nil), early...)
+		conn.early = append([]byte(nil), early...)
 	}
 	conn.heard.Store(monotonic())
 	return conn, nil

@@ -1,6 +1,7 @@
 package wsconn
 
 import (
+	"bytes"
 	"sync"
 	"testing"
 )
@@ -37,18 +38,53 @@ func TestBlockedCallbacksHoldUpNobody(t *testing.T) {
 		p.wantClose(1000)
 		wantCode(t, within(t, s.ended, "Serve to return"), 1000, true)
 	}
-	cfg.workers.mu.Lock()
-	if n := len(cfg.workers.idle); n == 0 || n > maxIdleWorkers || cfg.workers.serving != 1 {
-		t.Errorf("%d idle goroutines for %d connections, want 1 to %d for 1", n, cfg.workers.serving, maxIdleWorkers)
+	workers := &c.poller.workers
+	workers.mu.Lock()
+	if workers.idle > maxIdleWorkers {
+		t.Errorf("%d idle goroutines, want %d at most", workers.idle, maxIdleWorkers)
 	}
-	cfg.workers.mu.Unlock()
+	workers.mu.Unlock()
 	free.send(closeFrame(1000, ""))
 	free.wantClose(1000)
 	<-c.Done()
-	cfg.workers.mu.Lock()
-	defer cfg.workers.mu.Unlock()
-	if len(cfg.workers.idle) != 0 || cfg.workers.serving != 0 {
-		t.Errorf("%d idle goroutines for %d connections after the last one", len(cfg.workers.idle), cfg.workers.serving)
+	if cfg.pollers.current != nil {
+		t.Error("the poller outlives the last connection")
+	}
+}
+
+// Input that fills the buffer, or comes during a turn, raises no later event.
+func TestInputDuringATurnIsRead(t *testing.T) {
+	entered, release := make(chan struct{}), make(chan struct{})
+	p, _ := dial(t, serve(t, &Config{}, func(c *Conn, op Op, m []byte) error {
+		if string(m) == "block" {
+			close(entered)
+			<-release
+		}
+		return c.Send(op, m)
+	}))
+	p.send(masked(0x81, "block"))
+	within(t, entered, "the callback")
+	const n = 3 * readSize / 16
+	p.send(bytes.Repeat(masked(0x81, "0123456789"), n))
+	close(release)
+	p.want(0x81, "block")
+	for range n {
+		p.want(0x81, "0123456789")
+	}
+}
+
+func TestStartTellsOfTheEnd(t *testing.T) {
+	for _, closedBefore := range []bool{false, true} {
+		p, c := dial(t, unserved(t, &Config{}))
+		ended := make(chan error, 1)
+		if closedBefore {
+			c.Close(4000, "")
+		}
+		c.Start(func(Op, []byte) error { return nil }, func(err error) { ended <- err })
+		c.Close(4000, "")
+		p.send(closeFrame(4000, ""))
+		p.wantClose(4000)
+		wantCode(t, within(t, ended, "the end"), 4000, false)
 	}
 }
 
