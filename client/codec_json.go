@@ -25,6 +25,7 @@ type jsonOut struct {
 	Device   string `json:"device,omitempty"`
 	Session  string `json:"session,omitempty"`
 	Ack      uint64 `json:"ack,omitempty"`
+	LazyAcks bool   `json:"lazyAcks,omitempty"`
 	Seq      uint64 `json:"seq,omitempty"`
 	Active   *bool  `json:"active,omitempty"`
 	Asleep   bool   `json:"asleep,omitempty"`
@@ -67,6 +68,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 	case *messages.ClientFrame_Hello:
 		o.Type, o.Token, o.Endpoint = "hello", x.Hello.Token, x.Hello.Endpoint
 		o.Device, o.Session, o.Ack = x.Hello.Device, x.Hello.Session, x.Hello.Ack
+		o.LazyAcks = x.Hello.LazyAcks
 	case *messages.ClientFrame_Publish:
 		o.Type, o.jsonSource = "publish", sourceJSON(x.Publish)
 	case *messages.ClientFrame_Watch:
@@ -124,6 +126,7 @@ type jsonIn struct {
 	UserName     string              `json:"userName"`
 	PingMs       int64               `json:"pingMs"`
 	MaxMessage   uint32              `json:"maxMessage"`
+	LazyAcks     bool                `json:"lazyAcks"`
 	Version      string              `json:"version"`
 	Refused      []string            `json:"refused"`
 	Code         string              `json:"code"`
@@ -146,7 +149,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 	case "welcome":
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Endpoint: in.Endpoint, Session: in.Session, Url: in.URL, Resumed: in.Resumed,
-			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage,
+			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage, LazyAcks: in.LazyAcks,
 		}}
 	case "batch":
 		batch := &messages.Batch{Seq: in.Seq}

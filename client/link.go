@@ -98,7 +98,7 @@ func (l *link) hello() *messages.ClientFrame {
 	c := l.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := &messages.Hello{Token: l.token, Endpoint: c.cfg.Endpoint, Device: c.cfg.Device.String()}
+	h := &messages.Hello{Token: l.token, Endpoint: c.cfg.Endpoint, Device: c.cfg.Device.String(), LazyAcks: true}
 	if c.session.id != "" {
 		h.Session, h.Ack = c.session.id, c.session.receiver.Last()
 	}
@@ -120,6 +120,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	defer c.mu.Unlock()
 	c.settleHome(w.Url)
 	s := &c.session
+	s.receiver.SetLazy(w.LazyAcks)
 	if w.Resumed {
 		s.receiver.Ack() // the hello has said it
 	} else {
@@ -260,7 +261,7 @@ func (l *link) onError(id uint64, e *Error, now time.Time) {
 // acknowledged; c.mu is held.
 func (c *Client) receive(b *messages.Batch, now time.Time) {
 	r := &c.session.receiver
-	if !r.Batch(b.Seq, now) {
+	if !r.SizedBatch(b.Seq, b.SizeVT(), now) {
 		return
 	}
 	for _, it := range b.Items {

@@ -30,7 +30,7 @@ func (r *Receiver) SetLazy(agreed bool) {
 
 // SizedBatch is Batch for a receiver that may be lazy; size is that of the batch's frame.
 func (r *Receiver) SizedBatch(seq uint64, size int, now time.Time) bool {
-	if r.owedBytes += size; r.window == LazyWindow && r.owedBytes >= LazyAckBytes {
+	if r.owedBytes += int32(min(size, LazyAckBytes)); r.window == LazyWindow && r.owedBytes >= LazyAckBytes {
 		r.owe(now)
 	}
 	return r.Batch(seq, now)

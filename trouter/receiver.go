@@ -18,8 +18,8 @@ type Receiver struct {
 	versions  map[string]uint64
 	seq       uint64 // every batch up to here has arrived
 	ahead     uint64 // bit i: batch seq+1+i has arrived; bit 0 is never set
-	owed      int    // batches that arrived since the last Ack
-	owedBytes int
+	owed      int32  // batches that arrived since the last Ack
+	owedBytes int32
 	due       time.Time
 	window    int
 }
@@ -48,7 +48,7 @@ func (r *Receiver) Batch(seq uint64, now time.Time) bool {
 		r.ahead >>= n
 	}
 	r.owed++
-	if r.owed >= r.prompt() {
+	if int(r.owed) >= r.prompt() {
 		r.owe(now)
 	} else {
 		r.owe(now.Add(r.delay()))
