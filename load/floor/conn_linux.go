@@ -148,7 +148,7 @@ func (s *server) hello(c *conn, h *messages.Hello) bool {
 		return false
 	}
 	c.user = s.named(name.MRI)
-	s.answer(c, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{Session: h.Endpoint}}})
+	s.answer(c, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{Session: h.Endpoint, LazyAcks: h.LazyAcks}}})
 	return true
 }
 

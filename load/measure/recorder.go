@@ -15,22 +15,25 @@ type Latency uint8
 
 // The histograms.
 const (
-	Acked     Latency = iota // from due to the node's answer
-	Received                 // from due to each watcher's socket
-	Ready                    // from when a device should connect until it knows all it watches
-	Resumed                  // from when a lost device tries again until it is back
-	Staleness                // how far behind a watcher was, of pairs looked at once a second
-	Lag                      // how late the load tester itself was with an event
-	Timer                    // how late a timer of the load tester was that waits for nothing else
+	Acked      Latency = iota // from due to the node's answer
+	Received                  // from due to each watcher's socket
+	Ready                     // from when a device should connect until it knows all it watches
+	Resumed                   // from when a lost device tries again until it is back
+	Staleness                 // how far behind a watcher was, of pairs looked at once a second
+	Lag                       // how late the load tester itself was with an event
+	Timer                     // how late a timer of the load tester was that waits for nothing else
+	Bystanders                // Received without the changes of hot users, where there are some
 	latencies
 )
 
 func (l Latency) String() string {
-	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer"}[l]
+	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders"}[l]
 }
 
 // All are the histograms in order.
-func All() []Latency { return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer} }
+func All() []Latency {
+	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders}
+}
 
 // Counter names a count; its string is what objectives call it.
 type Counter uint8

@@ -19,6 +19,7 @@ type plot struct {
 	to    float64
 
 	faults []Fault
+	labels []string // of 0, 1, 2 and so on, instead of times
 }
 
 // curve is a line of a plot; a NaN is a gap.
@@ -98,7 +99,7 @@ func (p *plot) svg() template.HTML {
 	}
 	p.axis(&b)
 	p.bands(&b)
-	if p.from < 0 {
+	if p.from < 0 && p.labels == nil {
 		fmt.Fprintf(&b, `<line class="zero" x1="%.1f" x2="%.1f" y1="%.0f" y2="%.0f"/>`, p.x(0), p.x(0), top, high-below)
 	}
 	at := wide - right
@@ -116,6 +117,12 @@ func (p *plot) svg() template.HTML {
 
 // axis writes the times.
 func (p *plot) axis(b *strings.Builder) {
+	for i, label := range p.labels {
+		fmt.Fprintf(b, `<text class="mark" x="%.1f" y="%.0f" text-anchor="middle">%s</text>`, p.x(float64(i)), high-8, escape(label))
+	}
+	if p.labels != nil {
+		return
+	}
 	unit, name := 1.0, "s"
 	switch length := p.to - p.from; {
 	case length > 4*3600:

@@ -157,7 +157,7 @@ func (s *eventTransport) onEvent(e socket.Event, now time.Time) error {
 		s.url = x.URL
 		c.onWelcome(x.Session, x.Resumed, x.Watching, now)
 	case "batch":
-		if c.onBatch(x.Seq, now) {
+		if c.onBatch(x.Seq, 0, now) {
 			for _, it := range x.Items {
 				version, err := presence.ParseVersion(it.Version)
 				if err != nil {

@@ -2,6 +2,7 @@ package run
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"rollcall/load/measure"
@@ -192,10 +193,11 @@ func (c *client) sendNext(next *measure.Publish) {
 }
 
 // onBatch notes a batch. False: it came again, and only wants its acknowledgement.
-func (c *client) onBatch(seq uint64, now time.Time) (fresh bool) {
+// Only sockets acknowledge lazily, and need its size.
+func (c *client) onBatch(seq uint64, size int, now time.Time) (fresh bool) {
 	r := c.run.recorder
 	r.Add(measure.Batches, 1)
-	if fresh = c.rx.Batch(seq, now); !fresh {
+	if fresh = c.rx.SizedBatch(seq, size, now); !fresh {
 		r.Add(measure.Resent, 1)
 	}
 	return fresh
@@ -291,6 +293,9 @@ func (c *client) recordDelivery(user int32, had, version uint64, availability []
 		r.recorder.Add(measure.Other, 1)
 	default:
 		r.recorder.Record(measure.Received, c.index, now.Sub(s.Due))
+		if hot := r.cfg.People.Hot; len(hot) > 0 && !slices.Contains(hot, user) {
+			r.recorder.Record(measure.Bystanders, c.index, now.Sub(s.Due))
+		}
 	}
 }
 

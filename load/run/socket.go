@@ -31,7 +31,7 @@ func (w *socketTransport) send(f *messages.ClientFrame) {
 
 func (w *socketTransport) hello(token string) {
 	c := w.client
-	hello := &messages.Hello{Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String()}
+	hello := &messages.Hello{Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String(), LazyAcks: c.slow == prompt}
 	if c.session != "" {
 		hello.Session, hello.Ack = c.session, c.rx.Last()
 	}
@@ -135,6 +135,7 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 	}
 	switch x := f.Frame.(type) {
 	case *messages.ServerFrame_Welcome:
+		c.rx.SetLazy(x.Welcome.LazyAcks)
 		c.onWelcome(x.Welcome.Session, x.Welcome.Resumed, int(x.Welcome.Watching), now)
 	case *messages.ServerFrame_Done:
 		c.onDone(f.Id, len(x.Done.Refused), x.Done.Version, now)
@@ -148,7 +149,7 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 
 func (w *socketTransport) batch(b socket.Batch, now time.Time) error {
 	c := w.client
-	if c.onBatch(b.Seq, now) {
+	if c.onBatch(b.Seq, len(b.Items), now) {
 		err := b.Each(func(it socket.Item) { c.onItem(c.run.userByName(it.User), it.Version, it.Availability, now) })
 		if err != nil {
 			return err

@@ -151,7 +151,7 @@ func (h *virtualTransport) SendBatch(seq uint64, updates []*actors.Update) {
 		return
 	}
 	now := time.Now()
-	if c.onBatch(seq, now) {
+	if c.onBatch(seq, 0, now) {
 		for _, u := range updates {
 			c.onItem(c.run.userByMRI(u.Publisher.MRI), uint64(u.Version), []byte(u.State.Availability.String()), now)
 		}

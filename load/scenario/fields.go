@@ -104,7 +104,7 @@ func (p *parser) activity(a *population.Activity) fields {
 		"in_flight":   p.integer(&a.InFlight, 1, 100_000),
 		"until":       p.choice(&a.Until, population.UntilAnswered, population.UntilReceived),
 		"pause":       p.duration(&a.Pause, 0, time.Hour),
-		"hot_every":   p.duration(&a.HotEvery, 200*time.Millisecond, time.Hour),
+		"hot_every":   p.duration(&a.HotEvery, 100*time.Millisecond, time.Hour),
 		"start":       p.clock(&a.Start),
 		"speed":       p.number(&a.Speed, 1, 3600),
 		"weekday":     p.weekday(&a.Weekday),

@@ -48,7 +48,7 @@ func (o Objective) Holds(v float64) bool {
 }
 
 // Latencies are the histograms, each with the quantiles of Quantiles.
-var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer"}
+var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders"}
 
 // Slopes are what is looked at for growth over a run; of each there are .slope and
 // .growth.

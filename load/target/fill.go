@@ -25,6 +25,7 @@ func FreePolicy(tenant presence.TenantID, p Policy) presence.Policy {
 	free.Quotas.DevicePublish = presence.Rate{PerMinute: 1e9, Burst: 1e6}
 	free.Quotas.UserPublish = free.Quotas.DevicePublish
 	free.Quotas.TenantPublishPerUser = 1e6
+	free.Quotas.CoalesceAt = free.Quotas.Watchers
 	return free
 }
 

@@ -23,6 +23,7 @@ type commands struct {
 	Clean   Clean   `cmd:"" help:"Remove what a test that was killed has left at nodes that run."`
 	Table   Table   `cmd:"" help:"Print the medians of tests as a Markdown table."`
 	Figures Figures `cmd:"" help:"Measure what this machine does: the table of docs/performance.md, in 12 minutes."`
+	Growth  Growth  `cmd:"" help:"Plot time and memory for a person, by connections and by stored people."`
 	Issuer  Issuer  `cmd:"" help:"Serve as the issuer of tokens that the nodes of a cluster under test believe."`
 
 	Floor Floor       `cmd:"" hidden:"" help:"Pass states on and do nothing else: what a test with --floor starts."`
