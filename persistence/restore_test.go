@@ -179,8 +179,8 @@ func TestRestoreRefuses(t *testing.T) {
 		want  error
 		says  string
 	}{
-		"nothing":              {[][]byte{{}}, ErrNoBackup, "node backup"},
-		"something else":       {[][]byte{[]byte(strings.Repeat("a picture of a cat", 100))}, ErrNoBackup, "node backup"},
+		"nothing":              {[][]byte{{}}, ErrNoBackup, "the backup command"},
+		"something else":       {[][]byte{[]byte(strings.Repeat("a picture of a cat", 100))}, ErrNoBackup, "the backup command"},
 		"another format":       {[][]byte{other}, ErrBackupFormat, "format 7, this version reads 2"},
 		"cut off":              {[][]byte{good[:len(good)/2]}, ErrBackupDamaged, "ends in the middle"},
 		"an enormous record":   {[][]byte{huge}, ErrBackupDamaged, "at most 1048576"},
