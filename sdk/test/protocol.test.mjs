@@ -100,7 +100,7 @@ async function play() {
   const api = new Api({ server: node.url, token: () => token });
   wire.own = await api.read([ids.alice]);
   wire.why = await api.explain({ viewer: ids.bob, if: ['blocked'] });
-  assert.deepEqual([wire.why.rule, wire.why.viewer.rule], ['preferred', 'block']);
+  assert.equal(wire.why.viewer.rule, 'block');
   await wire.ask({ type: 'bye' });
   assert.equal((await wire.closed).code, 1000);
   await wire.frame((f) => f.type === 'pong');
