@@ -12,7 +12,7 @@ import (
 )
 
 // anyTenant stands in for the home tenant while that is not known.
-var anyTenant = presence.TenantID{15: 0xff}
+var anyTenant = presence.TenantID(presence.NameGUID([16]byte{}, "unknown home tenant"))
 
 // userRef is a user as the caller has named them.
 type userRef struct {
