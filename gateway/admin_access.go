@@ -73,10 +73,11 @@ func admitOperator(r *http.Request, route string, tokens []string) error {
 }
 
 // overLoopback is false for a request that a proxy on this machine passes on, as far as that shows: by a
-// header, or because a sidecar connects from loopback to the machine's own address.
+// header, or because a sidecar connects from loopback to the machine's own address. It is false too
+// for a change that a browser on this machine sends for some site's page.
 func overLoopback(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	return ok && err == nil && local.IP.IsLoopback() && remote.Addr().IsLoopback() &&
-		r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == ""
+		r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == "" && http.NewCrossOriginProtection().Check(r) == nil
 }

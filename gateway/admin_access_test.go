@@ -38,3 +38,15 @@ func TestWhoMayUseTheAdminListener(t *testing.T) {
 		}
 	}
 }
+
+func TestAPageInTheOperatorsBrowserErasesNobody(t *testing.T) {
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	for origin, want := range map[string]error{"": nil, "https://elsewhere.example": errNoAdminTokens} {
+		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://127.0.0.1:8081/admin/v1/erase?user=alice", nil)
+		r.RemoteAddr = "127.0.0.1:1"
+		r.Header.Set("Origin", origin)
+		if err := admitOperator(r, "POST /admin/v1/erase", nil); !errors.Is(err, want) {
+			t.Errorf("from %q: %v, want %v", origin, err, want)
+		}
+	}
+}
