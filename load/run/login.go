@@ -11,6 +11,7 @@ import (
 	"rollcall/load/identity"
 	"rollcall/load/socket"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // TryLogin logs one device in and out, and gives the node's name for the token's user.
@@ -24,6 +25,10 @@ func TryLogin(ctx context.Context, to socket.Target, token string) (user string,
 	})
 	if err != nil {
 		return "", fmt.Errorf("%s refuses a first login with %s: %w\n  %s", to.URL, code(err), err, advice(err, token))
+	}
+	if (presence.UserID{MRI: user}).Application() {
+		return "", fmt.Errorf("%s takes the first token for that of an application, %s, which cannot be somebody's device\n"+
+			"  Use tokens of test accounts: --token-file, or 'id secret account password' in --clients", to.URL, user)
 	}
 	return user, nil
 }

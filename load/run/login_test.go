@@ -1,0 +1,24 @@
+package run
+
+import (
+	"strings"
+	"testing"
+
+	"rollcall/gateway/gatewaytest"
+	"rollcall/load/socket"
+)
+
+func TestAFirstLoginOfAnApplicationIsRefused(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	to, err := socket.ParseTarget(n.URL, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if user, err := TryLogin(t.Context(), to, n.User(t, "alice")); err != nil || user != gatewaytest.MRI(t, "alice") {
+		t.Errorf("a person logs in as %q, %v", user, err)
+	}
+	if _, err := TryLogin(t.Context(), to, n.App(t)); err == nil || !strings.Contains(err.Error(), "--token-file") {
+		t.Errorf("an application is told %v", err)
+	}
+}
