@@ -39,6 +39,16 @@ var unsent = map[string]string{
 	"rollcall.v1.Note.expiry":      "nodes set it",
 	"rollcall.v1.Call.application": "nodes set it",
 	"version":                      "of a policy: nodes set it",
+
+	"GET /admin/v1/delivery":       "for operators: the tests of cmd/node send it",
+	"GET /admin/v1/devices":        "for operators: the tests of cmd/node send it",
+	"GET /admin/v1/connections":    "for operators: the tests of cmd/node send it",
+	"GET /admin/v1/revocations":    "for operators: the tests of cmd/node send it",
+	"DELETE /admin/v1/connections": "it would end the calls' connections: the tests of cmd/node send it",
+	"PUT /admin/v1/revocations":    "it would end the calls' connections: the tests of cmd/node send it",
+	"DELETE /admin/v1/revocations": "it would end the calls' connections: the tests of cmd/node send it",
+	"topic":                        "of a survey: nodes set it",
+	"question":                     "of a survey: nodes set it",
 }
 
 func init() {
