@@ -40,6 +40,8 @@ var unsent = map[string]string{
 	"rollcall.v1.Call.application": "nodes set it",
 	"version":                      "of a policy: nodes set it",
 
+	"GET /admin/v1/top":            "for operators",
+	"GET /admin/v1/diagnose":       "for operators",
 	"GET /admin/v1/delivery":       "for operators: the tests of cmd/node send it",
 	"GET /admin/v1/devices":        "for operators: the tests of cmd/node send it",
 	"GET /admin/v1/connections":    "for operators: the tests of cmd/node send it",
