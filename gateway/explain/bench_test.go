@@ -172,7 +172,7 @@ func startCluster(b *testing.B, size int, u presence.UserID) (nodes []*gatewayte
 	}
 	for slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
 		r := n.Report()
-		return r.Copies.Durability < size || !r.Shards.Settled
+		return r.Copies.Durability < size || r.Copies.Unsettled > 0 || !r.Shards.Settled
 	}) {
 		if time.Since(now) > 2*time.Minute {
 			b.Fatal("the nodes did not meet")
