@@ -34,6 +34,7 @@ type runQueue struct {
 	// the last one.
 	flushes flushList
 	turns   int
+	flushed int // since there was none
 }
 
 // flushEvery is how many turns may go ahead of a flush that waits: under load
@@ -113,9 +114,23 @@ func (q *runQueue) work() {
 			q.turns = 0
 			q.flushes.pop()
 			m.flushed()
+			q.yield()
 		} else if over && l == nil {
 			return
 		}
+	}
+}
+
+// yieldEvery is how many flushes in a row may keep other goroutines waiting, about half a millisecond.
+const yieldEvery = 64
+
+// yield lets requests and commits go on during a large fan-out. A newer state then replaces those that are
+// not written yet.
+func (q *runQueue) yield() {
+	if q.flushed++; q.flushes.head == nil {
+		q.flushed = 0
+	} else if q.flushed%yieldEvery == 0 {
+		runtime.Gosched()
 	}
 }
 
