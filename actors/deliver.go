@@ -6,10 +6,6 @@ import (
 	"rollcall/presence"
 )
 
-// relaySize is how many endpoints one turn serves of a very large fan-out; the
-// rest is handed on, so that neither the publisher nor its neighbours wait.
-const relaySize = 1024
-
 // deliver sends one state to endpoints of one gateway process.
 func (t *endpoints) deliver(gateway string, u *Update, to []uint32) {
 	if gateway == t.sys.node.Name {
@@ -82,10 +78,9 @@ func (t *endpoints) fanOut(u *Update, to []uint32) {
 		u.span = t.sys.tracer.Child(u.trace, spanDeliver, u.arrived)
 		u.span.SetInt("rollcall.watchers", len(to))
 	}
-	for len(to) > relaySize {
-		chunk := to[:relaySize]
-		t.sys.node.Go(func() { t.post(u, u.Publisher, chunk) })
-		to = to[relaySize:]
+	if len(to) > relaySize && u.of != nil {
+		t.relay(u, to)
+		return
 	}
 	t.post(u, u.Publisher, to)
 }

@@ -39,6 +39,7 @@ type endpoints struct {
 	closed  bool
 
 	numbers [numberShards]numberShard
+	relays  relays
 }
 
 type numberShard struct {
@@ -48,6 +49,7 @@ type numberShard struct {
 
 func (t *endpoints) init(s *System) {
 	t.sys = s
+	t.relays.running = map[*watchedUser]*relay{}
 	t.byKey, t.byURL = map[EndpointKey]*endpoint{}, map[secret]*endpoint{}
 	t.perUser = map[presence.UserID][]*endpoint{}
 	for i := range t.numbers {

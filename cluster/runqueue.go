@@ -169,3 +169,15 @@ func (n *Node) Go(f func()) {
 	j.link.run = j
 	n.run.pick(n.plain.Add(1)).push(&j.link)
 }
+
+// GoAfterFlushes is Go behind the flushes that wait on its queue, and those that the turns before it ask for.
+func (n *Node) GoAfterFlushes(f func()) {
+	m := n.newMailbox(n.plain.Add(1))
+	m.OnFlush(func() {
+		defer n.panics.One("work without a mailbox")
+		f()
+	})
+	j := &job{f: m.Flush}
+	j.link.run = j
+	n.run.queues[m.queue].push(&j.link)
+}

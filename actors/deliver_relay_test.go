@@ -1,0 +1,65 @@
+package actors
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"rollcall/presence"
+)
+
+// Whatever overtakes what, an endpoint ends with the newest update that was for it, and gets none that was not.
+func TestRelayServesEveryEndpoint(t *testing.T) {
+	t.Parallel()
+	const endpoints = 4 * relaySize
+	for seed := range uint64(10) {
+		random, of := rand.New(rand.NewPCG(seed, 0)), new(watchedUser)
+		rs := relays{running: map[*watchedUser]*relay{}}
+		var got, want [endpoints]presence.Version
+		lists := map[*Update][]uint32{}
+		post := func(u *Update, to []uint32) {
+			for _, n := range to {
+				if _, ok := slices.BinarySearch(lists[u], n); !ok {
+					t.Fatalf("seed %d: version %d is not for %d", seed, u.Version, n)
+				}
+				got[n] = max(got[n], u.Version)
+			}
+		}
+		parts := func(n int) {
+			for ; n > 0 && len(rs.running) > 0; n-- {
+				u, part, _ := rs.next(of, time.Duration(random.IntN(400))*time.Millisecond)
+				post(u, part)
+			}
+		}
+		for i := range 6 {
+			u := &Update{Version: presence.Version(1 + i + random.IntN(3)), of: of}
+			for n := range endpoints - random.Uint32N(2*relaySize) {
+				if random.IntN(10) > 0 {
+					lists[u], want[n] = append(lists[u], n), max(want[n], u.Version)
+				}
+			}
+			post(rs.put(u, lists[u]))
+			parts(random.IntN(4))
+		}
+		if parts(5); got != want || len(rs.running) > 0 {
+			t.Errorf("seed %d: not all have the newest, or %d relays are left", seed, len(rs.running))
+		}
+	}
+}
+
+func TestRelayReachesTheEndWhileThePublisherKeepsChanging(t *testing.T) {
+	rs, of := relays{running: map[*watchedUser]*relay{}}, new(watchedUser)
+	var all, served []uint32
+	for n := range uint32(3 * relaySize) {
+		all = append(all, n)
+	}
+	for v := range presence.Version(3) {
+		_, rest := rs.put(&Update{Version: v, of: of}, all)
+		_, part, _ := rs.next(of, 0)
+		served = slices.Concat(served, rest, part)
+	}
+	if !slices.Equal(served, all) {
+		t.Errorf("%d were served, the last is %d: want each once", len(served), served[len(served)-1])
+	}
+}
