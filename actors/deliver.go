@@ -1,6 +1,8 @@
 package actors
 
 import (
+	"slices"
+
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -88,15 +90,15 @@ func (t *endpoints) fanOut(u *Update, to []uint32) {
 // post hands a publisher's message to endpoints. Those that are no more are
 // taken off the publisher's list.
 func (t *endpoints) post(msg any, publisher presence.UserID, to []uint32) {
-	for _, number := range to {
-		e := t.numbered(number)
-		if e == nil {
-			t.unregister(publisher, number)
-			continue
-		}
-		if e.mailbox.Post(msg) != nil && !e.overflowed.Swap(true) {
-			e.mailbox.PostOwn(endpointTick{}) // also when no other message comes
-		}
+	var room [64]*cluster.Mailbox
+	for part := range slices.Chunk(to, len(room)) {
+		cluster.PostAll(t.mailboxes(room[:0], part), msg, func(i int) {
+			if e := t.numbered(part[i]); e == nil {
+				t.unregister(publisher, part[i])
+			} else if !e.overflowed.Swap(true) {
+				e.mailbox.PostOwn(endpointTick{}) // also when no other message comes
+			}
+		})
 	}
 }
 

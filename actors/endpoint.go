@@ -300,18 +300,22 @@ func (e *endpoint) onAck(m ack) {
 	if !e.client.isCurrent(m.epoch) {
 		return
 	}
-	batches, err := e.queue.Ack(m.seq, e.sys.now())
+	now := e.sys.now()
+	batches, err := e.queue.Ack(m.seq, now)
 	if err != nil {
 		e.client.disconnect(CloseProtocol)
 		return
 	}
-	now := e.sys.now().UnixNano()
-	for _, b := range batches {
-		e.sys.metrics.acks.Add(float64(len(b.Items)))
-		for i := range b.Items {
-			if at := b.Items[i].Value.received; at > 0 {
-				e.sys.metrics.acknowledged.Observe(float64(now-at) / 1e9)
-			}
+	received := make([]int64, 0, 128) // collected first: the waits for memory overlap until a metric is touched
+	for i := range batches {
+		for _, it := range batches[i].Items {
+			received = append(received, it.Value.received)
+		}
+	}
+	e.sys.metrics.acks.Add(float64(len(received)))
+	for _, at := range received {
+		if at > 0 {
+			e.sys.metrics.acknowledged.Observe(float64(now.UnixNano()-at) / 1e9)
 		}
 	}
 }

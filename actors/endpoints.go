@@ -24,8 +24,6 @@ type EndpointKey struct {
 	ID   string
 }
 
-const numberShards = 64
-
 // endpoints finds the endpoint actors of this gateway: by the client's id, by
 // the secret in the endpoint's URL, and by the number that registrations carry.
 // Numbers are never used twice, so that no update can reach a later endpoint.
@@ -38,13 +36,9 @@ type endpoints struct {
 	perUser map[presence.UserID][]*endpoint // oldest first, without subscriptions
 	closed  bool
 
-	numbers [numberShards]numberShard
-	relays  relays
-}
-
-type numberShard struct {
-	mu sync.RWMutex
-	m  map[uint32]*endpoint
+	numbersMu sync.RWMutex // after mu
+	byNumber  map[uint32]*endpoint
+	relays    relays
 }
 
 func (t *endpoints) init(s *System) {
@@ -52,16 +46,28 @@ func (t *endpoints) init(s *System) {
 	t.relays.running = map[*watchedUser]*relay{}
 	t.byKey, t.byURL = map[EndpointKey]*endpoint{}, map[secret]*endpoint{}
 	t.perUser = map[presence.UserID][]*endpoint{}
-	for i := range t.numbers {
-		t.numbers[i].m = map[uint32]*endpoint{}
-	}
+	t.byNumber = map[uint32]*endpoint{}
 }
 
 func (t *endpoints) numbered(n uint32) *endpoint {
-	s := &t.numbers[n%numberShards]
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.m[n]
+	t.numbersMu.RLock()
+	defer t.numbersMu.RUnlock()
+	return t.byNumber[n]
+}
+
+// mailboxes appends those of the endpoints, nil for one that has ended. With no lock between them, the waits
+// for memory overlap.
+func (t *endpoints) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*cluster.Mailbox {
+	t.numbersMu.RLock()
+	defer t.numbersMu.RUnlock()
+	for _, n := range numbers {
+		var m *cluster.Mailbox
+		if e := t.byNumber[n]; e != nil {
+			m = e.mailbox
+		}
+		list = append(list, m)
+	}
+	return list
 }
 
 // open returns the endpoint of a key and makes it if there is none.
@@ -89,10 +95,9 @@ func (t *endpoints) open(k EndpointKey) (*endpoint, error) {
 	if !k.isSubscription() {
 		t.perUser[k.User] = append(t.perUser[k.User], e)
 	}
-	s := &t.numbers[e.number%numberShards]
-	s.mu.Lock()
-	s.m[e.number] = e
-	s.mu.Unlock()
+	t.numbersMu.Lock()
+	t.byNumber[e.number] = e
+	t.numbersMu.Unlock()
 	t.sys.metrics.endpoints.Inc()
 	return e, nil
 }
@@ -109,10 +114,9 @@ func (t *endpoints) forget(e *endpoint) {
 	if len(t.perUser[e.key.User]) == 0 {
 		delete(t.perUser, e.key.User)
 	}
-	s := &t.numbers[e.number%numberShards]
-	s.mu.Lock()
-	delete(s.m, e.number)
-	s.mu.Unlock()
+	t.numbersMu.Lock()
+	delete(t.byNumber, e.number)
+	t.numbersMu.Unlock()
 	t.sys.metrics.endpoints.Dec()
 }
 

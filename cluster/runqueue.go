@@ -69,7 +69,10 @@ func (r *runQueues) close() {
 	r.wg.Wait()
 }
 
-func (q *runQueue) push(l *link) {
+func (q *runQueue) push(l *link) { q.pushChain(l, l) }
+
+// pushChain adds l and those that follow it, up to last.
+func (q *runQueue) pushChain(l, last *link) {
 	q.mu.Lock()
 	idle := q.head == nil
 	if idle {
@@ -77,7 +80,7 @@ func (q *runQueue) push(l *link) {
 	} else {
 		q.tail.next = l
 	}
-	q.tail = l
+	q.tail = last
 	q.mu.Unlock()
 	if idle {
 		q.ready.Signal()
