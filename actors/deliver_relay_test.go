@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -62,4 +63,28 @@ func TestRelayReachesTheEndWhileThePublisherKeepsChanging(t *testing.T) {
 	if !slices.Equal(served, all) {
 		t.Errorf("%d were served, the last is %d: want each once", len(served), served[len(served)-1])
 	}
+}
+
+func TestVeryLargeFanOutEndsWithTheNewestEverywhere(t *testing.T) {
+	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
+		w.fast(home)
+		var devices []*device
+		for i := range relaySize + 70 {
+			d := w.connect(userAt(home, fmt.Sprint("viewer", i/20)), fmt.Sprint("tab", i))
+			if _, err := d.link.WatchWait(t.Context(), WatchChange{Add: []presence.UserID{alice}}); err != nil {
+				t.Fatal(err)
+			}
+			devices = append(devices, d)
+		}
+		for _, p := range []Publish{w.available(), w.away(), w.busy()} {
+			w.publish(alice, p)
+		}
+		wait(time.Second)
+		for _, d := range devices {
+			d.wants(alice, presence.Busy, presence.ActInACall)
+			if _, _, stale := d.count(); stale > 0 {
+				t.Fatalf("%v got %d versions that were not newer", d.key, stale)
+			}
+		}
+	})
 }

@@ -14,41 +14,37 @@ const maxQueued = 10_000
 // turn handles everything that was queued when it began and then calls the
 // actor's Drained, so that an actor can answer a burst with one action.
 type Mailbox struct {
+	// What a post touches lies in the first cache line.
 	link
-	node    *Node
-	slot    *slot // where a virtual actor is found; nil for a plain one
-	addr    Address
-	invoker actor.MessageInvoker
-	hooks   TurnHooks // may be nil
-
-	nextFlush *Mailbox // in its worker's list
-	flushing  bool     // is in that list; the worker's own
-
 	mu        sync.Mutex
-	user      *burst // nil when empty
-	system    *[]any // hardly ever there
-	remaining int32  // messages of the current burst still to come; the turn's own
+	only      any    // a message that waits alone, as most do
+	user      *burst // several that wait, or nil
 	queue     uint8  // of the node's run queues
 	running   bool
 	started   bool
 	closed    bool
 	suspended bool
-	touched   bool // posted to since the last sweep
-	leaving   bool // Leave was called; the turn's own, as is kept
-	kept      []any
+	touched   bool   // posted to since the last sweep
+	system    *[]any // hardly ever there
+
+	node  *Node
+	hooks TurnHooks // may be nil
+
+	// The worker's own:
+	nextFlush *Mailbox // in its list
+	flushing  bool     // is in that list
+	remaining int32    // messages of the current burst still to come
+	leaving   *[]any   // what Leave was given; nil: it was not called
+
+	slot    *slot // where a virtual actor is found; nil for a plain one
+	invoker actor.MessageInvoker
+	addr    Address
 }
 
 // burst is what waits in a mailbox; empty ones are shared by all.
-type burst struct {
-	messages []any
-	room     [2]any // for the first ones, in the same cache line
-}
+type burst struct{ messages []any }
 
-var bursts = sync.Pool{New: func() any {
-	b := new(burst)
-	b.messages = b.room[:0]
-	return b
-}}
+var bursts = sync.Pool{New: func() any { return new(burst) }}
 
 // Post queues a message. It answers ErrOverloaded when the queue is full and
 // ErrClosed when the actor has stopped; the caller still owns the message then.
@@ -72,18 +68,36 @@ func (m *Mailbox) post(msg any) error {
 }
 
 func (m *Mailbox) push(msg any) {
-	if m.user == nil {
-		m.user = bursts.Get().(*burst)
+	if m.empty() && msg != nil {
+		m.only = msg
+	} else {
+		b := m.burst()
+		b.messages = append(b.messages, msg)
 	}
-	m.user.messages = append(m.user.messages, msg)
 	m.kick()
 }
 
-func (m *Mailbox) waiting() int {
+// burst has all messages that wait.
+func (m *Mailbox) burst() *burst {
 	if m.user == nil {
-		return 0
+		m.user = bursts.Get().(*burst)
 	}
-	return len(m.user.messages)
+	if m.only != nil {
+		m.user.messages, m.only = append(m.user.messages, m.only), nil
+	}
+	return m.user
+}
+
+func (m *Mailbox) empty() bool { return m.only == nil && m.user == nil }
+
+func (m *Mailbox) waiting() int {
+	switch {
+	case m.user != nil:
+		return len(m.user.messages)
+	case m.only != nil:
+		return 1
+	}
+	return 0
 }
 
 // PostOwn queues what an activation is owed: the answer of the store, a tick of
@@ -195,13 +209,16 @@ func (m *Mailbox) turn() {
 		m.mu.Lock()
 	}
 	var user *burst
+	var only any
 	if !m.suspended {
-		user, m.user = m.user, nil
+		user, only, m.user, m.only = m.user, m.only, nil, nil
 	}
 	m.mu.Unlock()
 	if user != nil {
 		m.handle(user.messages)
 		user.release()
+	} else if only != nil {
+		m.handle([]any{only})
 	}
 	m.endTurn()
 }
@@ -213,7 +230,7 @@ func (m *Mailbox) handle(messages []any) {
 			m.abandon(messages[i+1:])
 			return
 		}
-		if m.leaving {
+		if m.leaving != nil {
 			m.leave(messages[i+1:])
 			return
 		}
@@ -228,7 +245,6 @@ func (b *burst) release() {
 		return
 	}
 	clear(b.messages)
-	clear(b.room[:])
 	b.messages = b.messages[:0]
 	bursts.Put(b)
 }
@@ -238,7 +254,7 @@ func (m *Mailbox) endTurn() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.running = false
-	if m.system != nil || (m.user != nil && !m.suspended) {
+	if m.system != nil || (!m.empty() && !m.suspended) {
 		m.kick()
 	}
 }
@@ -306,7 +322,7 @@ func (m *Mailbox) guard(f func(TurnHooks)) {
 func (m *Mailbox) sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	idle := !m.touched && !m.closed && m.user == nil
+	idle := !m.touched && !m.closed && m.empty()
 	m.touched = false
 	if idle {
 		m.push(Idle{})

@@ -36,8 +36,8 @@ func (m *Mailbox) closeHeld() []any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var waiting []any
-	if m.user != nil {
-		waiting = m.user.messages
+	if !m.empty() {
+		waiting = m.burst().messages
 	}
 	m.closed, m.user = true, nil
 	return waiting
@@ -61,7 +61,7 @@ func (m *Mailbox) closeIfEmpty() bool {
 	defer m.slot.mu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.remaining > 0 || m.user != nil || m.closed {
+	if m.remaining > 0 || !m.empty() || m.closed {
 		return false
 	}
 	m.closed = true
@@ -92,11 +92,11 @@ func (m *Mailbox) resend(envelope any) {
 // Leave ends the activation of a virtual actor whose shard has moved away. Waiting
 // messages, and before them those that the actor has kept, follow to the new owner. The
 // actor calls it while it handles a message, which is then its last.
-func (m *Mailbox) Leave(kept []any) { m.leaving, m.kept = true, kept }
+func (m *Mailbox) Leave(kept []any) { m.leaving = &kept }
 
 // leave sends the rest of the burst, and all messages since, to the shard's new owner.
 func (m *Mailbox) leave(rest []any) {
-	for _, msg := range slices.Concat(m.kept, rest, m.close()) {
+	for _, msg := range slices.Concat(*m.leaving, rest, m.close()) {
 		if !isOwn(msg) {
 			m.resend(msg)
 		}
