@@ -111,7 +111,7 @@ export type Source = (Device | AppSession | Preferred | Note | Calendar | Call |
 // Frames of a client.
 
 export type ClientFrame =
-  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number }
+  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean }
   | ({ type: 'publish'; id?: number } & Source)
   | { type: 'watch'; id?: number; add?: string[]; remove?: string[]; replace?: boolean }
   | { type: 'unwatch'; id?: number; users: string[] }
@@ -134,6 +134,7 @@ export interface Welcome {
   userName?: string;
   pingMs: number;
   maxMessage: number;
+  lazyAcks?: boolean;
 }
 
 export interface Batch {

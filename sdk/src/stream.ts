@@ -169,7 +169,7 @@ export class Stream {
     this.#socket = socket;
     const mine = (run: () => void) => socket === this.#socket && run();
     socket.onopen = () => mine(() => this.#hello(token));
-    socket.onmessage = ({ data }) => mine(() => this.#receive(JSON.parse(String(data)) as ServerFrame));
+    socket.onmessage = ({ data }) => mine(() => this.#receive(String(data)));
     socket.onclose = ({ code, reason }) => mine(() => this.#closed(code, reason));
     socket.onerror = () => {}; // the close that follows says it
     this.#expect();
@@ -178,13 +178,14 @@ export class Stream {
   #hello(token: string): void {
     const { endpoint, device } = this.#o;
     const resume = this.#session ? { session: this.#session, ack: this.#receiver.seq } : {};
-    this.#send({ type: 'hello', token, endpoint, device, ...resume });
+    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, ...resume });
   }
 
-  #welcome({ session, resumed, pingMs, user, userName, endpoint, url }: Welcome): void {
+  #welcome({ session, resumed, lazyAcks = false, pingMs, user, userName, endpoint, url }: Welcome): void {
     const now = Date.now();
     this.#openedAt = now;
     this.#session = session;
+    this.#receiver.lazy = lazyAcks;
     this.#pingMs = pingMs || this.#pingMs;
     this.#budget = new Budget();
     if (!resumed) {
@@ -200,7 +201,8 @@ export class Stream {
 
   // Receiving.
 
-  #receive(frame: ServerFrame): void {
+  #receive(text: string): void {
+    const frame = JSON.parse(text) as ServerFrame;
     this.#heard = Date.now();
     this.#timers.clear('answer');
     this.#timers.after('ping', this.#pingMs, () => (Date.now() - this.#heard > GONE ? this.#drop(0) : this.#ping()));
@@ -209,7 +211,7 @@ export class Stream {
         this.#welcome(frame);
         break;
       case 'batch':
-        this.#batch(frame.seq, frame.items);
+        this.#batch(frame.seq, frame.items, text.length);
         break;
       case 'done':
         this.#requests.done(frame);
@@ -224,8 +226,8 @@ export class Stream {
     this.#pump();
   }
 
-  #batch(seq: number, items: Presence[]): void {
-    if (this.#receiver.batch(seq) && items.length) this.#o.on.items(items);
+  #batch(seq: number, items: Presence[], size: number): void {
+    if (this.#receiver.batch(seq, size) && items.length) this.#o.on.items(items);
   }
 
   // An error without a number is about the last frame, of which only a sign of activity expects none.

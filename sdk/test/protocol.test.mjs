@@ -82,7 +82,7 @@ async function play() {
   const wire = new Wire(node.url);
   await wire.opened;
   const token = await node.token('--user', 'alice');
-  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1 });
+  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1, lazyAcks: true });
   await wire.frame((f) => f.type === 'welcome');
   for (const source of sources) assert.equal((await wire.ask({ type: 'publish', ...source })).type, 'done', JSON.stringify(source));
   await wire.ask({ type: 'watch', add: [ids.alice, ids.dave], remove: [ids.carol], replace: true });

@@ -20,7 +20,7 @@ test('begins with hello, the list and the device', async () => {
   await settle();
   assert.equal(script.socket.url.searchParams.get('client'), `rollcall-js/${JSON.parse(readFileSync(new URL('../package.json', import.meta.url))).version}`);
   const [hello, list, device, watch] = script.frames;
-  assert.deepEqual({ ...hello, token: '' }, { type: 'hello', token: '', endpoint: 'tab-1', device: 'Desktop', socket: 0 });
+  assert.deepEqual({ ...hello, token: '' }, { type: 'hello', token: '', endpoint: 'tab-1', device: 'Desktop', lazyAcks: true, socket: 0 });
   assert.deepEqual([list.type, list.replace, list.add], ['watch', true, []]);
   assert.deepEqual([device.source, device.availability, device.idleMs], ['client', 'Available', 0]);
   assert.deepEqual([watch.add, watch.remove], [[ids.bob], []]);
@@ -47,6 +47,17 @@ test('acknowledges the first batch at once, more within a second, two at once, a
   script.socket.say({ type: 'batch', seq: 5, items: [] });
   await pass(100);
   assert.deepEqual(acks(), [1, 2, 2, 5, 5], 'a batch that comes again has lost its acknowledgement');
+});
+
+test('where the node agrees, acknowledges after five seconds, sixteen batches or four kilobytes', async () => {
+  const { script } = await scripted();
+  script.socket.say({ type: 'welcome', session: 's1', resumed: true, user: 'me', lazyAcks: true });
+  let seq = 0;
+  for (const [batches, size, wait, acknowledged] of [[1, 0, 100, 1], [15, 0, 4000, 1], [0, 0, 1000, 16], [16, 0, 100, 32], [1, 4096, 100, 33], [1, 0, 100, 33]]) {
+    for (let i = 0; i < batches; i++) script.socket.say({ type: 'batch', seq: ++seq, items: [], filler: 'x'.repeat(size) });
+    await pass(wait);
+    assert.equal(script.of('ack').at(-1).seq, acknowledged);
+  }
 });
 
 test('never shows an older state after a newer one', async () => {
