@@ -10,6 +10,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/trouter"
 )
 
 // DeliveryStatus says whether a device has a change.
@@ -165,6 +166,9 @@ func (e *endpoint) unacknowledged(sent int) Progress {
 	case 0:
 		return e.lagging("queued, not sent yet")
 	case 1:
+		if e.caughtUp() { // although a batch is in flight: its client is lazy
+			return e.lagging("sent, not acknowledged: its client may take " + trouter.LazyAckDelay.String())
+		}
 		return e.lagging("sent, not acknowledged")
 	}
 	return e.lagging(fmt.Sprintf("sent %d times, not acknowledged", sent))
