@@ -40,6 +40,7 @@ type commit struct {
 	earlyErr error // of a write that was answered at once
 
 	// Guarded by Replicator.mu.
+	diskAnswered   bool
 	refusal        error             // of the local write
 	sent           int               // deltas
 	refused        int               // of them
@@ -142,7 +143,8 @@ func (cm *commit) onWritten(err error) {
 		if err == nil && cm.reportedFailed {
 			merged = c.onRemoteChange
 		}
-		cm.refusal = err
+		cm.refusal, cm.diskAnswered = err, true
+		c.unwritten.remove(cm)
 		c.diskFull.noteError(cm.shard, err, now)
 		m.Wrote(now, cm.id, err == nil)
 	})
@@ -254,6 +256,9 @@ func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 	}
 	err := cm.result(d)
 	cm.reportedFailed = err != nil
+	if err == nil && !cm.diskAnswered {
+		c.unwritten[cm.User] = append(c.unwritten[cm.User], cm)
+	}
 	c.metrics.commit(err, now.Sub(cm.startedAt))
 	return finished{commit: cm, copies: d.Copies, err: err}, true
 }

@@ -114,6 +114,7 @@ func (g *readRepairs) clear() (waiting []loader) {
 func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loader) {
 	shard := u.Shard()
 	c.mu.Lock()
+	then = c.unwritten.including(u, then)
 	switch {
 	case c.closing:
 		c.mu.Unlock()

@@ -61,6 +61,7 @@ type Replicator struct {
 	lastID      uint64
 	commits     map[uint64]*commit
 	byPart      map[uint64]*commit // by the ids of their parts, for those too large for a message
+	unwritten   unwritten
 	readRepairs readRepairs
 	feedSync    feedSync
 	closing     bool          // nothing new is taken
@@ -89,7 +90,7 @@ func New(c Config) (*Replicator, error) {
 	now := c.Now()
 	r := &Replicator{
 		cfg: c, idle: make(chan struct{}), lastID: uint64(now.UnixNano()),
-		commits: map[uint64]*commit{}, byPart: map[uint64]*commit{},
+		commits: map[uint64]*commit{}, unwritten: unwritten{}, byPart: map[uint64]*commit{},
 	}
 	r.machine = protocol.New(protocol.Config{
 		Ack: c.Ack, Min: c.Min, Digests: digests{c.Disk}, Seed: c.Node ^ r.lastID,
