@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -53,15 +52,16 @@ type publishers struct {
 // run publishes while next is true, which may wait.
 func (p *publishers) run(b *testing.B, next func(i int64) bool) {
 	var wg sync.WaitGroup
-	for c := range connections {
-		n := p.nodes[c%len(p.nodes)]
+	for _, n := range p.nodes {
 		token, err := n.Issuer.AppToken(p.tenant, time.Hour)
 		must(b, err)
-		wg.Go(func() {
-			if err := p.connection(strings.TrimPrefix(n.URL, "http://"), token, next); err != nil {
-				b.Error(err)
-			}
-		})
+		for range connections / len(p.nodes) {
+			wg.Go(func() {
+				if err := p.connection(strings.TrimPrefix(n.URL, "http://"), token, next); err != nil {
+					b.Error(err)
+				}
+			})
+		}
 	}
 	wg.Wait()
 }
@@ -96,9 +96,10 @@ func cpu(b *testing.B) float64 {
 }
 
 // BenchmarkHistoryCost compares the CPU of the cheapest publish (one node, no watcher, no fsync)
-// in a tenant with a history and one without, in rounds that take turns. Use -benchtime 200000x.
+// in a tenant with a history and one without, in short rounds that take turns. Files are written
+// during the rounds of both, so their cost is measured apart and added. Use -benchtime 100000x.
 func BenchmarkHistoryCost(b *testing.B) {
-	size := min(b.N, 10_000)
+	size := min(b.N, 1000)
 	n := gatewaytest.Start(b, gatewaytest.Options{})
 	p := publishers{nodes: []*gatewaytest.Node{n}}
 	dave, _ := devissuer.Find("dave")
@@ -109,12 +110,8 @@ func BenchmarkHistoryCost(b *testing.B) {
 	tenants := [2]presence.TenantID{off.Tenant, devissuer.HomeTenant}
 	round := func(tenant presence.TenantID) float64 {
 		p.tenant = tenant
-		runtime.GC()
 		before, last := cpu(b), p.count.Load()+int64(size)
 		p.run(b, func(i int64) bool { return i <= last })
-		if b.N > 1 {
-			time.Sleep(time.Second) // the writing of the files belongs to this round
-		}
 		return (cpu(b) - before) / float64(size)
 	}
 	var without, added []float64
@@ -125,8 +122,29 @@ func BenchmarkHistoryCost(b *testing.B) {
 		}
 		without, added = append(without, cost[0]), append(added, 100*(cost[1]/cost[0]-1))
 	}
-	b.ReportMetric(percentile(without, 50), "ns/op")
-	b.ReportMetric(percentile(added, 50), "%-for-history")
+	perSecond := int64(float64(p.count.Load())/b.Elapsed().Seconds()) + 1
+	must(b, n.Close())
+	publish := percentile(without, 50)
+	b.ReportMetric(publish, "ns/op")
+	b.ReportMetric(percentile(added, 50)+100*costOfFiles(b, perSecond)/publish, "%-for-history")
+}
+
+func keepADay(presence.TenantID) time.Duration { return presence.DefaultHistory }
+
+// costOfFiles is the CPU for writing one record, at so many a second.
+func costOfFiles(b *testing.B, perSecond int64) float64 {
+	log := history.Open(b.TempDir(), func() bool { return true })
+	entry := &messages.Sources{Node: strings.Repeat("x", 150)}
+	var costs []float64
+	for range min(b.N, 9) {
+		for i := range perSecond {
+			log.Append(history.NewRecord(person(i), 1, entry))
+		}
+		before := cpu(b)
+		must(b, log.Flush(history.Retention{Of: keepADay}))
+		costs = append(costs, (cpu(b)-before)/float64(perSecond))
+	}
+	return percentile(costs, 50)
 }
 
 func percentile(list []float64, p int) float64 {
@@ -158,7 +176,7 @@ func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []str
 		if i%10 < 9 {
 			continue
 		}
-		must(b, log.Flush(history.Retention{Now: end, Of: func(presence.TenantID) time.Duration { return presence.DefaultHistory }}))
+		must(b, log.Flush(history.Retention{Now: end, Of: keepADay}))
 	}
 	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 }
