@@ -52,7 +52,7 @@ test-go: ## the Go tests alone; the packages that take longest begin
 
 .PHONY: test-norace
 test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
-	@$(STEP) test-norace tools/norace
+	@$(STEP) test-norace tools/norace $(TESTFLAGS)
 
 SEEDS ?= 20000
 FIRST ?= 1

@@ -53,6 +53,8 @@ func TestPanicOfOneThingIsItsOwn(t *testing.T) {
 	b.Target = b
 	n.wheel.Schedule(&b.Timer, time.Now())
 	<-b.fired
+	n.stop()
+	n.wg.Wait() // they read n.native
 	surface := n.native
 	n.native = nil
 	_, err = n.Drain(t.Context(), nil)

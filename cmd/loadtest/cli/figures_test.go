@@ -8,10 +8,12 @@ import (
 
 	"rollcall/load/report"
 	"rollcall/load/scenario"
+	"rollcall/norace"
 )
 
 // The whole way from a node and the floor to the document, as small as it can be.
 func TestFiguresAreWritten(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "page.md")
 	const before, after = "# Page\n\n<!-- figures:begin (make figures writes this part) -->\nold\n", "<!-- figures:end -->\n\nMore.\n"
@@ -67,6 +69,7 @@ func TestEveryFigureIsMeasured(t *testing.T) {
 
 // A node that loses its disk gets everything from the others.
 func TestWipedNodeIsFilled(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "out")
 	out, err := loadtest(t, "run", scenarioFile(t, `
