@@ -50,7 +50,7 @@ func (c *Conn) Serve(onMessage func(op Op, payload []byte) error) error {
 	return c.why
 }
 
-// Start is Serve without a goroutine that waits. onEnd gets what Serve returns, and must not panic.
+// Start is Serve without a goroutine that waits. onEnd gets what Serve returns.
 func (c *Conn) Start(onMessage func(op Op, payload []byte) error, onEnd func(error)) {
 	if c.claim() {
 		c.begin(onMessage, onEnd)
@@ -84,12 +84,7 @@ func (c *Conn) claim() bool {
 
 // run is the goroutine of a connection that is ending, or that the poller cannot wait for.
 func (c *Conn) run() {
-	defer func() {
-		c.end()
-		if c.onEnd != nil {
-			c.onEnd(c.why)
-		}
-	}()
+	defer c.finish()
 	defer c.caught()
 	defer func() { // also after runtime.Goexit
 		if c.stopped {
@@ -101,6 +96,14 @@ func (c *Conn) run() {
 		c.readErr = c.read(c.take)
 	}
 	c.settle(c.readErr)
+}
+
+func (c *Conn) finish() {
+	defer c.caught()
+	c.end()
+	if c.onEnd != nil {
+		c.onEnd(c.why)
+	}
 }
 
 func (c *Conn) takeEarly() bool {

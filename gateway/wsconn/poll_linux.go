@@ -37,11 +37,11 @@ type attempt struct {
 
 var attempts = sync.Pool{New: func() any {
 	a := new(attempt)
-	a.try = a.run
+	a.try = a.do
 	return a
 }}
 
-func (a *attempt) run(fd uintptr) {
+func (a *attempt) do(fd uintptr) {
 	a.n, a.err = a.call(fd, a.b)
 	for errors.Is(a.err, unix.EINTR) {
 		a.n, a.err = a.call(fd, a.b)
