@@ -27,7 +27,7 @@ const ours = "Rollcall"
 func systems(node, before string) []system {
 	all := []system{
 		{name: "floor", start: nodeOf(target.Config{Command: []string{node, "loadtest"}, Floor: true})},
-		{name: "mosquitto", start: startMosquitto, version: []string{"mosquitto", "-h"}},
+		{name: mosquitto, start: startMosquitto, version: []string{mosquitto, "-h"}},
 		{name: "NATS", start: startNATS, version: []string{"nats-server", "-v"}},
 		{name: "Centrifugo", start: startCentrifugo, version: []string{"centrifugo", "version"}},
 	}
@@ -44,7 +44,7 @@ func (s *system) title() string {
 	if !s.isPeer() {
 		return s.name
 	}
-	text, _ := exec.Command(s.version[0], s.version[1:]...).Output() // mosquitto's help counts as a failure
+	text, _ := exec.Command(s.version[0], s.version[1:]...).Output() // one of them ends its help with a failure
 	if version := regexp.MustCompile(`\d+\.\d+\.\d+`).Find(text); version != nil && string(version) != "0.0.0" {
 		return s.name + " " + string(version)
 	}
