@@ -9,13 +9,13 @@ import (
 	"fmt"
 )
 
-const mosquitto = "mosquitto" //nolint:misspell // that is its name
+const mqttBroker = "mosquitto" //nolint:misspell // that is its name
 
 // "user root" only keeps root from becoming a user that may not exist.
 const mosquittoConfig = "listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence false\nlog_type error\nuser root\n"
 
 func startMosquitto(ctx context.Context, r *run) (*server, error) {
-	n, err := r.startPeer(ctx, mosquitto, "mqtt.conf", mosquittoConfig)
+	n, err := r.startPeer(ctx, mqttBroker, "mqtt.conf", mosquittoConfig)
 	return &server{Node: n, speak: func() protocol { return mqtt{} }}, err
 }
 

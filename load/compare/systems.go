@@ -27,7 +27,7 @@ const ours = "Rollcall"
 func systems(node, before string) []system {
 	all := []system{
 		{name: "floor", start: nodeOf(target.Config{Command: []string{node, "loadtest"}, Floor: true})},
-		{name: mosquitto, start: startMosquitto, version: []string{mosquitto, "-h"}},
+		{name: mqttBroker, start: startMosquitto, version: []string{mqttBroker, "-h"}},
 		{name: "NATS", start: startNATS, version: []string{"nats-server", "-v"}},
 		{name: "Centrifugo", start: startCentrifugo, version: []string{"centrifugo", "version"}},
 	}
