@@ -152,9 +152,9 @@ func percentile(list []float64, p int) float64 {
 	return list[len(list)*p/100]
 }
 
-// startWithHistory starts a node that has as many entries of a user as are kept, in a file that
+// startWithHistory starts a node that has so many entries of a user, in a file that
 // is nearly full of those of others.
-func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []string) *gatewaytest.Node {
+func startWithHistory(b *testing.B, u presence.UserID, entries int, end time.Time, join []string) *gatewaytest.Node {
 	dir := filepath.Join(b.TempDir(), "data")
 	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1})
 	must(b, err)
@@ -170,7 +170,11 @@ func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []str
 		id := new(presence.Clock).Next(end.Add(time.Duration(i-history.MaxEntries) * time.Minute))
 		session := presence.Session{Availability: presence.Away, Activity: presence.ActAway, LastActive: id.Millis()}
 		e := presence.Element{Key: presence.SessionKey(u.MRI), Stamp: presence.Stamp{Version: id, Node: 1}, Value: session}
-		for _, u := range users {
+		changed := users
+		if i < history.MaxEntries-entries {
+			changed = users[1:]
+		}
+		for _, u := range changed {
 			log.Append(history.NewRecord(u, id, &messages.Sources{Elements: []*messages.Element{messages.FromElement(e)}, Changed: 1, At: id.Millis()}))
 		}
 		if i%10 < 9 {
@@ -181,11 +185,11 @@ func startWithHistory(b *testing.B, u presence.UserID, end time.Time, join []str
 	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 }
 
-func startCluster(b *testing.B, size int, u presence.UserID) (nodes []*gatewaytest.Node) {
+func startCluster(b *testing.B, size int, u presence.UserID, entries int) (nodes []*gatewaytest.Node) {
 	var join []string
 	now := time.Now()
 	for range size {
-		nodes = append(nodes, startWithHistory(b, u, now, join))
+		nodes = append(nodes, startWithHistory(b, u, entries, now, join))
 		join = []string{nodes[0].Report().Gossip.Addr}
 	}
 	for slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
@@ -201,10 +205,17 @@ func startCluster(b *testing.B, size int, u presence.UserID) (nodes []*gatewayte
 }
 
 // BenchmarkExplainUnderLoad finds how many publishes three nodes take, gives them half of that,
-// and asks about a user with the longest history 20 times a second. Use -benchtime 500x.
+// and asks about a user 20 times a second: one with a busy day, and one with the longest history.
+// The floor is a plain read of that user's presence. Use -benchtime 500x.
 func BenchmarkExplainUnderLoad(b *testing.B) {
+	for _, entries := range []int{100, history.MaxEntries} {
+		b.Run(fmt.Sprint(entries, "-changes"), func(b *testing.B) { explainUnderLoad(b, entries) })
+	}
+}
+
+func explainUnderLoad(b *testing.B, entries int) {
 	u := person(0)
-	p := publishers{nodes: startCluster(b, min(b.N, 3), u), tenant: u.Tenant} // a single iteration stays short
+	p := publishers{nodes: startCluster(b, min(b.N, 3), u, entries), tenant: u.Tenant} // a single iteration stays short
 	begun := time.Now()
 	p.run(b, func(i int64) bool { return i <= min(50*int64(b.N), 30_000) })
 	done := p.count.Load()
@@ -220,17 +231,20 @@ func BenchmarkExplainUnderLoad(b *testing.B) {
 			return !over.Load()
 		})
 	})
-	var took []float64
+	var took, floor []float64
 	for i := range b.N {
 		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond)))
 		asked := time.Now()
+		_, err := p.nodes[i%len(p.nodes)].Front.Actors.Read(b.Context(), u, u)
+		must(b, err)
+		floor, asked = append(floor, time.Since(asked).Seconds()*1000), time.Now()
 		res, err := http.Get(p.nodes[i%len(p.nodes)].Admin + "/admin/v1/explain?user=" + u.String())
 		must(b, err)
 		body, _ := io.ReadAll(res.Body)
 		took = append(took, time.Since(asked).Seconds()*1000)
 		must(b, res.Body.Close())
 		var r explain.Report
-		if res.StatusCode != http.StatusOK || i == 0 && (json.Unmarshal(body, &r) != nil || len(r.History.Entries) != history.MaxEntries) {
+		if res.StatusCode != http.StatusOK || i == 0 && (json.Unmarshal(body, &r) != nil || len(r.History.Entries) != entries) {
 			b.Fatalf("%d entries: %.300s", len(r.History.Entries), body)
 		}
 	}
@@ -238,4 +252,5 @@ func BenchmarkExplainUnderLoad(b *testing.B) {
 	b.ReportMetric(float64(p.count.Load()-done)/time.Since(begun).Seconds(), "publishes/s")
 	b.ReportMetric(percentile(took, 50), "p50-ms")
 	b.ReportMetric(percentile(took, 99), "p99-ms")
+	b.ReportMetric(percentile(floor, 99), "floor-p99-ms")
 }

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"rollcall/presence"
 	"rollcall/shard"
 )
 
@@ -174,15 +173,4 @@ func (b *bucket) view(match func(Record) bool, use func([]Record)) error {
 	}
 	use(slices.Collect(matching(content.Bytes(), match)))
 	return nil
-}
-
-// Read gives the records of a user, for Union.
-func (l *Log) Read(u presence.UserID) (found []byte, err error) {
-	user := append(u.Tenant[:], u.MRI...)
-	match := func(r Record) bool { return bytes.Equal(r.user(), user) }
-	err = l.buckets[bucketOf(u.Shard())].view(match, func(list []Record) {
-		list, size := newest(ordered(list), maxUserBytes)
-		found = join(make([]byte, 0, size), list)
-	})
-	return found, err
 }

@@ -118,23 +118,26 @@ func (r Record) sound() bool { return r != nil && r.sum() == crc32.Checksum(r[at
 // records are the sound ones in b, whose memory they share.
 func records(b []byte) iter.Seq[Record] { return matching(b, func(Record) bool { return true }) }
 
-// matching saves the checksum of an unwanted record that ends where another begins: that is
-// most of the time of a read.
 func matching(b []byte, wanted func(Record) bool) iter.Seq[Record] {
-	return func(yield func(Record) bool) {
-		for rest := b; len(rest) > 0; {
-			r := first(rest)
-			step := len(r)
-			switch {
-			case r != nil && !wanted(r) && bytes.HasPrefix(rest[step:], magic):
-			case !r.sound():
-				step = 1
-			case wanted(r) && !yield(r):
-				return
-			}
-			rest = rest[step:]
+	return func(yield func(Record) bool) { scan(b, 0, wanted, yield) }
+}
+
+// scan yields the wanted records that begin before the last margin bytes, and returns what follows them. It saves
+// the checksum of an unwanted record that ends where another begins: that is most of the time of a read.
+func scan(b []byte, margin int, wanted, yield func(Record) bool) (rest []byte) {
+	for len(b) > margin {
+		r := first(b)
+		step := len(r)
+		switch {
+		case r != nil && !wanted(r) && bytes.HasPrefix(b[step:], magic):
+		case !r.sound():
+			step = 1
+		case wanted(r) && !yield(r):
+			return nil
 		}
+		b = b[step:]
 	}
+	return b
 }
 
 func byID(a, b Record) int { return cmp.Or(cmp.Compare(a.ID(), b.ID()), cmp.Compare(a.sum(), b.sum())) }
