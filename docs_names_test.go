@@ -90,7 +90,7 @@ func tree(t *testing.T, root fs.FS) (paths, pages []string) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && slices.Contains([]string{".git", "bin", "node_modules"}, path.Base(name)) {
+		if d.IsDir() && (name == ".git" || slices.Contains(builtFolders, path.Base(name))) {
 			return fs.SkipDir
 		}
 		paths = append(paths, name)

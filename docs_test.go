@@ -66,6 +66,8 @@ func deadLinks(t *testing.T, root fs.FS) (broken []string, pages int) {
 			return fs.SkipDir
 		case !d.Type().IsRegular() || !slices.Contains(named, path.Ext(name)) || name == "docs_test.go":
 			return nil
+		case strings.HasSuffix(name, ".gen.ts"): // the SDK's tests write and remove these meanwhile
+			return nil
 		}
 		text := read(t, root, name)
 		if path.Ext(name) == ".md" {

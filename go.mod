@@ -2,6 +2,15 @@ module rollcall
 
 go 1.26.0
 
+// Builds, installs and tests change these folders while other steps expand ./...
+ignore (
+	./bin
+	dist
+	node_modules
+	playwright-report
+	test-results
+)
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/KimMachineGun/automemlimit v1.0.2

@@ -106,7 +106,7 @@ const (
 var bannedWords = []string{"manager", "helper", "helpers", "util", "utils", "impl"}
 
 // skippedFolders hold no package of the project.
-var skippedFolders = []string{"bin", "data", "internalwarm", "node_modules", "testdata", "vendor"}
+var skippedFolders = append([]string{"data", "testdata", "vendor"}, builtFolders...)
 
 func TestLayout(t *testing.T) {
 	norace.Only(t)
