@@ -97,9 +97,6 @@ func TestNodeThatJoinsKnowsAllRevocationsWhenReady(t *testing.T) {
 			list[i] = &messages.Revocation{Tenant: home[:], Mri: fmt.Sprint("8:u", i), Version: 1, Reason: strings.Repeat("x", 100)}
 		}
 		first.merge(list...)
-		if first.Stamp(&messages.Revocation{Tenant: home[:], Mri: alice.MRI}) == nil {
-			t.Error("one more than the limit was taken")
-		}
 		late := n.add("n2", 1, nil)
 		n.members("n1", "n2-") // takes no shards
 		eventually(t, "ready", func() bool { return late.Ready() == nil })

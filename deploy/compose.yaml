@@ -1,4 +1,4 @@
-# Three nodes on one machine, at http://localhost:8080, 8081 and 8082: see docs/install.md.
+# Three nodes on one machine, at http://localhost:8080, 8081 and 8082: see deploy/README.md.
 name: rollcall
 
 x-container: &container

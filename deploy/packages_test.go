@@ -91,7 +91,7 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 // TestInstallFromGit runs the commands of the docs, with a bare clone of HEAD behind their URL.
 func TestInstallFromGit(t *testing.T) {
 	begin(t)
-	_, section, _ := strings.Cut(read(t, "../docs/install.md"), "## From a git URL")
+	_, section, _ := strings.Cut(read(t, "README.md"), "## From a git URL")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 2)
 	dir := t.TempDir()
 	shell(t, `git clone -q --bare --shared .. $1/rollcall.git; git -C $1/rollcall.git update-ref refs/heads/main $(git rev-parse HEAD)

@@ -22,14 +22,14 @@ import (
 type ClusterReport struct {
 	Cluster   string         `json:"cluster,omitempty"` // empty: the node is alone
 	Self      string         `json:"self"`
-	Epoch     uint64         `json:"epoch"`
+	Epoch     uint64         `json:"epoch"`     // of the shard table; rises, and may differ between nodes
 	TableHash string         `json:"tableHash"` // the same on nodes that assign shards alike
 	Members   []MemberReport `json:"members"`   // by id
 	Shards    ShardReport    `json:"shards"`
 	Moves     MoveReport     `json:"moves"`
 	Copies    CopyReport     `json:"copies"`
 	Interest  InterestReport `json:"interest"`
-	Peers     []peers.Status `json:"peers"`
+	Peers     []peers.Status `json:"peers"`            // as the metrics rollcall_peer_*
 	Gossip    *GossipReport  `json:"gossip,omitempty"` // none where the node is alone
 	User      *UserReport    `json:"user,omitempty"`   // with ?of=
 }
@@ -50,11 +50,11 @@ type MemberReport struct {
 	Protocol    uint32    `json:"protocol"`
 	Addr        string    `json:"addr"` // its data port
 	URL         string    `json:"url"`
-	Admitted    bool      `json:"admitted"` // takes part in this node's table
+	Admitted    bool      `json:"admitted"` // in this node's table, once its data port was reached
 	Shards      int       `json:"shards"`
 }
 
-// ShardReport counts this node's shards by their state. Imbalance is that of
+// ShardReport counts this node's shards by the states of docs/internals.md. Imbalance is that of
 // the whole table: the largest share over the average.
 type ShardReport struct {
 	Total       int     `json:"total"`
@@ -64,7 +64,7 @@ type ShardReport struct {
 	Held        int     `json:"held"`
 	Yielding    int     `json:"yielding"`
 	Settled     bool    `json:"settled"` // nothing is to be handed over or taken
-	Handles     []byte  `json:"handles"` // bitmap of those served and held, the lowest first
+	Handles     []byte  `json:"handles"` // bitmap of those served and held, the lowest shard in the lowest bit
 	Activations int     `json:"activations"`
 	Imbalance   float64 `json:"imbalance"`
 }
@@ -78,7 +78,7 @@ type MoveReport struct {
 	Conflicts int `json:"conflicts"` // users that two nodes had at once
 }
 
-// CopyReport is how well what this node holds is copied.
+// CopyReport is the state of replication of this node's shards.
 type CopyReport struct {
 	Durability int `json:"durability"` // nodes that are to hold each user of this node's shards
 	Unsettled  int `json:"unsettled"`  // shards of which other nodes may have something that this one has not
@@ -86,7 +86,7 @@ type CopyReport struct {
 	Extra      int `json:"extra"`      // shards held until their new holders have everything
 }
 
-// InterestReport is whom this node's endpoints watch. Digests are comparisons
+// InterestReport counts the watches of this node's endpoints. Digests are comparisons
 // with owners, Differences what they found.
 type InterestReport struct {
 	Endpoints     int    `json:"endpoints"`

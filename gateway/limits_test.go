@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -190,12 +189,12 @@ func TestEveryDocumentedLimitHasATest(t *testing.T) {
 		t.Fatal(err)
 	}
 	tested := map[string]bool{}
-	for _, file := range []string{"limits_test.go", filepath.Join("native", "limits_test.go"), filepath.Join("webhooks", "limits_test.go")} {
+	for _, file := range []string{"limits_test.go", "native/limits_test.go", "webhooks/limits_test.go", "../actors/limits_test.go"} {
 		for _, name := range rowsOf(t, file) {
 			tested[name] = true
 		}
 	}
-	limits, _, _ := strings.Cut(string(text), "## When the node itself is short") // codes, not limits
+	limits, _, _ := strings.Cut(string(text), "## Errors of the node itself") // codes, not limits
 	rows := rowName.FindAllStringSubmatch(limits, -1)
 	if len(rows) < 30 {
 		t.Errorf("only %d rows were found", len(rows))

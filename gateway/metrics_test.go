@@ -14,7 +14,7 @@ import (
 
 // The table in the docs is made from /metrics, which leaves out a metric with labels until it has counted something.
 func TestNoMetricIsMissingFromTheDocs(t *testing.T) {
-	page, err := os.ReadFile("../docs/monitoring.md")
+	page, err := os.ReadFile("../deploy/monitoring/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package monitoring_test holds the dashboard, the alert rules and docs/monitoring.md against a running cluster.
+// Package monitoring_test holds the dashboard, the alert rules and README.md against a running cluster.
 package monitoring_test
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/monitoring.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the table of metrics in README.md anew")
 
 // metric is one family of /metrics.
 type metric struct {
@@ -45,7 +45,7 @@ func parseMetrics(text string) map[string]*metric {
 
 // documented compares the table at the end of the page with the metrics.
 func documented(t *testing.T, metrics map[string]*metric) {
-	const page, head = "../../docs/monitoring.md", "| metric | type | labels | what it says |\n|---|---|---|---|\n"
+	const page, head = "README.md", "| metric | type | labels | what it says |\n|---|---|---|---|\n"
 	var want strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		if m := metrics[name]; strings.HasPrefix(name, "rollcall_") {

@@ -1,5 +1,5 @@
 // Package auth turns a bearer token into an Identity: who calls, for which
-// tenant, with which scopes. docs/identity.md has the rules that a token must meet.
+// tenant, with which scopes. docs/protocol.md has the rules that a token must meet.
 //
 // It owns the trust in token issuers: their public keys, those rules and a
 // bounded memory of tokens already checked. It never issues a token (package

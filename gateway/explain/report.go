@@ -22,7 +22,7 @@ type Question struct {
 	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // for If
 }
 
-// Report is the answer; docs/explain.md has the fields.
+// Report is the answer; docs/protocol.md has the fields.
 type Report struct {
 	Summary  string            `json:"summary"`
 	User     string            `json:"user"`

@@ -31,7 +31,8 @@ type Machine struct {
 	Loopback  int    // addresses that can be used as sources of loopback traffic
 }
 
-// What is taken, in bytes, rounded up; measured as docs/loadtest.md says.
+// Resident memory in bytes, measured and rounded up. It is about twice the heap (GOGC), and three
+// times in a load tester with virtual endpoints.
 const (
 	perSocketHere    = 24 << 10
 	perPairHere      = 14

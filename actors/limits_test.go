@@ -1,0 +1,50 @@
+package actors
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"rollcall/messages"
+)
+
+// limitRows cross the limits of docs/limits.md that have these names.
+var limitRows = map[string]func(*testing.T, *network){
+	"revocations": func(t *testing.T, n *network) {
+		v := n.start(1)[0].Revocations()
+		list := make([]*messages.Revocation, 9_999)
+		for i := range list {
+			list[i] = &messages.Revocation{Tenant: home[:], Mri: fmt.Sprint("8:u", i), Version: 1}
+		}
+		v.merge(list...)
+		for _, step := range []struct {
+			name, mri string
+			lifted    bool
+			want      error
+		}{
+			{"the last that fits", "8:last", false, nil},
+			{"one too many", "8:extra", false, messages.ErrBadRequest},
+			{"a replacement", "8:last", false, nil},
+			{"a lifting", "8:last", true, nil},
+			{"one in the freed place", "8:extra", false, nil},
+		} {
+			r := &messages.Revocation{Tenant: home[:], Mri: step.mri, Lifted: step.lifted}
+			if err := v.Stamp(r); !errors.Is(err, step.want) {
+				t.Fatalf("%s: got %v, want %v", step.name, err, step.want)
+			}
+			if step.want == nil {
+				v.merge(r)
+			}
+		}
+	},
+}
+
+func TestDocumentedLimits(t *testing.T) {
+	t.Parallel()
+	for name, cross := range limitRows {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inNetwork(t, cross)
+		})
+	}
+}
