@@ -13,8 +13,8 @@ import (
 
 const (
 	// catchUpTime is how long a shard is still read where it was after the members
-	// have changed, if that is possible: who has come to hold it has what went
-	// before only when the nodes have compared.
+	// have changed, if that is possible: a new holder has the earlier
+	// changes only when the nodes have compared.
 	catchUpTime = 150 * time.Second
 	// retrySilent is how long a node is left alone that did not answer.
 	retrySilent = 5 * time.Second
@@ -150,7 +150,7 @@ func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, 
 		return to, true
 	}
 	var newest uint64
-	for _, m := range t.ReplicaSet(shard) { // who is known best repeats least
+	for _, m := range t.ReplicaSet(shard) { // the best known log repeats least
 		id, valid := storeOf(m.ID)
 		if seen, ok := p.mark(id); valid && ok && seen > newest && !l.isSilent(m.ID) {
 			newest, to = seen, id

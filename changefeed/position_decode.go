@@ -9,8 +9,8 @@ import (
 	"rollcall/shard"
 )
 
-// positionReader takes a position apart. What is missing reads as zero: who
-// calls writes it again and compares.
+// positionReader takes a position apart. A missing part reads as zero: the
+// caller writes it again and compares.
 type positionReader struct{ rest []byte }
 
 func (r *positionReader) take(n int) []byte {

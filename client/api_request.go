@@ -35,7 +35,7 @@ type request struct {
 // call makes a request and reads the JSON of its answer, unless into is nil.
 func (a *API) call(ctx context.Context, r request, into any) error {
 	return a.retry(ctx, func(to *gateway, token string) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		body, err := a.send(ctx, to, token, r)
 		if err != nil {

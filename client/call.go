@@ -101,8 +101,8 @@ func (c *Client) await(ctx context.Context, k *call) (answer, error) {
 }
 
 // abandon forgets a call that nobody waits for. If it was sent its answer will
-// find no taker. What a device is to show stands: of those that were not sent yet the
-// last one does.
+// find no taker. A device's state is kept: of its unsent publishes the
+// last one counts.
 func (c *Client) abandon(k *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -164,7 +164,7 @@ func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.Re
 func (r *feedReader) read(ctx context.Context, to *gateway, token string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(patience, func() { cancel(ErrSilent) })
+	silence := time.AfterFunc(stepTimeout, func() { cancel(ErrSilent) })
 	defer silence.Stop()
 	body, err := r.open(ctx, to, token)
 	if err != nil {

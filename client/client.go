@@ -187,8 +187,8 @@ func notInEndpoint(r rune) bool {
 func (c *Client) Endpoint() string { return c.cfg.Endpoint }
 
 // Changes carries what OnChange would get. It is closed when the client has ended
-// and everything was read, by Close at once. What is not read is replaced by what
-// is newer, user by user.
+// and everything was read, by Close at once. An unread change is replaced by a
+// newer one, user by user.
 func (c *Client) Changes() <-chan Presence { return c.changes }
 
 // Presence is the newest presence of a watched user; false before the first.
@@ -270,7 +270,7 @@ func (c *Client) Publish(ctx context.Context, s Source) (presence.Version, error
 const activeEvery = 15 * time.Second
 
 // Active says that somebody uses the device now, which keeps Available from
-// fading. It never waits; calls in quick succession count as one. What it says while
+// fading. It never waits; calls in quick succession count as one. Activity while
 // there is no connection is told with the next one.
 func (c *Client) Active() {
 	c.mu.Lock()

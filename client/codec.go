@@ -17,7 +17,7 @@ const (
 	JSON
 )
 
-// codec turns frames into messages of one subprotocol. What decode does not
+// codec turns frames into messages of one subprotocol. A message that decode does not
 // understand is ErrProtocol.
 type codec interface {
 	subprotocol() string

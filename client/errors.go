@@ -91,7 +91,7 @@ func endingOfCode(code int) ending {
 	return ending{}
 }
 
-// endingOf classifies why a connection ended. What nobody has foreseen is
+// endingOf classifies why a connection ended. An unknown cause is
 // retried.
 func endingOf(err error) ending {
 	var c *Closed

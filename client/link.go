@@ -68,7 +68,7 @@ func (l *link) open() error {
 
 // greet says hello and waits for the welcome.
 func (l *link) greet() error {
-	ctx, cancel := context.WithTimeout(l.c.ctx, patience)
+	ctx, cancel := context.WithTimeout(l.c.ctx, stepTimeout)
 	defer cancel()
 	b, err := l.c.codec.encode(l.hello())
 	if err != nil {
@@ -188,7 +188,7 @@ func (l *link) read(ctx context.Context) (f *messages.ServerFrame, err error) {
 }
 
 func (l *link) write(ctx context.Context, b []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	return l.ws.Write(ctx, l.c.codec.kind(), b)
 }

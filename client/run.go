@@ -24,8 +24,8 @@ const (
 	// count as the first. One that was up for less shortens the pause as well: by
 	// then it and the pause together have taken as long.
 	settled = 10 * time.Second
-	// patience bounds each step of connecting: token, handshake, welcome.
-	patience = 15 * time.Second
+	// stepTimeout bounds each step of connecting: token, handshake, welcome.
+	stepTimeout = 15 * time.Second
 	// maxFrame is far above what a batch can take, in bytes.
 	maxFrame = 1 << 20
 )
@@ -93,7 +93,7 @@ func (c *Client) pause(d time.Duration, err error) {
 	sleep(c.ctx, d)
 }
 
-// end is final: whoever waits for an answer gets the reason.
+// end is final: every waiting call gets the reason.
 func (c *Client) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,7 +126,7 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 }
 
 func (c *Client) token(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	token, err := c.cfg.Token(ctx)
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *Client) token(ctx context.Context) (string, error) {
 
 // dial makes the handshake. A refusal in the protocol's error form is an *Error.
 func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
-	ctx, cancel := context.WithTimeout(c.ctx, patience)
+	ctx, cancel := context.WithTimeout(c.ctx, stepTimeout)
 	defer cancel()
 	ws, resp, err := websocket.Dial(ctx, to.stream, &websocket.DialOptions{ //nolint:bodyclose // nothing is left to close: see its documentation
 		HTTPClient: c.http, Subprotocols: []string{c.codec.subprotocol()}, HTTPHeader: http.Header{"User-Agent": {userAgent()}},

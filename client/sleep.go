@@ -13,7 +13,7 @@ import (
 // connection there is nothing to say; after an error the node finds out by the silence,
 // within 30 s.
 func (c *Client) Sleep(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	k := &call{frame: activityFrame(&messages.Activity{Asleep: true}), link: true}
 	c.mu.Lock()

@@ -32,7 +32,7 @@ type State struct {
 	Err     error     // why the last connection or attempt ended; nil while connected
 	Retry   time.Time // of Waiting: when the next attempt begins
 	Resumed bool      // of Connected: nothing was missed and nothing is sent again
-	User    string    // who the token's user is, known after the first connection
+	User    string    // the token's user, known after the first connection
 	URL     string    // the endpoint's Trouter URL, for front ends that watch on its behalf
 	Server  string    // of Connected: the address of the node
 

@@ -39,7 +39,7 @@ type ClusterConfig struct {
 const everyRole = topology.Gateway | topology.Presence
 
 // MetFile is where a node writes down who the other members are. It lies in the data
-// directory: whoever has that knows them.
+// directory: a restart finds them there.
 func MetFile(dir string) string { return filepath.Join(dir, "members") }
 
 // membership is a node's part in a cluster. A node without one is alone.
@@ -99,7 +99,7 @@ func (n *Node) openActors(c *Config) (err error) {
 }
 
 // join makes the node a member: first the way to the others is open, then they
-// are told of it. What was opened is left to leave when join fails.
+// are told of it. After a failure leave closes the opened parts.
 func (n *Node) join(c *Config) error {
 	if c.Cluster == nil {
 		return nil
@@ -154,7 +154,7 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 const leaveTime = 2 * time.Second
 
 // leave says goodbye, so that nobody waits for this node, and ends the way to
-// the others. What goes on in the actors finds no way out any more.
+// the others. The actors cannot send to other nodes after it.
 func (n *Node) leave() {
 	m := n.cluster
 	if m == nil {

@@ -19,12 +19,12 @@ const (
 	drainDefault = 30 * time.Second
 	// drainPoll is how often a drain looks whether it is over.
 	drainPoll = 50 * time.Millisecond
-	// drainTold is how often who waits for a drain is told of it.
+	// drainTold is how often a waiting caller gets the drain's progress.
 	drainTold = time.Second
 )
 
 // ErrDrain is the end of a drain whose deadline passed before everything had
-// moved. What is left is closed as by a plain Close: clients come back by
+// moved. The rest is closed as by a plain Close: clients come back by
 // themselves, users are read from the store.
 var ErrDrain = errors.New("gateway: the drain has run out of time")
 

@@ -41,7 +41,7 @@ const (
 	idleTimeout   = 60 * time.Second
 	maxHeader     = 16 << 10
 	drainTimeout  = 5 * time.Second // for requests under way when the node closes
-	adminTimeout  = time.Second     // for the same of the administration: who waits for a drain is told its end
+	adminTimeout  = time.Second     // for the same of the administration: a caller that waits for a drain is told its end
 )
 
 // server is the node's listeners.

@@ -1,6 +1,6 @@
 package limit
 
-// Page fills a message, or one write, by the bytes that go into it. What is too
+// Page fills a message, or one write, by the bytes that go into it. An item too
 // large for a page has one to itself.
 type Page struct {
 	Room int // bytes

@@ -1,9 +1,9 @@
 // Package panics says what becomes of a panic in a node.
 //
-// It owns the two ways and their lines in the log. What one user, one request or one
-// message has caused is the end of that alone; where a panic leaves something half done
-// that every user relies on, the node ends in order. Promise: who defers One or All goes
-// on to its caller; locks are given back, and whoever waits is answered, by other defers
+// It owns the two ways and their lines in the log. A panic over one user, request or
+// message ends that alone; where a panic leaves something half done
+// that every user relies on, the node ends in order. Promise: a function that defers One or All
+// returns to its caller; locks are released, and waiting calls answered, by other defers
 // of the same function.
 package panics
 

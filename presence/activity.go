@@ -6,7 +6,7 @@ import (
 )
 
 // Activity at a device is not stored, or there would be a write for every few keys
-// pressed. What is stored is that there has been none for so long that it shows.
+// pressed. Only the fade to idle is stored.
 
 // EndActivity stamps every leased session that has faded with the time at which it
 // did, and returns the elements to commit. Activity itself is not stored; so a session

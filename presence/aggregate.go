@@ -23,7 +23,7 @@ var DefaultRules = Rules{IdleAfter: 5 * time.Minute, AwayAfter: 10 * time.Minute
 // The state holds from now until just before next, where it differs; a zero
 // next means that it never changes by itself. next is always after now.
 //
-// It goes through time from change to change of what can be seen. What ends or
+// It goes through time from change to change of what can be seen. An element that ends or
 // begins behind something greater is no step, so the cost grows with the record
 // and not with its square.
 func Aggregate(r *Record, now time.Time, rules Rules) (s State, next time.Time) {
@@ -179,7 +179,7 @@ func (v *view) all() State {
 }
 
 // busier raises what the sessions show by running calls and calendar entries.
-// What would not raise it is not looked at.
+// Elements that would not raise it are skipped.
 func (v *view) busier(best shown, planned bool) shown {
 	meeting := best.inMeeting()
 	v.rule = RuleSession

@@ -129,8 +129,8 @@ func vaguer(e, old Value) bool {
 
 var automaticKey = LocationKey(Automatic)
 
-// hides tells whether the user has chosen to appear offline. What a device then
-// says of its place by itself is not taken: a place that changes shows that
+// hides tells whether the user has chosen to appear offline. An automatic
+// location is then ignored: a place that changes shows that
 // somebody is there.
 func (b *batch) hides() bool {
 	e, _ := b.rec.Get(PreferredKey)

@@ -36,7 +36,7 @@ var preferredPairs = []pair{
 	{BeRightBack, ActBeRightBack}, {Away, ActAway}, {Offline, ActOffWork},
 }
 
-// What clients see of the machine they run on. Meetings, focus time and out of
+// clientPairs are the states that a device can know. Meetings, focus time and out of
 // office come from the calendar; appearing offline is a preferred presence.
 var clientPairs = []pair{
 	{Available, ActAvailable}, {AvailableIdle, ActInactive},

@@ -76,7 +76,7 @@ func (r *Record) Clone() Record { return Record{elements: slices.Clone(r.element
 // Registers of fixed keys (preferred, note, calendar, location) are few and
 // always stay: an older copy of them may never expire.
 //
-// What Forget drops goes as well.
+// The elements that Forget drops go as well.
 func (r *Record) Compact(now time.Time, keep time.Duration) (dropped []Key) {
 	return append(r.Drop(func(e Element) bool { return e.Spent(now, keep) }), r.Forget()...)
 }

@@ -86,7 +86,7 @@ func GUIDText(s string) (string, bool) {
 
 // Resolve gives changes of applications' sessions and of calls the keys under
 // which the record has what they name: the same GUID may have been written in
-// another form. What is there twice is changed once and cleared otherwise.
+// another form. A key that is there twice is changed once and cleared otherwise.
 // Clients' own sessions keep the names that their endpoints have. It changes ms.
 func (r *Record) Resolve(ms []Mutation, now time.Time) []Mutation {
 	var clear []Mutation

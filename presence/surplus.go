@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// What applications make for one user has a bound, however many ids they think of.
+// A user's application sessions and calls are bounded, however many ids are used.
 const (
 	MaxKept  = 30  // sessions of applications, and as many calls
 	MaxEnded = 100 // cleared sessions that a record remembers, and as many calls
@@ -38,7 +38,7 @@ type appElement struct {
 
 // Surplus is what has to be cleared so that applications keep no more sessions than
 // MaxKept, and no more calls. Each application has its newest before any has a
-// second one: who makes one after the other replaces its own.
+// second one: an application that keeps making new ids replaces its own.
 func (r *Record) Surplus(now time.Time) (clear []Mutation) {
 	for _, kind := range []string{KindSession, KindCall} {
 		elements, n := r.Kind(kind), 0

@@ -9,7 +9,7 @@ import (
 type Availability uint8
 
 // The availabilities of Microsoft Graph's presence resource, and PresenceUnknown as
-// the zero value: whoever has not been told anything shows nothing.
+// the zero value: a state that was never set reveals nothing.
 const (
 	PresenceUnknown Availability = iota
 	Available

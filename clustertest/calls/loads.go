@@ -13,7 +13,7 @@ var loads = []func(*maker) []Call{(*maker).crowd, (*maker).fewFiles, (*maker).st
 // heavy are the first of them, which take a machine some time.
 const heavy = 2
 
-// Who the loads are about.
+// The users of the loads.
 const (
 	crowdFirst  = 10_000 // user
 	crowdSize   = 128

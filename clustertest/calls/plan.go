@@ -15,7 +15,7 @@ const bodyRoom = 48 << 10
 // usersOfPlan are those of most calls. Those of the loads have other numbers.
 const usersOfPlan = 120
 
-// What a fault does to its node.
+// The kinds of fault.
 const (
 	Restart = "restart" // it is told to end, and started
 	Kill    = "kill"    // it is killed, and started

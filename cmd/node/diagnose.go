@@ -30,7 +30,7 @@ const (
 	maxDiagnosis = 256 << 20
 )
 
-// Run writes the archive if any node answers. What is missing is named, and is no failure.
+// Run writes the archive if any node answers. A missing part is named, and is no failure.
 func (d *Diagnose) Run(ctx context.Context) error {
 	if d.CPU < 0 || d.CPU > 30*time.Second {
 		return errors.New("--cpu must be from 0 to 30s")

@@ -156,8 +156,8 @@ func checkAddress(flag, address string, leastPort int) error {
 	return nil
 }
 
-// addresses sets where the node listens. What is not given is a free port on
-// the address that is, or on the one that routes to the first seed.
+// addresses sets where the node listens. A missing address is a free port on
+// the other's host, or on the one that routes to the first seed.
 func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) error {
 	if c.Gossip == "" && c.Peer == "" {
 		host, err := localHost(ctx, f.Join)

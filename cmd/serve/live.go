@@ -29,7 +29,7 @@ type live struct {
 	input                        settings.Input
 	settings                     settings.Settings // in force
 	certFile, keyFile, tokenFile string
-	complaint                    string // about the files, as logged last
+	fileError                    string // about the files, as logged last
 
 	stop     context.CancelFunc
 	watching sync.WaitGroup
@@ -134,10 +134,10 @@ func (m *Main) reread() {
 	if errTokens == nil {
 		m.useAdminTokens(tokens)
 	}
-	before := l.complaint
-	l.complaint = ""
+	before := l.fileError
+	l.fileError = ""
 	if err := errors.Join(errCert, errTokens); err != nil {
-		if l.complaint = err.Error(); l.complaint != before {
+		if l.fileError = err.Error(); l.fileError != before {
 			m.log.Error("a changed file is not used, what it had before stays", "error", err)
 		}
 	}

@@ -20,7 +20,7 @@ type tokenHash = [sha256.Size]byte
 
 // cache remembers verified tokens by hash. Each shard has two generations:
 // when the young one is half the shard's share, or five minutes old, it becomes the
-// old one and the old one is forgotten. What is asked for again moves back to the
+// old one and the old one is forgotten. A token that is used again moves back to the
 // young one, so that tokens which were replaced do not stay.
 type cache struct {
 	shards [cacheShards]cacheShard

@@ -29,7 +29,7 @@ type caller struct {
 
 // tenantBudget bounds what a tenant's users publish together.
 type tenantBudget struct {
-	users   limit.Window // who published in the last hour
+	users   limit.Window // users who published in the last hour
 	publish limit.Bucket
 }
 

@@ -60,7 +60,7 @@ func memoryInUse() int64 {
 }
 
 // source64 is what counts as one source: an IPv4 address, an IPv6 network of 64
-// bits. What has no address is one source together.
+// bits. All callers without an address are one source.
 func source64(remote string) netip.Addr {
 	at, err := netip.ParseAddrPort(remote)
 	if err != nil {

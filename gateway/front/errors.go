@@ -77,7 +77,7 @@ var statuses = map[string]int{
 	"storage_low":           http.StatusInsufficientStorage,
 }
 
-// Refusal gives the code and the text behind any error. What it does not know
+// Refusal gives the code and the text behind any error. An unknown error
 // is "internal", without the error's own text.
 func Refusal(err error) *messages.Error {
 	var token *auth.Error

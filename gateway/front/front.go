@@ -40,8 +40,8 @@ type Config struct {
 	LogRequests func() bool // whether each request gets a line in the log; nil: no
 }
 
-// Limits are those of one node; a field that is zero is the default. What a
-// tenant may lower is in its policy.
+// Limits are those of one node; a field that is zero is the default. Limits that a
+// tenant may lower are in its policy.
 type Limits struct {
 	Sockets     int        // in total; 15,000
 	PerAddress  int        // connections of one source address; 200

@@ -65,7 +65,7 @@ func (f *Front) Admits(page string) bool {
 	return ok && (o == own || (*f.pages.Load())[o])
 }
 
-// What browsers are told about answers to pages of other origins.
+// The CORS values of answers to pages of other origins.
 const (
 	pageMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
 	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id"

@@ -52,7 +52,7 @@ func (p Proxies) Forwarded(next http.Handler) http.Handler {
 // pass the other on as the client has sent it.
 func (p Proxies) client(peer netip.Addr, h http.Header) netip.Addr {
 	plain, standard := h.Values("X-Forwarded-For"), h.Values("Forwarded")
-	byPlain, byStandard := p.firstStranger(peer, plain, hostAddr), p.firstStranger(peer, standard, forwardedFor)
+	byPlain, byStandard := p.firstUntrusted(peer, plain, hostAddr), p.firstUntrusted(peer, standard, forwardedFor)
 	switch {
 	case len(plain) == 0:
 		return byStandard
@@ -62,9 +62,9 @@ func (p Proxies) client(peer netip.Addr, h http.Header) netip.Addr {
 	return peer
 }
 
-// firstStranger follows the hops back while they are trusted. What stands further left is the
+// firstUntrusted follows the hops back while they are trusted. The part further left is the
 // client's own text, so it is not parsed: an open quotation mark there hides nothing.
-func (p Proxies) firstStranger(at netip.Addr, lines []string, parse func(string) netip.Addr) netip.Addr {
+func (p Proxies) firstUntrusted(at netip.Addr, lines []string, parse func(string) netip.Addr) netip.Addr {
 	for hops := strings.Join(lines, ","); p.trusts(at); {
 		hops = strings.TrimRight(hops, ", \t")
 		last := strings.LastIndexByte(hops, ',') + 1

@@ -7,8 +7,8 @@ import (
 )
 
 // requestConns are the connections of HTTP requests. Those between two requests, or
-// before the first, wait in the order in which they fell silent: who comes when
-// there are too many takes the place of the one that is silent longest.
+// before the first, wait in the order in which they fell silent: at the limit
+// a new connection takes the place of the one that is silent longest.
 type requestConns struct {
 	places map[net.Conn]*list.Element // nil: a request is under way
 	silent list.List                  // of net.Conn

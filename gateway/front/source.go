@@ -84,7 +84,7 @@ func (s *Source) Fields() []string {
 
 // Publication turns a source into what the user's actor is asked: whom it is
 // about and the change. It checks the token's scopes, the form of every field
-// and the tenant's budget. What the values may be is judged by package presence
+// and the tenant's budget. Package presence checks the values
 // when they are applied, all but durations and text that are needed here.
 func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.UserID, actors.Publish, error) {
 	kind, ok := s.kind()

@@ -62,7 +62,7 @@ func (c *call) mayRead(u presence.UserID) error {
 }
 
 // mayWrite applies Graph's permissions for changing a presence. A user's token
-// writes its own user only; for another one the service was seen to answer 401.
+// writes its own user only; for another one Graph is reported to answer 401.
 func (c *call) mayWrite(u presence.UserID) error {
 	if c.caller.Application {
 		return c.allowed(auth.PresenceReadWriteAll)

@@ -46,8 +46,8 @@ type workLocation struct {
 	Place  *string `json:"placeId"`
 }
 
-// resourceOf writes a snapshot under the id that was asked for. What only the
-// owner may see is absent from the snapshots of others.
+// resourceOf writes a snapshot under the id that was asked for. Fields that only the
+// owner may see are absent from the snapshots of others.
 func resourceOf(id string, s actors.Snapshot) resource {
 	r := resource{
 		ID: id, Availability: s.State.Availability.String(), Activity: s.State.Activity.String(),

@@ -49,7 +49,7 @@ type subscription struct {
 }
 
 // subscriptionOf writes one. Its clientState is a secret between the subscriber and the
-// receiver: whoever lists subscriptions is not told.
+// receiver: a list of subscriptions leaves it out.
 func subscriptionOf(u presence.UserID, e presence.Element, secrets bool) subscription {
 	s := e.Value.(presence.Watch).Subscription
 	id, _ := e.Key.SubscriptionID()

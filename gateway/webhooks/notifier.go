@@ -71,8 +71,8 @@ func New(c Config) *Notifier {
 	return n
 }
 
-// Close lets the calls under way end, which takes callTime at most, and begins none. What
-// was not acknowledged is told by the node that has the subscription next.
+// Close lets the calls under way end, which takes callTime at most, and begins none.
+// Unacknowledged changes are sent by the node that has the subscription next.
 func (n *Notifier) Close() {
 	n.mu.Lock()
 	n.closed = true

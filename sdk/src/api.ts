@@ -67,7 +67,7 @@ export class Api {
     return this.#json('POST', '/v1/publish', source);
   }
 
-  /** Whom the user has blocked: they see them offline. */
+  /** The people whom the user has blocked: they see the user as offline. */
   async blocked(): Promise<string[]> {
     return (await this.#json<{ users: string[] }>('GET', '/v1/me/blocks')).users;
   }

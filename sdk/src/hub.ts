@@ -218,7 +218,7 @@ export class Hub {
     if (fresh.length) this.#tell({ tell: 'items', items: fresh });
   }
 
-  // Not before the node has heard it: who is wanted again until then would not be told anew.
+  // Not before the node has heard it: a user who is watched again until then gets no new snapshot.
   #forget(users: string[]): void {
     if (!users.length) return;
     const wanted = this.#wanted();

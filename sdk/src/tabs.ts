@@ -1,4 +1,4 @@
-// The tabs of one person in one browser share a connection. Each tab waits for the lock of the hub; who has it runs the hub,
+// The tabs of one person in one browser share a connection. Each tab waits for the lock of the hub; its holder runs the hub,
 // and the browser gives it to the next tab at once when that one is closed, crashes or goes to sleep. What tabs say to the hub
 // and back goes over a BroadcastChannel. Each tab holds a lock of its own, by which the hub sees it go.
 

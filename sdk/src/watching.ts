@@ -53,7 +53,7 @@ export class Watching {
     return this.#under;
   }
 
-  /** The node has it; returns who is watched no longer. Whom it has no room for is not wanted here any more. */
+  /** The node has it; returns the users who are no longer watched. Refused users are dropped. */
   done({ refused = [] }: Done): string[] {
     const { add = [], remove = [] } = this.#under ?? {};
     this.#under = undefined;
@@ -64,7 +64,7 @@ export class Watching {
     return remove;
   }
 
-  /** The node did not take it: who was to be added is not wanted here any more. */
+  /** The node did not take it: the users who were to be added are dropped. */
   failed(): string[] {
     const { add = [] } = this.#under ?? {};
     this.restart();

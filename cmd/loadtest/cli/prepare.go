@@ -228,7 +228,7 @@ func (o *Options) reachable(ctx context.Context) error {
 	return nil
 }
 
-// reach finds nodes that run already and somebody who vouches for our people.
+// reach finds nodes that run already and a source of tokens for the people.
 func (o *Options) reach(ctx context.Context, p *prepared) error {
 	if err := p.aim(o.Target...); err != nil {
 		return fmt.Errorf("--target: %w", err)

@@ -7,7 +7,7 @@ import { sign } from './sign.js';
 import { unknown, type Shown } from './texts.js';
 
 const SPARE = 4; // rows beyond the visible ones, on both sides
-const SORT_EVERY = 1000; // ms: who is available comes to the top, but rows do not dance
+const SORT_EVERY = 1000; // ms: available people come to the top, but rows do not dance
 const AGE_EVERY = 20_000; // ms, for "last seen"
 
 const style = `${rowStyle}

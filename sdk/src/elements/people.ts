@@ -43,7 +43,7 @@ export class People {
       .map((person) => ({ person, text: plain([person.name, person.detail, person.tag].join(' ')) }));
   }
 
-  /** Who matches every word, the available ones first, then by name. */
+  /** The people who match every word, the available ones first, then by name. */
   find(search: string, presenceOf: (person: Person) => Presence | undefined): Result {
     const wanted = plain(search).split(/\s+/).filter(Boolean);
     const ranks = new Map(Object.keys(groupOf).map((availability) => [availability, [] as Person[]]));
