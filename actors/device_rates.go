@@ -24,7 +24,7 @@ type deviceRate struct {
 // maxRateLimited bounds the limiters kept per user; the one that came first goes.
 const maxRateLimited = 32
 
-// admit applies the publish rates of the tenant. What keeps a session alive or
+// admit applies the publish rates of the tenant. A publish that keeps a session alive or
 // ends it is not counted: its own timer, or its beginning, bounds it.
 func (d *devices) admit(ms []presence.Mutation, device string, now time.Time) error {
 	counts := false

@@ -23,7 +23,7 @@ const (
 	reconnectSpread = 4 * drainInterval
 	// arrivalTime is how long a client that was sent to another gateway is waited
 	// for: until then it is under way, and too many of these hold the next wave
-	// back. Whoever is not moved yet is served meanwhile.
+	// back. Clients that are not moved yet are served meanwhile.
 	arrivalTime = 5 * time.Second
 )
 

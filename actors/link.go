@@ -7,7 +7,7 @@ import (
 	"rollcall/presence"
 )
 
-// Link is how a front end speaks to an endpoint. What comes over a connection
+// Link is how a front end speaks to an endpoint. Input from a connection
 // that has been superseded is ignored. Methods return at once; an error means
 // that nothing was done and says why (the client asks too much, or the endpoint
 // has ended).

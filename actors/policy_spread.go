@@ -114,7 +114,7 @@ func (h *policySync) learn(page *messages.Policies, done func(error)) {
 		defer h.sys.panics.One("the policies of tenants")
 		news, bad := h.newer(page)
 		if len(news) > 0 {
-			h.enforce(news...) // also if the disk is slow or full: who is hidden elsewhere is hidden here
+			h.enforce(news...) // also if the disk is slow or full: a user hidden elsewhere is hidden here
 		}
 		if learnt = true; len(news) == 0 {
 			done(bad)

@@ -15,7 +15,7 @@ const (
 	stallTime = time.Second
 )
 
-// stalls counts how often this process was stopped. Whoever asks first after a
+// stalls counts how often this process was stopped. The first caller after a
 // stop finds it: nothing is handled in between.
 type stalls struct {
 	sys   *System

@@ -148,8 +148,8 @@ func (s *System) Awake(u presence.UserID) bool { return s.node.PostActive(cluste
 // users of theirs need to be woken.
 func (s *System) Gained() <-chan struct{} { return s.gained }
 
-// Close ends every connection with "going away", then the engine. What was
-// acknowledged is stored; what was not, clients send again.
+// Close ends every connection with "going away", then the engine. Acknowledged changes
+// are stored; clients send the others again.
 func (s *System) Close() {
 	s.closing.Do(func() {
 		s.interest.close()

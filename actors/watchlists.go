@@ -175,8 +175,8 @@ func (l *watchLists) next(endpoint string) {
 	l.user.tryHandoff()
 }
 
-// change applies a request to a sorted list. What does not fit under the limit
-// is refused, in the order asked; the rest is accepted.
+// change applies a request to a sorted list. Users beyond the limit are
+// refused, in the order asked; the rest is accepted.
 func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, refused []presence.UserID, err error) {
 	add, err := messages.ToUsers(req.Add)
 	if err != nil {

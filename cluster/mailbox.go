@@ -14,7 +14,7 @@ const maxQueued = 10_000
 // turn handles everything that was queued when it began and then calls the
 // actor's Drained, so that an actor can answer a burst with one action.
 type Mailbox struct {
-	// What a post touches lies in the first cache line.
+	// The fields that a post touches lie in the first cache line.
 	link
 	mu        sync.Mutex
 	only      any    // a message that waits alone, as most do
@@ -180,7 +180,7 @@ func (m *Mailbox) UserMessageCount() int {
 }
 
 // Flush asks, from within the actor's turn, for its Flushed to be called once
-// when nothing more urgent is waiting. What comes in until then goes out with
+// when nothing more urgent is waiting. Items that arrive until then go out with
 // it: the busier the node, the more.
 func (m *Mailbox) Flush() {
 	if !m.flushing {

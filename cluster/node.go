@@ -76,7 +76,7 @@ type Change struct {
 }
 
 // Links carries messages to other nodes without waiting for them; *peers.Peers
-// is the real one. What is queued for a member that goes away comes back by
+// is the real one. A message queued for a member that goes away comes back by
 // Undelivered.
 type Links interface {
 	Send(to string, r *messages.Routed) error

@@ -208,7 +208,7 @@ func zeroSector(b []byte, from, to int) bool {
 }
 
 // flippedEnd tells whether b begins with the end record of the transaction,
-// wholly written but not right. What is missing of an unfinished one is zero.
+// wholly written but not right. The missing part of an unfinished one is zero.
 func flippedEnd(b []byte, version uint64) bool {
 	if version == 0 {
 		return false

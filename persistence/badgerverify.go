@@ -23,8 +23,8 @@ const manifestFile = "MANIFEST"
 
 // verify reads a Badger directory before Badger does, because Badger repairs
 // silently: it leaves out a table with a bad checksum, deletes tables that the
-// manifest does not name, and cuts a log at its first bad record. What an
-// ordinary crash leaves behind passes; all else is ErrDamaged. It gives the
+// manifest does not name, and cuts a log at its first bad record. The remains
+// of an ordinary crash pass; all else is ErrDamaged. It gives the
 // identity inside, nil when there is none. A directory that was in use must have
 // a log.
 func verify(cfg *Config, inUse bool) (inside []byte, err error) {

@@ -242,8 +242,8 @@ func (k *check) element(w *walked, e *presence.Element) (leased int) {
 	return leased
 }
 
-// forgotten says that nobody will look at a user's sessions any more: whoever
-// serves it has not been told to, or should have long ago.
+// forgotten says that nobody will look at a user's sessions any more: its
+// owner has not been told to, or should have long ago.
 func (k *check) forgotten(w *walked) bool {
 	if k.cfg.Mine != nil && !k.cfg.Mine(w.shard) {
 		return false

@@ -149,7 +149,7 @@ type shardWalk struct {
 }
 
 // walk shows the users of a shard after one of them, in the order of their ids,
-// until each returns false. What lies there although it is spent is removed
+// until each returns false. Expired data is removed
 // soon, so that it does not make two stores differ for long.
 func (s *Store) walk(number uint16, after presence.UserID, each func(*badger.Txn, *userSummary) (bool, error)) error {
 	if number >= shard.Count {

@@ -33,14 +33,14 @@
 // time between its batches, before its digest is known. Have, Differing and
 // Merge bring to one store what another one has and it has not.
 //
-// A commit costs one key, the user's. What a batch adds to a tenant's feed lies
+// A commit costs one key, the user's. A batch's entries in a tenant's feed lie
 // under one key more (feedpage.go), and where the entries of a shard's chains
 // are is written later and by the dozen (feedindex.go).
 //
 // Reads show the store after the last finished commit: they never wait for the one
 // that is on its way to the disk (snapshot.go).
 //
-// What is long over is swept: lists an hour after their end and a week after
+// Long expired data is swept: lists an hour after their end and a week after
 // they were cleared, sessions and calls a day after their end.
 //
 // Every value carries a checksum over its key and content which is verified

@@ -127,7 +127,7 @@ func (l *largeUsers) sizeOf(c *userWrite) int {
 
 // nextBatch parts a queue into what is written next and what waits: all that is small,
 // and of the large as much as there is room for, first the oldest, then what small
-// ones of the same shard wait for. What is of one shard stays in order.
+// ones of the same shard wait for. Writes of one shard stay in order.
 func nextBatch(queue []*write, room, most int) (now, later []*write) {
 	var large, awaited, held shard.Set
 	for _, op := range queue {

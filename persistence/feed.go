@@ -109,8 +109,8 @@ type feedPosition struct {
 	approximate bool // at need not be the position of an entry
 }
 
-// place finds a token's place in the log of this node. What was seen of it may
-// have been told by another node.
+// place finds a token's place in the log of this node. The reader may have got its
+// entries from another node.
 func (f *feeds) place(t presence.TenantID, after Token) (feedPosition, error) {
 	p := feedPosition{extent: f.extent(t)}
 	var known bool

@@ -292,8 +292,8 @@ func (s *Store) collectPacks(txn *badger.Txn, cut *feedTrim) error {
 	return nil
 }
 
-// collectForgotten finds every pack of the chains to forget. What would be too
-// much for one write is left to the next.
+// collectForgotten finds every pack of the chains to forget. Packs that exceed one
+// write are left to the next.
 func (t *feedTrim) collectForgotten(s *Store, txn *badger.Txn) error {
 	found := 0
 	for i := range t.forget {

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// What one batch adds to the log of a tenant lies under one key, as a page: a
+// One batch's entries in the log of a tenant lie under one key, as a page: a
 // key for every entry would cost a commit a quarter more. A page is named by
 // the position of its last entry, so the first page at or after a position has
 // the entry, if anything has. Pages are removed whole.
@@ -56,8 +56,8 @@ func (h *feedHeads) writePage(txn *badger.Txn, t presence.TenantID, log *feed) e
 	return err
 }
 
-// eachInPage shows the entries of a page in order, until each returns false. What
-// it is given is valid until it returns.
+// eachInPage shows the entries of a page in order, until each returns false. Its
+// arguments are valid until it returns.
 func eachInPage(payload []byte, each func(position uint64, entry []byte) (more bool, err error)) error {
 	for more := true; more && len(payload) > 0; {
 		if len(payload) < feedPageHead {

@@ -207,8 +207,8 @@ func (h *feedHeads) jump(txn *badger.Txn, e *FeedEntry) error {
 	return h.packChain(txn, k) // no log has it
 }
 
-// cutOff begins a log anew behind a place in it that cannot be read: who had read
-// up to there is to read the present state.
+// cutOff begins a log anew behind a place in it that cannot be read: a reader at
+// that place has to read the present state.
 func (h *feedHeads) cutOff(b *batch, bad *unreadable) error {
 	if len(bad.key) != feedKeySize {
 		return nil

@@ -138,8 +138,8 @@ func wakeup(item *badger.Item) (u presence.UserID, at time.Time, err error) {
 	return u, at, err
 }
 
-// view runs a read in the caller, unless the store is closed or has failed. What
-// Badger cannot read ends the store, a value that cannot be read is quarantined.
+// view runs a read in the caller, unless the store is closed or has failed. A
+// read error of Badger ends the store, a value that cannot be read is quarantined.
 func (s *Store) view(look func(*badger.Txn) error) error {
 	if err := s.failure(); err != nil {
 		return err

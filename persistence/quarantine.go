@@ -130,8 +130,8 @@ func readable(item *badger.Item) error {
 	})
 }
 
-// quarantine moves a value that cannot be read under a key of its own. What stands
-// in its place hides what the value may have hidden, until another node brings
+// quarantine moves a value that cannot be read under a key of its own. Its placeholder
+// hides what the value may have hidden, until another node brings
 // what it was.
 func (b *batch) quarantine(bad *unreadable) error {
 	if kind(bad.key[0]) == kindFeed {

@@ -159,7 +159,7 @@ func lacks(what any, of string) error {
 	return fmt.Errorf("restore: the store lacks %v of %s, which the backup has: this is a bug, report it", what, of)
 }
 
-// contains says what is missing of a copy. What is long over is not kept.
+// contains says what is missing of a copy. Long expired data is not kept.
 func (s *Store) contains(c Commit) error {
 	stored, _, err := s.Copy(c.User)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"rollcall/persistence/shortrecord"
 )
 
-// completeSoon has the writer store a record whole that lies there a byte short. Who
-// reads it meanwhile has it completed.
+// completeSoon has the writer store a record whole that lies there a byte short. A
+// read meanwhile gets it completed.
 func (s *Store) completeSoon(item *badger.Item) {
 	if kind(item.Key()[0]) == kindPresence && short(item) {
 		s.writer.add(&write{step: completeWrite(slices.Clone(item.Key())), done: func(error) {}})

@@ -145,7 +145,7 @@ func (s *Store) begin(wg *sync.WaitGroup, work func()) {
 	})
 }
 
-// answer tells one caller. Who waits behind it is told whatever it does.
+// answer tells one caller. Later callers are told whatever it does.
 func (s *Store) answer(tell func(error), err error) {
 	defer s.panics.One("an answer of the store")
 	tell(err)

@@ -68,8 +68,8 @@ func elementValue(key []byte, e presence.Element) ([]byte, error) {
 	})
 }
 
-// checkedValue encodes what is to be stored and sees that it can be read back. What
-// cannot is one caller's trouble, also where the encoder panics.
+// checkedValue encodes what is to be stored and sees that it can be read back. A
+// failure concerns that caller alone, also where the encoder panics.
 func checkedValue(key []byte, encode func() ([]byte, error), read func(payload []byte) error) ([]byte, error) {
 	var payload []byte
 	err := recoverPanic(func() (err error) {

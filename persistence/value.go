@@ -58,8 +58,8 @@ func find(txn *badger.Txn, key []byte) (item *badger.Item, found bool, err error
 	return item, true, nil
 }
 
-// open verifies an item and shows its payload, which is not to be kept. What is
-// wrong with the item alone comes as unreadable.
+// open verifies an item and shows its payload, which is not to be kept. A fault
+// of the item alone comes as unreadable.
 func open(item *badger.Item, use func(payload []byte) error) error {
 	shown := false
 	err := item.Value(func(value []byte) error {

@@ -7,7 +7,7 @@ const valueCacheBytes = 16 << 20
 
 // valueCache remembers the presence values that were written last, so that the
 // writer need not look for them in every level of the store: a user who has
-// changed will change again. A value never changes: who has merged into one
+// changed will change again. A value never changes: a caller that has merged into one
 // compares it with what is remembered later to see whether it still counts.
 // Only the writer's goroutine puts and removes.
 type valueCache struct {

@@ -45,7 +45,7 @@ type step interface {
 // callers tells whether an error is about what one caller wants stored.
 func callers(err error) bool { return errors.Is(err, ErrTooBig) || errors.Is(err, ErrUnreadable) }
 
-// write is one caller's unit. What fits into a transaction is stored whole or
+// write is one caller's unit. A write that fits into a transaction is stored whole or
 // not at all.
 type write struct {
 	step     step
@@ -56,7 +56,7 @@ type write struct {
 	done     func(error)
 }
 
-// writer owns the only goroutine that writes to Badger. What was queued while
+// writer owns the only goroutine that writes to Badger. Everything queued while
 // one batch was on its way to the disk is the next batch, so a lone commit
 // waits for one sync and a crowd shares it. Between batches it reads shards
 // whose digest is not known yet, a piece at a time.
@@ -119,8 +119,8 @@ func (w *writer) enqueue(ops []*write) error {
 	return nil
 }
 
-// wantScan has a shard read soon. A long list is only a hint: who asks again
-// is heard again.
+// wantScan has a shard read soon. A long list is only a hint: a caller may
+// ask again.
 func (w *writer) wantScan(shard uint16) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

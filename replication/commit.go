@@ -59,7 +59,7 @@ type piece struct {
 // once, by any goroutine, with the number of nodes that have it on their disks.
 // It must not block. After messages.ErrUnconfirmed the change may be stored or
 // not; it may be committed again. announced says that cm.State is a visible
-// change: it is numbered and enters the feed. What cm holds must not be changed
+// change: it is numbered and enters the feed. The contents of cm must not be changed
 // any more.
 func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(copies int, err error)) {
 	if cm.Version != 0 && c.cfg.Disk.Backlogged(cm.User) { // before anybody has it
@@ -131,7 +131,7 @@ func (cm *commit) onHandedOver() {
 	}
 }
 
-// onWritten takes what has become of the write here. Who was told before that nobody can say
+// onWritten takes what has become of the write here. A caller that was told the outcome is unknown
 // has read the user without it, and hears of it as of another node's change.
 func (cm *commit) onWritten(err error) {
 	c := cm.copies
@@ -233,7 +233,7 @@ func (e *finished) callBack(c *Replicator) {
 	}
 }
 
-// callBack tells one caller: who waits behind it is told whatever it does.
+// callBack tells one caller: later callers are told whatever it does.
 func (c *Replicator) callBack(tell func()) {
 	defer c.panics.One("an answer")
 	tell()

@@ -7,7 +7,7 @@ import (
 )
 
 // Disk is the store under a Replicator: *persistence.Store, or one in memory.
-// What its methods promise is said there.
+// Its methods are documented there.
 type Disk interface {
 	Commit(c persistence.Commit, done func(error)) // numbers c.Feed before it returns, unless it refuses
 	Merge(cs []persistence.Commit, feed []persistence.FeedEntry, done func(changed []bool, err error))

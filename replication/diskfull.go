@@ -14,7 +14,7 @@ import (
 const diskFullCheck = time.Second
 
 // diskFull remembers what a full disk has not taken, and has it compared when there
-// is space again. What another node's full disk has not taken enters the feed of
+// is space again. A change that another node's full disk has not taken enters the feed of
 // each that has it by itself: these compare it too.
 type diskFull struct {
 	copies *Replicator

@@ -7,7 +7,7 @@ import (
 )
 
 // feedSync are the members whose logs of changes this node is known to have,
-// since the members are these. What one of them had and gave away earlier may
+// since the members are these. Data that one of them had and gave away earlier may
 // still be with another, so nothing is said of any before all were compared.
 type feedSync struct {
 	table       uint64
@@ -15,7 +15,7 @@ type feedSync struct {
 	marks       map[protocol.Member]uint64 // of the others, while some are open
 }
 
-// reset follows another table. What is known of the logs holds for the shards
+// reset follows another table. Knowledge of the logs holds for the shards
 // that this node was to hold.
 func (c *feedSync) reset(disk Disk, t *topology.Table, self string, members []protocol.Member, name protocol.Member) {
 	if c.notCompared != nil && c.table == t.Hash() {

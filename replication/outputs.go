@@ -157,7 +157,7 @@ func (c *Replicator) merge(group []mergeJob, o *protocol.Merge) []mergeJob {
 
 // mergeAll merges what has come in one message in one go, so that the disk is asked
 // once. Users of whom much is stored go alone: nobody else is answered as late as
-// they. What is of one shard stays in order.
+// they. Writes of one shard stay in order.
 func (c *Replicator) mergeAll(group []mergeJob) {
 	var small []mergeJob
 	for i := range group {

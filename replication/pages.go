@@ -59,7 +59,7 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 			failed()
 			return
 		}
-		// What is not said to be there is sent again, and merges.
+		// Data that is not listed is sent again, and merges.
 		have = have[:min(len(have), cluster.PageBytes)]
 		m := &messages.Pull{Id: p.ID, Table: p.Table, Shard: uint32(p.Shard), Have: have, Ends: newestEnds(c.cfg.Disk.FeedEnds(p.Shard))}
 		if after, ok := p.After.(presence.UserID); ok && after != (presence.UserID{}) {

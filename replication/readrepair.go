@@ -51,8 +51,8 @@ func (g *readRepairs) init() {
 	g.byUser, g.byID = map[presence.UserID]*readRepair{}, map[uint64]*readRepair{}
 }
 
-// invalidate makes the next load of every user ask again: who is to be asked has
-// changed. What is under way answers those who wait for it.
+// invalidate makes the next load of every user ask again: the members to ask have
+// changed. Running repairs still answer their callers.
 func (g *readRepairs) invalidate() {
 	clear(g.byUser)
 	g.ended = nil
@@ -78,7 +78,7 @@ func (g *readRepairs) end(d *protocol.Done, now time.Time) (e finished) {
 	one.waiting, one.endedAt = nil, now
 	switch {
 	case g.byUser[one.user] != one:
-	case d.Provisional: // who loads next asks again
+	case d.Provisional: // the next load asks again
 		delete(g.byUser, one.user)
 	default:
 		g.ended = append(g.ended, one)
@@ -216,7 +216,7 @@ func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected 
 	})
 }
 
-// joinAll is join for all that was found; who loads is told of a panic.
+// joinAll is join for all that was found; the caller is told of a panic.
 func (c *Replicator) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
 	err = messages.ErrInternal
 	defer c.panics.One("what other nodes have of a user")

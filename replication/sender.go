@@ -221,7 +221,7 @@ func (o *outbox) take() batch {
 	return p
 }
 
-// cut takes the first n, or all. What is left may go on growing in place.
+// cut takes the first n, or all. The rest may go on growing in place.
 func cut[T any](list []T, n int) (first, rest []T) {
 	if len(list) <= n {
 		return list, nil

@@ -85,7 +85,7 @@ func (q *Queue[V]) Expire(now time.Time, lim *Limits) Loss {
 	return None
 }
 
-// oldest is the arrival of the oldest undelivered item. What is in flight was
+// oldest is the arrival of the oldest undelivered item. Items in flight were
 // taken from the front of the pending list, so its oldest batch comes first.
 func (q *Queue[V]) oldest() (time.Duration, bool) {
 	if len(q.flight) > 0 {

@@ -192,7 +192,7 @@ func (g *Gossip) Addr() string {
 }
 
 // Update changes this member's own description and gossips it. The id and the
-// incarnation stay. What would be no valid description is logged and dropped.
+// incarnation stay. An invalid description is logged and dropped.
 func (g *Gossip) Update(f func(*topology.Member)) {
 	if err := g.roster.update(f); err != nil {
 		g.config.Log.Error("this member cannot be described so", "error", err)

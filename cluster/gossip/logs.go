@@ -99,7 +99,7 @@ func (l *logs) Write(b []byte) (int, error) {
 	for _, k := range lines {
 		if strings.Contains(text, k.part) {
 			from := source(text)
-			// Who hangs up, or is too late to say anything, is reported as of another cluster.
+			// A peer that hangs up, or is too late to say anything, is reported as of another cluster.
 			d := l.transport.Load()
 			if k.reason != "" && (d == nil || !d.silent(from)) {
 				l.refuse(hostOf(from), k.reason, text)

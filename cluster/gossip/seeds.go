@@ -57,7 +57,7 @@ func lookup(ctx context.Context, name string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 }
 
-// resolve finds the addresses behind seeds. What it found counts even if there
+// resolve finds the addresses behind seeds. The result counts even if there
 // is an error.
 func (r resolver) resolve(ctx context.Context, seeds []seed) (addrs []netip.AddrPort, err error) {
 	var errs []error

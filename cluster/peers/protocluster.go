@@ -18,8 +18,8 @@ import (
 // are used. Its own gossip is put to sleep.
 //
 // It is never asked to shut down: that would close the actor system, which
-// belongs to the node, sleep for two seconds and panic the second time. What it
-// has started is ended by close.
+// belongs to the node, sleep for two seconds and panic the second time. Its started
+// parts are ended by close.
 type protoCluster struct {
 	cluster *proto.Cluster
 	started chan struct{} // closed when StartMember, which sleeps for a second at its end, has returned

@@ -12,7 +12,7 @@ import (
 
 // Protocol is the version of the envelopes that this node writes, which all
 // members tell of themselves: 3 keeps subscriptions, 4 answers surveys. It reads those from
-// Oldest up and skips what newer ones add. Whoever raises Oldest shuts the releases before
+// Oldest up and skips what newer ones add. Raising Oldest shuts the releases before
 // out of the cluster.
 const (
 	Protocol = 4

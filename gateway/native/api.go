@@ -139,8 +139,8 @@ func (a *API) give(slot front.ConnSlot) {
 
 const (
 	leastSpread = time.Second
-	// mostSpread leaves time to connect within a short grace: who comes back later
-	// was offline meanwhile.
+	// mostSpread leaves time to connect within a short grace: a client that comes
+	// back later was offline meanwhile.
 	mostSpread = 5 * time.Second
 )
 

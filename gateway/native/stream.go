@@ -89,7 +89,7 @@ func (s *stream) onEnd(why error) {
 // received holds frames for reuse: nothing keeps one after it was handled.
 var received = sync.Pool{New: func() any { return new(frame) }}
 
-// onMessage handles one frame. What it returns ends the connection.
+// onMessage handles one frame. An error ends the connection.
 func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	now := s.api.front.Now()
 	s.meter.Add(usage.Bytes, len(payload))
@@ -283,7 +283,7 @@ func (s *stream) verify(ctx context.Context, raw string) (*auth.Identity, error)
 	return s.api.front.Identify(ctx, raw)
 }
 
-// readsOthers refuses a token that may neither read nor watch other users. What it gets of each
+// readsOthers refuses a token that may neither read nor watch other users. Its view of each
 // of them is up to presence.Decide.
 func readsOthers(id *auth.Identity) error {
 	if id.Application {

@@ -109,8 +109,8 @@ func (s *socket) room(n int, always bool) error {
 	return nil
 }
 
-// Flush writes everything queued with one non-blocking write. What the kernel
-// does not take is written by a goroutine that ends when the outbox is empty;
+// Flush writes everything queued with one non-blocking write. Bytes that the
+// kernel does not take are written by a goroutine that ends when the outbox is empty;
 // while it runs, Flush has nothing to do.
 func (s *socket) Flush() { s.flush() }
 
@@ -171,8 +171,8 @@ func (s *socket) giveUp(err error) {
 	s.fail(err)
 }
 
-// endDrain makes a panic the end of this connection's writing: who waits for the drain
-// is told.
+// endDrain makes a panic the end of this connection's writing: a caller waiting for the
+// drain is told.
 func (s *socket) endDrain() {
 	if v := recover(); v != nil {
 		s.panics.Add(1)
@@ -259,7 +259,7 @@ func (s *socket) overdue() bool {
 // input would reset the connection and destroy it. It returns when the peer
 // has closed its side or the time set by endWithin is over.
 func (s *socket) linger() {
-	s.flush() // whoever queued the last bytes may not have come to it
+	s.flush() // the goroutine that queued the last bytes may not have come to it
 	s.awaitDrain()
 	s.mu.Lock()
 	failed := s.failed

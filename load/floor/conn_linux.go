@@ -85,7 +85,7 @@ func (s *server) readable(c *conn) bool {
 func (s *server) handshake(c *conn, request string) bool {
 	_, after, upgrade := strings.Cut(request, "Sec-WebSocket-Key: ")
 	if !upgrade {
-		_, _ = unix.Write(c.fd, []byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")) // who is gone asks again
+		_, _ = unix.Write(c.fd, []byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")) // a dropped client asks again
 		return false
 	}
 	key, _, _ := strings.Cut(after, "\r\n")

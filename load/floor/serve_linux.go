@@ -150,5 +150,5 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	}
 	cpu, memory := target.OwnUsage()
 	_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %f\nprocess_resident_memory_bytes %.0f\nrollcall_sockets %d\nrollcall_deliveries_total %d\n",
-		cpu, memory, s.sockets.Load(), s.deliveries.Load()) // who is gone asks again
+		cpu, memory, s.sockets.Load(), s.deliveries.Load()) // a dropped client asks again
 }

@@ -210,7 +210,7 @@ func (l *Ledger) Newest(user int32) uint64 {
 }
 
 // Behind is for how long, at now, something is stored of a user that a watcher
-// with a version does not have; 0 when it has everything. What was due before
+// with a version does not have; 0 when it has everything. A publish due before
 // since does not count: the watcher was not connected.
 func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Duration {
 	u := &l.users[user]

@@ -143,7 +143,7 @@ func (p *People) Logins(over time.Duration, a Activity) iter.Seq[Event] {
 }
 
 // Events is what happens during a load of the given length. For KindClosed it is
-// only what goes wrong: who publishes next depends on the answers.
+// only what goes wrong: the next publisher depends on the answers.
 func (p *People) Events(a Activity, d Disturbance, length time.Duration) iter.Seq[Event] {
 	var all []stream
 	switch a.Kind {

@@ -44,7 +44,7 @@ type graph struct {
 	wants  []int
 }
 
-// teams are neighbours of one tenant. Whoever wants fewer contacts than the team
+// teams are neighbours of one tenant. A person who wants fewer contacts than the team
 // has members still has the team.
 func (g *graph) teams(size int) {
 	tenant := g.people.Tenant

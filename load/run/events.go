@@ -291,7 +291,7 @@ func (p *post) send(ctx context.Context, by *http.Client, body []byte, answer an
 	return call(ctx, by, to, p.line.token, body, answer)
 }
 
-// call posts to a node. What the node refuses is a *messages.Error.
+// call posts to a node. A refusal is a *messages.Error.
 func call(ctx context.Context, by *http.Client, url, token string, body []byte, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {

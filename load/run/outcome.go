@@ -22,7 +22,7 @@ func (r *Run) result(err error) *report.Outcome {
 }
 
 // figures are those since counting began. Latencies and counts go up to the very end, so
-// that what came late counts; rates are of the load alone. What is missing counts only
+// that what came late counts; rates are of the load alone. A missing change counts only
 // after it was waited for.
 func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}

@@ -78,8 +78,8 @@ func (e *Refused) Error() string {
 	return fmt.Sprintf("the handshake was answered %d %s", e.Status, e.Code)
 }
 
-// readBuffer of a connection, in bytes: a batch of some twenty items. What is
-// larger takes a shared buffer for the moment.
+// readBuffer of a connection, in bytes: a batch of some twenty items. A larger
+// one takes a shared buffer for the moment.
 const readBuffer = 2 << 10
 
 // Dial connects, from the source address where it is valid, and makes the

@@ -8,8 +8,8 @@
 //	Dial --> Conn.Read --> Decode --> Batch: each item, without an allocation
 //	         Conn.Send <-- AckFrame, or an encoded messages.ClientFrame
 //
-// Reads belong to one goroutine; Send and Close may be called from any. What
-// Read returns is valid until the next Read.
+// Reads belong to one goroutine; Send and Close may be called from any. The
+// result of Read is valid until the next Read.
 //
 // The bytes come from the node under test, and are bounded and checked all the
 // same: a frame is at most 1 MiB, and what is no frame ends the connection.

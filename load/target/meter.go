@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Meter asks nodes for their figures again and again. What a node had counted
-// stays counted when it is killed and begins at nothing; while it does not answer
+// Meter asks nodes for their figures again and again. A node's counts are
+// kept when it is killed and begins at nothing; while it does not answer
 // its last counts stand and it uses nothing.
 type Meter struct {
 	admins []string

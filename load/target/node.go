@@ -67,8 +67,8 @@ func (n *Node) join(all []*Node) {
 }
 
 // launch starts a process from a thread that stays until the process has ended:
-// the signal of attributes follows the thread, not this process. Whoever ends the
-// node waits for it.
+// the signal of attributes follows the thread, not this process. The caller that
+// ends the node waits for it.
 func (n *Node) launch() error {
 	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {

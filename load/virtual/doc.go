@@ -8,7 +8,7 @@
 //
 // The node is the product's: gossip, the data port with its certificates,
 // interest, envelopes, batches, acknowledgements and the admission of publishes
-// and watch lists. What a virtual endpoint leaves out is what lies before its
+// and watch lists. A virtual endpoint leaves out the layers before its
 // actor: socket, frames, TLS and token. The node takes no clients: it hands out no URL,
 // and believes no token.
 //

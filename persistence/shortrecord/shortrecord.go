@@ -4,7 +4,7 @@
 // For each location without type and place that release counted a byte more than
 // it wrote, and it wrote from the end of a buffer and read from its beginning: what
 // came out is as many zeros, then the message without as many of its last bytes.
-// Nothing else begins with a zero. What is missing is the end of a time, which can
+// Nothing else begins with a zero. The missing part is the end of a time, which can
 // be told from its beginning and from the times beside it, or that blocks exist.
 package shortrecord
 

@@ -270,7 +270,7 @@ func (m *Machine) onDelta(from Member, d *Delta) {
 }
 
 // onDeltaMerged answers a delta. One that does not come from the owner comes from
-// another view, or from a backup: who was to hold it there may be others.
+// another view, or from a backup: the replica set there may differ.
 func (m *Machine) onDeltaMerged(a *merge, ok bool) {
 	m.send(a.from, Ack{ID: a.id, OK: ok})
 	if !ok {

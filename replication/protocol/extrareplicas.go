@@ -18,7 +18,7 @@ const (
 
 // extraReplicas is what this member has and is not to hold. It asks all who are to
 // hold it, at one time, whether they have all of it; if all say yes it drops
-// it. They may not rely on each other in a circle: who says yes is in the set
+// it. They may not rely on each other in a circle: a member that says yes is in the set
 // by the same view, and drops nothing of it before it has been in another view
 // for longer than an answer counts.
 type extraReplicas struct {
@@ -124,7 +124,7 @@ func (m *Machine) askExtra() {
 	}
 }
 
-// onExtraReplicas says of which shards all is here. What is not is pulled, so that
+// onExtraReplicas says of which shards all is here. The others are pulled, so that
 // the answer is another one next time.
 func (m *Machine) onExtraReplicas(from Member, q *ExtraReplicas) {
 	p := m.view.byName[from]

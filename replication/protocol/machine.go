@@ -40,15 +40,15 @@ type Config struct {
 type bugs struct {
 	ackEarly      bool // a commit ends before another member has it
 	dropEarly     bool // a shard is dropped without asking
-	noReadRepair  bool // whoever takes over asks nobody
+	noReadRepair  bool // a new owner asks nobody
 	anyTable      bool // answers of members in another view count
 	ownerOnly     bool // a backup asks no more members than an owner does
 	noIncarnation bool // a member that was in another view meanwhile is not compared anew
 }
 
 // Machine is one member's part of the protocol. Every input takes the time,
-// which may jump: only its going forward counts. What is to be done because of
-// an input is fetched by Take. One caller at a time.
+// which may jump: only its going forward counts. The outputs of an input
+// are fetched by Take. One caller at a time.
 type Machine struct {
 	cfg     Config
 	random  *rand.Rand
@@ -120,7 +120,7 @@ func (m *Machine) jitter(d time.Duration) time.Duration {
 	return d - d/5 + time.Duration(m.random.Int64N(int64(2*d/5)+1))
 }
 
-// at takes the time of an input. What has become due by then is done first, so
+// at takes the time of an input. Work that is due by then is done first, so
 // that nothing that comes too late is taken for an answer in time.
 func (m *Machine) at(now time.Time) {
 	if d := now.Sub(m.now); d > 0 {
@@ -223,7 +223,7 @@ func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	}
 }
 
-// Receive takes a message of another member. What is not valid is left out. A member that
+// Receive takes a message of another member. Invalid parts are left out. A member that
 // the view does not know is answered, but what it says of what it has does not
 // count.
 func (m *Machine) Receive(now time.Time, from Member, msg Message) {

@@ -102,7 +102,7 @@ func (m *Machine) checkFetch(f *fetch) {
 	delete(m.readRepairs.byFetch, f.id)
 }
 
-// endReadRepair puts Done out. What has not come may still come.
+// endReadRepair puts Done out. Missing answers may still come.
 func (m *Machine) endReadRepair(f *fetch) {
 	f.timeout.remove()
 	if f.caller == 0 {
@@ -181,7 +181,7 @@ func (m *Machine) stopWaitingFor(p *peer) {
 	}
 }
 
-// resetReadRepairs asks anew in a new view: who is to be asked has changed, and what
+// resetReadRepairs asks anew in a new view: the members to ask have changed, and what
 // was answered before may lack what came since.
 func (m *Machine) resetReadRepairs() {
 	var again []*fetch
