@@ -57,9 +57,13 @@ func (r *record) follow(c persistence.Commit, now time.Time) {
 	if c.Version <= r.version {
 		return
 	}
-	if r.pending != nil {
-		if c.Version > r.pending.version {
+	if f := r.pending; f != nil {
+		switch {
+		case c.Version <= f.version:
+		case f.state.Visible(c.State):
 			r.commit(&pendingCommit{announceAlways: true}) // what is announced last must be the newest
+		default: // two owners with slow commits would outbid each other without end
+			f.state, f.version, f.announced = c.State, c.Version, true
 		}
 		return
 	}
