@@ -161,32 +161,31 @@ func (ws *endpointWatches) names(users []presence.UserID) []string {
 	return out
 }
 
-// apply makes the endpoint watch exactly the targets. With all, those watched
+// apply makes the endpoint watch exactly the targets, which are sorted. With all, those watched
 // before are registered again too.
 func (ws *endpointWatches) apply(targets []presence.UserID, all bool) {
 	e := ws.endpoint
-	wanted := make(map[presence.UserID]bool, len(targets))
-	for _, t := range targets {
-		wanted[t] = true
-	}
+	had := make([]bool, len(targets))
 	kept := make([]watchEntry, 0, len(targets))
 	var gone []watchEntry
 	for _, w := range ws.list {
 		of := e.sys.watchedUsers.at(w.number)
-		if !wanted[of.id] {
+		i, wanted := slices.BinarySearchFunc(targets, of.id, presence.UserID.Compare)
+		if !wanted {
 			gone = append(gone, w)
 			e.queue.Drop(w.number)
 			ws.wave.remove(of, w.version() != 0)
 			continue
 		}
-		delete(wanted, of.id)
+		had[i] = true
 		kept = append(kept, w)
 		if all {
 			ws.wave.pending = append(ws.wave.pending, of)
 		}
 	}
-	for _, t := range targets {
-		if wanted[t] {
+	ws.wave.pending = slices.Grow(ws.wave.pending, len(targets)-len(kept))
+	for i, t := range targets {
+		if !had[i] {
 			p := e.sys.watchedUsers.acquire(t)
 			kept = append(kept, watchEntry{number: p.number})
 			ws.wave.pending = append(ws.wave.pending, p)

@@ -224,7 +224,7 @@ func (d *interestSync) reset(owner string, shards *shard.Set) {
 	if d.sys.node.TellNode(owner, m) != nil {
 		d.sys.metrics.dropped.Inc() // it is no member: its shards have another owner
 	}
-	d.sys.endpoints.registerAgain(*shards)
+	d.sys.reregister.add(*shards)
 }
 
 func (d *interestSync) onReset(m *messages.InterestReset) {

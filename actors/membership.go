@@ -23,8 +23,6 @@ func (s *System) Owned() shard.Set { return s.node.Owned(s.node.ID) }
 
 // Messages to all actors of a kind about members.
 type (
-	// shardsLost says that the registrations with users of these shards are gone.
-	shardsLost struct{ shards shard.Set }
 	// gatewaysLost names dead gateway processes, and the shards that they owned.
 	gatewaysLost struct {
 		names []string
@@ -49,7 +47,7 @@ func (s *System) changed(c cluster.Change) {
 	if met := len(c.New) > 0 && !slices.Contains(c.New, s.node.ID); met {
 		s.ownerGrace.extend(s.Owned()) // those who come may know better, above all after a partition
 	}
-	s.endpoints.registerAgain(c.Lost)
+	s.reregister.add(c.Lost)
 	s.policySync.proceed()
 	for _, id := range c.New {
 		if id != s.node.ID && s.policySync.complete.Load() {
@@ -62,18 +60,6 @@ func (s *System) changed(c cluster.Change) {
 	}
 }
 
-// registerAgain makes this gateway's endpoints register again with the users of some
-// shards.
-func (t *endpoints) registerAgain(shards shard.Set) {
-	if shards.Len() == 0 {
-		return
-	}
-	m := &shardsLost{shards}
-	for _, e := range t.all() {
-		e.mailbox.PostOwn(m)
-	}
-}
-
 // control takes a message of another node, or of this one, to this node.
 func (s *System) control(from string, msg proto.Message, reply func(proto.Message)) {
 	if reply == nil {
@@ -83,7 +69,7 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 	case *messages.Serving:
 		if set, err := shard.ParseSet(m.Shards); err == nil {
 			s.ownerGrace.extend(set)
-			s.endpoints.registerAgain(set)
+			s.reregister.add(set)
 			return
 		}
 		s.metrics.dropped.Inc()

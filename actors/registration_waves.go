@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
-	"rollcall/wheel"
 )
 
 // registrationWave is the wave under way and what has still to be registered.
@@ -116,6 +116,10 @@ func (ws *endpointWatches) unanswered() (left []*watchedUser) {
 // changes from now on.
 func (ws *endpointWatches) register(to string, publishers []*watchedUser) error {
 	e := ws.endpoint
+	if to == e.sys.node.ID {
+		ws.registerHere(publishers)
+		return nil
+	}
 	m := &messages.Registers{
 		Viewer: e.viewer, Gateway: e.sys.node.Name, Endpoint: e.number, Wanted: make([]*messages.Wanted, len(publishers)),
 	}
@@ -124,17 +128,38 @@ func (ws *endpointWatches) register(to string, publishers []*watchedUser) error 
 		user   messages.User
 	}, len(publishers))
 	for i, p := range publishers {
-		at, _ := ws.find(p)
-		w, x := &ws.list[at], &each[i]
-		if !w.registered() {
-			w.versionBits |= registeredBit
-			e.sys.watchedUsers.setRegistered(p, e.number, true)
-		}
-		x.user.Tenant, x.user.Mri = p.id.Tenant[:], p.id.MRI
-		x.wanted.User, x.wanted.Have, x.wanted.Newest = &x.user, uint64(w.version()), uint64(e.sys.watchedUsers.newest(p))
+		x := &each[i]
+		x.user.Tenant, x.user.Mri, x.wanted.User = p.id.Tenant[:], p.id.MRI, &x.user
+		x.wanted.Have, x.wanted.Newest = ws.markRegistered(p)
 		m.Wanted[i] = &x.wanted
 	}
 	return e.sys.node.TellNode(to, m)
+}
+
+// registerHere is register for users of this node, whose names need not be written and read again.
+func (ws *endpointWatches) registerHere(publishers []*watchedUser) {
+	e := ws.endpoint
+	each := make([]messages.Register, len(publishers))
+	for i, p := range publishers {
+		r := &each[i]
+		r.Viewer, r.Gateway, r.Endpoint = e.viewer, e.sys.node.Name, e.number
+		r.Have, r.Newest = ws.markRegistered(p)
+		if e.sys.node.Tell(cluster.User(p.id), r) != nil {
+			e.sys.metrics.dropped.Inc() // a later wave repeats it
+		}
+	}
+}
+
+// markRegistered returns the versions that the endpoint and its gateway have of a watched user.
+func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) {
+	e := ws.endpoint
+	at, _ := ws.find(p)
+	w := &ws.list[at]
+	if !w.registered() {
+		w.versionBits |= registeredBit
+		e.sys.watchedUsers.setRegistered(p, e.number, true)
+	}
+	return uint64(w.version()), uint64(e.sys.watchedUsers.newest(p))
 }
 
 // resync starts over after updates were dropped: state, not history, is what
@@ -149,29 +174,6 @@ func (ws *endpointWatches) resync(now time.Time) {
 		ws.wave.pending = append(ws.wave.pending, e.sys.watchedUsers.at(ws.list[i].number))
 	}
 }
-
-// onShardsLost registers again with the users of shards whose owner knows of no registrations,
-// and renews the lease of the device's session. The session itself is published again only if
-// the owner does not know it: its record has copies, and the client may have left this endpoint.
-func (ws *endpointWatches) onShardsLost(m *shardsLost) {
-	e := ws.endpoint
-	soon := e.sys.now().Add(wheel.Jitter(registerAgainWithin/2, uint64(e.number)))
-	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) && soon.Before(e.client.checkAt) {
-		e.client.checkAt, e.session.renewAt = soon, time.Time{}
-	}
-	for i := range ws.list {
-		p := e.sys.watchedUsers.at(ws.list[i].number)
-		if m.shards.Has(p.shard()) && p.id.Tracked() {
-			ws.wave.pending = append(ws.wave.pending, p)
-		}
-	}
-	if a := &ws.wave; len(a.pending) > 0 && (a.unanswered == 0 || soon.Before(a.deadline)) {
-		a.unanswered, a.deadline, a.retries = max(a.unanswered, 1), soon, 0
-	}
-}
-
-// registerAgainWithin spreads what all endpoints of a gateway ask of a new owner.
-const registerAgainWithin = 500 * time.Millisecond
 
 // Snapshots are asked for in waves, so that a long list fits through the
 // queue: the next wave goes out when the last one has been answered and the

@@ -60,6 +60,7 @@ type System struct {
 	policySync   policySync
 	revocations  Revocations
 	endpoints    endpoints
+	reregister   reregistration
 	listLimiter  watchListLimiter
 	watchedUsers watchedUsers
 	gateways     gateways
@@ -86,7 +87,7 @@ func New(c Config) (*System, error) {
 	}
 	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)
 	s.endpoints.init(s)
-	s.handoffs.sys, s.ownerGrace.sys = s, s
+	s.handoffs.sys, s.ownerGrace.sys, s.reregister.sys = s, s, s
 	s.watchedUsers.init()
 	s.interest.init(s)
 	s.policySync.init(s)
@@ -112,7 +113,7 @@ func New(c Config) (*System, error) {
 			},
 		},
 		Hooks: cluster.Hooks{
-			Notify: s.endpoints.onNotify, Control: s.control, Changed: s.changed, Reregister: s.endpoints.registerAgain, Handoff: s.handoffs.run,
+			Notify: s.endpoints.onNotify, Control: s.control, Changed: s.changed, Reregister: s.reregister.add, Handoff: s.handoffs.run,
 		},
 	})
 	s.histories = startHistories(s)

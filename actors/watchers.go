@@ -160,7 +160,8 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 	if w.blocksUnknown {
 		return presence.Unknown
 	}
-	blocked := u.record.block(v).Live(u.sys.now())
+	block := u.record.block(v)
+	blocked := block.Value != nil && block.Live(u.sys.now()) // the clock is the dearest part
 	return presence.Decide(v, u.id, u.sys.policySync.trust(v.Tenant), u.sys.policySync.trust(u.id.Tenant), blocked)
 }
 

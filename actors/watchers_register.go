@@ -56,12 +56,16 @@ func (w *watchers) onRegister(m *messages.Register) {
 	if have == version || w.blocksUnknown && have != 0 && viewer != u.id {
 		return
 	}
+	if have == 0 {
+		w.send(g, m.Endpoint, version, w.seen(one.view))
+		return
+	}
 	now := u.sys.now()
 	if have > version && u.record.clock.Accept(have, now) != nil {
 		u.sys.metrics.clockAhead.Inc()
 	}
 	switch {
-	case one.view == presence.Full && have != 0 && w.awaitDevices(now):
+	case one.view == presence.Full && w.awaitDevices(now):
 		w.deferred = max(w.deferred, have)
 		u.record.settle(now)
 		return

@@ -194,6 +194,10 @@ func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, re
 			list = slices.Delete(list, i, i+1)
 		}
 	}
+	if len(list) == 0 && len(add) <= limit { // as at a login
+		slices.SortFunc(add, presence.UserID.Compare)
+		return slices.Compact(add), nil, nil
+	}
 	for _, t := range add {
 		i, ok := slices.BinarySearchFunc(list, t, presence.UserID.Compare)
 		if ok {

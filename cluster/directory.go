@@ -62,13 +62,11 @@ func (d *directory) slot(number uint16) *slot { return &d.slots[shard.Mix(uint64
 // deliver posts to the actor's activation and makes one if there is none. The
 // state of the shard is looked at under the slot's lock, so no activation can
 // come to be in a shard that has been given away.
-func (d *directory) deliver(p *packet) error {
-	a, msg := p.to, p.envelope()
-	shard := a.Shard()
+func (d *directory) deliver(a Address, shard uint16, msg any, handoff bool) error {
 	s := d.slot(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !d.node.shards.takes(shard, p.handoff) {
+	if !d.node.shards.takes(shard, handoff) {
 		return errNotServed
 	}
 	m := s.mailboxes[a]

@@ -27,7 +27,15 @@ const PageBytes = 1 << 20
 // Tell sends a message to a virtual actor wherever it lives. Between nodes it
 // must be a message of package messages; one that is under way to a node that
 // dies is lost.
-func (n *Node) Tell(a Address, msg any) error { return n.route(&packet{to: a, msg: msg}) }
+func (n *Node) Tell(a Address, msg any) error {
+	// A login tells each contact, and an actor of this node needs no packet.
+	if shard := a.Shard(); !n.closed.Load() && n.shards.takes(shard, false) {
+		if err := n.dir.deliver(a, shard, msg, false); !errors.Is(err, errNotServed) {
+			return err
+		}
+	}
+	return n.route(&packet{to: a, msg: msg})
+}
 
 // Ask sends a message and calls done once: with the answer, with the refusal
 // that the actor or the way to it gave, or with ErrTimeout. done runs in the
@@ -205,7 +213,7 @@ func (n *Node) deliver(p *packet) error {
 	if err := n.withoutPanic(p.decode); err != nil {
 		return err
 	}
-	return n.dir.deliver(p)
+	return n.dir.deliver(p.to, p.to.Shard(), p.envelope(), p.handoff)
 }
 
 // withoutPanic encodes or decodes a message. A panic refuses that message alone: its sender

@@ -2,7 +2,6 @@ package presence
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -68,6 +67,9 @@ func ParseMRI(s string) (string, error) {
 }
 
 func parseMRI(s string) (string, error) {
+	if _, normal := OrgID(s); normal {
+		return s, nil
+	}
 	if len(s) < minMRI || len(s) > maxMRI {
 		return "", fmt.Errorf("MRI of %d bytes, want %d to %d: %w", len(s), minMRI, maxMRI, ErrBadID)
 	}
@@ -149,9 +151,6 @@ func (u UserID) Valid() bool {
 	if u.Tenant == (TenantID{}) {
 		return false
 	}
-	if _, ok := OrgID(u.MRI); ok {
-		return true
-	}
 	mri, err := ParseMRI(u.MRI)
 	return err == nil && mri == u.MRI
 }
@@ -176,10 +175,10 @@ func (u UserID) String() string {
 
 // Compare orders users by tenant, then MRI: the order of [Watch].Targets.
 func (u UserID) Compare(o UserID) int {
-	if c := bytes.Compare(u.Tenant[:], o.Tenant[:]); c != 0 {
-		return c
+	if u.Tenant != o.Tenant {
+		return bytes.Compare(u.Tenant[:], o.Tenant[:])
 	}
-	return cmp.Compare(u.MRI, o.MRI)
+	return strings.Compare(u.MRI, o.MRI)
 }
 
 // Shard is the user's slice, below shard.Count. It is part of the on-disk format and

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -168,6 +169,9 @@ var gaps = strings.NewReplacer(" ", "", "-", "", "_", "", "\u00a0", "")
 // parse reads a name as it is shown to people, too: "Do not disturb". It compares
 // lengths: EqualFold alone would take non-ASCII look-alikes.
 func parse(names []string, s, what string) (uint8, error) {
+	if i := slices.Index(names, s); i >= 0 {
+		return uint8(i), nil
+	}
 	s = gaps.Replace(PlainID(s))
 	for i, n := range names {
 		if len(n) == len(s) && strings.EqualFold(n, s) {

@@ -3,6 +3,7 @@ package trouter
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"rollcall/limit"
@@ -68,6 +69,7 @@ type Queue[V any] struct {
 	seq      uint64
 	bytes    int32 // pending and in flight
 	lastLen  uint8 // items of the last batch: a first guess for the next
+	lastAck  uint8 // batches of the last acknowledgement, likewise
 	detached bool
 	resync   bool
 }
@@ -132,6 +134,9 @@ func (q *Queue[V]) Next(now time.Time, lim *Limits) (Batch[V], bool) {
 	q.pending = append([]Item[V](nil), q.pending[n:]...)
 	q.index = nil
 	q.lastLen = uint8(min(n, maxFirstCap))
+	if len(q.flight) == cap(q.flight) && len(q.flight) > 0 {
+		q.flight = slices.Grow(q.flight, int(q.lastAck))
+	}
 	q.flight = append(q.flight, b)
 	return b, true
 }
@@ -163,6 +168,7 @@ func (q *Queue[V]) Ack(seq uint64, now time.Time) ([]Batch[V], error) {
 	if n == 0 {
 		return nil, nil
 	}
+	q.lastAck = uint8(min(n, LazyWindow/2))
 	acked := q.flight[:n:n]
 	q.flight = q.flight[n:]
 	if len(q.flight) > 0 {
