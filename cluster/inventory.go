@@ -13,12 +13,8 @@ func (n *Node) inventory() *messages.Holdings {
 	s := &n.shards
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var mine shard.Set
-	for i := range s.state {
-		if st := s.of(uint16(i)); st == stateHolding || st == stateExporting {
-			mine.Add(uint16(i))
-		}
-	}
+	mine := s.inState[stateHolding]
+	mine.Join(&s.inState[stateExporting])
 	return &messages.Holdings{Shards: mine.Bytes(), Table: n.Table().Hash()}
 }
 

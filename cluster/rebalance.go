@@ -132,20 +132,19 @@ func (r *rebalancer) round(ctx context.Context) bool {
 
 // pending are the shards that this node has to hand over to members that answer.
 func (r *rebalancer) pending(t *topology.Table) []uint16 {
-	var first, rest []uint16
-	for i := range shard.Count {
-		shard := uint16(i)
-		if o, ok := t.Owner(shard); !ok || o.ID == r.node.ID || r.node.suspects.has(o.ID) {
-			continue
-		}
-		switch s := r.node.shards.of(shard); {
-		case s == stateExporting:
-			first = append(first, shard)
-		case s == stateHolding:
-			rest = append(rest, shard)
+	s := &r.node.shards
+	s.mu.Lock()
+	sets := [...]shard.Set{s.inState[stateExporting], s.inState[stateHolding]}
+	s.mu.Unlock()
+	var list []uint16
+	for i := range sets {
+		for shard := range sets[i].All() {
+			if o, ok := t.Owner(shard); ok && o.ID != r.node.ID && !r.node.suspects.has(o.ID) {
+				list = append(list, shard)
+			}
 		}
 	}
-	return append(first, rest...)
+	return list
 }
 
 // exchangeInventories exchanges inventories with all members that may own shards, but for

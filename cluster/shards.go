@@ -55,7 +55,8 @@ type shards struct {
 	timer       wheel.Timer
 	armed       bool
 
-	backups shard.Set // held because their owner is suspected
+	inState [shardStates]shard.Set // state as sets, so that a status need not visit every shard
+	backups shard.Set              // held because their owner is suspected
 
 	generation atomic.Uint64 // rises with every new list of members; written with mu held
 }
@@ -66,11 +67,19 @@ func (s *shards) start(n *Node) {
 	s.progressed, s.waiting = map[string]time.Time{}, map[uint16][]*packet{}
 	s.inventories = map[string]*shard.Set{}
 	s.timer.Target = s
+	for i := range uint16(shard.Count) {
+		s.inState[stateAbsent].Add(i)
+	}
 }
 
 func (s *shards) of(shard uint16) shardState { return shardState(s.state[shard].Load()) }
 
-func (s *shards) set(shard uint16, to shardState) { s.state[shard].Store(uint32(to)) }
+// set is called with mu held.
+func (s *shards) set(shard uint16, to shardState) {
+	was := s.state[shard].Swap(uint32(to))
+	s.inState[was].Remove(shard)
+	s.inState[to].Add(shard)
+}
 
 // takes reports whether an actor of the shard may get a message here.
 func (s *shards) takes(shard uint16, handoff bool) bool {
@@ -219,8 +228,10 @@ func (s *shards) progress(shard uint16) {
 
 // count is how many shards are in each state.
 func (s *shards) count() (n [shardStates]int) {
-	for i := range s.state {
-		n[s.state[i].Load()]++
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for state := range n {
+		n[state] = s.inState[state].Len()
 	}
 	return n
 }
@@ -233,11 +244,10 @@ func (s *shards) countBackups() int {
 }
 
 // delivering are the shards whose messages are handled here.
-func (s *shards) delivering() (set shard.Set) {
-	for i := range s.state {
-		if st := s.of(uint16(i)); st == stateServing || st == stateHolding {
-			set.Add(uint16(i))
-		}
-	}
+func (s *shards) delivering() shard.Set {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	set := s.inState[stateServing]
+	set.Join(&s.inState[stateHolding])
 	return set
 }
