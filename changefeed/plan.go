@@ -166,18 +166,21 @@ func (l *logPlan) begin(t *topology.Table, from persistence.FeedFrom) []logPart 
 	for shard := range uint16(shard.Count) {
 		if m, ok := l.first(t, all, shard); ok {
 			if id, valid := storeOf(m.ID); valid {
-				parts = give(parts, logPart{node: id, from: from}, shard)
+				parts = give(parts, id, from, shard)
 			}
 		}
 	}
 	return parts
 }
 
-// give puts a shard into the part that is like one.
-func give(parts []logPart, like logPart, shard uint16) []logPart {
-	i := slices.IndexFunc(parts, func(p logPart) bool { return p.node == like.node })
-	if i < 0 {
-		i, parts = len(parts), append(parts, like)
+// give puts a shard into the part of a node. A new part begins at from.
+func give(parts []logPart, node uint64, from persistence.FeedFrom, shard uint16) []logPart {
+	i := 0
+	for i < len(parts) && parts[i].node != node { // by index: a part is large to copy
+		i++
+	}
+	if i == len(parts) {
+		parts = append(parts, logPart{node: node, from: from})
 	}
 	parts[i].shards.Add(shard)
 	return parts
@@ -190,7 +193,7 @@ func (l *logPlan) split(t *topology.Table, p *logPart, now time.Time) ([]logPart
 	for shard := range p.shards.All() {
 		to, ok := l.reader(t, all, shard, p, now)
 		answered = answered && ok
-		groups = give(groups, logPart{node: to}, shard)
+		groups = give(groups, to, p.from, shard)
 	}
 	parts := make([]logPart, 0, len(groups))
 	for _, g := range groups {
