@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 )
@@ -41,7 +39,12 @@ func (n *testNode) post(to string, e *messages.Envelope) error {
 	t := n.Table()
 	e.Epoch, e.Table = t.Epoch, t.Hash()
 	e.Sent = uint64(time.Now().UnixMilli())
-	p.queue <- posted{proto.Clone(e).(*messages.Envelope), time.Now()}
+	wire, err := e.MarshalVT()
+	sent := new(messages.Envelope)
+	if err := errors.Join(err, sent.UnmarshalVT(wire)); err != nil {
+		n.net.t.Error(err)
+	}
+	p.queue <- &posted{sent, time.Now()}
 	return nil
 }
 
@@ -54,7 +57,7 @@ type posted struct {
 // up comes back, except for what is on the wire.
 type pipe struct {
 	to    topology.Member
-	queue chan posted
+	queue chan *posted
 	end   chan struct{}
 
 	mu     sync.Mutex
@@ -73,7 +76,7 @@ func (n *testNode) know(list []topology.Member) {
 		}
 		p := n.pipes[m.ID]
 		if p == nil || p.to.Incarnation != m.Incarnation {
-			p = &pipe{to: m, queue: make(chan posted, 100_000), end: make(chan struct{})}
+			p = &pipe{to: m, queue: make(chan *posted, 100_000), end: make(chan struct{})}
 			n.net.wg.Go(func() { n.carry(p) })
 			n.net.wg.Go(func() { n.listen(p) })
 		}

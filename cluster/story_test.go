@@ -345,23 +345,16 @@ func (s *story) watch() {
 			return
 		case <-time.After(20 * time.Millisecond):
 		}
-		var seen shard.Set
-		var shared uint16
-		twice := 0
+		var seen, twice shard.Set
 		for id := range s.members() {
-			n := s.node(id)
-			d := n.shards.delivering()
-			for shard := range d.All() {
-				if seen.Has(shard) {
-					twice++
-					shared = shard
-				}
-				seen.Add(shard)
+			for i, word := range s.node(id).shards.delivering() {
+				twice[i] |= seen[i] & word
+				seen[i] |= word
 			}
 		}
-		if twice > 0 {
-			s.t.Errorf("%d shards are served by two nodes", twice)
-			s.explain(shared)
+		if shared := slices.Collect(twice.All()); len(shared) > 0 {
+			s.t.Errorf("%d shards are served by two nodes", len(shared))
+			s.explain(shared[0])
 			return
 		}
 	}

@@ -16,6 +16,9 @@ func (n *testNode) changes(within time.Duration) (most int) {
 	count := map[uint16]int{}
 	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		now := n.shards.delivering()
+		if now == last {
+			continue
+		}
 		for i := range uint16(shard.Count) {
 			if now.Has(i) != last.Has(i) {
 				count[i]++

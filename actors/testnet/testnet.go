@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 )
@@ -41,7 +39,7 @@ type Link struct {
 	node Node
 
 	mu    sync.Mutex
-	pipes map[string]chan delayed
+	pipes map[string]chan *delayed
 }
 
 type delayed struct {
@@ -57,7 +55,7 @@ func (n *Net) Join(id string, node Node) *Link {
 		n.nodes, n.stop = map[string]Node{}, make(chan struct{})
 	}
 	n.nodes[id] = node
-	return &Link{net: n, id: id, node: node, pipes: map[string]chan delayed{}}
+	return &Link{net: n, id: id, node: node, pipes: map[string]chan *delayed{}}
 }
 
 // Kill cuts a node off for good, as if its process had ended.
@@ -138,24 +136,38 @@ func (l *Link) Notify(to string, m *messages.Notify) error {
 	return l.post(to, &messages.Envelope{Notifies: []*messages.Notify{m}})
 }
 
+// overWire is an envelope as it comes off the wire.
+func overWire(e *messages.Envelope) (*messages.Envelope, error) {
+	wire, err := e.MarshalVT()
+	if err != nil {
+		return nil, err
+	}
+	arrived := new(messages.Envelope)
+	return arrived, arrived.UnmarshalVT(wire)
+}
+
 func (l *Link) post(to string, e *messages.Envelope) error {
 	if _, ok := l.node.Table().Member(to); !ok {
 		return errNoPeer
 	}
 	e.Epoch, e.Table = l.node.Header()
+	sent, err := overWire(e)
+	if err != nil {
+		return err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	pipe := l.pipes[to]
 	if pipe == nil {
-		pipe = make(chan delayed, 100_000)
+		pipe = make(chan *delayed, 100_000)
 		l.pipes[to] = pipe
 		l.net.carriers.Go(func() { l.carry(to, pipe) })
 	}
-	pipe <- delayed{proto.Clone(e).(*messages.Envelope), time.Now().Add(l.net.delayTo(to))}
+	pipe <- &delayed{sent, time.Now().Add(l.net.delayTo(to))}
 	return nil
 }
 
-func (l *Link) carry(to string, pipe chan delayed) {
+func (l *Link) carry(to string, pipe chan *delayed) {
 	for {
 		select {
 		case e := <-pipe:
