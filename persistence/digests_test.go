@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -182,14 +181,28 @@ func crowd(n int) (of uint16, users []presence.UserID) {
 	found.Lock()
 	defer found.Unlock()
 	of = user(contoso, 0).Shard()
-	mri := make([]byte, 0, 16)
-	for ; len(found.users) < n; found.tried++ {
-		mri = strconv.AppendInt(append(mri[:0], "8:u"...), found.tried, 10)
-		if presence.HashUser(contoso[:], mri)%shard.Count == uint64(of) {
-			found.users = append(found.users, presence.UserID{Tenant: contoso, MRI: string(mri)})
-		}
+	for len(found.users) < n {
+		var mri string
+		mri, found.tried = nextInShard(of, found.tried)
+		found.users = append(found.users, presence.UserID{Tenant: contoso, MRI: mri})
 	}
 	return of, slices.Clone(found.users[:n])
+}
+
+// nextInShard tries numbered names until one falls into a shard. It shares no memory, and
+// the race detector would make it ten times slower.
+//
+//go:norace
+func nextInShard(of uint16, number int64) (name string, next int64) {
+	mri := []byte("8:u00000000")
+	for ; ; number++ {
+		for digit := range 8 {
+			mri[len(mri)-1-digit] = "0123456789abcdef"[number>>(4*digit)&15]
+		}
+		if presence.HashUser(contoso[:], mri)%shard.Count == uint64(of) {
+			return string(mri), number + 1
+		}
+	}
 }
 
 func drop(t testing.TB, s *Store, shard uint16, root uint64) (dropped bool) {

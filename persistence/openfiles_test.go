@@ -21,8 +21,10 @@ const (
 	filesDirEnv  = "ROLLCALL_FILES_DIR"
 	filesModeEnv = "ROLLCALL_FILES_MODE"
 
-	filesUsers = 10_000
-	filesGroup = 1000 // commits under way
+	// Compactions follow the bytes and the cost follows the commits, so users are few and large.
+	filesUsers = 2000
+	filesNote  = 8000 // bytes
+	filesGroup = 200  // commits under way
 	filesLimit = 300
 )
 
@@ -66,8 +68,15 @@ func filesChild() bool {
 			}
 		}()
 	}
+	thief.fill(s)
+	os.Exit(0)
+	return true
+}
+
+// fill stores users until the strike, or more than Badger takes without a compaction.
+func (t *fileHog) fill(s *Store) {
 	answers := make(chan error, filesGroup)
-	for n := 0; n < 4*filesUsers; n += filesGroup {
+	for n := 0; n < 6*filesUsers; n += filesGroup {
 		for i := range filesGroup {
 			s.Commit(filesCommit(n+i), func(err error) { answers <- err })
 		}
@@ -77,17 +86,20 @@ func filesChild() bool {
 			}
 		}
 		fmt.Println("stored", n+filesGroup)
+		if s.cfg.faults.making == nil || s.db.Levels()[0].NumTables < s.db.Opts().NumLevelZeroTables {
+			continue
+		}
+		// More commits could stall behind the compaction that is due, which waits for them.
 		select {
-		case thief.waits <- struct{}{}:
-			<-thief.struck
+		case t.waits <- struct{}{}:
+			<-t.struck
 			_ = s.Close() // waits for the compaction, which may end the process
 			fmt.Println("went on")
-			os.Exit(0)
-		default:
+		case <-time.After(time.Minute):
+			fmt.Println("no compaction began")
 		}
+		return
 	}
-	os.Exit(0)
-	return true
 }
 
 // filesCommit is the n-th; each user has its turn in every round, in an order
@@ -95,7 +107,7 @@ func filesChild() bool {
 func filesCommit(n int) Commit {
 	c := commitOf(user(contoso, n*7919%filesUsers), presence.Version(n+1), presence.Busy)
 	c.Elements = append(c.Elements, presence.Element{
-		Key: presence.NoteKey, Stamp: presence.Stamp{Version: c.Version}, Value: presence.Note{Content: strings.Repeat("note ", 300)},
+		Key: presence.NoteKey, Stamp: presence.Stamp{Version: c.Version}, Value: presence.Note{Content: strings.Repeat("n", filesNote)},
 	})
 	return c
 }

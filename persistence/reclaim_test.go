@@ -39,6 +39,10 @@ func storeUsers(t *testing.T, s *Store, users int) {
 			}
 		}
 	}
+	eventually(t, "every full log is a table", func() bool {
+		logs, err := filesOf(filepath.Join(s.cfg.Dir, badgerDir), ".mem")
+		return err == nil && len(logs) == 1
+	})
 }
 
 // A disk that is nearly full gets back what is deleted, without a commit.
@@ -49,7 +53,7 @@ func TestLowDiskGetsBackWhatIsDeleted(t *testing.T) {
 	cfg.Ballast = -1
 	cfg.NoSync = true
 	cfg.Retention = Retention{Age: time.Nanosecond}
-	cfg.faults.table = imageTable
+	cfg.faults.every = 20 * time.Millisecond
 	cfg.faults.giving = 10 * time.Millisecond
 	s := openStore(t, cfg)
 	storeUsers(t, s, users)
@@ -67,7 +71,7 @@ func TestLowDiskGetsBackWhatIsDeleted(t *testing.T) {
 	t.Logf("tables had %.1f MiB, and have %.1f", float64(before)/mib, float64(used(t, s))/mib)
 	for n := range users {
 		c := filesCommit(n)
-		if kept := c.User.Shard()%10 == 0; n%37 == 0 && load(t, s, c.User).Found != kept {
+		if kept := c.User.Shard()%10 == 0; n%7 == 0 && load(t, s, c.User).Found != kept {
 			t.Fatalf("user %d, who is to be kept: %t", n, kept)
 		}
 	}
@@ -84,9 +88,9 @@ func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
 	cfg, d := guarded(t, 4096*mib, 4096*mib)
 	cfg.Ballast = -1
 	cfg.NoSync = true
-	cfg.faults.table = imageTable
+	cfg.faults.every = 20 * time.Millisecond
 	s := openStore(t, cfg)
-	storeUsers(t, s, filesUsers/4)
+	storeUsers(t, s, filesUsers/2)
 	s.flatten()
 	if n := s.db.Levels()[0].NumTables; n == 0 {
 		t.Errorf("the first level was compacted: does Badger say something else than %q?", sayFlatten)
