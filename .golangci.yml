@@ -1,9 +1,9 @@
 version: "2"
 
 run:
-  timeout: 10m
+  allow-serial-runners: true # waits for the linter of another clone, where it would fail
 
-# layout_test.go checks imports, make vet runs go vet. A linter that is added here needs its line in tools/linters.
+# layout_test.go checks imports. A linter that is added here needs its line in tools/linters.
 linters:
   default: none
   enable:
@@ -12,6 +12,7 @@ linters:
     - errcheck
     - errorlint
     - forbidigo
+    - govet
     - ineffassign
     - misspell
     - nolintlint

@@ -10,6 +10,7 @@ import (
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/errcheck"
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/errorlint"
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/forbidigo"
+	"github.com/golangci/golangci-lint/v2/pkg/golinters/govet"
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/ineffassign"
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/misspell"
 	"github.com/golangci/golangci-lint/v2/pkg/golinters/nolintlint"
@@ -43,6 +44,7 @@ func (LinterBuilder) Build(c *config.Config) ([]*linter.Config, error) {
 		linter.NewConfig(errcheck.New(&s.Errcheck)),
 		linter.NewConfig(errorlint.New(&s.ErrorLint)),
 		linter.NewConfig(forbidigo.New(&s.Forbidigo)),
+		linter.NewConfig(govet.New(&s.Govet)),
 		linter.NewConfig(staticcheck.New(&s.Staticcheck)),
 		linter.NewConfig(unconvert.New(&s.Unconvert)),
 	} {
