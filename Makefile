@@ -6,8 +6,18 @@ SHELL := /bin/bash
 
 STEP := tools/step
 FUZZTIME ?= 5s
-# One package more than there are CPUs, since many tests wait for real nodes.
-TESTFLAGS := -vet=off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+# More packages at a time than there are CPUs, since many tests wait for real nodes: most, without the race detector.
+cpus_plus = $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + $(1))))
+TESTFLAGS := -vet=off -p $(call cpus_plus,1)
+QUICKFLAGS := -vet=off -p $(call cpus_plus,3)
+# The packages that take longest begin, so that none is left alone at the end. Tests in virtual time have no deadline
+# to miss while they give way to the other row of tools/beside.
+VIRTUAL_TIME := ./actors ./cluster ./changefeed
+REAL_TIME := ./persistence ./cmd/node ./load/run ./cmd/loadtest/cli ./cluster/gossip
+# Go has a second build of the race detector, with vector instructions.
+RACE_ENV := $(shell grep -qsw avx2 /proc/cpuinfo && echo GOAMD64=v3)
+# Compilers and the linter trade memory for time. Tests keep the collector that a node has.
+COMPILE_ENV := GOGC=$(or $(GOGC),300)
 export GOFLAGS := $(sort -trimpath $(GOFLAGS)) # what one clone has compiled, another one does not compile again
 export PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD := 1
 
@@ -17,7 +27,7 @@ help: ## print this list
 
 .PHONY: build
 build: ## build the programs of cmd/ into bin/
-	@$(STEP) build go build -o bin/ ./cmd/...
+	@$(COMPILE_ENV) $(STEP) build go build -o bin/ ./cmd/...
 
 PREFIX ?= /usr/local
 
@@ -39,16 +49,17 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
-quick: build vet lint ## the daily round: build, vet, linter, Go tests without the race detector; three minutes, less after small changes
-	@$(STEP) test-quick go test $(TESTFLAGS) ./...
+quick: build lint ## the daily round: build, linter with vet, Go tests without the race detector; three minutes, less after small changes
+	@$(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
 test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
 	@tools/beside "test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
-test-go: ## the Go tests alone; the packages that take longest begin
-	@GORACE=atexit_sleep_ms=0 $(STEP) test-go go test -race $(TESTFLAGS) -shuffle=on -timeout 20m ./persistence ./actors ./...
+test-go: ## the Go tests alone
+	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
+		go test -race $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
 
 .PHONY: test-norace
 test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
@@ -136,13 +147,13 @@ check: modules fmt-check build check-clusters check-tests ## everything that mus
 # these give way, and have no deadline.
 .PHONY: check-clusters check-tests compile-race
 check-clusters:
-	@tools/beside "vet lint compile-race" "generate-check page-check cluster-test-short upgrade-test deploy-test demo-check e2e acceptance sdk"
+	@tools/beside "lint compile-race" "generate-check page-check cluster-test-short upgrade-test deploy-test demo-check e2e acceptance sdk"
 
 check-tests:
 	@tools/beside "test-go" "test-norace monitoring bench"
 
 compile-race:
-	@$(STEP) compile-race go list -race -export -test -f '{{""}}' ./...
+	@$(RACE_ENV) $(COMPILE_ENV) $(STEP) compile-race go list -race -export -test -f '{{""}}' ./...
 
 .PHONY: modules
 modules: ## fetch the Go modules
@@ -153,12 +164,12 @@ fmt-check: ## fail when gofmt would change a file
 	@$(STEP) fmt-check tools/fmtcheck
 
 .PHONY: vet
-vet: ## go vet
+vet: ## go vet alone; make lint has its checks too
 	@$(STEP) vet go vet ./...
 
 .PHONY: lint
 lint: bin/golangci-lint ## golangci-lint, the version pinned in tools/go.mod
-	@$(STEP) lint bin/golangci-lint run ./...
+	@$(COMPILE_ENV) $(STEP) lint bin/golangci-lint run ./...
 
 .PHONY: bench
 bench: ## every benchmark once
@@ -197,7 +208,7 @@ TOOLS := tools/go.mod tools/go.sum
 
 bin/golangci-lint: $(TOOLS) tools/linters/linters.go
 	@echo "building golangci-lint: a minute and a half on two cores, the first time only"
-	@$(STEP) golangci-lint tools/golangci
+	@$(COMPILE_ENV) $(STEP) golangci-lint tools/golangci
 
 bin/centrifugo:
 	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1

@@ -69,7 +69,9 @@ func surfaceOf(t *testing.T, path string) []string {
 // imports.
 func compiled(t *testing.T, path string) types.Importer {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", path).Output()
+	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", path)
+	list.Env = append(os.Environ(), "GOAMD64=") // that of make test-go would compile everything once more
+	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
