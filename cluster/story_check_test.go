@@ -24,7 +24,7 @@ func (s *story) explain(shard uint16) {
 // quiet lets everything that is under way end, brings back who was killed, and
 // waits until all agree.
 func (s *story) quiet() {
-	time.Sleep(40*time.Second + holdDownTime)
+	s.rest(40*time.Second + holdDownTime)
 	up := s.members()
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
 		if _, ok := up[id]; !ok && s.node(id) != nil {
@@ -34,6 +34,21 @@ func (s *story) quiet() {
 	time.Sleep(2 * time.Second)
 	s.settled(slices.Sorted(maps.Keys(s.members()))...)
 	time.Sleep(5 * time.Second)
+}
+
+// rest lets time pass. Writers slow down once no shard has been on its way for longer
+// than any fault lasts.
+func (s *story) rest(d time.Duration) {
+	defer s.idle.Store(false)
+	moving := time.Now()
+	for end := moving.Add(d); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+		for id := range s.members() {
+			if !s.node(id).Status().Settled {
+				moving = time.Now()
+			}
+		}
+		s.idle.Store(time.Since(moving) > 5*time.Second)
+	}
 }
 
 func (s *story) check() {

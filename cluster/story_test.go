@@ -29,6 +29,7 @@ type story struct {
 	born   uint64
 
 	writers sync.WaitGroup
+	idle    atomic.Bool // writers pause longer
 	over    chan struct{}
 	mu      sync.Mutex
 	acked   map[presence.UserID][]uint64
@@ -292,10 +293,14 @@ func (s *story) die(id string) {
 func (s *story) write(r *rand.Rand) {
 	const timeout = 8 * time.Second
 	for {
+		pause := time.Duration(r.IntN(20)) * time.Millisecond
+		if s.idle.Load() {
+			pause *= 20
+		}
 		select {
 		case <-s.over:
 			return
-		case <-time.After(time.Duration(r.IntN(20)) * time.Millisecond):
+		case <-time.After(pause):
 		}
 		up := slices.Sorted(maps.Keys(s.members()))
 		if len(up) == 0 {
