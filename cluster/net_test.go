@@ -163,6 +163,7 @@ func (w *network) settled(ids ...string) {
 			ok = ok && w.nodes[id].Status().Settled
 		}
 		if ok {
+			synctest.Wait() // a node serves a shard before it announces that
 			return
 		}
 		if time.Now().After(deadline) {
