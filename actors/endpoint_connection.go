@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // connection is the client's connection as its endpoint sees it.
@@ -149,5 +150,5 @@ func (c *connection) leaseEnd(now time.Time) time.Time {
 
 // firstBeat spreads connections that come together: they stay as far apart.
 func firstBeat(number uint32) time.Duration {
-	return AskAfter - time.Duration(mix(uint64(number))%uint64(pongTimeout))
+	return AskAfter - time.Duration(shard.SplitMix(uint64(number))%uint64(pongTimeout))
 }

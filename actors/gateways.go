@@ -120,13 +120,5 @@ func sumShare(user, endpoints uint64, v presence.Version) uint64 {
 	if endpoints == 0 {
 		return 0
 	}
-	return mix(user ^ mix(endpoints) ^ mix(uint64(v)+1))
-}
-
-// mix is the finaliser of SplitMix64.
-func mix(x uint64) uint64 {
-	x += 0x9e3779b97f4a7c15
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
+	return shard.SplitMix(user ^ shard.SplitMix(endpoints) ^ shard.SplitMix(uint64(v)+1))
 }

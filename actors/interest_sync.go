@@ -51,7 +51,7 @@ func (c *ticker) start(s *System, every time.Duration, f func()) {
 }
 
 func (c *ticker) schedule(now time.Time) {
-	c.sys.wheel.Schedule(&c.timer, now.Add(wheel.Jitter(c.interval, mix(uint64(now.UnixNano())))))
+	c.sys.wheel.Schedule(&c.timer, now.Add(wheel.Jitter(c.interval, shard.SplitMix(uint64(now.UnixNano())))))
 }
 
 // Fire is called by the wheel.

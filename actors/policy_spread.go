@@ -15,6 +15,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // Every node stores and knows every tenant's policy. A change is sent to all at
@@ -197,7 +198,7 @@ func (h *policySync) pageAfter(m *messages.PolicyDigest) proto.Message {
 // sum is the same on two nodes that know the same policies.
 func (p *policies) sum() (sum uint64) {
 	for t, own := range *p.table.Load() {
-		sum += mix(presence.UserID{Tenant: t}.Hash() ^ mix(uint64(own.Version)))
+		sum += shard.SplitMix(presence.UserID{Tenant: t}.Hash() ^ shard.SplitMix(uint64(own.Version)))
 	}
 	return sum
 }

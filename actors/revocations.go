@@ -16,6 +16,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // MaxRevocations bounds those of a cluster that are not lifted.
@@ -55,7 +56,7 @@ func revocationHash(r *messages.Revocation) uint64 {
 	}
 	h := fnv.New64a()
 	_, _ = h.Write(r.Encode()) // never fails
-	return mix(h.Sum64())
+	return shard.SplitMix(h.Sum64())
 }
 
 // Revocations are those that this node knows.

@@ -109,7 +109,7 @@ func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
 	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	change := mix(uint64(endpoint))
+	change := shard.SplitMix(uint64(endpoint))
 	if !is {
 		change = -change
 	}

@@ -113,7 +113,7 @@ func (w *watchers) onUnregister(m *messages.Unregister) {
 		if at, ok := g.find(m.Endpoint); ok {
 			g.watchers = slices.Delete(g.watchers, at, at+1)
 			g.gateway.viewers.remove(m.Endpoint)
-			w.alter(g, g.endpoints-mix(uint64(m.Endpoint)), g.sent)
+			w.alter(g, g.endpoints-shard.SplitMix(uint64(m.Endpoint)), g.sent)
 		}
 		if len(g.watchers) == 0 {
 			w.gateways = slices.Delete(w.gateways, i, i+1)

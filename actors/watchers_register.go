@@ -7,6 +7,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // onRegisters hands the registrations of one endpoint to the users that it wants to show. The
@@ -47,7 +48,7 @@ func (w *watchers) onRegister(m *messages.Register) {
 		}
 		g.insert(i)
 		g.gateway.viewers.add(m.Endpoint, viewer)
-		w.alter(g, g.endpoints+mix(uint64(m.Endpoint)), g.sent)
+		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
 	}
 	one := &g.watchers[i]
 	*one = watcher{endpoint: m.Endpoint, view: w.decide(viewer)}
