@@ -39,7 +39,7 @@ func main() {
 	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: steady, busy, overload, hot")
 	flag.StringVar(&o.node, "node", "bin/node", "Rollcall's `program`; the others are looked for in PATH")
 	flag.StringVar(&o.before, "before", "", "another `program` of Rollcall, measured as the system \"before\"")
-	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the heading")
+	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the printed heading")
 	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers compare:begin and compare:end is rewritten")
 	flag.Parse()
 	debug.SetGCPercent(800)
@@ -71,9 +71,9 @@ func (o *options) compare(ctx context.Context, out io.Writer) error {
 			measured[s.name] = append(measured[s.name], r.figures)
 		}
 	}
-	text := fmt.Sprintf("%s, commit %s, %s. %d connections, medians of %d runs, in which other processes took at most %.2f CPUs.\n\n%s",
-		time.Now().Format(time.DateOnly), o.commit, target.Describe(), o.users, o.rounds, measured.highest("others"), measured.table(chosen))
-	_, err = fmt.Fprint(out, "\n", text)
+	text := fmt.Sprintf("%s. %d connections, medians of %d runs, in which other processes took at most %.2f CPUs.\n\n%s",
+		target.Describe(), o.users, o.rounds, measured.highest("others"), measured.table(chosen))
+	_, err = fmt.Fprintf(out, "\ncommit %s, %s", o.commit, text)
 	return errors.Join(err, o.rewrite(text))
 }
 

@@ -46,9 +46,6 @@ var figureTests = []struct {
 	{scenario: "resync", once: true},
 }
 
-// commit is that of the tree from which the program was built, set by tools/figures.
-var commit = "unknown"
-
 // Run measures and writes the table.
 func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 	if f.Runs < 1 {
@@ -116,7 +113,7 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 	return err
 }
 
-// describe says when, of what and where the figures are.
+// describe says where and how the figures were taken.
 func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duration) {
 	others := 0.0
 	for _, all := range tests {
@@ -128,9 +125,9 @@ func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duratio
 	if f.Scale != 1 {
 		size = fmt.Sprintf(" at %g times their size", f.Scale)
 	}
-	_, _ = fmt.Fprintf(w, "%s, commit %s, %s, shared by nodes and load. `make figures`: medians of %d runs, one of those that take long%s, %.0f minutes, "+
+	_, _ = fmt.Fprintf(w, "%s, shared by nodes and load. `make figures`: medians of %d runs, one of those that take long%s, %.0f minutes, "+
 		"in which other processes took at most %.2f CPUs.\n\n",
-		time.Now().UTC().Format(time.DateOnly), commit, target.Describe(), f.Runs, size, took.Minutes(), others) // a Builder takes everything
+		target.Describe(), f.Runs, size, took.Minutes(), others) // a Builder takes everything
 }
 
 // noteInvalid names the scenarios whose figures are the load tester's as much as the nodes'.
