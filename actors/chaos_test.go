@@ -205,9 +205,9 @@ func TestNotifyFromAnotherNode(t *testing.T) {
 	}
 	w.endpoints.onNotify(n)
 	d.sees(alice, presence.Away, presence.ActAway)
-	w.endpoints.onNotify(&messages.Notify{Publisher: &messages.User{Mri: "rubbish"}})
+	w.endpoints.onNotify(&messages.Notify{Publisher: &messages.User{Mri: "garbage"}})
 	w.endpoints.onNotify(&messages.Notify{Publisher: messages.FromUser(dave), Endpoints: []uint32{e.number}}) // nobody watches
 	if w.metric("rollcall_messages_dropped_total") != 1 {
-		t.Error("rubbish was not counted")
+		t.Error("garbage was not counted")
 	}
 }

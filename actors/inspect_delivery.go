@@ -100,7 +100,7 @@ func (c *trackedChange) made() time.Time { return time.UnixMilli(c.version.Milli
 
 // progress is for an endpoint that watches the user and has got a version, which may still be in its queue.
 func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
-	const unsure = "the user's node waits for other nodes"
+	const waits = "the user's node waits for other nodes"
 	i, registered := slices.BinarySearch(c.owner.Endpoints, e.number)
 	switch {
 	case !registered:
@@ -108,7 +108,7 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	case presence.View(c.owner.Views[i]) == presence.Hidden:
 		return Progress{Status: Untold, Why: "the user has blocked this viewer"}
 	case presence.View(c.owner.Views[i]) == presence.Unknown && c.owner.Unsure:
-		return e.lagging(unsure)
+		return e.lagging(waits)
 	case presence.View(c.owner.Views[i]) == presence.Unknown && e.sys.policies.of(c.user.Tenant).Privacy:
 		return Progress{Status: Untold, Why: "the user's tenant is in privacy mode"}
 	case presence.View(c.owner.Views[i]) == presence.Unknown:
@@ -118,7 +118,7 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	case got >= cmp.Or(c.version, 1):
 		return c.inQueue(e)
 	case c.owner.Unsure:
-		return e.lagging(unsure)
+		return e.lagging(waits)
 	case c.owner.Paced:
 		return e.lagging("held back, since the user changes often (changeInterval)")
 	}

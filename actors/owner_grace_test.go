@@ -94,7 +94,7 @@ func TestSlowMeetingDoesNotEndLivingSessions(t *testing.T) {
 // Two sides of a partition meet, and the one finds the other silent again and
 // again, so that it gives nothing away for a minute: what was said to it comes to
 // the others all the same.
-func TestRestlessMeetingMergesWhatBothWereTold(t *testing.T) {
+func TestFlappingMeetingMergesWhatBothWereTold(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n1", "split")

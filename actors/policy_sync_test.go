@@ -29,7 +29,7 @@ func (p *peerNode) setPrivate(t presence.TenantID) {
 }
 
 // A node that does not know the tenants' policies takes each for the strictest, at
-// every door, and is not ready. Inside the tenant nothing is hidden. What it learns
+// every surface, and is not ready. Inside the tenant nothing is hidden. What it learns
 // later decides again for all who watch.
 func TestUnknownPolicyHides(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {

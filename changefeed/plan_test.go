@@ -106,7 +106,7 @@ func TestFeedThatCannotBeRead(t *testing.T) {
 	}
 }
 
-func TestRubbishIsNotReadFor(t *testing.T) {
+func TestGarbageIsNotReadFor(t *testing.T) {
 	n := New(&scriptedFeed{ends: persistence.ErrResync}, 1)
 	n.Join(Peers{Panics: panics.New(slog.New(slog.DiscardHandler), nil, nil)})
 	defer n.Close()

@@ -130,7 +130,7 @@ func TestDialTriesEveryAddressOnce(t *testing.T) {
 	})
 }
 
-func TestPatienceIsAskedByOneAddressOnly(t *testing.T) {
+func TestDelayIsAskedByOneAddressOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
 		full := func(seconds int) func(http.ResponseWriter) bool {

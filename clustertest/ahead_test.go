@@ -28,7 +28,7 @@ func TestFirstReleaseIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	reason := fmt.Sprintf("speaks version 2 of the protocol between nodes, and this node %d and later", peers.Protocol+1)
-	if err := poll(patience, func() error { return keepsOut(ahead, reason) }); err != nil {
+	if err := poll(maxWait, func() error { return keepsOut(ahead, reason) }); err != nil {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(pollEvery) {
@@ -41,7 +41,7 @@ func TestFirstReleaseIsLeftAlone(t *testing.T) {
 		}
 	}
 	r.stop(t)
-	if err := poll(patience, ahead.ready); err != nil {
+	if err := poll(maxWait, ahead.ready); err != nil {
 		t.Errorf("the first release is gone: %v", err)
 	}
 }

@@ -308,7 +308,7 @@ func (a *anybody) restores() error {
 	if err := n.start(a.cluster.program); err != nil {
 		return err
 	}
-	if err := poll(patience, n.ready); err != nil {
+	if err := poll(maxWait, n.ready); err != nil {
 		return err
 	}
 	after, err := a.shows(n)

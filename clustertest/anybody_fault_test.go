@@ -72,7 +72,7 @@ func (a *anybody) happen(c *calls.Call) {
 		a.last(func(f *fault) { f.down = false })
 	}
 	if err == nil && c.Path != calls.Full { // with a full disk it is not ready
-		err = a.cluster.listing(patience, false) // shards may be on their way for long, see restTime
+		err = a.cluster.listing(maxWait, false) // shards may be on their way for long, see restTime
 	}
 	a.lasting = c
 	switch {
@@ -169,7 +169,7 @@ func (a *anybody) breakDisk(n *node) error {
 			pause(ctx, 20*time.Millisecond)
 		}
 	})
-	_, err := n.breakDisk(patience)
+	_, err := n.breakDisk(maxWait)
 	cancel()
 	wg.Wait()
 	return err

@@ -147,7 +147,7 @@ func (c *cluster) form(size int) error {
 			return err
 		}
 	}
-	return c.agreed(patience)
+	return c.agreed(maxWait)
 }
 
 // agreed waits until every node that can be reached is ready, and lists those

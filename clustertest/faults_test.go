@@ -69,7 +69,7 @@ func (p *scene) ended(n *node) error {
 	select {
 	case <-n.end:
 		return nil
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		return fmt.Errorf("%s does not end", n.name)
 	}
 }
@@ -147,12 +147,12 @@ func (p *scene) start(nodes []*node, apart time.Duration, more ...string) error 
 		if err := n.start(p.cluster.programOf(n), more...); err != nil {
 			return err
 		}
-		if err := poll(patience, n.lives); err != nil {
+		if err := poll(maxWait, n.lives); err != nil {
 			return err
 		}
 	}
 	began := time.Now()
-	err := p.cluster.agreed(patience)
+	err := p.cluster.agreed(maxWait)
 	p.figures.join = max(p.figures.join, time.Since(began))
 	for _, n := range nodes {
 		delete(p.hit, n.name)

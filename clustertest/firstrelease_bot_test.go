@@ -14,7 +14,7 @@ import (
 // several, so that both nodes keep lists of some.
 func TestFirstReleaseBesideApplications(t *testing.T) {
 	c := firstReleaseAmong(t, 2).cluster
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*maxWait)
 	defer cancel()
 	const tenant, count = "44444444-2222-4333-8444-00000000000a", 8
 	var users []string
@@ -60,7 +60,7 @@ func noteAndWatch(ctx context.Context, cfg client.Config, one string, all []stri
 		return err
 	}
 	defer func() { _ = bot.Close() }() // never fails
-	return poll(patience, func() error {
+	return poll(maxWait, func() error {
 		err := bot.Watch(ctx, all...)
 		if p, _ := bot.Presence(one); p.Note == nil && err == nil {
 			_, err = bot.Publish(ctx, client.For{User: one, Source: client.Note{Text: "by a bot"}})

@@ -112,7 +112,7 @@ func (r *release) stop(t *testing.T) {
 func (r *release) start(t *testing.T, old bool) {
 	t.Helper()
 	r.cluster.old[r.node.name] = old
-	if err := errors.Join(r.node.start(r.cluster.programOf(r.node)), r.cluster.agreed(patience)); err != nil {
+	if err := errors.Join(r.node.start(r.cluster.programOf(r.node)), r.cluster.agreed(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -73,7 +73,7 @@ func TestFirstReleaseText(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.old["n2"] = false
-	if err := errors.Join(old.start(c.programOf(old)), c.agreed(patience)); err != nil {
+	if err := errors.Join(old.start(c.programOf(old)), c.agreed(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range c.nodes {

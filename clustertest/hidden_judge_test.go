@@ -33,7 +33,7 @@ func (h *hidden) take(t *turn) {
 
 // patiently asks again what a node cannot answer yet.
 func (h *hidden) patiently(f func() error) error {
-	for end := time.Now().Add(patience); ; time.Sleep(pollEvery) { // as the answer says
+	for end := time.Now().Add(maxWait); ; time.Sleep(pollEvery) { // as the answer says
 		err := f()
 		var r *refusal
 		known := errors.As(err, &r) && r.status != http.StatusTooManyRequests && r.status < http.StatusInternalServerError
@@ -44,9 +44,9 @@ func (h *hidden) patiently(f func() error) error {
 }
 
 // settle waits until every lookout shows what it must. What they were told meanwhile
-// is either that or what was right before. Then everybody asks at some door.
+// is either that or what was right before. Then everybody asks at some surface.
 func (h *hidden) settle(before *world, after string) {
-	err := poll(patience, func() error {
+	err := poll(maxWait, func() error {
 		for _, l := range h.lookouts {
 			if l.lost() {
 				n := pickOne(h.random, h.nodes()...)
@@ -68,7 +68,7 @@ func (h *hidden) settle(before *world, after string) {
 	for _, l := range h.lookouts {
 		for _, i := range l.heard() {
 			h.items++
-			h.doors[l.door]++
+			h.surfaces[l.surface]++
 			p := h.called(l.who, i.User)
 			old, now := h.wrong(before, l.who, p, i, false), h.wrong(h.world, l.who, p, i, false)
 			if old != "" && now != "" && i.form() != unknown {
@@ -123,7 +123,7 @@ func (h *hidden) wrong(w *world, v, p *someone, i *shownItem, answer bool) strin
 	return ""
 }
 
-// ask lets everybody ask at some door of some node.
+// ask lets everybody ask at some surface of some node.
 func (h *hidden) ask(after string) {
 	var all sync.WaitGroup
 	for _, v := range h.viewers {
@@ -136,17 +136,17 @@ func (h *hidden) ask(after string) {
 		if o.one {
 			people = []*someone{pickOne(h.random, people...)}
 		}
-		h.doors[o.name]++
+		h.surfaces[o.name]++
 		h.answers++
 		all.Go(func() { h.open(n, o, v, people, after) })
 	}
 	all.Wait()
 }
 
-// open asks at a door, and compares.
+// open asks at a surface, and compares.
 func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after string) {
 	var problems []string
-	_ = poll(patience, func() error { // what stays is in problems
+	_ = poll(maxWait, func() error { // what stays is in problems
 		if problems = h.compare(n, o, v, people); o.follows() && v.allows(o.all...) {
 			return few(problems)
 		}
@@ -159,7 +159,7 @@ func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after 
 	}
 }
 
-// compare says what is wrong with a door's answer.
+// compare says what is wrong with a surface's answer.
 func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []string {
 	a := &asker{h.t.Context(), h.cluster.http, h.address(n), v, h.token(v)}
 	var items []*shownItem
@@ -194,7 +194,7 @@ func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []s
 func (h *hidden) feeds() {
 	for _, tenant := range h.tenants {
 		n, reader := pickOne(h.random, h.nodes()...), administrator(tenant)
-		err := poll(patience, func() error {
+		err := poll(maxWait, func() error {
 			text, err := fetch(h.t.Context(), h.cluster.http, n.url("/v1/changes?after=start"), &request{token: h.token(reader)})
 			if err != nil {
 				return err
@@ -209,7 +209,7 @@ func (h *hidden) feeds() {
 					newest[l.Item.User] = l.Item
 				}
 			}
-			h.doors["/v1/changes"] += len(newest)
+			h.surfaces["/v1/changes"] += len(newest)
 			for name, i := range newest {
 				p := h.called(reader, name)
 				if p.tenant != tenant {

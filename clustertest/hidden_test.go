@@ -14,7 +14,7 @@ import (
 
 // TestClusterHidden changes by chance what people say, whom they block and what
 // their tenants allow, at three nodes of which one is restarted and one killed. After
-// each change every door, at every node, tells everybody what a plain model says, and
+// each change every surface, at every node, tells everybody what a plain model says, and
 // on the way there nobody was told anything that is neither the old nor the new.
 func TestClusterHidden(t *testing.T) {
 	if !*runShort && !*runFull && *anybodyFor == 0 {
@@ -40,7 +40,7 @@ func TestClusterHidden(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.play()
-		progress("%d turns, %d answers at %d doors, %d items, in %s", h.count, h.answers, len(h.doors), h.items, short(time.Since(began)))
+		progress("%d turns, %d answers at %d surfaces, %d items, in %s", h.count, h.answers, len(h.surfaces), h.items, short(time.Since(began)))
 		h.leave()
 		if err := errors.Join(few(h.found), c.keepLogs("hidden"), c.close()); err != nil {
 			t.Errorf("-clustertest.seed=%d: %v", seed, err)
@@ -64,14 +64,14 @@ type hidden struct {
 	http     *http.Client
 
 	count, answers, items int
-	doors                 map[string]int
+	surfaces              map[string]int
 	mu                    sync.Mutex // of found, while many ask
 	found                 []string
 }
 
 func newHidden(t *testing.T, c *cluster, seed uint64) *hidden {
 	h := &hidden{
-		t: t, cluster: c, random: rand.New(rand.NewPCG(seed, 17)), doors: map[string]int{},
+		t: t, cluster: c, random: rand.New(rand.NewPCG(seed, 17)), surfaces: map[string]int{},
 		http:  &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 20}},
 		world: &world{terms: map[string]terms{}, blocks: map[[2]int]bool{}, said: map[int]said{}},
 	}
@@ -118,10 +118,10 @@ func (h *hidden) play() {
 	h.feeds()
 }
 
-// lookOut lets the i-th viewer watch everybody through every door.
+// lookOut lets the i-th viewer watch everybody through every surface.
 func (h *hidden) lookOut(i int, p *someone) {
-	for j, door := range []string{jsonStream, protoStream, eventStream} {
-		l := &lookout{who: p, token: h.token(p), door: door, id: fmt.Sprintf("look-%d", j), http: h.http, newest: map[string]*shownItem{}}
+	for j, surface := range []string{jsonStream, protoStream, eventStream} {
+		l := &lookout{who: p, token: h.token(p), surface: surface, id: fmt.Sprintf("look-%d", j), http: h.http, newest: map[string]*shownItem{}}
 		if err := errors.Join(l.connect(h.t.Context(), (i+j)%3, h.address(h.cluster.nodes[(i+j)%3])), l.watch(h.t.Context(), h.world.people)); err != nil {
 			h.t.Fatal(err)
 		}
@@ -173,7 +173,7 @@ func (h *hidden) without(s syscall.Signal) {
 	h.turns()
 	back := h.down
 	h.down = nil
-	if err := errors.Join(back.start(h.cluster.program), h.cluster.listing(patience, false)); err != nil {
+	if err := errors.Join(back.start(h.cluster.program), h.cluster.listing(maxWait, false)); err != nil {
 		h.t.Fatal(err)
 	}
 	h.settle(h.world, back.name+" is back")
@@ -207,7 +207,7 @@ func (h *hidden) late() {
 			l.leave() // settle connects it again
 			continue
 		}
-		if err := poll(patience, func() error {
+		if err := poll(maxWait, func() error {
 			if !l.toldAgain() && !l.lost() {
 				return fmt.Errorf("%s: nothing that was not acknowledged came again", l)
 			}

@@ -17,18 +17,18 @@ import (
 	"rollcall/messages"
 )
 
-// The doors that tell of changes.
+// The surfaces that tell of changes.
 const (
 	jsonStream  = "/v1/stream in JSON"
 	protoStream = "/v1/stream in protobuf"
 	eventStream = "/v1/events"
 )
 
-// lookout watches everybody, for somebody, through one door.
+// lookout watches everybody, for somebody, through one surface.
 type lookout struct {
-	who             *someone
-	token, door, id string
-	http            *http.Client // without a bound on the whole answer
+	who                *someone
+	token, surface, id string
+	http               *http.Client // without a bound on the whole answer
 
 	mu      sync.Mutex
 	node    int
@@ -46,9 +46,9 @@ type lookout struct {
 	ws      *websocket.Conn
 }
 
-func (l *lookout) String() string { return fmt.Sprintf("%s of %s", l.door, l.who) }
+func (l *lookout) String() string { return fmt.Sprintf("%s of %s", l.surface, l.who) }
 
-// news is what comes, whatever the door.
+// news is what comes, whatever the surface.
 type news struct {
 	Type, Session, URL, Code, Message string
 	Seq                               uint64
@@ -63,7 +63,7 @@ func (l *lookout) connect(ctx context.Context, node int, address string) error {
 	var next func() (news, error)
 	var err error
 	life, cancel := context.WithCancel(ctx)
-	if l.door == eventStream {
+	if l.surface == eventStream {
 		next, err = l.listen(life, address, session, seq)
 	} else {
 		next, err = l.greet(life, address, session, seq)
@@ -121,17 +121,17 @@ func (l *lookout) hear(ctx context.Context, next func() (news, error), over chan
 }
 
 func (l *lookout) acknowledge(ctx context.Context, seq uint64) error {
-	if l.door == eventStream {
+	if l.surface == eventStream {
 		_, err := fetch(ctx, l.http, l.url+"ack", &request{json: fmt.Sprintf(`{"seq":%d}`, seq), token: l.token})
 		return err
 	}
 	return l.say(ctx, map[string]any{"type": "ack", "seq": seq})
 }
 
-// say sends a frame in the encoding of the door.
+// say sends a frame in the encoding of the surface.
 func (l *lookout) say(ctx context.Context, frame map[string]any) error {
 	body := encoded(frame)
-	if l.door == jsonStream {
+	if l.surface == jsonStream {
 		return l.ws.Write(ctx, websocket.MessageText, body)
 	}
 	f, err := calls.Frame(body)
@@ -146,7 +146,7 @@ func (l *lookout) say(ctx context.Context, frame map[string]any) error {
 }
 
 func (l *lookout) greet(ctx context.Context, address, session string, seq uint64) (func() (news, error), error) {
-	protocol := map[string]string{jsonStream: "rollcall.v1.json", protoStream: "rollcall.v1.proto"}[l.door]
+	protocol := map[string]string{jsonStream: "rollcall.v1.json", protoStream: "rollcall.v1.proto"}[l.surface]
 	ws, res, err := websocket.Dial(ctx, address+"/v1/stream", &websocket.DialOptions{HTTPClient: l.http, Subprotocols: []string{protocol}})
 	if res != nil && res.Body != nil {
 		_ = res.Body.Close() // the handshake's
@@ -165,7 +165,7 @@ func (l *lookout) greet(ctx context.Context, address, session string, seq uint64
 		if err != nil {
 			return n, errors.Join(err, ws.CloseNow())
 		}
-		if l.door == jsonStream {
+		if l.surface == jsonStream {
 			return n, json.Unmarshal(payload, &n)
 		}
 		return binaryNews(payload)
@@ -234,7 +234,7 @@ func (l *lookout) watch(ctx context.Context, people []*someone) error {
 	for _, p := range people {
 		names = append(names, p.nameFor(l.who))
 	}
-	if l.door != eventStream {
+	if l.surface != eventStream {
 		return l.say(ctx, map[string]any{"type": "watch", "add": names})
 	}
 	_, err := fetch(ctx, l.http, l.address+"/v1/watch", &request{json: string(encoded(map[string]any{"url": l.url, "add": names})), token: l.token})

@@ -45,7 +45,7 @@ func (s *someone) allows(any ...string) bool {
 	return slices.ContainsFunc(any, func(p string) bool { return slices.Contains(has, p) })
 }
 
-// seenAs is what one is told of somebody, in the same form by every door.
+// seenAs is what one is told of somebody, in the same form by every surface.
 type seenAs struct{ availability, activity, note, place string }
 
 var (

@@ -38,7 +38,7 @@ func (p *scene) intruder(wrong string) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("%w\nend of the intruder's log:\n%s", err, n.tail(2000))
-		return errors.Join(err, p.cluster.agreed(patience)) // so that the next one is judged by itself
+		return errors.Join(err, p.cluster.agreed(maxWait)) // so that the next one is judged by itself
 	}
 	after := p.logged()
 	lines := 0
@@ -150,7 +150,7 @@ func (p *scene) garbage(n *node) error {
 		}
 	}
 	if lines := p.logged()[n.name] - before; lines > mostLines {
-		return fmt.Errorf("it has written %d warnings, at most %d would do: who sends rubbish fills the disk", lines, mostLines)
+		return fmt.Errorf("it has written %d warnings, at most %d would do: who sends garbage fills the disk", lines, mostLines)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (p *scene) serve(most time.Duration) error {
 
 // published waits for publishes to look at: so soon after a fault there may be none.
 func published(look func() []time.Duration) (took []time.Duration, err error) {
-	err = poll(patience, func() error {
+	err = poll(maxWait, func() error {
 		if took = look(); len(took) == 0 {
 			return errors.New("nobody has published after the fault")
 		}

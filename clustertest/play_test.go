@@ -140,7 +140,7 @@ func (p *scene) users(count int) error {
 		return err
 	}
 	p.crowd.learnOwners()
-	return poll(patience, p.crowd.informed)
+	return poll(maxWait, p.crowd.informed)
 }
 
 // hush makes the once-writers stop, until the next look at what is kept, and waits

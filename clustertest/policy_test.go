@@ -29,7 +29,7 @@ func (p *scene) comeOutside(count int) error {
 	for i := range count {
 		gateways := p.cluster.gateways()
 		at := i % len(gateways)
-		ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(p.t.Context(), maxWait)
 		defer cancel()
 		c, err := client.Dial(ctx, client.Config{
 			Servers:  append(gateways[at:len(gateways):len(gateways)], gateways[:at]...),
@@ -50,7 +50,7 @@ func (p *scene) comeOutside(count int) error {
 			return err
 		}
 	}
-	return p.obeyed(patience)
+	return p.obeyed(maxWait)
 }
 
 // abroad is what a user is called in another tenant.

@@ -23,7 +23,7 @@ var (
 
 // Bounds of waits that are no measurement of their own.
 const (
-	patience    = 30 * time.Second       // for a node to be ready, a client to connect, a list to agree
+	maxWait     = 30 * time.Second       // for a node to be ready, a client to connect, a list to agree
 	pollEvery   = 100 * time.Millisecond // of conditions
 	publishTime = time.Minute            // for one publish, with all its attempts
 )

@@ -61,7 +61,7 @@ func (u *user) connect() error {
 	if u.post {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(u.crowd.ctx, patience)
+	ctx, cancel := context.WithTimeout(u.crowd.ctx, maxWait)
 	defer cancel()
 	c, err := client.Dial(ctx, u.config())
 	if err != nil {

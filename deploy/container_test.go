@@ -176,7 +176,7 @@ func (c *container) awaitEnd() {
 	select {
 	case <-c.ended:
 		check(c.t, c.exit)
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		c.t.Fatal(c.ip, "does not end")
 	}
 }
@@ -191,7 +191,7 @@ func (c *container) call(portAndPath, token, body string) string {
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	transport := &http.Transport{ResponseHeaderTimeout: patience}
+	transport := &http.Transport{ResponseHeaderTimeout: maxWait}
 	defer transport.CloseIdleConnections()
 	res, err := transport.RoundTrip(req)
 	if err != nil {
@@ -235,7 +235,7 @@ func TestImageRunsInAnEmptyRoot(t *testing.T) {
 	c.trustIssuer()
 	c.env = append(c.env, "ROLLCALL_ISSUER="+c.issuer, "ROLLCALL_AUDIENCE="+audience)
 	c.start()
-	run(t, c.command("rollcall", "ready", "--wait", patience.String())...)
+	run(t, c.command("rollcall", "ready", "--wait", maxWait.String())...)
 	c.publishes("alone", "200 OK")
 	await(t, "alone", c.readAlice)
 	check(t, c.process.Signal(syscall.SIGTERM))

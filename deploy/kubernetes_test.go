@@ -101,7 +101,7 @@ func (r *release) fillDisks() {
 
 // watchAlice connects as a new client and waits for her note.
 func (c *container) watchAlice(note string) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	watcher, err := client.Dial(ctx, client.Config{
 		Server: "http://" + c.ip + ":8080", Token: client.StaticToken(c.token(alice)), HTTP: &http.Client{Transport: &http.Transport{}},

@@ -23,7 +23,7 @@ var (
 	isolated = flag.Bool("deploy.isolated", false, "set by the tests: the process has a network and mounts of its own")
 )
 
-const patience = 2 * time.Minute
+const maxWait = 2 * time.Minute
 
 // TestMain starts the tests again in namespaces, so that no address, port or mount
 // of theirs is the machine's.
@@ -120,7 +120,7 @@ func has(t *testing.T, text string, parts ...string) {
 // await waits until look returns a text with want in it.
 func await(t *testing.T, want string, look func() string) {
 	t.Helper()
-	for until := time.Now().Add(patience); ; time.Sleep(250 * time.Millisecond) {
+	for until := time.Now().Add(maxWait); ; time.Sleep(250 * time.Millisecond) {
 		if got := look(); strings.Contains(got, want) {
 			return
 		} else if time.Now().After(until) {

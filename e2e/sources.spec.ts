@@ -4,7 +4,7 @@ import { Sources } from '../web/src/sources';
 
 const store = (text: string) => ({ getItem: () => text, setItem: (_: string, value: string) => void (text = value) });
 
-test('the store of the browser may hold rubbish', () => {
+test('the store of the browser may hold garbage', () => {
   for (const text of ['{"call":null,"meeting":7}', '{"focus', 'null']) expect(new Sources('', store(text), async () => {}).running(0)).toEqual({});
 });
 

@@ -47,7 +47,7 @@ type heard struct {
 
 func frame(t *testing.T, ws *websocket.Conn) (f heard) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 	defer cancel()
 	_, b, err := ws.Read(ctx)
 	if err == nil {
@@ -81,7 +81,7 @@ func post(t *testing.T, n *gatewaytest.Node) (lines []gateway.DrainStatus) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 3 * patience}
+	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 3 * maxWait}
 	res, err := c.Do(req)
 	if err != nil {
 		t.Error(err)

@@ -20,7 +20,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-const patience = 20 * time.Second
+const maxWait = 20 * time.Second
 
 // Limits of HTTP, each crossed by one on a node of its own, beside a neighbour
 // who must be served as ever. The names are those of rows of docs/limits.md.
@@ -134,7 +134,7 @@ func answers(t *testing.T, url, requests string, kind func(*http.Response) bool)
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }() // all was read that was wanted
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(c, requests); err != nil {
@@ -166,7 +166,7 @@ func exchange(t *testing.T, url, request string) string {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }() // read to its end
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(c, request); err != nil {

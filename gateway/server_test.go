@@ -47,7 +47,7 @@ func call(t testing.TB, method, url, token, body string) reply {
 
 func do(t testing.TB, req *http.Request) reply {
 	t.Helper()
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: maxWait}
 	res, err := c.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -263,7 +263,7 @@ func TestWakeUp(t *testing.T) {
 	moved = 6 * time.Minute
 	n = gatewaytest.Start(t, gatewaytest.Options{Dir: dir, Now: func() time.Time { return time.Now().Add(moved) }})
 	want := `"activity":"Inactive"` // the call has ended, the other session has faded
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(maxWait); ; {
 		r := call(t, http.MethodGet, n.URL+"/v1/changes?after=start", n.App(t), "")
 		if strings.Contains(r.body, want) {
 			return

@@ -136,7 +136,7 @@ func TestCheckWhileCommitsGoOn(t *testing.T) {
 		}
 	})
 	users := 0
-	for end := time.Now().Add(patience); users < 50 && time.Now().Before(end); {
+	for end := time.Now().Add(maxWait); users < 50 && time.Now().Before(end); {
 		r := checked(t, s, CheckConfig{})
 		if users = r.Users; r.Wrong() {
 			t.Errorf("report %+v", r)

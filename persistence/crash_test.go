@@ -125,7 +125,7 @@ func crashRound(t *testing.T, dir string, c crash) {
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stuck := time.AfterFunc(patience, func() { _ = child.Process.Kill() }) // shows as too few lines
+	stuck := time.AfterFunc(maxWait, func() { _ = child.Process.Kill() }) // shows as too few lines
 	defer stuck.Stop()
 	lines, until := 0, 200+round*137
 	for in := bufio.NewScanner(out); in.Scan(); lines++ {

@@ -126,7 +126,7 @@ func TestPagesHoldAboutWhatIsAsked(t *testing.T) {
 }
 
 // What another node says it has only decides what it is sent.
-func TestRubbishInHaveIsHarmless(t *testing.T) {
+func TestGarbageInHaveIsHarmless(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	alice := user(contoso, 1)

@@ -110,7 +110,7 @@ func TestTokenOfAnotherFeedIsRefused(t *testing.T) {
 			if _, _, err := s.Changes(tt.tenant, tt.token, 1); !errors.Is(err, tt.want) {
 				t.Errorf("changes answered %v, want %v", err, tt.want)
 			}
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 			defer cancel()
 			if err := s.FeedWait(ctx, tt.tenant, tt.token); !errors.Is(err, tt.want) {
 				t.Errorf("wait answered %v, want %v", err, tt.want)
@@ -168,7 +168,7 @@ func TestLiveReadersFollowEveryChange(t *testing.T) {
 	t.Parallel()
 	const changes, readers = 400, 4
 	s := openStore(t, testConfig(t))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	var wg sync.WaitGroup
 	for range readers {

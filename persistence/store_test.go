@@ -68,7 +68,7 @@ func commitOf(u presence.UserID, v presence.Version, a presence.Availability) Co
 	return Commit{User: u, Elements: []presence.Element{e}, State: s, Version: v, Feed: &FeedEntry{}}
 }
 
-const patience = time.Minute // only what hangs takes so long
+const maxWait = time.Minute // only what hangs takes so long
 
 // await runs an operation that answers through done, and waits for it.
 func await(t testing.TB, op func(done func(error))) error {
@@ -78,7 +78,7 @@ func await(t testing.TB, op func(done func(error))) error {
 	select {
 	case err := <-answer:
 		return err
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("no answer")
 		return nil
 	}
@@ -135,7 +135,7 @@ func receive[T any](t testing.TB, from <-chan T) T {
 	select {
 	case v := <-from:
 		return v
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("nothing came")
 		panic("unreachable")
 	}

@@ -107,7 +107,7 @@ func TestReceiveTakesItsOwnMessagesOnly(t *testing.T) {
 }
 
 // What is not valid is refused as a whole: nothing of it reaches the store.
-func TestRubbishIsRefused(t *testing.T) {
+func TestGarbageIsRefused(t *testing.T) {
 	u, now := userN(1), time.Now()
 	good := func() *messages.UserCopy {
 		cm := note(u, "x")

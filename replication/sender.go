@@ -175,7 +175,7 @@ type batch struct {
 	dropped  []uint64
 }
 
-// next takes the next parcel; false when nothing waits.
+// next takes the next batch; false when nothing waits.
 func (s *sender) next() (p batch, send func(string, proto.Message) error, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

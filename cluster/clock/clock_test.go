@@ -150,7 +150,7 @@ func TestOffByTheMajority(t *testing.T) {
 	}
 }
 
-func TestRubbishAndForgottenClocks(t *testing.T) {
+func TestGarbageAndForgottenClocks(t *testing.T) {
 	m := newMachine()
 	for _, unix := range []int64{0, -1, maxUnix, 1 << 62, -1 << 63} {
 		m.Heard("x", unix, 0)
@@ -159,7 +159,7 @@ func TestRubbishAndForgottenClocks(t *testing.T) {
 		m.Heard("x", m.truth().UnixMilli(), apart)
 	}
 	if m.Knows("x") {
-		t.Error("rubbish was kept")
+		t.Error("garbage was kept")
 	}
 	for i := range 2 * maxPeers {
 		m.Heard(string(rune(i)), m.truth().UnixMilli(), 0)

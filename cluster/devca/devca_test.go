@@ -117,7 +117,7 @@ func TestWriteRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "not the key of ca.pem"},
-		"rubbish": {func(r *Request) {
+		"garbage": {func(r *Request) {
 			for _, f := range []string{"ca.pem", "ca-key.pem"} {
 				if err := os.WriteFile(filepath.Join(r.Dir, f), []byte("x"), 0o600); err != nil {
 					t.Fatal(err)

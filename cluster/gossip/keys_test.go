@@ -27,7 +27,7 @@ func TestKeyFiles(t *testing.T) {
 		"empty":           {"", 0},
 		"comments only":   {"# none\n", 0},
 		"short":           {base64.StdEncoding.EncodeToString([]byte("short")) + "\n", 0},
-		"second is bad":   {a + "\nrubbish\n", 0},
+		"second is bad":   {a + "\ngarbage\n", 0},
 		"binary":          {"\x00\xff\xfe", 0},
 		"too many":        {manyKeys(t, maxKeys+1), 0},
 		"as many as fits": {manyKeys(t, maxKeys), maxKeys},
@@ -90,7 +90,7 @@ func TestKeyringFollowsTheFile(t *testing.T) {
 	step(time.Second, a, b) // accepted, not used
 	step(keyUseAfter-time.Second, a, b)
 	step(time.Second, b, a)
-	if err := os.WriteFile(path, []byte("rubbish"), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte("garbage"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	step(time.Minute, b, a)

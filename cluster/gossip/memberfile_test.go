@@ -21,7 +21,7 @@ func TestFirstMemberComesBack(t *testing.T) {
 	together(t, first, second, third)
 	eventually(t, "both are written down", func() bool { return len(Met(file)) == 2 })
 	leave := func(r *real) {
-		if err := r.Leave(patience); err != nil {
+		if err := r.Leave(maxWait); err != nil {
 			t.Error(err)
 		}
 		if err := r.Close(); err != nil {
@@ -64,7 +64,7 @@ func TestFirstMemberIsFoundWhereItWas(t *testing.T) {
 	second, third := startReal(t, 1, join), startReal(t, 2, join)
 	together(t, first, second, third)
 	at := first.Addr()
-	if err := first.Leave(patience); err != nil {
+	if err := first.Leave(maxWait); err != nil {
 		t.Error(err)
 	}
 	if err := first.Close(); err != nil {

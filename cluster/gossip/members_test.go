@@ -200,7 +200,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	for _, f := range files[1:] {
 		keyFile(t, f, fresh)
 	}
-	keyFile(t, files[0], "rubbish")
+	keyFile(t, files[0], "garbage")
 	eventually(t, "a bad file is told", func() bool { return all[0].log.count("the keys stay") > 0 })
 	keyFile(t, files[0], fresh)
 	everywhere("the new key is accepted", func(keys [][]byte) bool {

@@ -105,7 +105,7 @@ func (p *process) read(line string) {
 func names(t testing.TB, all []*process, ids []string) (last time.Time) {
 	t.Helper()
 	want := strings.Join(ids, ",")
-	late := time.After(patience)
+	late := time.After(maxWait)
 	for _, p := range all {
 		for p.list != want {
 			select {

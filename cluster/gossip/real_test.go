@@ -73,12 +73,12 @@ func tryReal(number int, change func(*Config, *tuning)) (*real, error) {
 	return r, nil
 }
 
-// patience bounds every wait in real time; none is meant to reach it.
-const patience = time.Minute
+// maxWait bounds every wait in real time; none is meant to reach it.
+const maxWait = time.Minute
 
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(maxWait)
 	for !ok() {
 		if time.Now().After(deadline) {
 			t.Fatal("never happened: " + what)

@@ -22,7 +22,7 @@ func fakeNames(_ context.Context, name string) ([]netip.Addr, error) {
 
 func TestSeeds(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "seeds")
-	text := "\ufeff10.0.0.6:1\r\n# ours\n10.0.0.7:1\n\ndns:nodes.test:2 # by name\nrubbish\nfile:/etc/passwd\n"
+	text := "\ufeff10.0.0.6:1\r\n# ours\n10.0.0.7:1\n\ndns:nodes.test:2 # by name\ngarbage\nfile:/etc/passwd\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -155,18 +155,18 @@ func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
 	one := operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
 	one.says("revoke dave --reason left", "Stored on 1 node")
 	m, _ := one.Membership()
-	door := operate(t, "", &gateway.ClusterConfig{
+	edge := operate(t, "", &gateway.ClusterConfig{
 		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
 	})
-	door.says("revoke --list", `dave .* all, until lifted +left\n$`)
-	door.has(door.socket("dave", "d")(), "4401")
+	edge.says("revoke --list", `dave .* all, until lifted +left\n$`)
+	edge.has(edge.socket("dave", "d")(), "4401")
 
-	listsAndCloses(one, door)
-	revokes(one, door)
+	listsAndCloses(one, edge)
+	revokes(one, edge)
 
 	// The backup of a node that keeps no users.
 	dir := t.TempDir()
-	_, backup := request(t, "GET", door.Admin+"/admin/v1/backup", "", "")
+	_, backup := request(t, "GET", edge.Admin+"/admin/v1/backup", "", "")
 	c := persistence.RestoreConfig{Dir: filepath.Join(dir, "data"), Files: []string{filepath.Join(dir, "b")}, Store: persistence.Config{Ballast: -1}}
 	if err := os.WriteFile(c.Files[0], []byte(backup), 0o600); err != nil {
 		t.Fatal(err)
@@ -179,11 +179,11 @@ func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
 	restored.has(restored.answer("GET", "/v1/me/blocks", restored.User(t, "bob"), ""), "^200")
 }
 
-func listsAndCloses(one, door operated) {
+func listsAndCloses(one, edge operated) {
 	t := one.t
 	one.has(one.answer("POST", "/v1/publish", one.User(t, "alice"), busyCall), "^200")
-	laptop, desk := door.socket("bob", "laptop"), one.socket("bob", "desk")
-	events := door.stream("/v1/events?endpoint=tab&watch="+aliceID, door.User(t, "carol"))
+	laptop, desk := edge.socket("bob", "laptop"), one.socket("bob", "desk")
+	events := edge.stream("/v1/events?endpoint=tab&watch="+aliceID, edge.User(t, "carol"))
 	feed := one.stream("/v1/changes?follow=true", one.App(t))
 	one.says("delivery alice", `Busy/InACall.*\n3 devices: 1 acknowledged, 2 lagging.\n.*\nlagging .* desk .*not acknowledged`)
 	one.says("delivery alice --viewer carol --json", `"acknowledged":1,"lagging":0`)
@@ -196,7 +196,7 @@ func listsAndCloses(one, door operated) {
 		"--address 127.0.0.0/8": "^4 ", "--address ::1": "^0 ", "--min-age 1h": "^0 ", "--max-age 1h": "^4 ", "--max-age 1ns": "^0 ",
 		"--min-queue 1": "^2 ", "--limit 1001": "from 1 to 1000", "nobody": "give the user's GUID",
 	} {
-		door.says("connections "+filter, want)
+		edge.says("connections "+filter, want)
 	}
 	one.has(one.run("disconnect"), "failed.*is required")
 	one.has(one.run("disconnect bob --device="), "failed.*not empty")
@@ -209,39 +209,39 @@ func listsAndCloses(one, door operated) {
 	}
 	one.run("disconnect --id " + r.Connections[0].ID)
 	one.has(laptop(), "4403.*closed_by_operator")
-	door.run("disconnect bob --reconnect")
+	edge.run("disconnect bob --reconnect")
 	one.has(desk(), "4503")
 	one.run("disconnect carol")
 	one.has(events(), `"code":4403`)
-	door.run("disconnect --application " + devissuer.DemoApp)
+	edge.run("disconnect --application " + devissuer.DemoApp)
 	one.has(feed(), "an operator has closed")
 	one.says("disconnect bob", "failed: no connection matches")
 }
 
-func revokes(one, door operated) {
+func revokes(one, edge operated) {
 	t := one.t
-	bob := door.User(t, "bob")
-	socket, events, removed := door.socket("bob", "laptop"), door.stream("/v1/events?endpoint=tab", bob), door.subscribe(bob)
-	ticket := regexp.MustCompile(`/v1/events\?ticket=\w+`).FindString(door.answer("POST", "/v1/ticket", bob, ""))
-	feed := door.stream("/v1/changes?follow=true", door.App(t))
+	bob := edge.User(t, "bob")
+	socket, events, removed := edge.socket("bob", "laptop"), edge.stream("/v1/events?endpoint=tab", bob), edge.subscribe(bob)
+	ticket := regexp.MustCompile(`/v1/events\?ticket=\w+`).FindString(edge.answer("POST", "/v1/ticket", bob, ""))
+	feed := edge.stream("/v1/changes?follow=true", edge.App(t))
 	one.says("connections", "^3 ")
 
 	one.says("revoke bob --issued-before now", "Stored on 2 nodes")
-	door.has(door.answer("GET", "/v1/me/blocks", bob, ""), "^401.*revoked") // it is in the cache
-	door.has(door.answer("GET", ticket+"&endpoint=e", "", ""), "^401.*revoked")
-	door.has(socket(), "4401")
-	door.has(events(), `"code":4401`)
-	door.has(removed(), "subscriptionRemoved")
-	_, explained := request(t, "POST", door.Admin+"/admin/v1/token", "", `{"token":"`+bob+`"}`)
-	door.has(explained, `"accepted":false.*"check":"revoked"`)
-	door.until(`^200.*"value":\[\]`, func() string { return door.answer("GET", "/v1.0/subscriptions", door.User(t, "bob"), "") })
+	edge.has(edge.answer("GET", "/v1/me/blocks", bob, ""), "^401.*revoked") // it is in the cache
+	edge.has(edge.answer("GET", ticket+"&endpoint=e", "", ""), "^401.*revoked")
+	edge.has(socket(), "4401")
+	edge.has(events(), `"code":4401`)
+	edge.has(removed(), "subscriptionRemoved")
+	_, explained := request(t, "POST", edge.Admin+"/admin/v1/token", "", `{"token":"`+bob+`"}`)
+	edge.has(explained, `"accepted":false.*"check":"revoked"`)
+	edge.until(`^200.*"value":\[\]`, func() string { return edge.answer("GET", "/v1.0/subscriptions", edge.User(t, "bob"), "") })
 	one.says("connections", "^1 ")
 
 	one.says("revoke --application "+devissuer.DemoApp+" --from "+time.Now().Add(300*time.Millisecond).Format(time.RFC3339Nano), "Stored on 2")
-	door.has(feed(), "token_invalid.*revoked")
-	door.says("revoke --lift --application "+devissuer.DemoApp, "lifted on 2 nodes")
+	edge.has(feed(), "token_invalid.*revoked")
+	edge.says("revoke --lift --application "+devissuer.DemoApp, "lifted on 2 nodes")
 	one.says("revoke --lift bob", "lifted on 2 nodes")
-	door.has(door.answer("GET", "/v1/me/blocks", bob, ""), "^200")
+	edge.has(edge.answer("GET", "/v1/me/blocks", bob, ""), "^200")
 	for line, want := range map[string]string{
 		"": "is required", "--lift carol": "no such revocation", "bob --application a": "either", "bob --from soon": "want now, or a time",
 		"bob --issued-before 2999-01-01T00:00:00Z": "future", "bob --reason " + strings.Repeat("x", 257): "at most 256",

@@ -273,14 +273,14 @@ func TestTwoNodesAreOneCluster(t *testing.T) {
 func TestRoles(t *testing.T) {
 	dir := t.TempDir()
 	keeper := joined(t, dir, "keeper", "--gossip-listen=127.0.0.1:0", "--roles=presence")
-	door := joined(t, dir, "door", "--join="+keeper.gossip, "--roles=gateway")
-	r := settled(t, door, keeper)[0]
+	edge := joined(t, dir, "edge", "--join="+keeper.gossip, "--roles=gateway")
+	r := settled(t, edge, keeper)[0]
 	for _, m := range r.Members {
 		if want := map[bool]int{true: 0, false: 4096}[(m.ID == r.Self)]; m.Shards != want || len(m.Roles) != 1 || (m.URL != "") != (m.ID == r.Self) {
 			t.Errorf("member %+v, want %d shards", m, want)
 		}
 	}
-	published(t, door, door, strings.TrimSpace(tool(t, "token", "--server", door.url, "--user", "alice")))
+	published(t, edge, edge, strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "alice")))
 
 	for path, want := range map[string]int{
 		"/livez": http.StatusOK, "/readyz": http.StatusOK,

@@ -53,9 +53,9 @@ func TestSubscriptionOutlivesTheNodeThatTellsOfIt(t *testing.T) {
 	if host == nil || len(others) != 2 {
 		t.Fatalf("nobody owns carol: %s", owner)
 	}
-	door := others[0]
-	token := strings.TrimSpace(tool(t, "token", "--server", door.url, "--user", "carol"))
-	status, body := request(t, http.MethodPost, door.url+"/v1.0/subscriptions", token, `{"changeType":"updated","notificationUrl":"`+receiver.URL+
+	edge := others[0]
+	token := strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "carol"))
+	status, body := request(t, http.MethodPost, edge.url+"/v1.0/subscriptions", token, `{"changeType":"updated","notificationUrl":"`+receiver.URL+
 		`","resource":"communications/presences/`+strings.TrimPrefix(aliceID, "8:orgid:")+`","clientState":"s","expirationDateTime":"`+
 		time.Now().Add(time.Hour).UTC().Format(time.RFC3339)+`"}`)
 	var made struct{ ID string }
@@ -63,12 +63,12 @@ func TestSubscriptionOutlivesTheNodeThatTellsOfIt(t *testing.T) {
 		t.Fatalf("subscribe: %d %s\n%s", status, body, host.log)
 	}
 
-	alice := strings.TrimSpace(tool(t, "token", "--server", door.url, "--user", "alice"))
-	published(t, door, others[1], alice)
+	alice := strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "alice"))
+	published(t, edge, others[1], alice)
 	first := next(host)
 	host.end(t, syscall.SIGKILL)
 	close(dead)
-	again := next(door)
+	again := next(edge)
 	for _, text := range []string{first, again} {
 		if !strings.Contains(text, `"subscriptionId":"`+made.ID+`"`) || !strings.Contains(text, `"id":"`+strings.TrimPrefix(aliceID, "8:orgid:")+`"`) {
 			t.Errorf("the receiver was told %s", text)
@@ -77,15 +77,15 @@ func TestSubscriptionOutlivesTheNodeThatTellsOfIt(t *testing.T) {
 	for len(called) > 0 {
 		<-called
 	}
-	within(t, door, func() string {
-		status, body := request(t, http.MethodPost, door.url+"/v1/publish", alice, strings.Replace(busyCall, `"Busy","activity":"InACall"`, `"Away","activity":"Away"`, 1))
+	within(t, edge, func() string {
+		status, body := request(t, http.MethodPost, edge.url+"/v1/publish", alice, strings.Replace(busyCall, `"Busy","activity":"InACall"`, `"Away","activity":"Away"`, 1))
 		if status != http.StatusOK {
 			return "publish: " + body
 		}
 		return ""
 	})
-	next(door)
-	if status, body := request(t, http.MethodGet, door.url+"/v1.0/subscriptions/"+made.ID, token, ""); status != http.StatusOK {
+	next(edge)
+	if status, body := request(t, http.MethodGet, edge.url+"/v1.0/subscriptions/"+made.ID, token, ""); status != http.StatusOK {
 		t.Errorf("the subscription: %d %s", status, body)
 	}
 }

@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { chromium } from '../chromium';
 
-const PATIENCE = 90_000; // ms for an answer
+const TIMEOUT = 90_000; // ms for an answer
 const MIB = 2 ** 20;
 
 interface Answer {
@@ -101,7 +101,7 @@ export class Browser {
     const id = ++this.#lastId;
     (this.#child.stdio[3] as Writable).write(`${JSON.stringify({ id, method, params, sessionId })}\0`);
     return new Promise((resolve, reject) => {
-      const late = setTimeout(reject, PATIENCE, new Error(`no answer to ${method} ${JSON.stringify(params)}`));
+      const late = setTimeout(reject, TIMEOUT, new Error(`no answer to ${method} ${JSON.stringify(params)}`));
       this.#waiting.set(id, ({ result, error }) => {
         clearTimeout(late);
         this.#waiting.delete(id);

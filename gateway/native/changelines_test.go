@@ -43,7 +43,7 @@ func TestChangesOfOthersMoveTheCheckpoint(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	n.ahead(10 * time.Minute) // timers fire by the real clock, which must not catch up
 	n.stop()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	live := openFeed(t, ctx, n.Node, "?follow=true&checkpoints=true&user="+gatewaytest.MRI(t, "alice"))
 	live.next()

@@ -62,7 +62,7 @@ func (f *feed) next() change {
 func TestChangesAreFollowedLive(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	alice := gatewaytest.MRI(t, "alice")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	live := openFeed(t, ctx, n, "?follow=true")
 	a := connect(t, n, "alice", "a")

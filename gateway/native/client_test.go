@@ -17,8 +17,8 @@ import (
 	"rollcall/messages"
 )
 
-// patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+// maxWait is how long a test waits for what must come.
+const maxWait = 30 * time.Second
 
 // message is any frame of the server.
 type message struct {
@@ -49,7 +49,7 @@ type client struct {
 
 func dial(t testing.TB, n *gatewaytest.Node, protocol string) *websocket.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	ws, res, err := websocket.Dial(ctx, n.URL+"/v1/stream", &websocket.DialOptions{Subprotocols: []string{protocol}})
 	if err != nil {
@@ -97,7 +97,7 @@ func (c *client) send(v any) {
 
 func (c *client) write(kind websocket.MessageType, b []byte) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	if err := c.ws.Write(ctx, kind, b); err != nil {
 		c.t.Fatalf("write: %v", err)
@@ -105,7 +105,7 @@ func (c *client) write(kind websocket.MessageType, b []byte) {
 }
 
 func (c *client) read() (message, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	_, b, err := c.ws.Read(ctx)
 	var m message
@@ -127,7 +127,7 @@ func (c *client) next() message {
 // until reads frames, acknowledging batches, up to the first that fits.
 func (c *client) until(what string, fits func(message) bool) message {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(maxWait); time.Now().Before(deadline); {
 		m := c.next()
 		if m.Type == "batch" {
 			c.ack(m.Seq)
@@ -236,7 +236,7 @@ func call(t testing.TB, method, url, token, body string) reply {
 
 func do(t testing.TB, req *http.Request) reply {
 	t.Helper()
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: maxWait}
 	res, err := c.Do(req)
 	if err != nil {
 		t.Fatal(err)

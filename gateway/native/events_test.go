@@ -29,7 +29,7 @@ type event struct {
 
 func events(t *testing.T, n *gatewaytest.Node, token, endpoint, last string) *eventStream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWait)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL+"/v1/events?device=Mobile&endpoint="+endpoint, nil)
 	if err != nil {
@@ -216,7 +216,7 @@ func TestHeadOfStreams(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
-		res, err := (&http.Client{Timeout: patience}).Do(req)
+		res, err := (&http.Client{Timeout: maxWait}).Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ func TestFeedOutlivesTheReadTimeout(t *testing.T) {
 	server.Start()
 	defer server.Close()
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/v1/changes?follow=true", nil)
 	if err != nil {
@@ -91,7 +91,7 @@ func TestLostConnectionIsNoticed(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	connected := func(want string) {
 		t.Helper()
-		for deadline := time.Now().Add(patience); !strings.Contains(call(t, http.MethodGet, n.Admin+"/metrics", "", "").body, "\nrollcall_connections "+want+"\n"); {
+		for deadline := time.Now().Add(maxWait); !strings.Contains(call(t, http.MethodGet, n.Admin+"/metrics", "", "").body, "\nrollcall_connections "+want+"\n"); {
 			if time.Now().After(deadline) {
 				t.Fatalf("the endpoints never have %s connections", want)
 			}

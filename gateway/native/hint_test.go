@@ -41,7 +41,7 @@ func TestClosingNodeSaysWhenToComeBack(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("the node does not close")
 	}
 }

@@ -37,14 +37,14 @@ type bareSocket struct {
 
 func bare(t *testing.T, n *clocked) *bareSocket {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	nc, _, _, err := ws.Dial(ctx, "ws"+strings.TrimPrefix(n.URL, "http")+"/v1/stream")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() }) // the server has closed it
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 	return &bareSocket{t, nc}

@@ -27,7 +27,7 @@ func (b *binary) send(f *messages.ClientFrame) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	if err := b.ws.Write(ctx, websocket.MessageBinary, raw); err != nil {
 		b.t.Fatal(err)
@@ -36,7 +36,7 @@ func (b *binary) send(f *messages.ClientFrame) {
 
 func (b *binary) until(what string, fits func(*messages.ServerFrame) bool) *messages.ServerFrame {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	for {
 		kind, raw, err := b.ws.Read(ctx)
@@ -148,7 +148,7 @@ func TestBadBinaryFrames(t *testing.T) {
 
 func (b *binary) closedWith(want websocket.StatusCode) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	for {
 		_, _, err := b.ws.Read(ctx)

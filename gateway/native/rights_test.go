@@ -23,7 +23,7 @@ import (
 // and says so.
 func TestFeedEndsWithItsToken(t *testing.T) {
 	n := startClocked(t, front.Limits{})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	live := openFeed(t, ctx, n.Node, "?follow=true")
 	connect(t, n.Node, "alice", "a").publish(1, "Busy", "InACall")

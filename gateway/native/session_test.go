@@ -159,7 +159,7 @@ func TestPlaceOfASocketIsGivenBack(t *testing.T) {
 	}
 	a.do(1, map[string]any{"type": "bye"})
 	a.closedWith(1000)
-	for deadline := time.Now().Add(patience); n.Front.Conns.Sockets() != 0; {
+	for deadline := time.Now().Add(maxWait); n.Front.Conns.Sockets() != 0; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d sockets after the client left", n.Front.Conns.Sockets())
 		}

@@ -19,7 +19,7 @@ import (
 // read opens an event stream by its address, as EventSource and curl do.
 func read(t *testing.T, url, token, last string) *eventStream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*maxWait)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
@@ -70,7 +70,7 @@ func TestOneRequestWatches(t *testing.T) {
 	}
 	s.state(alice, "Busy")
 	for began := time.Now(); acknowledged(t, n) == 0; time.Sleep(time.Millisecond) {
-		if time.Since(began) > patience {
+		if time.Since(began) > maxWait {
 			t.Fatal("nobody acknowledges")
 		}
 	}

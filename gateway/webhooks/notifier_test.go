@@ -114,7 +114,7 @@ func TestChangeOutlivesTheNode(t *testing.T) {
 		n.ask(n.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 		r.answers(func() int { return http.StatusInternalServerError })
 		n.set("alice", "Busy", "InACall")
-		for until := time.Now().Add(patience); r.called() == 0 && time.Now().Before(until); {
+		for until := time.Now().Add(maxWait); r.called() == 0 && time.Now().Before(until); {
 			time.Sleep(10 * time.Millisecond)
 		}
 	})

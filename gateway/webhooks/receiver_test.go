@@ -17,7 +17,7 @@ import (
 	"rollcall/gateway/graph"
 )
 
-const patience = 20 * time.Second
+const maxWait = 20 * time.Second
 
 // told is a notification as a receiver reads it.
 type told struct {
@@ -125,7 +125,7 @@ func (r *receiver) next(t *testing.T) told {
 	select {
 	case n := <-r.told:
 		return n
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("the receiver was not told")
 		return told{}
 	}

@@ -38,7 +38,7 @@ func slowCall(t *testing.T, r *receiver) (answer func(), begun func()) {
 		t.Helper()
 		select {
 		case <-calls:
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 			t.Fatal("the receiver was not called")
 		}
 	}
@@ -65,9 +65,9 @@ func (n *node) get(path string) string {
 
 func (n *node) await(what string, is func() bool) {
 	n.t.Helper()
-	for until := time.Now().Add(patience); !is(); time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(maxWait); !is(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(until) {
-			n.t.Fatalf("%s: not within %s", what, patience)
+			n.t.Fatalf("%s: not within %s", what, maxWait)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 func dialCoder(t *testing.T, s *server, opts *websocket.DialOptions) (*websocket.Conn, *Conn, context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 	t.Cleanup(cancel)
 	opts.HTTPClient = s.Client()
 	ws, resp, err := websocket.Dial(ctx, s.URL, opts)

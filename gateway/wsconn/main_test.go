@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait of a test; none is meant to reach it.
-const patience = 30 * time.Second
+// maxWait bounds every wait of a test; none is meant to reach it.
+const maxWait = 30 * time.Second
 
 // server serves cfg over a real loopback socket and remembers its connections.
 type server struct {
@@ -85,7 +85,7 @@ func dialRaw(t testing.TB, s *server) *peer {
 	}
 	p := &peer{Conn: nc, t: t, in: bufio.NewReader(nc)}
 	t.Cleanup(func() { _ = nc.Close() }) // most tests have closed it
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(maxWait)); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -229,8 +229,8 @@ func within[T any](t testing.TB, ch <-chan T, what string) T {
 	select {
 	case v := <-ch:
 		return v
-	case <-time.After(patience):
-		t.Fatalf("waited %v for %s", patience, what)
+	case <-time.After(maxWait):
+		t.Fatalf("waited %v for %s", maxWait, what)
 	}
 	panic("unreachable")
 }

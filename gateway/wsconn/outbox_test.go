@@ -40,7 +40,7 @@ func sendUntilClosed(t *testing.T, send func() error) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for begun := time.Now(); time.Since(begun) < patience; {
+	for begun := time.Now(); time.Since(begun) < maxWait; {
 		err := send()
 		switch {
 		case errors.Is(err, ErrClosed):

@@ -83,8 +83,8 @@ func (c *client) add(p protocol) {
 	one.flush()
 }
 
-// patience is how long a server may get nowhere.
-const patience = 30 * time.Second
+// maxWait is how long a server may get nowhere.
+const maxWait = 30 * time.Second
 
 // until serves the connections and calls step in between, until that reports true.
 func (c *client) until(ctx context.Context, step func() bool) error {
@@ -92,9 +92,9 @@ func (c *client) until(ctx context.Context, step func() bool) error {
 	for c.now = since; c.err == nil && ctx.Err() == nil && !step(); c.now = time.Now() {
 		if p := c.ready + c.delivered; p != progress {
 			progress, since = p, c.now
-		} else if c.now.Sub(since) > patience {
+		} else if c.now.Sub(since) > maxWait {
 			return fmt.Errorf("nothing for %s: %d of %d connections are ready, %d publishes have not reached all watchers",
-				patience, c.ready, len(c.conns), c.inFlight)
+				maxWait, c.ready, len(c.conns), c.inFlight)
 		}
 		c.timers.Advance(c.now)
 		n, _ := unix.EpollWait(c.poll, c.events, 0) // the next turn tries again

@@ -24,9 +24,9 @@ func TestALineIsFound(t *testing.T) {
 	}
 }
 
-// Leaks that are planted are found in noise, and noise is none: with what memory
+// Leaks that are seeded are found in noise, and noise is none: with what memory
 // looks like, a saw of collections with steps at random.
-func TestPlantedLeaks(t *testing.T) {
+func TestSeededLeaks(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		leak  float64 // percent an hour

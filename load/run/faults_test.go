@@ -80,8 +80,8 @@ func TestRecoveryOfSeveralFaults(t *testing.T) {
 	}
 }
 
-// Growth is judged after the first quarter, and a leak that is planted shows.
-func TestPlantedLeakInARun(t *testing.T) {
+// Growth is judged after the first quarter, and a leak that is seeded shows.
+func TestSeededLeakInARun(t *testing.T) {
 	t.Parallel()
 	o := &report.Outcome{Load: 600, Values: map[string]float64{}}
 	for s := range 600 {

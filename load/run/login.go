@@ -17,9 +17,9 @@ import (
 // TryLogin logs one device in and out, and gives the node's name for the token's user.
 // An error names the node, its reason, and what to do.
 func TryLogin(ctx context.Context, to socket.Target, token string) (user string, err error) {
-	patience, cancel := context.WithTimeout(ctx, gatherTime)
+	limited, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
-	_ = persist(patience, func() error { // the node's last answer says more than the end of the patience
+	_ = persist(limited, func() error { // the node's last answer says more than the timeout
 		user, err = visit(ctx, to, token, "load-try-"+rand.Text()[:8])
 		return err
 	})

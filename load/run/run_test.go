@@ -89,7 +89,7 @@ func TestASoundNode(t *testing.T) {
 	}
 }
 
-// Faults that are planted are found, each under its name.
+// Faults that are seeded are found, each under its name.
 func TestFaultsAreFound(t *testing.T) {
 	t.Parallel()
 	old := &messages.PresenceItem{}
@@ -131,7 +131,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}
 		for _, name := range []string{"lost", "duplicated", "reordered", "denied", "unanswered"} {
 			if found := o.Values[name] > 0; found != (name == want) {
-				t.Errorf("planted %s: %s is %g", want, name, o.Values[name])
+				t.Errorf("seeded %s: %s is %g", want, name, o.Values[name])
 			}
 		}
 	}

@@ -184,7 +184,7 @@ func TestDropUnderWay(t *testing.T) {
 	}
 }
 
-func TestSurplusIsProven(t *testing.T) {
+func TestExtraReplicaIsProven(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.roots[0] = 7
 	s.m.SetView(s.now, View{Table: 1, Self: "a", Members: []Member{"a", "b"}, Sets: func(uint16) []Member {

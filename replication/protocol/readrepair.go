@@ -66,11 +66,11 @@ func (m *Machine) ReadRepair(now time.Time, id uint64, number uint16, user User,
 
 func (m *Machine) startFetch(f *fetch, deadline time.Duration) {
 	f.id = m.id()
-	stranger := m.view.owner(f.shard) != m.view.self && !m.cfg.bugs.ownerOnly
+	notOwner := m.view.owner(f.shard) != m.view.self && !m.cfg.bugs.ownerOnly
 	outside := !m.view.mine.Has(f.shard)
 	for _, p := range m.view.peers {
 		switch {
-		case !outside && p.caughtUp.Has(f.shard) && (!stranger || m.view.outside(p, f.shard)):
+		case !outside && p.caughtUp.Has(f.shard) && (!notOwner || m.view.outside(p, f.shard)):
 			f.answered = true
 		case p.suspected && !f.askSuspected:
 			f.fail(p)

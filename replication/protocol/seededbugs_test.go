@@ -20,7 +20,7 @@ var seededBugs = map[string]struct {
 	"backup asks as an owner":    {seededBug{machine: bugs{ownerOnly: true}}, 300},
 }
 
-func TestPlantedMistakesAreFound(t *testing.T) {
+func TestSeededBugsAreFound(t *testing.T) {
 	norace.Only(t)
 	for name, c := range seededBugs {
 		t.Run(name, func(t *testing.T) {

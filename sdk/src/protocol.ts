@@ -181,15 +181,15 @@ export type ErrorCode = (typeof nodeErrors)[number] | OwnError;
 
 /** What follows a close code; one that is not here means to come back after 1 to 30 s. */
 export interface Closing {
-  /** Coming back is pointless; `strikes`: when it happens the third time in a row. */
-  end?: 'now' | 'strikes';
+  /** Coming back is pointless; `repeated`: when it happens the third time in a row. */
+  end?: 'now' | 'repeated';
   /** The session is not to be resumed. */
   fresh?: true;
   waitMs?: number;
   why: string;
 }
 
-const misunderstood = { end: 'strikes', fresh: true } as const;
+const misunderstood = { end: 'repeated', fresh: true } as const;
 
 export const closeCodes: Record<number, Closing> = {
   1000: { end: 'now', why: 'signed out' },
@@ -199,7 +199,7 @@ export const closeCodes: Record<number, Closing> = {
   1008: { ...misunderstood, why: 'a rule of the protocol was broken' },
   1009: { ...misunderstood, why: 'a message was too large' },
   1011: { why: 'an error inside the node' },
-  4401: { end: 'strikes', why: 'the token is not valid' },
+  4401: { end: 'repeated', why: 'the token is not valid' },
   4403: { end: 'now', why: 'the token does not allow this, or an operator closed the connection' },
   4408: { why: 'the connection was silent or too slow' },
   4409: { end: 'now', why: 'the same endpoint connected elsewhere' },

@@ -4,7 +4,7 @@
 import { PresenceError } from './errors.js';
 import type { ClientFrame, Done } from './protocol.js';
 
-const PATIENCE = 20_000; // ms for a request, with reconnects and with what the node asks to wait
+const TIMEOUT = 20_000; // ms for a request, with reconnects and with what the node asks to wait
 const LONGEST_WAIT = 30_000; // ms that a refusal may ask for, to be waited for here
 const MINUTE = 60_000;
 const RATE = 100; // frames a minute, of the 120 that the node takes
@@ -37,12 +37,12 @@ export class Requests {
   }
 
   /** Takes a request that has so long. Without an end it belongs to the present connection. */
-  add(frame: Asking, patience = PATIENCE): Promise<Done> {
+  add(frame: Asking, timeout = TIMEOUT): Promise<Done> {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       const late = () => this.#settle(id)?.reject(noAnswer('the node has not answered in time'));
-      const timer = patience < Infinity ? setTimeout(late, patience) : undefined;
-      this.#waiting.set(id, { id, frame, sent: false, after: 0, until: Date.now() + patience, timer, resolve, reject });
+      const timer = timeout < Infinity ? setTimeout(late, timeout) : undefined;
+      this.#waiting.set(id, { id, frame, sent: false, after: 0, until: Date.now() + timeout, timer, resolve, reject });
     });
   }
 

@@ -21,7 +21,7 @@ const GONE = 120_000; // ms of silence after which nobody waits for an answer: t
 const SETTLED = 10_000; // ms after which a connection was a good one
 const GRACE = 10_000; // ms for which a lost connection leaves the device's session as it is, with something to spare
 const RENEW_AGAIN = 10_000;
-const STRIKES = 3;
+const MAX_REFUSALS = 3;
 const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
 
 export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
@@ -85,7 +85,7 @@ export class Stream {
   #lostAt = 0;
   #pingMs = 25_000;
   #tries = 0;
-  #strikes = 0;
+  #refusals = 0;
   #refusal?: PresenceError; // the last error about no request in particular
 
   constructor(options: StreamOptions) {
@@ -330,20 +330,20 @@ export class Stream {
     const err = new PresenceError({ code: name, message: reason ? `${why} (${reason})` : why, retryAfterMs }, code);
     if (fresh) this.#session = '';
     if (code === 4401) this.#o.tokens.spend();
-    if (code === 4409 && this.#o.servers.changedLately) return this.#strike(err);
+    if (code === 4409 && this.#o.servers.changedLately) return this.#countRefusal(err);
     if (code === 4409 && this.#o.another) {
       // A browser's copied profile has the same id: the newer connection keeps it, this one takes another.
       this.#o.endpoint = this.#o.another();
       this.#session = '';
-      return this.#strike(err);
+      return this.#countRefusal(err);
     }
     if (end === 'now') return this.stop(err);
-    if (end === 'strikes') return this.#strike(err);
+    if (end === 'repeated') return this.#countRefusal(err);
     this.#later(err, Math.max(waitMs, retryAfterMs ?? 0));
   }
 
-  #strike(err: PresenceError): void {
-    if (++this.#strikes >= STRIKES) this.stop(err);
+  #countRefusal(err: PresenceError): void {
+    if (++this.#refusals >= MAX_REFUSALS) this.stop(err);
     else this.#later(err);
   }
 
@@ -359,7 +359,7 @@ export class Stream {
     if (this.state.status === 'ended') return;
     if (this.state.status === 'connected') {
       this.#lostAt = Date.now();
-      if (this.#lostAt - this.#openedAt > SETTLED) this.#tries = this.#strikes = 0;
+      if (this.#lostAt - this.#openedAt > SETTLED) this.#tries = this.#refusals = 0;
     }
     this.#release();
     const wait = this.#o.servers.next(this.#tries++, atLeast);

@@ -3,7 +3,7 @@
 import { errorOf, PresenceError } from './errors.js';
 
 const AHEAD = 120_000; // ms before the end; of a short life the last quarter
-const PATIENCE = 15_000;
+const TIMEOUT = 15_000;
 
 interface Claims {
   exp?: number;
@@ -46,7 +46,7 @@ export class Tokens {
   async #ask(): Promise<string> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(reject, PATIENCE, new Error('the token did not come in time'));
+      timer = setTimeout(reject, TIMEOUT, new Error('the token did not come in time'));
     });
     try {
       const token = await Promise.race([this.#fetch(), late]);

@@ -89,7 +89,7 @@ func (g *graphItem) item() *shownItem {
 	return i
 }
 
-// opening is a door that answers a question about people, in their order.
+// opening is a surface that answers a question about people, in their order.
 type opening struct {
 	name string
 	near bool     // for people of one's own tenant only
@@ -186,7 +186,7 @@ func (a *asker) many(path string, body any) (items []*shownItem, err error) {
 }
 
 // batched asks for each person with a request of its own. One that is refused
-// refuses all, as at the other doors.
+// refuses all, as at the other surfaces.
 func batched(a *asker, people []*someone) (items []*shownItem, err error) {
 	var requests []map[string]any
 	for i, id := range guids(people) {
