@@ -6,11 +6,16 @@ import (
 )
 
 const (
-	// relaySize is how many endpoints get a very large fan-out at a time. The next ones follow when those have
-	// been written to, so that other users' changes wait for one part at most.
+	// relaySize is the largest fan-out that is posted at once.
 	relaySize = 1024
+	// relayPartSize is how many endpoints get a larger one at a time. The next ones follow when those have
+	// been written to, so that other users' changes wait for one part at most.
+	relayPartSize = 256
 	// relayWithin is about how long a round takes on a node that is busy with other things: parts grow then.
 	relayWithin = time.Second
+	// relayCost is more than one delivery takes. A part's own time must not count as a wait: where a round takes
+	// longer than relayWithin, each part would be larger than the one before.
+	relayCost = 40 * time.Microsecond
 )
 
 // relays are the very large fan-outs under way at this gateway, one for a publisher.
@@ -25,6 +30,7 @@ type relay struct {
 	update   *Update
 	to       []uint32 // shared, never changed
 	at, left int
+	lastPart int // its size
 }
 
 // relay begins a very large fan-out, or puts it in the place of the publisher's last one.
@@ -82,8 +88,10 @@ func (rs *relays) next(of *watchedUser, waited time.Duration) (u *Update, part [
 	if r.at >= len(r.to) {
 		r.at = 0
 	}
+	waited -= time.Duration(r.lastPart) * relayCost
 	due := int(time.Duration(len(r.to)) * min(waited, relayWithin) / relayWithin)
-	n := min(max(relaySize, due), r.left, len(r.to)-r.at)
+	n := min(max(relayPartSize, due), r.left, len(r.to)-r.at)
+	r.lastPart = n
 	if r.at, r.left = r.at+n, r.left-n; r.left == 0 {
 		delete(rs.running, of)
 	}
