@@ -130,17 +130,16 @@ func (l *logPlan) first(t *topology.Table, all bool, shard uint16) (topology.Mem
 
 func (l *logPlan) isSilent(id string) bool { return !l.silent[id].IsZero() }
 
-// reader is who is to be read for a shard that a part has.
-func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, now time.Time) (uint64, bool) {
+// reader is who is to be read for a shard that a part has. here is the member of the part.
+func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, here string, now time.Time) (uint64, bool) {
 	best, ok := l.first(t, all, shard)
-	if !ok {
-		return p.node, false
+	if !ok || best.ID == here {
+		return p.node, ok
 	}
 	to, valid := storeOf(best.ID)
 	if !valid || to == p.node {
 		return p.node, valid
 	}
-	here := memberOf(p.node)
 	_, knows := p.mark(to)
 	if t.Holds(shard, here) && !l.isSilent(here) {
 		if p.placed() && (!knows || now.Before(l.changed.Add(catchUpTime))) {
@@ -188,10 +187,10 @@ func give(parts []logPart, node uint64, from persistence.FeedFrom, shard uint16)
 
 // split gives the parts that a part becomes: the first one is what stays.
 func (l *logPlan) split(t *topology.Table, p *logPart, now time.Time) ([]logPart, bool) {
-	all, answered := t.HoldsAll(l.self), true
+	all, here, answered := t.HoldsAll(l.self), memberOf(p.node), true
 	var groups []logPart
 	for shard := range p.shards.All() {
-		to, ok := l.reader(t, all, shard, p, now)
+		to, ok := l.reader(t, all, shard, p, here, now)
 		answered = answered && ok
 		groups = give(groups, to, p.from, shard)
 	}
