@@ -16,6 +16,12 @@ VIRTUAL_TIME := ./actors ./cluster ./changefeed
 REAL_TIME := ./persistence ./cmd/node ./load/run ./cmd/loadtest/cli ./cluster/gossip
 # Go has a second build of the race detector, with vector instructions.
 RACE_ENV := $(shell grep -qsw avx2 /proc/cpuinfo && echo GOAMD64=v3)
+# The race build of libraries does without pointer checks, and that of those which tests hardly run without inlining,
+# which is a third of compiling. The last pattern that matches a package holds.
+LIBRARY := -dwarf=false -d=checkptr=0
+RACE := -race '-gcflags=all=$(LIBRARY)' \
+	$(foreach host,github.com google.golang.org golang.org go.opentelemetry.io go.yaml.in,'-gcflags=$(host)/...=$(LIBRARY) -l') \
+	$(foreach maker,dgraph-io hashicorp,'-gcflags=github.com/$(maker)/...=$(LIBRARY)') -gcflags=rollcall/...=-dwarf=false
 # Compilers and the linter trade memory for time. Tests keep the collector that a node has.
 COMPILE_ENV := GOGC=$(or $(GOGC),300)
 export GOFLAGS := $(sort -trimpath $(GOFLAGS)) # what one clone has compiled, another one does not compile again
@@ -54,12 +60,12 @@ quick: build lint ## the daily round: build, linter with vet, Go tests without t
 
 .PHONY: test
 test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
-	@tools/beside "test-go" "test-norace e2e acceptance sdk monitoring"
+	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
 test-go: ## the Go tests alone
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
-		go test -race $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
+		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
 
 .PHONY: test-norace
 test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
@@ -141,19 +147,17 @@ upgrade-test: ## nodes of the first release are replaced by today's program one 
 	@$(STEP) upgrade-test tools/clustertest upgrade
 
 .PHONY: check
-check: modules fmt-check build check-clusters check-tests ## everything that must hold before a commit; with -k it goes on after a failure
+check: modules fmt-check build check-rows ## everything that must hold before a commit; with -k it goes on after a failure
 
-# Tests of real clusters mostly wait, and tell a node that is down by its silence. Only compilers run beside them:
-# these give way, and have no deadline.
-.PHONY: check-clusters check-tests compile-race
-check-clusters:
-	@tools/beside "lint compile-race" "generate-check page-check cluster-test-short upgrade-test deploy-test demo-check e2e acceptance sdk"
-
-check-tests:
-	@tools/beside "test-go" "test-norace monitoring bench"
+# Tests of real clusters mostly wait, and tell a node that is down by its silence. They come first, beside compilers and
+# tests in virtual time: these give way, and have no deadline.
+.PHONY: check-rows compile-race
+check-rows:
+	@tools/beside "lint compile-race test-go" \
+		"cluster-test-short upgrade-test deploy-test demo-check generate-check page-check e2e acceptance sdk test-norace monitoring bench"
 
 compile-race:
-	@$(RACE_ENV) $(COMPILE_ENV) $(STEP) compile-race go list -race -export -test -f '{{""}}' ./...
+	@$(RACE_ENV) $(COMPILE_ENV) $(STEP) compile-race go list $(RACE) -export -test -f '{{""}}' ./...
 
 .PHONY: modules
 modules: ## fetch the Go modules
