@@ -6,6 +6,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -40,8 +41,8 @@ func (n *network) mend(nodes []*peerNode) {
 func TestBlockAfterACutIsWhatWasSaidLast(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range []string{"n1", "n3"} {
-			for _, last := range []bool{true, false} {
+		for _, owner := range norace.Cases("n1", "n3") {
+			for _, last := range norace.Cases(false, true) {
 				u := n.userOn(owner, "owner")
 				nodes[0].publish(u, nodes[0].busy())
 				nodes[0].publish(u, block(carol, last))
@@ -70,7 +71,7 @@ func TestBlockAfterACutIsWhatWasSaidLast(t *testing.T) {
 func TestDeviceAfterACutShowsWhatItSaidLast(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range []string{"n1", "n3"} {
+		for _, owner := range norace.Cases("n1", "n3") {
 			u := n.userOn(owner, "mover")
 			nodes[1].connect(u, "phone").session(presence.Mobile, presence.Available, presence.ActAvailable)
 			wait(time.Second)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/norace"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 )
@@ -28,7 +29,7 @@ func numbered(n int) (t presence.TenantID) {
 
 // A node that joins learns every policy, however large they are together.
 func TestManyLargePoliciesReachWhoJoins(t *testing.T) {
-	const tenants = 1000
+	tenants := norace.Size(1000, 150)
 	inNetwork(t, func(t *testing.T, n *network) {
 		store := storetest.New('1', time.Now)
 		for i := range tenants {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -112,7 +113,7 @@ func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 // After all nodes were down they start in any order, one of them with a policy that
 // the others have replaced: nobody is shown what the newer one hides.
 func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
-	for _, order := range [][]string{{"n1", "n2", "n3"}, {"n3", "n1", "n2"}, {"n3", "n2", "n1"}} {
+	for _, order := range norace.Cases([]string{"n1", "n2", "n3"}, []string{"n3", "n1", "n2"}, []string{"n3", "n2", "n1"}) {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes := n.start(3)
 			n.kill("n3")

@@ -10,6 +10,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -112,7 +113,7 @@ func TestReplicaStandsIn(t *testing.T) {
 func TestPartitionMergesWhatBothWereTold(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range []string{"n1", "n3"} {
+		for _, owner := range norace.Cases("n1", "n3") {
 			u := n.userOn(owner, "split")
 			d := nodes[1].connect(bob, "desk-"+owner)
 			d.add(u)

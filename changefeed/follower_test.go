@@ -46,15 +46,15 @@ func readEverywhere(t *testing.T, nodes int) {
 	})
 }
 
-var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedThroughAnyHistory; 20 s of CPU with the race detector")
+var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedThroughAnyHistory")
 
 // Whatever becomes of the nodes, one at a time: a reader that goes from node to
 // node with its token is told everything.
 func TestFeedThroughAnyHistory(t *testing.T) {
-	playFeed(t, *feedLogSeed)
+	playFeed(t, *feedLogSeed, norace.Size(120, 30))
 }
 
-func playFeed(t *testing.T, seed uint64) {
+func playFeed(t *testing.T, seed uint64, events int) {
 	inFeedNet(t, 5, func(n *feedNet) {
 		rnd := rand.New(rand.NewPCG(seed, 5))
 		users := usersOf(40)
@@ -66,7 +66,7 @@ func playFeed(t *testing.T, seed uint64) {
 			reading.Go(func() { r.wander(rnd, stop) })
 		}
 		time.Sleep(time.Second) // FromNow is before the first
-		for range 120 {
+		for range events {
 			n.happen(rnd, users)
 		}
 		n.agree()
@@ -348,7 +348,7 @@ func TestFeedWhileANodeLeaves(t *testing.T) {
 func TestManyFollowersOfSeveralNodes(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		var reading sync.WaitGroup
-		readers := make([]*feedTale, maxReads+16)
+		readers := make([]*feedTale, norace.Size(maxReads+16, 8))
 		for i := range readers {
 			readers[i] = n.reader(FromNow)
 			reading.Go(func() {

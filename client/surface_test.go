@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"rollcall/norace"
 )
 
 var writeSurface = flag.String("client.surface", "", "file to which the package's surface is written: done once, for each release")
@@ -21,6 +23,7 @@ var writeSurface = flag.String("client.surface", "", "file to which the package'
 // TestProgramsOfReleasesCompile: all that a program can name of a released client
 // is there and has the same type; more may be.
 func TestProgramsOfReleasesCompile(t *testing.T) {
+	norace.Only(t)
 	now := surfaceOf(t, "rollcall/client")
 	if *writeSurface != "" {
 		if err := os.WriteFile(*writeSurface, []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {

@@ -6,11 +6,28 @@ import (
 	"testing"
 )
 
-// Only skips a test in a build with the race detector. It must be the test's first line,
-// where tools/norace looks for it.
+func detecting() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// Only skips a test in a build with the race detector.
 func Only(t *testing.T) {
 	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if detecting() {
 		t.Skip("runs without the race detector: make test-norace")
 	}
+}
+
+// Size is small with the race detector, and full without it.
+func Size(full, small int) int {
+	if detecting() {
+		return small
+	}
+	return full
+}
+
+// Cases are the last one with the race detector, and all without it.
+func Cases[T any](all ...T) []T {
+	return all[Size(0, len(all)-1):]
 }

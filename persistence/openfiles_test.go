@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -250,6 +251,7 @@ func TestOnlyTheDisksErrorsStopACompaction(t *testing.T) {
 // While the process has no file left but a few that come and go the store goes
 // on or ends, and loses nothing.
 func TestFilesRunOut(t *testing.T) {
+	norace.Only(t)
 	t.Parallel()
 	for round := range roundsOf(t, 1) {
 		stored, lost, said := runOutOfFiles(t, "always")

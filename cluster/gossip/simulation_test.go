@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/norace"
 )
 
 const many = 16
@@ -16,7 +17,7 @@ const many = 16
 // somebody out.
 func TestSimulatedStart(t *testing.T) {
 	var seeds []uint64
-	for i := range uint64(40) {
+	for i := range uint64(norace.Size(40, 4)) {
 		seeds = append(seeds, i+1)
 	}
 	simulate(t, seedsOf(seeds...), 9, func(w *world) {
@@ -54,10 +55,11 @@ func TestSimulatedLoss(t *testing.T) {
 }
 
 func TestSimulatedSplit(t *testing.T) {
-	for _, c := range []struct {
+	type split struct {
 		apart         time.Duration
 		members, left int
-	}{{45 * time.Second, many, 9}, {5 * time.Minute, 6, 3}} {
+	}
+	for _, c := range norace.Cases(split{5 * time.Minute, 6, 3}, split{45 * time.Second, many, 9}) {
 		simulate(t, seedsOf(1), c.members, func(w *world) {
 			w.until(5*time.Second, ids(0, c.members)...)
 			left, right := w.wiresOf(0, c.left), w.wiresOf(c.left, c.members)
@@ -152,13 +154,13 @@ func TestSimulatedFalseDeath(t *testing.T) {
 // must not follow each time. Without a holdTime it leaves each list 8 times on
 // average; with it less than once, for a search has to fall into a break.
 func TestSimulatedFlapping(t *testing.T) {
-	seeds := seedsOf(1, 2, 3, 4, 5, 6, 7, 8)
+	seeds := seedsOf([]uint64{1, 2, 3, 4, 5, 6, 7, 8}[:norace.Size(8, 3)]...)
 	left := 0
 	simulate(t, seeds, 4, func(w *world) {
 		w.until(5*time.Second, ids(0, 4)...)
 		w.mark()
 		flapping, others := w.wiresOf(3, 4), w.wiresOf(0, 3)
-		for range 50 {
+		for range norace.Size(50, 10) {
 			w.wires.split(flapping, others, false, false)
 			time.Sleep(1100 * time.Millisecond)
 			w.wires.split(flapping, others, false, true)
