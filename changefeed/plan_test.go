@@ -60,7 +60,7 @@ func TestWhoIsRead(t *testing.T) {
 	}
 	check := func(what string, p *logPart, when time.Time, want uint64, answered bool) {
 		t.Helper()
-		if got, ok := plan.reader(table, false, 7, p, when); got != want || ok != answered {
+		if got, ok := plan.reader(table, false, 7, p, memberOf(p.node), when); got != want || ok != answered {
 			t.Errorf("%s: %d, %v; want %d", what, got, ok, want)
 		}
 	}
