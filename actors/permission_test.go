@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -80,6 +81,21 @@ func TestHiddenStateIsNotSentAgain(t *testing.T) {
 		if s.Note.Content != "" {
 			t.Errorf("bob was sent %+v after he was blocked", s)
 		}
+	}
+}
+
+// An endpoint that resumes after the answer to a block must have the block before it repeats its batches.
+func TestBlockIsSentBeforeItIsAnswered(t *testing.T) {
+	w := start(t)
+	d := w.connect(bob, "phone")
+	d.add(alice)
+	w.publish(alice, w.busy())
+	d.sees(alice, presence.Busy, presence.ActInACall)
+	watched, p, atAnswer := w.watchedUsers.find(alice), block(bob, true), make(chan presence.Version, 1)
+	before := w.watchedUsers.newest(watched)
+	w.node.Ask(cluster.User(alice), p.message(), RequestTimeout, func(any, error) { atAnswer <- w.watchedUsers.newest(watched) })
+	if <-atAnswer <= before {
+		t.Error("the block was answered before the watcher's gateway had it")
 	}
 }
 

@@ -114,12 +114,12 @@ func (r *record) onCommitted(ctx actor.Context, m commitDone) {
 		return
 	}
 	r.state, r.version = f.state, f.version
+	if len(f.blocks) > 0 {
+		u.watchers.recheck() // a block holds by its answer, and for the changes that were stored with it
+	}
 	r.acknowledge(ctx, f, m.copies)
 	for _, a := range f.adopted {
 		r.adopted(ctx, a, nil)
-	}
-	if len(f.blocks) > 0 {
-		u.watchers.recheck() // before who is blocked now is told what has changed with it
 	}
 	if f.announced {
 		u.sys.metrics.visible.Inc()
