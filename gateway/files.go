@@ -22,8 +22,11 @@ func connectionsFor(limit, tables int) int {
 	return max(left-min(spareFiles, left/2), fewestConnections)
 }
 
-// filesFor is the limit that so many sockets need.
-func filesFor(sockets, tables int) int {
+// SocketsFor is how many sockets a new node takes under a limit of open files.
+func SocketsFor(limit int) int { return connectionsFor(limit, 0) / 16 * 15 }
+
+// FilesFor is the limit that so many sockets need, rounded up.
+func FilesFor(sockets, tables int) int {
 	const step = 1024
 	return (sockets*16/15 + spareFiles + tables + step) / step * step
 }
@@ -37,7 +40,7 @@ func (n *Node) keepFiles() {
 // sayFiles tells once what to raise.
 func (n *Node) sayFiles() {
 	wanted, tables := n.Front.Conns.Limits().Sockets, n.store.Tables()
-	if need := filesFor(wanted, tables); n.files < need-1 { // Go leaves one
+	if need := FilesFor(wanted, tables); n.files < need-1 { // Go leaves one
 		n.log.Warn("the limit of open files allows fewer sockets than --max-sockets: raise it (LimitNOFILE= of a service, ulimit -n of a shell)",
 			"limit", n.files, "to", need, "connections", connectionsFor(n.files, tables), "max-sockets", wanted, "tables", tables)
 	}

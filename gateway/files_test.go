@@ -14,7 +14,7 @@ func TestFilesForConnections(t *testing.T) {
 		}
 	}
 	for _, sockets := range []int{1, 1000, 15_000, 100_000} {
-		need := filesFor(sockets, 300)
+		need := FilesFor(sockets, 300)
 		if places := connectionsFor(need-1, 300); places-places/16 < sockets {
 			t.Errorf("with the limit that is asked for, %d, only %d of %d sockets fit", need, places-places/16, sockets)
 		}

@@ -2,9 +2,11 @@ package target
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"rollcall/cluster/topology"
+	"rollcall/gateway"
 )
 
 // Need is what a load test takes of a machine.
@@ -63,6 +65,16 @@ func (n Need) Memory() uint64 {
 	return uint64(m)
 }
 
+// files is the limit of open files that the test needs, and how many sockets fit under another. A single
+// node of its own inherits the limit, and keeps more of it back than the load tester.
+func (n Need) files(limit int) (want, fit int) {
+	want, fit = n.Sockets+spareFiles, limit-spareFiles
+	if n.OwnNode && n.Nodes <= 1 {
+		return gateway.FilesFor(n.Sockets, 0), min(fit, gateway.SocketsFor(limit))
+	}
+	return want, fit
+}
+
 // Check lists what the machine has too little of, and what to change, a line
 // each; none means that the test fits.
 func (n Need) Check(m Machine) []string {
@@ -71,9 +83,9 @@ func (n Need) Check(m Machine) []string {
 	share := func(sockets int) int { // users that have so many sockets
 		return int(float64(n.Users) * float64(max(sockets, 0)) / float64(max(n.Sockets, 1)))
 	}
-	if want := uint64(n.Sockets + spareFiles); m.Files > 0 && want > m.Files {
+	if want, fit := n.files(int(min(m.Files, math.MaxInt32))); m.Files > 0 && n.Sockets > fit {
 		out = append(out, fmt.Sprintf("file descriptors: %d connections need %d, the limit is %d: raise it with `ulimit -Hn %d` "+
-			"(as root, or LimitNOFILE= in a systemd unit), make more of the users virtual (population.virtual), %s", n.Sockets, want, m.Files, want, fewer(share(int(m.Files)-spareFiles))))
+			"(as root, or LimitNOFILE= in a systemd unit), make more of the users virtual (population.virtual), %s", n.Sockets, want, m.Files, want, fewer(share(fit))))
 	}
 	if want := n.Memory(); m.Available > 0 && want > m.Available/10*9 {
 		out = append(out, fmt.Sprintf("memory: about %s are needed, %s are available: free some, use a bigger machine, %s",

@@ -34,12 +34,13 @@ func TestWhatAMachineLacks(t *testing.T) {
 		says   []string
 	}{
 		"nothing":      {func(*Machine, *Need) {}, nil},
-		"descriptors":  {func(m *Machine, _ *Need) { m.Files = 4096 }, []string{"need 20100, the limit is 4096", "ulimit -Hn 20100", "--users 1998"}},
+		"descriptors":  {func(m *Machine, n *Need) { m.Files, n.OwnNode = 4096, false }, []string{"need 20100, the limit is 4096", "ulimit -Hn 20100", "--users 1998"}},
 		"memory":       {func(m *Machine, _ *Need) { m.Available = 1 << 30 }, []string{"1.6 GiB are needed, 1.0 GiB are available", "--users 57"}},
 		"ports":        {func(m *Machine, n *Need) { m.Ports, n.Sources = 5000, 1 }, []string{"each pair has 5000", "--sources 4", "--users 2500"}},
 		"remote ports": {func(m *Machine, n *Need) { m.Ports, n.Sources, n.Loopback = 5000, 1, false }, []string{"ip_local_port_range", "--target", "--users 2500"}},
 		"all of it": {func(m *Machine, n *Need) { *m = Machine{Files: 100, Available: 1 << 20, Ports: 10} },
 			[]string{"file descriptors", "memory", "ports"}},
+		"descriptors of a node": {func(m *Machine, _ *Need) { m.Files = 21_000 }, []string{"ulimit -Hn 22528", "--users 9750"}},
 		"memory of three nodes": {func(m *Machine, n *Need) { m.Available, n.Nodes = 1<<30, 3 }, []string{"2.1 GiB are needed"}},
 		"unknown":               {func(m *Machine, n *Need) { *m = Machine{} }, nil},
 	} {

@@ -1,5 +1,5 @@
 # A large company begins its day on one node. Others watch those who come, so each login is a change for up to 200.
-# It needs 50,100 descriptors (ulimit -Hn); with fewer take --scale.
+# It needs 54,272 descriptors (ulimit -Hn); with fewer take --scale.
 name: morning
 about: 50,000 people of one tenant log in within five minutes, each watches 200
 duration: 5m10s
