@@ -22,7 +22,7 @@ LIBRARY := -dwarf=false -d=checkptr=0
 RACE := -race '-gcflags=all=$(LIBRARY)' \
 	$(foreach host,github.com google.golang.org golang.org go.opentelemetry.io go.yaml.in,'-gcflags=$(host)/...=$(LIBRARY) -l') \
 	$(foreach maker,dgraph-io hashicorp,'-gcflags=github.com/$(maker)/...=$(LIBRARY)') -gcflags=rollcall/...=-dwarf=false
-# Compilers and the linter trade memory for time. Tests keep the collector that a node has.
+# Compilers, the linter and make quick trade memory for time. Other tests keep the collector that a node has.
 COMPILE_ENV := GOGC=$(or $(GOGC),300)
 export GOFLAGS := $(sort -trimpath $(GOFLAGS)) # what one clone has compiled, another one does not compile again
 export PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD := 1
@@ -56,7 +56,7 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 
 .PHONY: quick
 quick: build lint ## the daily round: build, linter with vet, Go tests without the race detector; three minutes, less after small changes
-	@$(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
+	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
 test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
