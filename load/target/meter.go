@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,7 +16,8 @@ import (
 // its last counts stand and it uses nothing.
 type Meter struct {
 	admins []string
-	stores []string // directories whose size is a part of a sample
+	stores []string      // directories whose size is a part of a sample
+	reads  atomic.Uint64 // that have ended
 
 	mu   sync.Mutex
 	last []Sample // of each node's process
@@ -36,27 +38,30 @@ func (m *Meter) Read(ctx context.Context) (Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	fresh, errs := make([]Sample, len(m.admins)), make([]error, len(m.admins))
+	before := m.reads.Load()
 	var asking sync.WaitGroup
 	for i, admin := range m.admins {
 		asking.Go(func() { errs[i] = scrape(ctx, admin, &fresh[i]) })
 	}
 	asking.Wait()
-	sum := m.add(fresh, errs)
+	sum := m.add(fresh, errs, before)
 	for _, dir := range m.stores {
 		sum.Store += sizeOf(dir)
 	}
 	return sum, errors.Join(errs...)
 }
 
-// add takes each node's answer and gives the sum.
-func (m *Meter) add(fresh []Sample, errs []error) (sum Sample) {
+// add takes each node's answer and gives the sum. So many reads had ended before the nodes were asked.
+func (m *Meter) add(fresh []Sample, errs []error, before uint64) (sum Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	overlapped := m.reads.Add(1) != before+1
 	for i := range fresh {
 		last := &m.last[i]
 		switch {
 		case errs[i] != nil:
 			*last = last.counts()
+		case fresh[i].CPU < last.CPU && overlapped: // it may be the older answer; the next read sees a restart
 		case fresh[i].CPU < last.CPU: // another process
 			m.past[i].plus(last.counts())
 			*last = fresh[i]

@@ -62,3 +62,26 @@ func TestMeterOverTheDeathOfANode(t *testing.T) {
 		}
 	}
 }
+
+func TestOvertakenAnswerIsNoRestart(t *testing.T) {
+	t.Parallel()
+	var cpu atomic.Int64
+	var m *Meter
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		used := cpu.Add(10)
+		if used == 10 {
+			if _, err := m.Read(r.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\n", used) // the reader is the test
+	}))
+	m = NewMeter([]string{"http://" + node.Listener.Addr().String()}, nil)
+	node.Start()
+	defer node.Close()
+	for _, want := range []float64{20, 30} {
+		if got, err := m.Read(t.Context()); err != nil || got.CPU != want {
+			t.Errorf("%g s of CPU, %v, want %g", got.CPU, err, want)
+		}
+	}
+}
