@@ -343,7 +343,7 @@ func hangs(t *testing.T, asks bool) {
 		wait(100 * time.Millisecond)
 		if asks { // as after a stop
 			n.losing(nil)
-			nodes[1].copies.MarkAllOutOfSync()
+			nodes[1].replicator.MarkAllOutOfSync()
 			nodes[1].stalls.n.Add(1)
 		}
 		if say(nodes[1], second) == nil {

@@ -39,12 +39,12 @@ type historyRequest struct {
 
 // startHistories returns nil for a node without a history.
 func startHistories(s *System) *histories {
-	if s.copies == nil || s.copies.History() == nil {
+	if s.replicator == nil || s.replicator.History() == nil {
 		return nil
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h := &histories{
-		sys: s, log: s.copies.History(), requests: make(chan historyRequest, historyQueue), warnings: ratelog.New(s.log, s.now), stop: stop,
+		sys: s, log: s.replicator.History(), requests: make(chan historyRequest, historyQueue), warnings: ratelog.New(s.log, s.now), stop: stop,
 	}
 	h.running.Go(func() { h.writeFiles(ctx) })
 	h.running.Go(func() { h.repair(ctx) })
@@ -161,7 +161,7 @@ func (h *histories) storedSources(q *messages.ReadSources) (*messages.Sources, e
 	if err != nil {
 		return nil, err
 	}
-	c, err := h.sys.copies.LocalCopy(u)
+	c, err := h.sys.replicator.LocalCopy(u)
 	var r presence.Record
 	for _, e := range c.Elements {
 		if isWanted(q, e.Key) {
@@ -189,7 +189,7 @@ func (h *histories) erase(m *messages.EraseHistory) (*messages.HistoryErased, er
 	if m.Until != 0 {
 		h.log.Append(history.Erasure(u, presence.Version(m.Until)))
 	}
-	c, err := h.sys.copies.LocalCopy(u)
+	c, err := h.sys.replicator.LocalCopy(u)
 	a := &messages.HistoryErased{}
 	for _, e := range c.Elements {
 		if _, ok := e.Value.(presence.Watch); ok {

@@ -98,7 +98,7 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 	case *messages.ReleaseSubscription:
 		s.onReleaseSubscription(m, reply)
 	default:
-		if s.copies == nil || !s.copies.Receive(from, msg) {
+		if s.replicator == nil || !s.replicator.Receive(from, msg) {
 			s.metrics.dropped.Inc()
 		}
 	}

@@ -31,10 +31,10 @@ type network struct {
 
 type peerNode struct {
 	*world
-	id     string
-	self   topology.Member
-	store  *storetest.Store
-	copies *replication.Replicator
+	id         string
+	self       topology.Member
+	store      *storetest.Store
+	replicator *replication.Replicator
 }
 
 // inNetwork runs f with nodes in virtual time.
@@ -76,9 +76,9 @@ func (n *network) addOn(id string, incarnation uint64, disk replication.Disk, no
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p.copies = own
+	p.replicator = own
 	p.System, err = New(Config{
-		Self: p.self, Joining: true, Seed: node, Store: own, Copies: own, Log: slog.New(slog.DiscardHandler),
+		Self: p.self, Joining: true, Seed: node, Store: own, Replicator: own, Log: slog.New(slog.DiscardHandler),
 		Wheel: p.wheel, Now: time.Now, Registerer: p.reg, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {
@@ -142,7 +142,7 @@ func (n *network) kill(id string) { n.Kill(id) }
 
 func (p *peerNode) stop() {
 	p.System.Close()
-	p.copies.Close()
+	p.replicator.Close()
 	p.wheel.Close()
 }
 

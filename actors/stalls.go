@@ -51,8 +51,8 @@ func (s *stalls) count() uint32 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.stopped() {
-			if s.sys.copies != nil {
-				s.sys.copies.MarkAllOutOfSync()
+			if s.sys.replicator != nil {
+				s.sys.replicator.MarkAllOutOfSync()
 			}
 			s.sys.policySync.restart()
 			s.sys.metrics.stalls.Inc()

@@ -23,4 +23,4 @@ type Store interface {
 }
 
 // strict says that no change may be acknowledged that one node alone has.
-func (s *System) strict() bool { return s.copies != nil && s.copies.Min() > 1 }
+func (s *System) strict() bool { return s.replicator != nil && s.replicator.Min() > 1 }

@@ -22,13 +22,13 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of a System. All fields but Joining, Copies, Revocations, Tracer and Fatal are required.
+// Config of a System. All fields but Joining, Replicator, Revocations, Tracer and Fatal are required.
 type Config struct {
 	Self        topology.Member // this node: id, incarnation and roles
 	Joining     bool            // serves nothing before the first list of members
 	Seed        uint64          // this node's number in stamps, unique among nodes
 	Store       Store
-	Copies      *replication.Replicator // the Store where it has copies on other nodes; nil: it has none
+	Replicator  *replication.Replicator // the Store where it has copies on other nodes; nil: it has none
 	Revocations *persistence.Store      // keeps those of tokens; nil: they end with the process
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
@@ -45,7 +45,7 @@ type System struct {
 	node         *cluster.Node
 	seed         uint64
 	store        Store
-	copies       *replication.Replicator
+	replicator   *replication.Replicator
 	stalls       stalls
 	pings        pings
 	log          *slog.Logger
@@ -82,7 +82,7 @@ func New(c Config) (*System, error) {
 		return nil, err
 	}
 	s := &System{
-		seed: c.Seed, store: c.Store, copies: c.Copies, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
+		seed: c.Seed, store: c.Store, replicator: c.Replicator, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
 		limits: c.Limits, lazyLimits: c.Limits.Lazy(), metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
 	}
 	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)
@@ -98,8 +98,8 @@ func New(c Config) (*System, error) {
 		return nil, fmt.Errorf("actors: load the revocations of tokens: %w", err)
 	}
 	var replicas cluster.Replication
-	if c.Copies != nil {
-		replicas = c.Copies
+	if c.Replicator != nil {
+		replicas = c.Replicator
 	}
 	s.node = cluster.NewNode(cluster.Config{
 		Replicas: replicas,
@@ -119,8 +119,8 @@ func New(c Config) (*System, error) {
 	s.histories = startHistories(s)
 	s.stalls.start(s)
 	s.pings.start(s)
-	if s.copies != nil {
-		s.copies.Start(s.node.TellNode, s.merged)
+	if s.replicator != nil {
+		s.replicator.Start(s.node.TellNode, s.merged)
 	}
 	if !c.Joining {
 		s.node.SetMembers([]topology.Member{c.Self})

@@ -167,12 +167,12 @@ func (w *follower) replan(t *topology.Table, now time.Time) error {
 	if t.Hash() != w.plan.hash {
 		w.plan.hash, w.plan.changed = t.Hash(), w.n.peers.Node.AssignedAt()
 	}
-	w.plan.settled = true
+	w.plan.complete = true
 	answered := true
 	var next []*cursor
 	for _, c := range w.logs {
 		if c.asked != nil {
-			w.plan.settled, c.unplanned = false, true
+			w.plan.complete, c.unplanned = false, true
 			next = append(next, c)
 			continue
 		}
@@ -188,7 +188,7 @@ func (w *follower) replan(t *topology.Table, now time.Time) error {
 			next = append(next, &cursor{logPart: parts[i]})
 		}
 	}
-	w.plan.settled = w.plan.settled && answered
+	w.plan.complete = w.plan.complete && answered
 	w.logs = next
 	w.mergeLogs()
 	return w.plan.check(t, answered, now)

@@ -59,12 +59,12 @@ type announced struct {
 // feedNode is a node with a store on the disk and a server of its feed.
 type feedNode struct {
 	*actors.System
-	self   topology.Member
-	dir    string
-	disk   *persistence.Store
-	copies *replication.Replicator
-	wheel  *wheel.Wheel
-	server *Server
+	self       topology.Member
+	dir        string
+	disk       *persistence.Store
+	replicator *replication.Replicator
+	wheel      *wheel.Wheel
+	server     *Server
 }
 
 func inFeedNet(t *testing.T, nodes int, f func(n *feedNet)) {
@@ -100,14 +100,14 @@ func (n *feedNet) start(dir string, incarnation uint64) *feedNode {
 	}
 	id := memberOf(p.disk.Node())
 	p.self = topology.Member{ID: id, Addr: id + ":1", Incarnation: incarnation, Roles: topology.Gateway | topology.Presence}
-	p.copies, err = replication.New(replication.Config{
+	p.replicator, err = replication.New(replication.Config{
 		Disk: p.disk, Node: p.disk.Node(), Self: p.self, Ack: 2, Wheel: p.wheel, Now: time.Now, Log: log, Registerer: registry,
 	})
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	p.System, err = actors.New(actors.Config{
-		Self: p.self, Joining: true, Seed: p.disk.Node(), Store: p.copies, Copies: p.copies, Log: log,
+		Self: p.self, Joining: true, Seed: p.disk.Node(), Store: p.replicator, Replicator: p.replicator, Log: log,
 		Wheel: p.wheel, Now: time.Now, Registerer: registry, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {
@@ -126,7 +126,7 @@ func (n *feedNet) start(dir string, incarnation uint64) *feedNode {
 func (n *feedNet) end(p *feedNode) {
 	p.server.Close()
 	p.System.Close()
-	p.copies.Close()
+	p.replicator.Close()
 	p.wheel.Close()
 	if err := p.disk.Close(); err != nil {
 		n.t.Error(err)

@@ -82,13 +82,13 @@ type logPlan struct {
 	hash      uint64               // of the table that was followed last
 	changed   time.Time            // since when this node has it
 	stuck     time.Time            // since when nobody answers for some shard; zero: somebody does
-	settled   bool                 // every shard is read where it is to be
+	complete  bool                 // every shard is read where it is to be
 	nextCheck time.Time            // when to look again while not
 }
 
 // due says whether there is something to decide.
 func (l *logPlan) due(t *topology.Table, now time.Time) bool {
-	due := t.Hash() != l.hash || !l.settled && !now.Before(l.nextCheck)
+	due := t.Hash() != l.hash || !l.complete && !now.Before(l.nextCheck)
 	for id, until := range l.silent {
 		if !now.Before(until) {
 			delete(l.silent, id)
@@ -107,7 +107,7 @@ func (l *logPlan) backOff(id string, now time.Time) {
 		l.silent = map[string]time.Time{}
 	}
 	l.silent[id] = now.Add(retrySilent)
-	l.settled, l.nextCheck = false, now
+	l.complete, l.nextCheck = false, now
 }
 
 // first is who is best read for a shard; false where nobody who holds it
@@ -143,7 +143,7 @@ func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, 
 	_, knows := p.mark(to)
 	if t.Holds(shard, here) && !l.isSilent(here) {
 		if p.placed() && (!knows || now.Before(l.changed.Add(catchUpTime))) {
-			l.settled = false
+			l.complete = false
 			return p.node, true
 		}
 		return to, true

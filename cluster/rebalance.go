@@ -93,7 +93,7 @@ func (r *rebalancer) run(ctx context.Context) {
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()
-	settled := r.exchangeInventories(ctx, t, generation)
+	informed := r.exchangeInventories(ctx, t, generation)
 	var failed sync.Map // owners that do not answer, in this round
 	var left atomic.Bool
 	work := make(chan uint16)
@@ -127,7 +127,7 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	}
 	close(work)
 	wg.Wait()
-	return settled && !left.Load()
+	return informed && !left.Load()
 }
 
 // pending are the shards that this node has to hand over to members that answer.

@@ -49,18 +49,18 @@ func (a *anybody) make(c *calls.Call, number int) answer {
 
 // connect sees to it that the user has the connection that a call needs.
 func (a *anybody) connect(t *talk, c *calls.Call) answer {
-	first := calls.Call{Node: c.Node, Door: c.Door, Tenant: c.Tenant, User: c.User, App: c.App}
+	first := calls.Call{Node: c.Node, Transport: c.Transport, Tenant: c.Tenant, User: c.User, App: c.App}
 	switch whole := c.Whole(); {
-	case c.Door == calls.JSON || c.Door == calls.Proto:
-		if strings.Contains(string(c.Body), `"type":"hello"`) || t.at(c, c.Door) {
+	case c.Transport == calls.JSON || c.Transport == calls.Proto:
+		if strings.Contains(string(c.Body), `"type":"hello"`) || t.at(c, c.Transport) {
 			return answer{status: http.StatusOK}
 		}
 		first.Body = calls.Hello()
-	case c.Door == calls.HTTP && (strings.Contains(whole, "{{endpoint}}") || strings.Contains(whole, "{{url}}")):
+	case c.Transport == calls.HTTP && (strings.Contains(whole, "{{endpoint}}") || strings.Contains(whole, "{{url}}")):
 		if t.at(c, calls.Events) {
 			return answer{status: http.StatusOK}
 		}
-		first.Door, first.Method, first.Path = calls.Events, http.MethodGet, "/v1/events?endpoint=e"
+		first.Transport, first.Method, first.Path = calls.Events, http.MethodGet, "/v1/events?endpoint=e"
 	default:
 		return answer{status: http.StatusOK}
 	}
@@ -69,9 +69,9 @@ func (a *anybody) connect(t *talk, c *calls.Call) answer {
 	return a.pass(t, &first)
 }
 
-// pass takes a call through its door.
+// pass makes a call by its transport.
 func (a *anybody) pass(t *talk, c *calls.Call) answer {
-	switch c.Door {
+	switch c.Transport {
 	case calls.JSON, calls.Proto:
 		return a.say(t, c)
 	case calls.Events:
@@ -126,7 +126,7 @@ func (a *anybody) request(c *calls.Call) answer {
 
 func (a *anybody) newRequest(c *calls.Call) (*http.Request, error) {
 	port := clientPort
-	if c.Door == calls.Admin {
+	if c.Transport == calls.Admin {
 		port = adminPort
 	}
 	url := c.Path
@@ -158,7 +158,7 @@ func (a *anybody) newRequest(c *calls.Call) (*http.Request, error) {
 	if c.Packed {
 		req.Header.Set("Content-Encoding", "gzip")
 	}
-	if c.Door != calls.Admin {
+	if c.Transport != calls.Admin {
 		req.Header.Set("Authorization", "Bearer "+a.tokenOf(c))
 	}
 	return req, nil

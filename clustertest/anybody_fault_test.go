@@ -165,7 +165,7 @@ func (a *anybody) breakDisk(n *node) error {
 	wg.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			says := fmt.Sprintf(`{"source":"note","note":"%d"}`, i)
-			a.make(&calls.Call{Node: i % calls.Nodes, Door: calls.HTTP, User: writer + i, Method: "POST", Path: "/v1/publish", Body: []byte(says)}, 0)
+			a.make(&calls.Call{Node: i % calls.Nodes, Transport: calls.HTTP, User: writer + i, Method: "POST", Path: "/v1/publish", Body: []byte(says)}, 0)
 			pause(ctx, 20*time.Millisecond)
 		}
 	})
@@ -231,7 +231,7 @@ func smallDisks(c *cluster, plan []calls.Call) error {
 	var errs []error
 	has := map[int]bool{}
 	for i := range plan {
-		if f := &plan[i]; f.Door == calls.Fault && f.Path == calls.Full && !has[f.Node] {
+		if f := &plan[i]; f.Transport == calls.Fault && f.Path == calls.Full && !has[f.Node] {
 			has[f.Node] = true
 			errs = append(errs, c.mount(fmt.Sprintf("n%d", f.Node+1), diskSize))
 		}

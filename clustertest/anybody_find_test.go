@@ -167,7 +167,7 @@ func suspects(plan []calls.Call, f findings) (parts [][]calls.Call) {
 			continue
 		}
 		parts = append(parts, everywhere(some))
-		hit := slices.DeleteFunc(slices.Clone(plan), func(c calls.Call) bool { return c.Door != calls.Fault && !wanted(&c) })
+		hit := slices.DeleteFunc(slices.Clone(plan), func(c calls.Call) bool { return c.Transport != calls.Fault && !wanted(&c) })
 		if len(hit) > len(some) && len(hit) < len(plan) {
 			parts = append(parts, everywhere(hit))
 		}
@@ -178,7 +178,7 @@ func suspects(plan []calls.Call, f findings) (parts [][]calls.Call) {
 // everywhere are calls of which each single one is made at every node in turn.
 func everywhere(some []calls.Call) []calls.Call {
 	for i := range some {
-		if c := &some[i]; c.Door == calls.HTTP && c.Times == 0 {
+		if c := &some[i]; c.Transport == calls.HTTP && c.Times == 0 {
 			c.Times, c.Spread, c.AtOnce = calls.Nodes, calls.Places, 1
 		}
 	}
@@ -197,7 +197,7 @@ func naming(text string) func(*calls.Call) bool {
 		}
 		named[n] = err == nil
 	}
-	return func(c *calls.Call) bool { return c.Door != calls.Fault && named[int64(c.User)] }
+	return func(c *calls.Call) bool { return c.Transport != calls.Fault && named[int64(c.User)] }
 }
 
 // shrink leaves out ever smaller parts of a list as long as it still is what it
@@ -244,8 +244,8 @@ func TestShrinkFindsTheFewest(t *testing.T) {
 
 func TestTheSuspectsOfAFinding(t *testing.T) {
 	plan := []calls.Call{
-		{Door: calls.HTTP, User: 7}, {Door: calls.Fault, Path: calls.Kill}, {Door: calls.HTTP, User: 8},
-		{Door: calls.HTTP, User: 9, Times: 300}, {Door: calls.HTTP, User: 10},
+		{Transport: calls.HTTP, User: 7}, {Transport: calls.Fault, Path: calls.Kill}, {Transport: calls.HTTP, User: 8},
+		{Transport: calls.HTTP, User: 9, Times: 300}, {Transport: calls.HTTP, User: 10},
 	}
 	f := findings{
 		{internalError, "internal", "node 1, http, user 10: POST"},

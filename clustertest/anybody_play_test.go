@@ -68,7 +68,7 @@ func (a *anybody) play(plan []calls.Call) {
 			break
 		}
 		switch {
-		case c.Door == calls.Fault:
+		case c.Transport == calls.Fault:
 			<-healed
 			healed = make(chan struct{})
 			go func(done chan struct{}) { // is waited for before the next one, and at the end

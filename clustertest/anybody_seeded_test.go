@@ -9,7 +9,7 @@ import (
 )
 
 func TestWrongAnswersAreFound(t *testing.T) {
-	publish := &calls.Call{Door: calls.HTTP, Method: "POST", Path: "/v1/publish"}
+	publish := &calls.Call{Transport: calls.HTTP, Method: "POST", Path: "/v1/publish"}
 	for _, c := range []struct {
 		call   *calls.Call
 		got    answer
@@ -39,7 +39,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 func TestWhatIsMissingIsFound(t *testing.T) {
 	a := newAnybody(t.Context(), nil)
 	say := func(name, value string, got answer) {
-		a.keep(&calls.Call{Door: calls.HTTP, User: 7, Keeps: map[string]string{name: value}}, got)
+		a.keep(&calls.Call{Transport: calls.HTTP, User: 7, Keeps: map[string]string{name: value}}, got)
 	}
 	acked, lost := answer{status: 200}, answer{err: errors.New("reset")}
 	say(calls.Note, "first", acked)

@@ -24,17 +24,17 @@ import (
 type talk struct {
 	turn sync.Mutex // held for a call: those of one user follow each other
 
-	mu    sync.Mutex
-	known calls.Known
-	ever  bool       // there was a connection
-	doubt bool       // an answer has left open what is there; anybody.mu guards it
-	door  calls.Door // of the connection
-	node  int
-	app   int             // that has made it; 0: the user has
-	ws    *websocket.Conn // nil: an event stream
-	end   func()          // closes it; nil: there is none
-	dead  bool            // it has ended by itself
-	said  chan told       // what comes, but for batches; closed at the end
+	mu        sync.Mutex
+	known     calls.Known
+	ever      bool            // there was a connection
+	doubt     bool            // an answer has left open what is there; anybody.mu guards it
+	transport calls.Transport // of the connection
+	node      int
+	app       int             // that has made it; 0: the user has
+	ws        *websocket.Conn // nil: an event stream
+	end       func()          // closes it; nil: there is none
+	dead      bool            // it has ended by itself
+	said      chan told       // what comes, but for batches; closed at the end
 }
 
 // told is what a node says in a frame or an event.
@@ -75,10 +75,10 @@ func (t *talk) leave() {
 }
 
 // at is whether the maker of a call has a connection of that kind at its node.
-func (t *talk) at(c *calls.Call, door calls.Door) bool {
+func (t *talk) at(c *calls.Call, transport calls.Transport) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.end != nil && !t.dead && t.node == c.Node && t.app == c.App && t.door == door
+	return t.end != nil && !t.dead && t.node == c.Node && t.app == c.App && t.transport == transport
 }
 
 // say sends a frame, and waits for its answer.
@@ -111,7 +111,7 @@ func (a *anybody) hello(t *talk, c *calls.Call) answer {
 	ctx, cancel := context.WithTimeout(a.ctx, callTime)
 	defer cancel()
 	protocol := "rollcall.v1.json"
-	if c.Door == calls.Proto {
+	if c.Transport == calls.Proto {
 		protocol = "rollcall.v1.proto"
 	}
 	url := "http://" + a.cluster.nodes[c.Node].address(clientPort) + "/v1/stream"
@@ -134,7 +134,7 @@ func (a *anybody) hello(t *talk, c *calls.Call) answer {
 		if err != nil {
 			return told{}, err
 		}
-		return decode(c.Door, payload)
+		return decode(c.Transport, payload)
 	})
 	t.ws = ws
 	if err := t.write(ctx, c); err != nil {
@@ -143,9 +143,9 @@ func (a *anybody) hello(t *talk, c *calls.Call) answer {
 	return t.await("welcome", 0)
 }
 
-// write sends a frame in the encoding of its door.
+// write sends a frame in the encoding of its transport.
 func (t *talk) write(ctx context.Context, c *calls.Call) error {
-	if c.Door == calls.JSON {
+	if c.Transport == calls.JSON {
 		return t.ws.Write(ctx, websocket.MessageText, c.Body)
 	}
 	f, err := calls.Frame(c.Body)
@@ -202,8 +202,8 @@ func event(lines *bufio.Reader) (f told, err error) {
 }
 
 // decode reads a frame of a node.
-func decode(door calls.Door, payload []byte) (f told, err error) {
-	if door == calls.JSON {
+func decode(transport calls.Transport, payload []byte) (f told, err error) {
+	if transport == calls.JSON {
 		return f, json.Unmarshal(payload, &f)
 	}
 	var m messages.ServerFrame
@@ -234,7 +234,7 @@ func decode(door calls.Door, payload []byte) (f told, err error) {
 func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 	said := make(chan told, 64)
 	t.mu.Lock()
-	t.door, t.node, t.end, t.said, t.dead, t.ever = c.Door, c.Node, end, said, false, true
+	t.transport, t.node, t.end, t.said, t.dead, t.ever = c.Transport, c.Node, end, said, false, true
 	t.app = c.App
 	t.mu.Unlock()
 	go func() { // ends with the connection, which leave closes and waits for

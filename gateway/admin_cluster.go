@@ -161,7 +161,7 @@ func (n *Node) Report() *ClusterReport {
 }
 
 func (n *Node) copied() CopyReport {
-	s := n.copies.Status()
+	s := n.replicator.Status()
 	return CopyReport{Durability: s.Durability, Unsettled: s.OutOfSync, Pulls: s.Pulls, Extra: s.Extra}
 }
 

@@ -87,7 +87,7 @@ func (t *clockGuard) observe(r prometheus.Registerer) {
 			Namespace: "rollcall", Subsystem: "clock", Name: name, Help: help,
 		}, func() float64 { return value().Seconds() }))
 	}
-	gauge("apart_seconds", "By how much this machine's clock is ahead of the node's time: it was not followed.", t.clock.Apart)
+	gauge("apart_seconds", "By how much this machine's clock is ahead of the node's time: it was not followed.", t.clock.Offset)
 	gauge("off_seconds", "By how much the node's time is ahead of the other nodes', which keeps it from serving.", t.ahead)
 }
 

@@ -81,7 +81,7 @@ func (n *Node) member(c *Config) topology.Member {
 // before it knows them.
 func (n *Node) openActors(c *Config) (err error) {
 	n.self = n.member(c)
-	n.copies, err = replication.New(replication.Config{
+	n.replicator, err = replication.New(replication.Config{
 		Disk: n.store, Node: n.store.Node(), Self: n.self, Ack: c.Ack, Min: c.Min,
 		History: history.Open(filepath.Join(c.Store.Dir, persistence.HistoryDir), n.store.Writable),
 		Wheel:   n.wheel, Now: c.Now, Log: c.Log, Registerer: n.registry, Fatal: c.Fatal,
@@ -92,7 +92,7 @@ func (n *Node) openActors(c *Config) (err error) {
 	n.tracer = tracing.New(c.Traces, n.self.ID, c.Name, c.Build.Version, c.Now)
 	n.actors, err = actors.New(actors.Config{
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
-		Store: n.copies, Copies: n.copies, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Limits: trouter.DefaultLimits,
+		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Limits: trouter.DefaultLimits,
 		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store,
 	})
 	return err

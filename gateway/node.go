@@ -68,24 +68,24 @@ const Audience = "api://rollcall"
 type Node struct {
 	Front *front.Front
 
-	panics   *panics.Log
-	wheel    *wheel.Wheel
-	store    *persistence.Store
-	copies   *replication.Replicator
-	actors   *actors.System
-	native   *native.API
-	webhooks *webhooks.Notifier
-	feed     *changefeed.Server
-	surveys  *surveyServer
-	server   *server
-	registry *prometheus.Registry
-	tracer   *tracing.Tracer
-	self     topology.Member // as others see it
-	cluster  *membership     // nil: the node is alone
-	names    memberNames
-	program  program
-	demo     bool // the development issuer's users can sign in
-	log      *slog.Logger
+	panics     *panics.Log
+	wheel      *wheel.Wheel
+	store      *persistence.Store
+	replicator *replication.Replicator
+	actors     *actors.System
+	native     *native.API
+	webhooks   *webhooks.Notifier
+	feed       *changefeed.Server
+	surveys    *surveyServer
+	server     *server
+	registry   *prometheus.Registry
+	tracer     *tracing.Tracer
+	self       topology.Member // as others see it
+	cluster    *membership     // nil: the node is alone
+	names      memberNames
+	program    program
+	demo       bool // the development issuer's users can sign in
+	log        *slog.Logger
 
 	clock *clock.Clock
 	now   func() time.Time // the clock's
@@ -302,8 +302,8 @@ func (n *Node) Close() error {
 			n.actors.Close()
 		}
 		n.err = errors.Join(n.err, n.cluster.close())
-		if n.copies != nil {
-			n.copies.Close()
+		if n.replicator != nil {
+			n.replicator.Close()
 		}
 		n.wheel.Close()
 		if n.store != nil {

@@ -14,8 +14,8 @@ import (
 // that clients who come back are served meanwhile.
 const wakeRate = 2000
 
-// settledEvery is how often the node looks for shards that have come to be whole.
-const settledEvery = 5 * time.Second
+// inSyncEvery is how often the node looks for shards that have come to be in sync.
+const inSyncEvery = 5 * time.Second
 
 // wakeUp activates the stored users of each shard that this node comes to own,
 // at its start and later, whose presence changes by itself, so that what came
@@ -24,8 +24,8 @@ const settledEvery = 5 * time.Second
 // handover: until then the old owner answers, and would keep the subscriptions.
 func (n *Node) wakeUp(ctx context.Context) {
 	defer n.panics.All("the sweep of stored users")
-	var had, whole, handled shard.Set
-	tick := time.NewTicker(settledEvery)
+	var had, wasInSync, handled shard.Set
+	tick := time.NewTicker(inSyncEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -34,13 +34,13 @@ func (n *Node) wakeUp(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		var settled, due shard.Set
+		var inSync, due shard.Set
 		owned, handles := n.actors.Owned(), n.actors.Cluster().Status().Delivering
 		for shard := range owned.All() {
-			if n.copies.InSync(shard) {
-				settled.Add(shard)
+			if n.replicator.InSync(shard) {
+				inSync.Add(shard)
 			}
-			if !had.Has(shard) || settled.Has(shard) && !whole.Has(shard) || handles.Has(shard) && !handled.Has(shard) {
+			if !had.Has(shard) || inSync.Has(shard) && !wasInSync.Has(shard) || handles.Has(shard) && !handled.Has(shard) {
 				due.Add(shard)
 			}
 		}
@@ -48,7 +48,7 @@ func (n *Node) wakeUp(ctx context.Context) {
 			n.resume(ctx, due.Has)
 			n.wakeShards(ctx, due.Has)
 		}
-		had, whole, handled = owned, settled, handles
+		had, wasInSync, handled = owned, inSync, handles
 	}
 }
 

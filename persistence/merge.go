@@ -126,16 +126,16 @@ const separateBytes = 128 << 10
 // split parts what says very much of lists and blocks, which have keys of their
 // own, so that no part fills a transaction. The first part has all else.
 func split(c Commit) []Commit {
-	var apart, others []presence.Element
+	var separate, others []presence.Element
 	for _, e := range c.Elements {
 		if isSeparate(e.Key) {
-			apart = append(apart, e)
+			separate = append(separate, e)
 		}
 	}
-	if len(apart) < 2 {
+	if len(separate) < 2 {
 		return []Commit{c}
 	}
-	pages := limit.Pages(separateBytes, apart, func(e presence.Element) int { return messages.FromElement(e).SizeVT() })
+	pages := limit.Pages(separateBytes, separate, func(e presence.Element) int { return messages.FromElement(e).SizeVT() })
 	if len(pages) == 1 {
 		return []Commit{c}
 	}

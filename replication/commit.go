@@ -26,11 +26,11 @@ var errBacklogged = messages.ErrOverloaded.With("this was not done: too much wai
 // commit is one Commit under way.
 type commit struct {
 	persistence.Commit
-	copies    *Replicator
-	id        uint64
-	shard     uint16
-	startedAt time.Time
-	done      func(int, error)
+	replicator *Replicator
+	id         uint64
+	shard      uint16
+	startedAt  time.Time
+	done       func(int, error)
 
 	// Guarded by the order of the shard.
 	encoded   []piece
@@ -67,7 +67,7 @@ func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(cop
 		done(0, errBacklogged)
 		return
 	}
-	u := &commit{Commit: cm, copies: c, shard: cm.User.Shard(), done: done}
+	u := &commit{Commit: cm, replicator: c, shard: cm.User.Shard(), done: done}
 	c.mu.Lock()
 	if c.closing {
 		c.mu.Unlock()
@@ -111,8 +111,8 @@ func (cm *commit) store() {
 			cm.stored(messages.ErrInternal)
 		}
 	}()
-	defer cm.copies.panics.One("a change for the disk")
-	cm.copies.cfg.Disk.Commit(cm.Commit, cm.stored)
+	defer cm.replicator.panics.One("a change for the disk")
+	cm.replicator.cfg.Disk.Commit(cm.Commit, cm.stored)
 	given = true
 }
 
@@ -134,7 +134,7 @@ func (cm *commit) onHandedOver() {
 // onWritten takes what has become of the write here. A caller that was told the outcome is unknown
 // has read the user without it, and hears of it as of another node's change.
 func (cm *commit) onWritten(err error) {
-	c := cm.copies
+	c := cm.replicator
 	if err == nil {
 		c.cfg.History.Append(cm.History)
 	}
@@ -167,7 +167,7 @@ func (cm *commit) delta(id uint64) (encoded []piece, err error) {
 	}()
 	all := inPieces(fromCommit(&cm.Commit))
 	encoded = make([]piece, len(all))
-	ids := cm.copies.newPartIDs(cm, len(all)-1)
+	ids := cm.replicator.newPartIDs(cm, len(all)-1)
 	for i, part := range all {
 		encoded[i].id = id
 		if i < len(ids) {

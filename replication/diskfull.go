@@ -17,8 +17,8 @@ const diskFullCheck = time.Second
 // is space again. A change that another node's full disk has not taken enters the feed of
 // each that has it by itself: these compare it too.
 type diskFull struct {
-	copies *Replicator
-	timer  wheel.Timer
+	replicator *Replicator
+	timer      wheel.Timer
 
 	// Guarded by Replicator.mu.
 	missed  shard.Set
@@ -26,7 +26,7 @@ type diskFull struct {
 }
 
 func (l *diskFull) init(c *Replicator) {
-	l.copies = c
+	l.replicator = c
 	l.timer.Target = (*ticks)(c)
 }
 
@@ -47,13 +47,13 @@ func (l *diskFull) compareSoon(shard uint16, now time.Time) {
 
 func (l *diskFull) arm(now time.Time) {
 	l.checkAt = now.Add(diskFullCheck)
-	l.copies.cfg.Wheel.Schedule(&l.timer, l.checkAt)
+	l.replicator.cfg.Wheel.Schedule(&l.timer, l.checkAt)
 }
 
 // check compares what was missed if the disk has space again.
 func (l *diskFull) check(now time.Time) {
-	writable := l.copies.cfg.Disk.Writable()
-	l.copies.step(func(m *protocol.Machine, _ time.Time) {
+	writable := l.replicator.cfg.Disk.Writable()
+	l.replicator.step(func(m *protocol.Machine, _ time.Time) {
 		if l.checkAt.IsZero() || now.Before(l.checkAt) {
 			return
 		}
@@ -66,9 +66,9 @@ func (l *diskFull) check(now time.Time) {
 			shards = append(shards, s)
 		}
 		l.missed, l.checkAt = shard.Set{}, time.Time{}
-		l.copies.readRepairs.invalidate()
+		l.replicator.readRepairs.invalidate()
 		m.MarkOutOfSync(now, shards...)
 	})
 }
 
-func (l *diskFull) stop() { l.copies.cfg.Wheel.Stop(&l.timer) }
+func (l *diskFull) stop() { l.replicator.cfg.Wheel.Stop(&l.timer) }

@@ -21,7 +21,7 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of Copies. Disk, Node, Self, Wheel and Now are required.
+// Config of a Replicator. Disk, Node, Self, Wheel and Now are required.
 type Config struct {
 	Disk       Disk
 	Node       uint64 // identity of the store
@@ -76,7 +76,7 @@ type Replicator struct {
 	warnings *ratelog.Log
 }
 
-// New makes Copies that serve this node alone, until SetTable.
+// New makes a Replicator that serves this node alone, until SetTable.
 func New(c Config) (*Replicator, error) {
 	if c.Disk == nil || c.Wheel == nil || c.Now == nil || c.Self.ID == "" {
 		return nil, errors.New("replication: the configuration needs Disk, Wheel, Now and Self")
@@ -178,7 +178,7 @@ func (c *Replicator) input(in func(m *protocol.Machine, now time.Time)) (t pendi
 	return c.collect(now)
 }
 
-// ticks is Copies as the target of its timer.
+// ticks is the Replicator as the target of its timer.
 type ticks Replicator
 
 // Fire is called by the wheel: the goroutine does the work.

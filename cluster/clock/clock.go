@@ -19,8 +19,8 @@ const (
 	// rememberTime is how long a peer's clock is remembered.
 	rememberTime = 10 * time.Minute
 	maxPeers     = 1024
-	// maxUnix and maxApart bound what a peer may say, in ms.
-	maxUnix, maxApart = 1 << 48, 1 << 40
+	// maxUnix and maxOffset bound what a peer may say, in ms.
+	maxUnix, maxOffset = 1 << 48, 1 << 40
 )
 
 // Clock is a node's time. All methods may be called from any goroutine.
@@ -36,15 +36,15 @@ type Clock struct {
 // reference is the last judgement.
 type reference struct {
 	at      time.Time     // Now, then
-	apart   time.Duration // how far the machine's clock was ahead of it
+	offset  time.Duration // how far the machine's clock was ahead of it
 	holding bool          // it is not followed
 }
 
 // peerClock is what another node's clocks showed.
 type peerClock struct {
-	at    time.Time // by this machine's monotonic clock
-	time  time.Time // its Now
-	apart time.Duration
+	at     time.Time // by this machine's monotonic clock
+	time   time.Time // its Now
+	offset time.Duration
 }
 
 // New reads the machine's clock by read.
@@ -58,25 +58,25 @@ func New(read func() time.Time, log *slog.Logger) *Clock {
 func (c *Clock) Now() time.Time {
 	now := c.read()
 	a := c.reference.Load()
-	steady, apart := a.withoutJumps(now)
+	monotonic, offset := a.withoutJumps(now)
 	switch {
-	case abs(apart-a.apart) > step || now.Sub(a.at) >= judgeEvery:
+	case abs(offset-a.offset) > step || now.Sub(a.at) >= judgeEvery:
 		return c.judge()
 	case a.holding:
-		return steady
+		return monotonic
 	}
 	return now
 }
 
-// Apart is how far the machine's clock is ahead of Now while it is not followed,
+// Offset is how far the machine's clock is ahead of Now while it is not followed,
 // as last judged.
-func (c *Clock) Apart() time.Duration { return c.reference.Load().apart }
+func (c *Clock) Offset() time.Duration { return c.reference.Load().offset }
 
 // withoutJumps is the time without jumps since the judgement, and how far the machine's
 // clock is ahead of it.
-func (r *reference) withoutJumps(now time.Time) (steady time.Time, apart time.Duration) {
-	steady = r.at.Add(now.Sub(r.at))
-	return steady, now.Round(0).Sub(steady.Round(0))
+func (r *reference) withoutJumps(now time.Time) (monotonic time.Time, offset time.Duration) {
+	monotonic = r.at.Add(now.Sub(r.at))
+	return monotonic, now.Round(0).Sub(monotonic.Round(0))
 }
 
 // judge decides anew.
@@ -85,17 +85,17 @@ func (c *Clock) judge() time.Time {
 	defer c.mu.Unlock()
 	now := c.read()
 	a := c.reference.Load()
-	steady, apart := a.withoutJumps(now)
+	monotonic, offset := a.withoutJumps(now)
 	next := &reference{at: now}
-	if c.holds(now, steady) {
-		next = &reference{at: steady, apart: apart, holding: true}
+	if c.holds(now, monotonic) {
+		next = &reference{at: monotonic, offset: offset, holding: true}
 	}
 	c.reference.Store(next)
 	switch {
 	case next.holding && !a.holding:
-		c.log.Error("this machine's clock is not followed: the other nodes' clocks show another time, set it right (NTP)", "ahead", apart)
+		c.log.Error("this machine's clock is not followed: the other nodes' clocks show another time, set it right (NTP)", "ahead", offset)
 	case a.holding && !next.holding:
-		c.log.Info("this machine's clock is followed again", "changed", apart)
+		c.log.Info("this machine's clock is followed again", "changed", offset)
 	}
 	return next.at
 }
@@ -103,17 +103,17 @@ func (c *Clock) judge() time.Time {
 // holds says whether the other machines' clocks speak for the time that goes on
 // as before: more of them agree with it, or none agrees with either and it is the
 // nearer one. Called with mu held.
-func (c *Clock) holds(now, steady time.Time) bool {
+func (c *Clock) holds(now, monotonic time.Time) bool {
 	with, against := 0, 0
-	var off []time.Duration // by which steady is ahead
+	var off []time.Duration // by which monotonic is ahead
 	for id, s := range c.peers {
 		since := now.Sub(s.at)
 		if since > rememberTime {
 			delete(c.peers, id)
 			continue
 		}
-		shown := s.time.Add(since + s.apart)
-		ahead := steady.Round(0).Sub(shown)
+		shown := s.time.Add(since + s.offset)
+		ahead := monotonic.Round(0).Sub(shown)
 		off = append(off, ahead)
 		if abs(ahead) <= near {
 			with++
@@ -127,21 +127,21 @@ func (c *Clock) holds(now, steady time.Time) bool {
 	}
 	slices.Sort(off)
 	ahead := off[len(off)/2]
-	return abs(ahead) < abs(ahead+now.Round(0).Sub(steady.Round(0)))
+	return abs(ahead) < abs(ahead+now.Round(0).Sub(monotonic.Round(0)))
 }
 
 // Heard notes what another node's clock shows now: its Now, as unix ms, and how
 // many ms its machine's clock is ahead of that. It reports whether nothing was known
 // of that clock before.
-func (c *Clock) Heard(peer string, unix, apart int64) (first bool) {
+func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 	now := c.read()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, known := c.peers[peer]
-	if !known && len(c.peers) >= maxPeers || unix <= 0 || unix >= maxUnix || apart <= -maxApart || apart >= maxApart {
+	if !known && len(c.peers) >= maxPeers || unix <= 0 || unix >= maxUnix || offset <= -maxOffset || offset >= maxOffset {
 		return false
 	}
-	c.peers[peer] = peerClock{at: now, time: time.UnixMilli(unix), apart: time.Duration(apart) * time.Millisecond}
+	c.peers[peer] = peerClock{at: now, time: time.UnixMilli(unix), offset: time.Duration(offset) * time.Millisecond}
 	return !known
 }
 

@@ -85,8 +85,8 @@ func TestJumpIsFollowedOnlyIfTheOthersAgree(t *testing.T) {
 	m.hears(0, 0)
 	m.ahead = time.Hour
 	m.wants(t, 0)
-	if m.Apart() != time.Hour || !strings.Contains(m.log.String(), "NTP") {
-		t.Errorf("apart %v: %s", m.Apart(), m.log.String())
+	if m.Offset() != time.Hour || !strings.Contains(m.log.String(), "NTP") {
+		t.Errorf("offset %v: %s", m.Offset(), m.log.String())
 	}
 	for range 100 {
 		m.passed += time.Second
@@ -95,8 +95,8 @@ func TestJumpIsFollowedOnlyIfTheOthersAgree(t *testing.T) {
 	}
 	m.ahead = 0
 	m.wants(t, 0)
-	if m.Apart() != 0 {
-		t.Errorf("right again, and %v apart", m.Apart())
+	if m.Offset() != 0 {
+		t.Errorf("right again, and an offset of %v", m.Offset())
 	}
 	m.ahead = -time.Hour
 	m.wants(t, 0)
@@ -155,8 +155,8 @@ func TestGarbageAndForgottenClocks(t *testing.T) {
 	for _, unix := range []int64{0, -1, maxUnix, 1 << 62, -1 << 63} {
 		m.Heard("x", unix, 0)
 	}
-	for _, apart := range []int64{maxApart, -maxApart, 1<<63 - 1, -1 << 63} {
-		m.Heard("x", m.truth().UnixMilli(), apart)
+	for _, offset := range []int64{maxOffset, -maxOffset, 1<<63 - 1, -1 << 63} {
+		m.Heard("x", m.truth().UnixMilli(), offset)
 	}
 	if m.Knows("x") {
 		t.Error("garbage was kept")

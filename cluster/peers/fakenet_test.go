@@ -154,20 +154,20 @@ func (h hooks) Undelivered(_ string, queued []*messages.Routed) {
 
 // toldClock notes what the members' clocks showed.
 type toldClock struct {
-	mu    sync.Mutex
-	heard []toldTime
-	apart time.Duration
+	mu     sync.Mutex
+	heard  []toldTime
+	offset time.Duration
 }
 
 type toldTime struct {
-	peer       string
-	off, apart int64 // ms
+	peer        string
+	off, offset int64 // ms
 }
 
-func (c *toldClock) Heard(peer string, unix, apart int64) bool {
+func (c *toldClock) Heard(peer string, unix, offset int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.heard = append(c.heard, toldTime{peer, unix - time.Now().UnixMilli(), apart})
+	c.heard = append(c.heard, toldTime{peer, unix - time.Now().UnixMilli(), offset})
 	return len(c.heard) == 1
 }
 
@@ -177,7 +177,7 @@ func (c *toldClock) times() []toldTime {
 	return slices.Clone(c.heard)
 }
 
-func (c *toldClock) Apart() time.Duration { return c.apart }
+func (c *toldClock) Offset() time.Duration { return c.offset }
 
 func (h hooks) Receive(from string, e *messages.Envelope) {
 	f := h.f

@@ -63,9 +63,9 @@ type Node interface {
 type Clock interface {
 	// Heard takes a member's time, as unix ms, and how many ms its machine's clock is
 	// ahead of that. It reports whether nothing was known of that clock before.
-	Heard(member string, unix, apart int64) (first bool)
-	// Apart is how far the clock of this machine is ahead of Now.
-	Apart() time.Duration
+	Heard(member string, unix, offset int64) (first bool)
+	// Offset is how far the clock of this machine is ahead of Now.
+	Offset() time.Duration
 }
 
 // Peers are the other members and the way to them.

@@ -181,7 +181,7 @@ func (o *outbox) pack() {
 	o.seq++
 	e.Seq, e.Stream, e.Sent = o.seq, o.stream, o.peers.age()
 	e.Time = uint64(max(o.peers.config.Now().UnixMilli(), 0))
-	e.Apart = o.peers.config.Clock.Apart().Milliseconds()
+	e.Apart = o.peers.config.Clock.Offset().Milliseconds()
 	o.mu.Unlock()
 	f := frame{seq: e.Seq, items: items, frame: o.encode(e)}
 	clear(e.Routed)

@@ -12,7 +12,7 @@ func TestPeersTellTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
-		a.clock.apart = -3 * time.Second
+		a.clock.offset = -3 * time.Second
 		knowAll(a, b)
 		sleep(time.Second)
 		if len(b.clock.times()) == 0 {
@@ -27,7 +27,7 @@ func TestPeersTellTheTime(t *testing.T) {
 			t.Fatal("what hung has not come")
 		}
 		for _, h := range b.clock.times() {
-			if h.peer != "a" || h.off < -5 || h.off > 5 || h.apart != -3000 {
+			if h.peer != "a" || h.off < -5 || h.off > 5 || h.offset != -3000 {
 				t.Errorf("heard %+v", h)
 			}
 		}

@@ -9,33 +9,33 @@ import (
 	"strings"
 )
 
-// Door is a way into a node.
-type Door string
+// Transport is a way into a node.
+type Transport string
 
 // The doors. A frame's call holds the frame as its body.
 const (
-	HTTP   Door = "http"   // a request
-	JSON   Door = "json"   // a frame of the WebSocket, as JSON
-	Proto  Door = "proto"  // a frame of the WebSocket, as protobuf
-	Events Door = "events" // a request that begins an event stream
-	Admin  Door = "admin"  // a request to the administration's own address
-	Fault  Door = "fault"  // something happens to the node: Path says what
+	HTTP   Transport = "http"   // a request
+	JSON   Transport = "json"   // a frame of the WebSocket, as JSON
+	Proto  Transport = "proto"  // a frame of the WebSocket, as protobuf
+	Events Transport = "events" // a request that begins an event stream
+	Admin  Transport = "admin"  // a request to the administration's own address
+	Fault  Transport = "fault"  // something happens to the node: Path says what
 )
 
 // Call is one thing that somebody does. It is data: a list of calls can be kept
 // and played again. Words in double braces stand for what is known when it is
 // made, see Fill.
 type Call struct {
-	Node   int               `json:"node"` // which is asked, from 0
-	Door   Door              `json:"door"`
-	Tenant int               `json:"tenant,omitempty"` // of user and application
-	User   int               `json:"user"`             // whom it is about; calls with one user follow each other
-	App    int               `json:"app,omitempty"`    // the application that makes it; 0: the user does
-	Method string            `json:"method,omitempty"`
-	Path   string            `json:"path,omitempty"`
-	Header map[string]string `json:"header,omitempty"`
-	Body   json.RawMessage   `json:"body,omitempty"`
-	Packed bool              `json:"packed,omitempty"` // the body is sent as gzip
+	Node      int               `json:"node"` // which is asked, from 0
+	Transport Transport         `json:"transport"`
+	Tenant    int               `json:"tenant,omitempty"` // of user and application
+	User      int               `json:"user"`             // whom it is about; calls with one user follow each other
+	App       int               `json:"app,omitempty"`    // the application that makes it; 0: the user does
+	Method    string            `json:"method,omitempty"`
+	Path      string            `json:"path,omitempty"`
+	Header    map[string]string `json:"header,omitempty"`
+	Body      json.RawMessage   `json:"body,omitempty"`
+	Packed    bool              `json:"packed,omitempty"` // the body is sent as gzip
 
 	Times  int    `json:"times,omitempty"`  // it is made so often, see Spread
 	Spread string `json:"spread,omitempty"` // for that many users or tenants from this one on, with that many keys, or at that many nodes
@@ -78,8 +78,8 @@ func (c *Call) String() string {
 	if c.Tenant > 0 {
 		who += fmt.Sprintf(" of tenant %d", c.Tenant)
 	}
-	text := fmt.Sprintf("node %d, %s, %s:", c.Node+1, c.Door, who)
-	if c.Door == Fault {
+	text := fmt.Sprintf("node %d, %s, %s:", c.Node+1, c.Transport, who)
+	if c.Transport == Fault {
 		text = fmt.Sprintf("node %d:", c.Node+1)
 	}
 	for _, part := range []string{c.Method, c.Path, string(c.Body)} {

@@ -85,7 +85,7 @@ var versions = []string{"/v1.0/", "/beta/"}
 
 // act posts an action to a presence, under one of its names.
 func (m *maker) act(a action) Call {
-	c := m.somebodys(Call{Door: HTTP, Method: "POST"})
+	c := m.somebodys(Call{Transport: HTTP, Method: "POST"})
 	body, keeps := a.make(m)
 	c.Path, c.Keeps = pick(m, versions)+m.presence(&c)+"/"+m.word(a.name), keeps
 	if body != nil {
@@ -112,7 +112,7 @@ var directory = []string{
 var graph = func() []func(*maker) Call {
 	all := []func(*maker) Call{
 		func(m *maker) Call {
-			c := m.somebodys(Call{Door: HTTP, Method: "GET"})
+			c := m.somebodys(Call{Transport: HTTP, Method: "GET"})
 			c.Path = pick(m, versions) + m.presence(&c)
 			return c
 		},
@@ -121,7 +121,7 @@ var graph = func() []func(*maker) Call {
 			for range m.size(1, 650) {
 				ids = append(ids, GUID(m.IntN(m.users)))
 			}
-			c := m.somebodys(Call{Door: HTTP, Method: "POST", Body: encode(object{"ids": ids})})
+			c := m.somebodys(Call{Transport: HTTP, Method: "POST", Body: encode(object{"ids": ids})})
 			c.Path = pick(m, versions) + m.word("communications") + "/getPresencesByUserId"
 			return c
 		},
@@ -131,20 +131,20 @@ var graph = func() []func(*maker) Call {
 				ids[i] = "'" + GUID(m.IntN(m.users)) + "'"
 			}
 			q := url.Values{"$filter": {"id in (" + strings.Join(ids, ",") + ")"}}
-			c := m.somebodys(Call{Door: HTTP, Method: "GET"})
+			c := m.somebodys(Call{Transport: HTTP, Method: "GET"})
 			c.Path = pick(m, versions) + "communications/presences?" + q.Encode()
 			return c
 		},
 		func(m *maker) Call {
-			return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: pick(m, versions) + "$metadata"}
+			return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: pick(m, versions) + "$metadata"}
 		},
 		func(m *maker) Call {
-			c := m.somebodys(Call{Door: HTTP, Method: "GET"})
+			c := m.somebodys(Call{Transport: HTTP, Method: "GET"})
 			c.Path = pick(m, versions) + "subscriptions"
 			return c
 		},
 		func(m *maker) Call {
-			return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: pick(m, versions) + pick(m, directory)}
+			return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: pick(m, versions) + pick(m, directory)}
 		},
 	}
 	for _, a := range actions {
@@ -156,7 +156,7 @@ var graph = func() []func(*maker) Call {
 // batch is up to 20 requests of one caller, each for itself or for the one
 // before it.
 func (m *maker) batch() Call {
-	b := m.somebodys(Call{Door: HTTP, Method: "POST", Path: pick(m, versions) + "$batch"})
+	b := m.somebodys(Call{Transport: HTTP, Method: "POST", Path: pick(m, versions) + "$batch"})
 	for range m.size(1, 20) {
 		c := pick(m, graph)(m)
 		if b.App > 0 && strings.Contains(c.Path, "/me") || len(c.Body) > 2<<10 {
@@ -169,7 +169,7 @@ func (m *maker) batch() Call {
 		b.Batch = append(b.Batch, c)
 	}
 	if len(b.Batch) == 0 {
-		b.Batch = []Call{{Door: HTTP, User: b.User, App: b.App, Method: "GET", Path: "/v1.0/users/{{guid}}/presence"}}
+		b.Batch = []Call{{Transport: HTTP, User: b.User, App: b.App, Method: "GET", Path: "/v1.0/users/{{guid}}/presence"}}
 	}
 	return b
 }

@@ -54,7 +54,7 @@ func (m *maker) strictTenants() []Call {
 	note := Call{User: crowdFirst, Tenant: strictFirst, Times: strictSize, Spread: Tenants, AtOnce: 20}
 	return []Call{
 		{
-			Door: HTTP, Node: m.IntN(Nodes), App: 1, User: crowdFirst, Tenant: strictFirst, Times: strictSize, Spread: Tenants, AtOnce: 12,
+			Transport: HTTP, Node: m.IntN(Nodes), App: 1, User: crowdFirst, Tenant: strictFirst, Times: strictSize, Spread: Tenants, AtOnce: 12,
 			Method: "PUT", Path: policyPath, Body: encode(rules), Keeps: map[string]string{Hidden: "true"},
 		},
 		m.publishes(note, object{"source": "note", "note": "for us alone"}),
@@ -88,6 +88,6 @@ func (m *maker) calendars(first, count int) Call {
 // publishes is a call by which an application publishes for its user.
 func (m *maker) publishes(c Call, says object) Call {
 	says["user"] = "{{user}}"
-	c.App, c.Node, c.Door, c.Method, c.Path, c.Body = 1, m.IntN(Nodes), HTTP, "POST", "/v1/publish", encode(says)
+	c.App, c.Node, c.Transport, c.Method, c.Path, c.Body = 1, m.IntN(Nodes), HTTP, "POST", "/v1/publish", encode(says)
 	return c
 }

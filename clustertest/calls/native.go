@@ -14,29 +14,29 @@ import (
 var native = []func(*maker) Call{
 	(*maker).publish, (*maker).publish, (*maker).publish,
 	func(m *maker) Call {
-		c := m.somebodys(Call{Door: HTTP, Method: "GET", Path: "/v1/presence?user={{user}}"})
+		c := m.somebodys(Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?user={{user}}"})
 		for _, name := range m.people(0, 20) {
 			c.Path += "&user=" + url.QueryEscape(name)
 		}
 		return c
 	},
 	func(m *maker) Call {
-		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/presence", Body: encode(object{"users": m.colleagues(650)})})
+		return m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/presence", Body: encode(object{"users": m.colleagues(650)})})
 	},
 	func(m *maker) Call {
-		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/blocks"}
+		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/blocks"}
 	},
 	func(m *maker) Call {
-		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/ticket"})
+		return m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/ticket"})
 	},
 	func(m *maker) Call {
-		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/settings"}
+		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/me/settings"}
 	},
 	func(m *maker) Call {
-		return Call{Door: HTTP, User: m.IntN(m.users), Method: "PUT", Path: "/v1/me/settings", Body: encode(object{"lastSeen": m.often(2)})}
+		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "PUT", Path: "/v1/me/settings", Body: encode(object{"lastSeen": m.often(2)})}
 	},
 	func(m *maker) Call {
-		return m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/ids", Body: encode(object{"users": m.colleagues(650)})})
+		return m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/ids", Body: encode(object{"users": m.colleagues(650)})})
 	},
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
@@ -55,7 +55,7 @@ var native = []func(*maker) Call{
 		if m.often(3) {
 			q.Set("checkpoints", "true")
 		}
-		c := Call{Door: HTTP, App: 1 + m.IntN(apps), Method: "GET"}
+		c := Call{Transport: HTTP, App: 1 + m.IntN(apps), Method: "GET"}
 		switch m.IntN(3) {
 		case 0:
 			q["user"] = m.colleagues(20)
@@ -69,15 +69,15 @@ var native = []func(*maker) Call{
 		return c
 	},
 	func(m *maker) Call {
-		return Call{Door: HTTP, Method: "GET", Path: pick(m, []string{"/livez", "/readyz"})}
+		return Call{Transport: HTTP, Method: "GET", Path: pick(m, []string{"/livez", "/readyz"})}
 	},
 	func(m *maker) Call {
 		q := url.Values{"viewer": {m.somebody()}, "if": []string{"blocked", "policy idleAfter=1s"}[:m.IntN(3)]}
-		return Call{Door: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/explain?" + q.Encode()}
+		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/explain?" + q.Encode()}
 	},
 	(*maker).policy,
 	func(m *maker) Call {
-		return Call{Door: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "GET", Path: policyPath}
+		return Call{Transport: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "GET", Path: policyPath}
 	},
 }
 
@@ -91,7 +91,7 @@ func (m *maker) colleagues(most int) (list []string) {
 
 // publish says a source by HTTP.
 func (m *maker) publish() Call {
-	c := m.somebodys(Call{Door: HTTP, Method: "POST", Path: "/v1/publish", Packed: m.often(2)})
+	c := m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/publish", Packed: m.often(2)})
 	says, keeps := m.source(pick(m, kinds[1:]))
 	if c.App > 0 {
 		says["user"] = "{{user}}"
@@ -113,7 +113,7 @@ func (m *maker) block(method, keeps string) Call {
 	if strings.HasPrefix(whom, "28:") {
 		whom = "2:somebody" // applications cannot be blocked
 	}
-	c := Call{Door: HTTP, User: m.IntN(m.users), Method: method, Path: "/v1/me/blocks/" + url.PathEscape(whom)}
+	c := Call{Transport: HTTP, User: m.IntN(m.users), Method: method, Path: "/v1/me/blocks/" + url.PathEscape(whom)}
 	if !strings.EqualFold(whom, MRI(c.User)) {
 		c.Keeps = map[string]string{Block + normal(whom): keeps}
 		return c
@@ -134,7 +134,7 @@ const policyPath = "/admin/v1/tenants/{{tenant}}/policy"
 
 // policy is one of a tenant that has no users among those who publish.
 func (m *maker) policy() Call {
-	return Call{Door: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "PUT", Path: policyPath, Body: encode(m.rules())}
+	return Call{Transport: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "PUT", Path: policyPath, Body: encode(m.rules())}
 }
 
 // rules are a tenant's policy.

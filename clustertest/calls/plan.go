@@ -60,7 +60,7 @@ func Make(seed uint64, possible []string) []Call {
 const callsBetween = 80
 
 func (m *maker) fault(what string) Call {
-	return Call{Door: Fault, Node: m.IntN(Nodes), Path: what}
+	return Call{Transport: Fault, Node: m.IntN(Nodes), Path: what}
 }
 
 func newMaker(seed uint64) *maker {
@@ -98,5 +98,5 @@ func (m *maker) administration() Call {
 		"/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/symbol", "/debug/pprof/heap",
 		"/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=1",
 	})
-	return Call{Door: Admin, Method: "GET", Path: path}
+	return Call{Transport: Admin, Method: "GET", Path: path}
 }

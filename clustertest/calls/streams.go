@@ -57,9 +57,9 @@ func (m *maker) conversation() []Call {
 	case 0:
 		return m.events(c)
 	case 1:
-		c.Door = JSON
+		c.Transport = JSON
 	default:
-		c.Door = Proto
+		c.Transport = Proto
 	}
 	return m.socket(c)
 }
@@ -113,10 +113,10 @@ func (m *maker) events(c Call) []Call {
 	if m.often(5) {
 		q["watch"] = m.people(1, 50)
 	}
-	c.Door, c.Path = Events, "/v1/events?"+q.Encode()
+	c.Transport, c.Path = Events, "/v1/events?"+q.Encode()
 	list := []Call{c}
 	for range m.size(1, 5) {
-		r := Call{Door: HTTP, Node: c.Node, User: c.User, App: c.App, Method: "POST"}
+		r := Call{Transport: HTTP, Node: c.Node, User: c.User, App: c.App, Method: "POST"}
 		switch m.IntN(3) {
 		case 0:
 			if c.App > 0 {

@@ -110,7 +110,7 @@ func (s *sent) add(t *testing.T, plan []Call) {
 			t.Fatalf("%s: %v", &c, err)
 		}
 		s.members(body)
-		if c.Door != Proto {
+		if c.Transport != Proto {
 			continue
 		}
 		f, err := Frame(c.Body)
@@ -125,11 +125,11 @@ func (s *sent) add(t *testing.T, plan []Call) {
 func (s *sent) request(c *Call) {
 	method, path := c.Method, strings.TrimPrefix(c.Path, "http://node")
 	switch {
-	case c.Door == JSON || c.Door == Proto:
+	case c.Transport == JSON || c.Transport == Proto:
 		method, path = "GET", "/v1/stream"
-	case c.Door == Fault && c.Path == Drain:
+	case c.Transport == Fault && c.Path == Drain:
 		method, path = "POST", "/admin/v1/drain"
-	case c.Door == Fault:
+	case c.Transport == Fault:
 		return
 	}
 	path, _, _ = strings.Cut(path, "?")

@@ -90,7 +90,7 @@ func (w *world) boot(n *node) {
 	copies, err := replication.New(replication.Config{Disk: n.disk, Node: n.disk.Node(), Self: n.self, Ack: 2, Wheel: timers, Now: time.Now, History: n.log})
 	w.must(err)
 	n.System, err = actors.New(actors.Config{
-		Self: n.self, Joining: true, Seed: n.disk.Node(), Store: copies, Copies: copies, Log: slog.New(slog.DiscardHandler),
+		Self: n.self, Joining: true, Seed: n.disk.Node(), Store: copies, Replicator: copies, Log: slog.New(slog.DiscardHandler),
 		Wheel: timers, Now: time.Now, Registerer: prometheus.NewRegistry(), Limits: trouter.DefaultLimits,
 	})
 	w.must(err)

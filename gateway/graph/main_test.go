@@ -118,7 +118,7 @@ func startWith(t testing.TB, demo bool) *world {
 		t.Fatal(err)
 	}
 	w.actors, err = actors.New(actors.Config{
-		Self: self, Seed: 1, Store: own, Copies: own, Log: log, Wheel: w.wheel, Now: w.time,
+		Self: self, Seed: 1, Store: own, Replicator: own, Log: log, Wheel: w.wheel, Now: w.time,
 		Registerer: reg, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {

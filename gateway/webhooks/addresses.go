@@ -65,9 +65,9 @@ func (g *addressPolicy) allowed(host string, ip netip.Addr) bool {
 	return public(ip) || g.near && ip.IsLoopback() || slices.Contains(g.hosts, strings.ToLower(strings.TrimSuffix(host, ".")))
 }
 
-// apart are networks that lead to machines of one's own, or through a gateway to any,
+// reserved are networks that lead to machines of one's own, or through a gateway to any,
 // beside those that package netip knows.
-var apart = func() (all []netip.Prefix) {
+var reserved = func() (all []netip.Prefix) {
 	for _, text := range []string{
 		"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24",
 		"203.0.113.0/24", "240.0.0.0/4", "168.63.129.16/32", // the last is where Azure's machines ask for their metadata
@@ -81,7 +81,7 @@ var apart = func() (all []netip.Prefix) {
 // public tells whether an address is one of the internet at large.
 func public(ip netip.Addr) bool {
 	return ip.Zone() == "" && ip.IsGlobalUnicast() && !ip.IsPrivate() &&
-		!slices.ContainsFunc(apart, func(p netip.Prefix) bool { return p.Contains(ip) })
+		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
 // transport makes connections to receivers. The address is looked at when the name has
