@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -204,5 +205,31 @@ func TestDeadlinesTravel(t *testing.T) {
 		if w.count(User(u)) != 0 {
 			t.Error("it was handled although nobody waited")
 		}
+	})
+}
+
+// A kept call is in the table of calls too, where any suspicion reads it. The race detector is the judge.
+func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
+	inNetwork(t, func(t *testing.T, w *network) {
+		a := w.add("a", 1)
+		w.members("a", "a")
+		a.block = make(chan struct{})
+		b := w.add("b", 1)
+		w.members("a b", "a", "b")
+		time.Sleep(100 * time.Millisecond)
+		u := userOf(t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateImporting })
+		b.Ask(User(u), &messages.Published{}, time.Second, func(any, error) {}) // is never answered, so the call stays
+		if b.shards.kept != 1 {
+			t.Fatalf("%d messages are kept", b.shards.kept)
+		}
+		var both sync.WaitGroup
+		both.Go(func() { b.onHandoffEnd("a", &messages.HandoffEnd{Shard: uint32(u.Shard())}) })
+		both.Go(func() { b.calls.reroute("c") })
+		both.Wait()
+		if !b.dir.active(u.Shard()) {
+			t.Error("the kept call has not reached its actor")
+		}
+		close(a.block)
+		w.settled("a", "b")
 	})
 }

@@ -19,7 +19,8 @@ import (
 )
 
 // packet is a message with its way: to a virtual actor, to a node itself, or back to a
-// caller. One goroutine at a time handles it.
+// caller. One goroutine at a time handles it. Others find it in the table of calls and read
+// to, node, handoff and deadline, so these never change once it is there.
 type packet struct {
 	to       Address
 	node     string // a member's id: the message is for the node itself

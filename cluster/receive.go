@@ -134,7 +134,7 @@ func (n *Node) take(p *packet, r *messages.Routed) error {
 	err := errNotServed
 	switch state := n.shards.of(shard); {
 	case state == stateWaiting && p.handoff, state == stateImporting && p.handoff, state == stateServing, state == stateHolding && !p.handoff:
-		err = n.deliver(p)
+		err = n.deliver(p, p.handoff)
 	case state == stateImporting:
 		var kept bool
 		if kept, err = n.shards.keep(p); !kept && err == nil {

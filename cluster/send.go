@@ -152,7 +152,7 @@ func (n *Node) routeHere(p *packet, shard uint16) error {
 	}
 	switch n.shards.of(shard) {
 	case stateServing, stateHolding:
-		return n.deliver(p)
+		return n.deliver(p, false)
 	case stateImporting:
 		if kept, err := n.shards.keep(p); kept || err != nil {
 			return err
@@ -208,12 +208,13 @@ func (n *Node) forwardOrReroute(to string, p *packet) error {
 	return nil
 }
 
-// deliver gives the packet to its actor's mailbox on this node.
-func (n *Node) deliver(p *packet) error {
+// deliver gives the packet to its actor's mailbox on this node; with handoff also while
+// the shard is not served yet.
+func (n *Node) deliver(p *packet, handoff bool) error {
 	if err := n.withoutPanic(p.decode); err != nil {
 		return err
 	}
-	return n.dir.deliver(p.to, p.to.Shard(), p.envelope(), p.handoff)
+	return n.dir.deliver(p.to, p.to.Shard(), p.envelope(), handoff)
 }
 
 // withoutPanic encodes or decodes a message. A panic refuses that message alone: its sender

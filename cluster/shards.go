@@ -163,7 +163,7 @@ func (s *shards) forget(shard uint16) []*packet {
 }
 
 // serve makes this node serve a shard of its own; called with mu held. Kept messages are
-// delivered first: marked as part of the handoff they pass before all that is sent later.
+// delivered first: as part of the handoff they pass before all that is sent later.
 func (s *shards) serve(shard uint16) {
 	state := s.of(shard)
 	if state == stateWaiting {
@@ -172,9 +172,7 @@ func (s *shards) serve(shard uint16) {
 	for _, p := range s.forget(shard) {
 		var err error = ErrTimeout
 		if !p.expired(s.node.Now()) {
-			p.handoff = true
-			err = s.node.deliver(p)
-			p.handoff = false
+			err = s.node.deliver(p, true)
 		}
 		if err != nil {
 			s.node.Go(func() { s.node.fail(p, err) }) // outside the lock
