@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"syscall"
 	"time"
 
@@ -25,45 +24,19 @@ func pollable(nc net.Conn) syscall.RawConn {
 	return rc
 }
 
-// attempt is one non-blocking read or write. It is pooled together with its bound
-// method, so that it allocates nothing.
-type attempt struct {
-	call func(fd uintptr, b []byte) (int, error)
-	b    []byte
-	n    int
-	err  error
-	try  func(fd uintptr)
-}
-
-var attempts = sync.Pool{New: func() any {
-	a := new(attempt)
-	a.try = a.do
-	return a
-}}
-
-func (a *attempt) do(fd uintptr) {
-	a.n, a.err = a.call(fd, a.b)
-	for errors.Is(a.err, unix.EINTR) {
-		a.n, a.err = a.call(fd, a.b)
+// tryNow is one read or write that does not block. The caller keeps the descriptor open.
+func tryNow(fd int32, call func(uintptr, []byte) (int, error), b []byte) (int, error) {
+	for {
+		if n, err := call(uintptr(fd), b); !errors.Is(err, unix.EINTR) {
+			return max(n, 0), err
+		}
 	}
-}
-
-func tryNow(rc syscall.RawConn, call func(uintptr, []byte) (int, error), b []byte) (int, error) {
-	a := attempts.Get().(*attempt)
-	defer attempts.Put(a)
-	a.call, a.b, a.n, a.err = call, b, 0, nil
-	err := rc.Control(a.try) // keeps the descriptor open, and leaves Go's poller alone
-	if err == nil {
-		err = a.err
-	}
-	a.b = nil
-	return max(a.n, 0), err
 }
 
 // writeNow writes what the kernel takes without waiting and returns how much
 // that was. A full socket is not an error.
-func writeNow(rc syscall.RawConn, b []byte) (int, error) {
-	n, err := tryNow(rc, sysWrite, b)
+func writeNow(fd int32, b []byte) (int, error) {
+	n, err := tryNow(fd, sysWrite, b)
 	if errors.Is(err, unix.EAGAIN) {
 		return 0, nil
 	}
@@ -71,8 +44,8 @@ func writeNow(rc syscall.RawConn, b []byte) (int, error) {
 }
 
 // readNow reads what is there. An empty socket is not an error.
-func readNow(rc syscall.RawConn, b []byte) (int, error) {
-	n, err := tryNow(rc, sysRead, b)
+func readNow(fd int32, b []byte) (int, error) {
+	n, err := tryNow(fd, sysRead, b)
 	if errors.Is(err, unix.EAGAIN) {
 		return 0, nil
 	}

@@ -11,7 +11,7 @@ import (
 func pollable(net.Conn) syscall.RawConn { return nil }
 
 // writeNow takes nothing, so that every flush goes through the drain goroutine.
-func writeNow(syscall.RawConn, []byte) (int, error) { return 0, nil }
+func writeNow(int32, []byte) (int, error) { return 0, nil }
 
 // Each connection waits by itself.
 type (

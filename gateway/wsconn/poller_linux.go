@@ -155,7 +155,7 @@ func (c *Conn) turn() {
 	}
 	buf := getBuffer(readSize)
 	defer putBuffer(buf)
-	n, err := readNow(c.rc, (*buf)[:readSize])
+	n, err := readNow(c.fd, (*buf)[:readSize]) // the socket is closed by run, which follows the last turn
 	c.readErr = err
 	rest = n > 0 && c.take((*buf)[:n]) && n == readSize
 }

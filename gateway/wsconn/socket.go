@@ -22,6 +22,9 @@ type socket struct {
 	closeWait    time.Duration
 	endBy        atomic.Int64 // monotonic instant at which reading must stop; 0: none
 	sealed       atomic.Bool  // nothing may be queued any more
+	// fd is rc's descriptor, two cache misses nearer. The number is another socket's after the close, so only end
+	// may close nc, and no write follows ended.
+	fd int32
 
 	mu       sync.Mutex
 	ended    bool    // the socket is being closed: no more writes
@@ -49,6 +52,9 @@ func bare(nc net.Conn) net.Conn {
 
 func (s *socket) open(nc net.Conn, c *Config) {
 	s.nc, s.rc, s.panics = nc, pollable(nc), &c.panics
+	if s.rc != nil && s.rc.Control(func(fd uintptr) { s.fd = int32(fd) }) != nil {
+		s.rc = nil // it is closed, as the first write will report
+	}
 	if tcp, ok := bare(nc).(*net.TCPConn); ok {
 		_ = tcp.SetWriteBuffer(sendBuffer) // a hint; the kernel's own size works too
 	}
@@ -123,7 +129,7 @@ func (s *socket) flush() {
 	n := 0
 	if s.rc != nil {
 		var err error
-		if n, err = writeNow(s.rc, *s.out); err != nil {
+		if n, err = writeNow(s.fd, *s.out); err != nil {
 			s.fail(err)
 			return
 		}
