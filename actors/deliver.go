@@ -26,13 +26,12 @@ func (t *endpoints) deliver(gateway string, u *Update, to []uint32) {
 	})
 }
 
-// snapshot sends a state that no publish has caused to one endpoint.
-func (t *endpoints) snapshot(gateway string, endpoint uint32, publisher presence.UserID, v presence.Version, s presence.State) {
-	if gateway != t.sys.node.Name {
-		t.deliver(gateway, &Update{Publisher: publisher, Version: v, State: s}, []uint32{endpoint})
-		return
-	}
-	t.post(t.sys.watchedUsers.onSnapshot(publisher, v, s), publisher, []uint32{endpoint})
+// snapshot sends a state that no publish has caused to one endpoint of this gateway. It returns the publisher as the
+// gateway has it, or nil: as known it spares the next call a search.
+func (t *endpoints) snapshot(endpoint uint32, publisher presence.UserID, known *watchedUser, v presence.Version, s presence.State) *watchedUser {
+	u := t.sys.watchedUsers.onSnapshot(publisher, known, v, s)
+	t.post(u, publisher, []uint32{endpoint})
+	return u.of
 }
 
 // release tells endpoints of one gateway process that the publisher's list of
@@ -62,7 +61,7 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 		return
 	}
 	if len(n.Endpoints) == 1 && n.Received == 0 && n.Trace == "" {
-		t.snapshot(t.sys.node.Name, n.Endpoints[0], publisher, presence.Version(n.Version), messages.ToState(&state))
+		t.snapshot(n.Endpoints[0], publisher, nil, presence.Version(n.Version), messages.ToState(&state))
 		return
 	}
 	t.fanOut(&Update{

@@ -221,22 +221,22 @@ func (ws *endpointWatches) end(gone []watchEntry) {
 // watchEntry is one user that the endpoint shows, with the version it was sent
 // last.
 type watchEntry struct {
-	number      uint32 // of the publisher
-	versionBits uint64 // the version, and whether it is registered
+	number    uint32 // of the publisher
+	high, low uint32 // the version in halves, which need no padding; high has registeredBit too
 }
 
 // registeredBit is a bit that no version has before the year 6429.
-const registeredBit = 1 << 63
+const registeredBit = 1 << 31
 
 func (w *watchEntry) version() presence.Version {
-	return presence.Version(w.versionBits &^ registeredBit)
+	return presence.Version(w.high&^registeredBit)<<32 | presence.Version(w.low)
 }
 
 func (w *watchEntry) setVersion(v presence.Version) {
-	w.versionBits = w.versionBits&registeredBit | uint64(v)
+	w.high, w.low = w.high&registeredBit|uint32(v>>32), uint32(v)
 }
 
-func (w *watchEntry) registered() bool { return w.versionBits&registeredBit != 0 }
+func (w *watchEntry) registered() bool { return w.high&registeredBit != 0 }
 
 func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	if p == nil {
@@ -249,7 +249,7 @@ func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 // search is the first place whose number is not below this one. The last steps of a binary search would each
 // wait for memory; reads in strides do not depend on each other.
 func (ws *endpointWatches) search(number uint32) int {
-	const stride = 4 // entries in a cache line
+	const stride = 5 // entries in a cache line
 	list, i, end := ws.list, 0, len(ws.list)
 	for end-i > 16*stride {
 		if half := (i + end) / 2; list[half].number < number {

@@ -156,7 +156,7 @@ func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) 
 	at, _ := ws.find(p)
 	w := &ws.list[at]
 	if !w.registered() {
-		w.versionBits |= registeredBit
+		w.high |= registeredBit
 		e.sys.watchedUsers.setRegistered(p, e.number, true)
 	}
 	return uint64(w.version()), uint64(e.sys.watchedUsers.newest(p))

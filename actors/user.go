@@ -71,8 +71,26 @@ func newUser(s *System, id presence.UserID, m *cluster.Mailbox) *user {
 	u := &user{sys: s, id: id, hash: id.Hash(), mailbox: m, stalls: s.stalls.count()}
 	u.timer.Target = u
 	u.record.user, u.devices.user, u.watchers.user, u.lists.user = u, u, u, u
+	m.SetHooks(u)
 	return u
 }
+
+// Shortcut takes the registrations of a loaded user: a login brings one for each contact.
+func (u *user) Shortcut(msg any) bool {
+	m, ok := msg.(*messages.Register)
+	if !ok {
+		return false
+	}
+	if u.refresh(); u.loading != nil {
+		return false
+	}
+	u.watchers.onRegister(m)
+	return true
+}
+
+// Drained and Flushed have nothing to do for a user.
+func (*user) Drained() {}
+func (*user) Flushed() {}
 
 // Fire is called by the wheel: presence changes by itself now.
 func (u *user) Fire(*wheel.Timer, time.Time) { u.mailbox.PostOwn(tick{}) }

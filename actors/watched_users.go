@@ -2,6 +2,7 @@ package actors
 
 import (
 	"hash/maphash"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"weak"
@@ -41,7 +42,7 @@ type watchedUsers struct {
 type watchedUserShard struct {
 	mu   sync.Mutex
 	byID map[presence.UserID]*watchedUser
-	all  []*watchedUser // by number/publisherShards; nil where the number is free
+	all  []*watchedUser // by number/watchedUserShards; nil where the number is free
 	free []uint32
 	next uint32
 }
@@ -65,6 +66,7 @@ func (p *watchedUsers) acquire(id presence.UserID) *watchedUser {
 	defer s.mu.Unlock()
 	x := s.byID[id]
 	if x == nil {
+		id.MRI = strings.Clone(id.MRI) // it may be a part of a whole list's text
 		x = &watchedUser{id: id, hash: id.Hash(), number: s.number()}
 		s.byID[id] = x
 		s.all[x.number/watchedUserShards] = x
@@ -143,11 +145,19 @@ func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoin
 
 // onSnapshot is onVersion for a state that goes to one endpoint. Watchers that come at about the same time share
 // one update and its encodings. The version alone does not say that they may: viewers see different states under it.
-func (p *watchedUsers) onSnapshot(id presence.UserID, v presence.Version, state presence.State) *Update {
-	s := p.shard(id)
+// x is the result of an earlier search, or nil.
+func (p *watchedUsers) onSnapshot(id presence.UserID, x *watchedUser, v presence.Version, state presence.State) *Update {
+	var s *watchedUserShard
+	if x != nil {
+		s = &p.shards[x.number%watchedUserShards]
+	} else {
+		s = p.shard(id)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.byID[id]
+	if x == nil || x.released.Load() {
+		x = s.byID[id]
+	}
 	if x == nil {
 		return &Update{Publisher: id, Version: v, State: state}
 	}

@@ -31,6 +31,7 @@ type gatewayWatchers struct {
 	watchers  []watcher
 	endpoints uint64           // sum of the watchers' spread numbers
 	sent      presence.Version // the newest that the gateway was sent
+	shown     *watchedUser     // the user as this node's own gateway has it; nil or released: not looked up
 }
 
 // watcher is kept small, since a user may have thousands. Its user is in the gateway's viewers.
@@ -198,7 +199,12 @@ func (w *watchers) onRead(ctx actor.Context, m *messages.Read, sender *actor.PID
 // send gives one endpoint one state.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
-	w.user.sys.endpoints.snapshot(g.gateway.name, endpoint, w.user.id, v, s)
+	u := w.user
+	if g.gateway.name != u.sys.node.Name {
+		u.sys.endpoints.deliver(g.gateway.name, &Update{Publisher: u.id, Version: v, State: s}, []uint32{endpoint})
+		return
+	}
+	g.shown = u.sys.endpoints.snapshot(endpoint, u.id, g.shown, v, s)
 }
 
 func (w *watchers) of(name string) *gatewayWatchers {
@@ -211,7 +217,11 @@ func (w *watchers) of(name string) *gatewayWatchers {
 	return &w.gateways[len(w.gateways)-1]
 }
 
+// find looks at the end first: a new endpoint has the highest number.
 func (g *gatewayWatchers) find(endpoint uint32) (int, bool) {
+	if n := len(g.watchers); n == 0 || g.watchers[n-1].endpoint < endpoint {
+		return n, false
+	}
 	return slices.BinarySearchFunc(g.watchers, endpoint, func(w watcher, e uint32) int {
 		return int(int64(w.endpoint) - int64(e))
 	})

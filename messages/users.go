@@ -40,7 +40,8 @@ func FromUsers(us []presence.UserID) []*UserRun {
 	return runs
 }
 
-// ToUsers reads a list of users; the first bad one fails it with ErrBadID.
+// ToUsers reads a list of users; the first bad one fails it with ErrBadID. The names share their memory: a
+// caller that keeps one of them for long clones it.
 func ToUsers(runs []*UserRun) ([]presence.UserID, error) {
 	n := 0
 	for _, r := range runs {
@@ -65,9 +66,7 @@ func ToUsers(runs []*UserRun) ([]presence.UserID, error) {
 			}
 			out = append(out, presence.UserID{Tenant: tenant, MRI: mri})
 		}
-		for ids := r.GetOrgids(); len(ids) > 0; ids = ids[idSize:] {
-			out = append(out, presence.UserID{Tenant: tenant, MRI: presence.OrgMRI([idSize]byte(ids))})
-		}
+		out = presence.AppendOrgUsers(out, tenant, r.GetOrgids())
 	}
 	return out, nil
 }

@@ -135,6 +135,20 @@ func OrgMRI(id [16]byte) string {
 	return string(b[:])
 }
 
+// AppendOrgUsers appends a work user for each 16 bytes of ids. Their names are parts of one string.
+func AppendOrgUsers(users []UserID, t TenantID, ids []byte) []UserID {
+	var name [len(orgPrefix) + guidLen]byte
+	copy(name[:], orgPrefix)
+	var names strings.Builder
+	names.Grow(len(ids) / 16 * len(name))
+	for ; len(ids) >= 16; ids = ids[16:] {
+		putGUID(name[len(orgPrefix):], (*[16]byte)(ids))
+		names.Write(name[:])
+		users = append(users, UserID{Tenant: t, MRI: names.String()[names.Len()-len(name):]})
+	}
+	return users
+}
+
 // OrgID is what OrgMRI was given; false for other users and for names that are
 // not normalised.
 func OrgID(mri string) (id [16]byte, ok bool) {
