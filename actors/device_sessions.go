@@ -33,7 +33,7 @@ func (d *devices) complete(m *messages.Publish, ms []presence.Mutation) {
 		e, _ := d.user.record.Get(x.Key)
 		known, there := e.Value.(presence.Session)
 		switch {
-		case x.Op == presence.Lease && there && known.LastActive > saidAt(m).UnixMilli():
+		case x.Op == presence.Lease && there && known.LastActive > receivedAt(m).UnixMilli():
 			x.Value = nil // it was used since
 		case x.Repeat && !there && s.LastActive == 0:
 			s.LastActive = d.lastUsed(m.Device, s)

@@ -108,11 +108,11 @@ func (d *deviceSession) remember(m presence.Mutation) *publishedSession {
 
 // onOutcome goes back to the session before a change that the owner has refused.
 func (d *deviceSession) onOutcome(m publishDone) {
-	if m.said == nil {
+	if m.session == nil {
 		return
 	}
-	if m.said.refused = m.refused; !m.refused {
-		m.said.stamp, m.said.previous = m.stamp, nil
+	if m.session.refused = m.refused; !m.refused {
+		m.session.stamp, m.session.previous = m.stamp, nil
 	}
 	for d.last != nil && d.last.refused {
 		d.alive, d.last = d.last.wasAlive, d.last.previous
@@ -143,7 +143,7 @@ func (d *deviceSession) publish(epoch uint32, id uint64, p Publish) {
 func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
 	e := d.endpoint
 	if len(d.queue.waiting) >= maxPublishes {
-		d.onOutcome(publishDone{said: p.session, refused: !p.republished})
+		d.onOutcome(publishDone{session: p.session, refused: !p.republished})
 		p.span.Fail(messages.ErrOverloaded.Code)
 		done(nil, messages.ErrOverloaded.With("too many publishes of this endpoint wait for an answer"))
 		return
@@ -169,7 +169,7 @@ func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
 
 // publishDone is the outcome of a publish. The next one follows.
 type publishDone struct {
-	said    *publishedSession // nil: it was about none
+	session *publishedSession // nil: it was about none
 	refused bool
 	stamp   presence.Stamp
 }
@@ -181,7 +181,7 @@ func (p *Publish) outcome(answer *messages.Published, err error) publishDone {
 		err = answer.GetError().Err()
 	}
 	return publishDone{
-		said: p.session, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.republished,
+		session: p.session, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.republished,
 		stamp: presence.Stamp{Version: presence.Version(answer.GetStamp()), Node: answer.GetStampNode()},
 	}
 }

@@ -80,17 +80,17 @@ func (h *handoffs) run(ctx context.Context, _ uint16, active []*cluster.Mailbox)
 // drain stops the activations and collects their final states.
 func (h *handoffs) drain(ctx context.Context, active []*cluster.Mailbox) (map[presence.UserID]finalState, error) {
 	known := make(map[presence.UserID]finalState, len(active))
-	said := make([]chan finalState, len(active))
+	states := make([]chan finalState, len(active))
 	for i, m := range active {
-		said[i] = make(chan finalState, 1)
-		m.PostOwn(handoff{said[i]})
+		states[i] = make(chan finalState, 1)
+		m.PostOwn(handoff{states[i]})
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for i, m := range active {
 		for waiting := true; waiting; {
 			select {
-			case a := <-said[i]:
+			case a := <-states[i]:
 				known[m.Address().ID] = a
 				waiting = false
 			case <-tick.C:

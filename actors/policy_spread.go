@@ -79,7 +79,7 @@ func (h *policySync) compare() {
 
 // ask learns a member's policies and revocations, page by page. After each page, or what
 // came instead, it says whether that was all.
-func (h *policySync) ask(member string, after []byte, said func(all bool, err error)) {
+func (h *policySync) ask(member string, after []byte, done func(all bool, err error)) {
 	m := &messages.PolicyDigest{Sum: h.sys.policies.sum(), After: after}
 	h.sys.node.AskNode(member, m, controlTime, func(a any, err error) {
 		page, ok := a.(*messages.Policies)
@@ -87,17 +87,17 @@ func (h *policySync) ask(member string, after []byte, said func(all bool, err er
 			err = messages.ErrInternal
 		}
 		if err != nil {
-			said(false, err)
+			done(false, err)
 			return
 		}
 		h.learn(page, func(error) { // what this node could not store it knows all the same
 			n := len(page.Policies)
 			if !page.More || n == 0 {
-				h.sys.revocations.catchUp(member, page.Revocations, "", func(err error) { said(err == nil, err) })
+				h.sys.revocations.catchUp(member, page.Revocations, "", func(err error) { done(err == nil, err) })
 				return
 			}
-			said(false, nil)
-			h.ask(member, page.Policies[n-1].Tenant, said)
+			done(false, nil)
+			h.ask(member, page.Policies[n-1].Tenant, done)
 		})
 	})
 }

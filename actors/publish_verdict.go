@@ -32,7 +32,7 @@ type publishOrigin struct {
 	gateway     string
 	attached    int64  // unix ms: since when the device is connected there
 	id          uint64 // rises with each publish of the device; 0: it has none
-	said        int64  // unix ms: when the publish came to the gateway
+	receivedAt  int64  // unix ms: when the publish came to the gateway
 	republished bool   // its endpoint says it again by itself
 	onlyLeases  bool
 	session     bool           // it changes the device's session
@@ -41,12 +41,12 @@ type publishOrigin struct {
 
 // knownDevice is what the owner of a user knows of the device that a publish is of.
 type knownDevice struct {
-	gateway   string // empty: not known
-	attached  int64  // unix ms: since when it is connected there, as far as it is known
-	published uint64 // id of the newest publish that was applied
-	alive     bool   // it has a session that lives with its connection
-	stamp     presence.Stamp
-	said      int64 // unix ms: when it spoke of its session last
+	gateway    string // empty: not known
+	attached   int64  // unix ms: since when it is connected there, as far as it is known
+	published  uint64 // id of the newest publish that was applied
+	alive      bool   // it has a session that lives with its connection
+	stamp      presence.Stamp
+	receivedAt int64 // unix ms: when it spoke of its session last
 }
 
 // judge decides what becomes of a publish. delayed says that the publish may have waited
@@ -91,21 +91,21 @@ func stale(p *publishOrigin, d *knownDevice, delayed bool) bool {
 	if left && d.attached-p.attached > presence.MaxAhead.Milliseconds() {
 		return true
 	}
-	return (left || delayed) && d.said > p.said
+	return (left || delayed) && d.receivedAt > p.receivedAt
 }
 
 func originOf(m *messages.Publish) publishOrigin {
 	key := string(presence.SessionKey(m.Device))
 	return publishOrigin{
-		gateway: m.Gateway, attached: m.Attached, id: m.Id, said: saidAt(m).UnixMilli(), republished: m.Again,
+		gateway: m.Gateway, attached: m.Attached, id: m.Id, receivedAt: receivedAt(m).UnixMilli(), republished: m.Again,
 		onlyLeases: onlyLeases(m), stamp: stampIn(m),
 		session: slices.ContainsFunc(m.Mutations, func(x *messages.Mutation) bool { return x.GetElement().GetKey() == key }),
 	}
 }
 
-// saidAt is when a publish came to its gateway. The ids of an endpoint are times
+// receivedAt is when a publish came to its gateway. The ids of an endpoint are times
 // that rise.
-func saidAt(m *messages.Publish) time.Time {
+func receivedAt(m *messages.Publish) time.Time {
 	if m.Id != 0 {
 		return time.UnixMicro(int64(m.Id))
 	}
@@ -131,6 +131,6 @@ func (d *devices) judge(m *messages.Publish, now time.Time) verdict {
 	}
 	e, _ := u.record.Get(presence.SessionKey(m.Device))
 	s, ok := e.Value.(presence.Session)
-	known.alive, known.stamp, known.said = ok && s.Leased && e.Live(now), e.Stamp, e.Said(u.rules().Rules.IdleAfter)
+	known.alive, known.stamp, known.receivedAt = ok && s.Leased && e.Live(now), e.Stamp, e.Said(u.rules().Rules.IdleAfter)
 	return judge(&p, &known, u.delayed)
 }

@@ -148,17 +148,17 @@ func (r *record) apply(m *messages.Publish, ms []presence.Mutation, v verdict, n
 		r.advance(presence.Version(m.Stamp), now)
 		return r.Apply(ms, stampIn(m), now)
 	}
-	return r.Apply(ms, r.date(ms, saidAt(m), now), now)
+	return r.Apply(ms, r.date(ms, receivedAt(m), now), now)
 }
 
 // date is the stamp of mutations: when they reached their gateway, but above the elements that
 // they replace. So a delayed publish does not hide what another node has stored meanwhile.
 // Stamps of blocks are versions of the state too, and rise with these.
-func (r *record) date(ms []presence.Mutation, said, now time.Time) presence.Stamp {
-	if first := now.Add(-RequestTimeout); said.Before(first) { // by a clock that is behind: no request is as old
-		said = first
-	} else if said.After(now) {
-		said = now
+func (r *record) date(ms []presence.Mutation, received, now time.Time) presence.Stamp {
+	if first := now.Add(-RequestTimeout); received.Before(first) { // by a clock that is behind: no request is as old
+		received = first
+	} else if received.After(now) {
+		received = now
 	}
 	var c presence.Clock
 	c.Observe(r.Erased())
@@ -169,7 +169,7 @@ func (r *record) date(ms []presence.Mutation, said, now time.Time) presence.Stam
 		e, _ := r.Get(ms[i].Key)
 		c.Observe(e.Stamp.Version)
 	}
-	v := c.Next(said)
+	v := c.Next(received)
 	r.clock.Observe(v)
 	return presence.Stamp{Version: v, Node: r.user.sys.seed}
 }

@@ -217,9 +217,9 @@ func (w *follower) mergeLogs() {
 	}
 }
 
-// behind is where the next log of the same node stands that is further; wait
+// nextLog is where the next log of the same node stands that is further; wait
 // says that another is less far, and comes first.
-func (w *follower) behind(c *cursor) (until uint64, wait bool) {
+func (w *follower) nextLog(c *cursor) (until uint64, wait bool) {
 	if !c.placed() {
 		return 0, false
 	}
@@ -251,7 +251,7 @@ func (w *follower) ask(now time.Time) {
 		if c.asked != nil || w.plan.isSilent(memberOf(c.node)) || starting && c.from != persistence.FeedNewest {
 			continue
 		}
-		until, wait := w.behind(c)
+		until, wait := w.nextLog(c)
 		if wait {
 			c.caughtUp = false
 			continue

@@ -40,8 +40,8 @@ type ShardDigest struct {
 	Root   string `json:"root,omitempty"` // empty: not known yet
 }
 
-// checkTold is how often who waits for a check is told of it.
-const checkTold = time.Second
+// checkProgressEvery is how often a waiting caller gets the check's progress.
+const checkProgressEvery = time.Second
 
 // check serves GET /admin/v1/check: it reads the whole store.
 func (s *reading) check(w http.ResponseWriter, r *http.Request) {
@@ -52,7 +52,7 @@ func (s *reading) check(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
 	out := newStream(w)
-	told := time.Now()
+	reported := time.Now()
 	var gone error
 	tell := func(l CheckLine) {
 		line, _ := json.Marshal(l) // numbers and strings
@@ -68,8 +68,8 @@ func (s *reading) check(w http.ResponseWriter, r *http.Request) {
 		Mine:  owned.Has,
 		Awake: func(u presence.UserID) bool { return n.actors.Awake(u) },
 		Progress: func(users int) {
-			if time.Since(told) >= checkTold && gone == nil {
-				told = time.Now()
+			if time.Since(reported) >= checkProgressEvery && gone == nil {
+				reported = time.Now()
 				tell(CheckLine{Users: users})
 			}
 		},

@@ -48,7 +48,7 @@ func (s *server) reload(w http.ResponseWriter, r *http.Request) {
 func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	n.Front.Conns.SetLimits(limits)
 	n.Front.SetOrigins(origins)
-	n.sayFiles()
+	n.warnOfFileLimit()
 	if n.cluster != nil && n.cluster.credentials != nil {
 		n.cluster.credentials.Reload()
 	}

@@ -19,8 +19,8 @@ const (
 	drainDefault = 30 * time.Second
 	// drainPoll is how often a drain looks whether it is over.
 	drainPoll = 50 * time.Millisecond
-	// drainTold is how often a waiting caller gets the drain's progress.
-	drainTold = time.Second
+	// drainProgressEvery is how often a waiting caller gets the drain's progress.
+	drainProgressEvery = time.Second
 )
 
 // ErrDrain is the end of a drain whose deadline passed before everything had
@@ -108,7 +108,7 @@ func (n *Node) Drain(ctx context.Context, progress func(DrainStatus)) (DrainStat
 	if ctx.Err() != nil {
 		return n.drainStatus(), ctx.Err()
 	}
-	tick := time.NewTicker(drainTold)
+	tick := time.NewTicker(drainProgressEvery)
 	defer tick.Stop()
 	for {
 		select {

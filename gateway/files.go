@@ -37,8 +37,8 @@ func (n *Node) keepFiles() {
 	n.Front.Conns.SetMax(connectionsFor(n.files, n.store.Tables()))
 }
 
-// sayFiles tells once what to raise.
-func (n *Node) sayFiles() {
+// warnOfFileLimit tells once what to raise.
+func (n *Node) warnOfFileLimit() {
 	wanted, tables := n.Front.Conns.Limits().Sockets, n.store.Tables()
 	if need := FilesFor(wanted, tables); n.files < need-1 { // Go leaves one
 		n.log.Warn("the limit of open files allows fewer sockets than --max-sockets: raise it (LimitNOFILE= of a service, ulimit -n of a shell)",

@@ -193,7 +193,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.observe()
 	n.files = openFiles()
 	n.keepFiles()
-	n.sayFiles()
+	n.warnOfFileLimit()
 	n.memory.start(n)
 	if err := n.join(c); err != nil {
 		return err

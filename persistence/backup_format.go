@@ -47,7 +47,7 @@ const (
 // MaxBackupParts is how many nodes one backup may be of.
 const MaxBackupParts = 1000
 
-// What is wrong with a file that is no backup, or no whole one.
+// Errors of a file that is no backup, or no whole one.
 var (
 	// ErrNoBackup: the file is something else.
 	ErrNoBackup = errors.New("this is no Rollcall backup: name a file that the backup command has written")

@@ -23,7 +23,7 @@ func badgerOptions(cfg *Config) badger.Options {
 	o.MemTableSize = cfg.memTable()
 	o.NumMemtables = 3
 	o.ValueThreshold = maxValue + 1 // no value goes to the value log
-	o.Compression = options.None    // with a block cache memory was not bounded
+	o.Compression = options.None    // compression needs the block cache, whose memory has no firm bound
 	o.BlockCacheSize = 0
 	o.IndexCacheSize = 0
 	// Larger tables and a larger first level: half the writes and the CPU of
@@ -154,7 +154,7 @@ func (l *badgerLog) Warningf(format string, args ...any) {
 }
 
 func (l *badgerLog) Infof(format string, _ ...any) {
-	if format == sayFlatten {
+	if format == logFlatten {
 		l.store.mayFlatten()
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// What Badger says in the course of a compaction: before it makes a table, with
-// the number of its keys, and when it has begun all of them. It says so from the
-// goroutine that does it, which goes on when the logger returns.
+// Badger's log lines during a compaction: before it makes a table, with the number
+// of its keys, and when it has begun all of them. The compacting goroutine logs
+// them, and goes on when the logger returns.
 const (
-	sayTable  = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
-	sayTables = "Discard stats: %v"
+	logTable     = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
+	logAllTables = "Discard stats: %v"
 )
 
 // tableTime is how long a new table may take to come to the disk.
@@ -70,11 +70,11 @@ func (w *compactionGuard) hear(format string, args []any) {
 	heard := time.Now()
 	defer func() { w.held.Add(int64(time.Since(heard))) }()
 	switch {
-	case format == sayTable && len(args) > 1:
+	case format == logTable && len(args) > 1:
 		if keys, ok := args[1].(uint64); ok && keys > 0 {
 			w.begin(uint32(keys))
 		}
-	case format == sayTables:
+	case format == logAllTables:
 		w.finish()
 		w.done.Add(1)
 	}

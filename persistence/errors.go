@@ -8,7 +8,7 @@ import (
 	"rollcall/messages"
 )
 
-// What a commit or a read can be answered with.
+// Errors of commits and reads.
 var (
 	// ErrOverloaded: the queue is full; nothing was stored, try again later.
 	ErrOverloaded = errors.New("persistence: too many operations are waiting, try again later")

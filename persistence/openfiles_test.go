@@ -218,7 +218,7 @@ func TestTableThatACompactionCannotMake(t *testing.T) {
 	t.Parallel()
 	stored, lost, said := runOutOfFiles(t, "once")
 	if !strings.Contains(said, "a compaction was stopped") {
-		t.Errorf("the store ended with %q: does Badger say something else than %q and %q?", said, sayTable, sayTables)
+		t.Errorf("the store ended with %q: does Badger say something else than %q and %q?", said, logTable, logAllTables)
 	}
 	if lost > 0 || stored == 0 {
 		t.Errorf("%d of %d commits are lost", lost, stored)

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// sayFlatten is what Badger says in Flatten before each compaction, from the
+// logFlatten is what Badger says in Flatten before each compaction, from the
 // goroutine that called it.
-const sayFlatten = "Attempting to compact with %+v\n"
+const logFlatten = "Attempting to compact with %+v\n"
 
 const (
 	reclaimRest = time.Minute // between two compactions that free something

@@ -93,7 +93,7 @@ func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
 	storeUsers(t, s, filesUsers/2)
 	s.flatten()
 	if n := s.db.Levels()[0].NumTables; n == 0 {
-		t.Errorf("the first level was compacted: does Badger say something else than %q?", sayFlatten)
+		t.Errorf("the first level was compacted: does Badger say something else than %q?", logFlatten)
 	}
 	d.free.Store(400 * mib)
 	eventually(t, "space is low", func() bool { return !s.Writable() })

@@ -25,7 +25,7 @@ type Token struct {
 	tenant presence.TenantID
 	node   uint64 // that gave it
 	seq    uint64 // position in its log
-	marks  string // packed FeedMarks by rising node, without the giver's
+	marks  string // packed marks by rising node, without the giver's
 }
 
 // seen gives the position up to which the reader knows the log of a node.

@@ -21,7 +21,7 @@
 // two meet, and whoever misses a member that did not take its leave seeks it,
 // and the seeds, every 10 s for a day.
 //
-// What comes in is refused and counted unless it is encrypted with a key of the
+// A message is refused and counted unless it is encrypted with a key of the
 // file, carries the cluster's name, and describes a member within the bounds of
 // meta.go; it is logged once per source and minute.
 //

@@ -51,7 +51,7 @@ type stream struct {
 	transport *limitedTransport
 	host      string      // it came from; empty for our own
 	left      int64       // bytes that may still be read
-	said      atomic.Bool // at least one byte has arrived
+	active    atomic.Bool // at least one byte has arrived
 }
 
 // limitTransport owns the transport from here on.
@@ -174,7 +174,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(int64(len(b)), s.left)])
 	s.left -= int64(n)
 	if n > 0 {
-		s.said.Store(true)
+		s.active.Store(true)
 	}
 	return n, err
 }
@@ -204,7 +204,7 @@ func (t *limitedTransport) silent(addr string) bool {
 	defer t.mu.Unlock()
 	for s := range t.open {
 		if s.host != "" && s.RemoteAddr().String() == addr {
-			return !s.said.Load()
+			return !s.active.Load()
 		}
 	}
 	return false

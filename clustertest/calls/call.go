@@ -49,7 +49,7 @@ type Call struct {
 	Keeps map[string]string `json:"keeps,omitempty"`
 }
 
-// What a call may be spread over.
+// Ranges that a call may be spread over.
 const (
 	Users   = "users"
 	Tenants = "tenants"

@@ -10,10 +10,10 @@ import (
 // progressLine says how far long work is: in a terminal on one line that changes,
 // elsewhere a line every now and then.
 type progressLine struct {
-	out    io.Writer
-	screen bool
-	began  time.Time
-	told   time.Time
+	out     io.Writer
+	screen  bool
+	began   time.Time
+	shownAt time.Time
 }
 
 const (
@@ -24,7 +24,7 @@ const (
 func newProgressLine(out io.Writer) *progressLine {
 	f, ok := out.(*os.File)
 	now := time.Now()
-	return &progressLine{out: out, screen: ok && terminal(f), began: now, told: now}
+	return &progressLine{out: out, screen: ok && terminal(f), began: now, shownAt: now}
 }
 
 // show is cheap while it is not time to say something.
@@ -33,8 +33,8 @@ func (m *progressLine) show(format string, args ...any) {
 	if m.screen {
 		every = progressOnScreen
 	}
-	if now := time.Now(); now.Sub(m.told) >= every {
-		m.told = now
+	if now := time.Now(); now.Sub(m.shownAt) >= every {
+		m.shownAt = now
 		m.write(fmt.Sprintf(format, args...), m.screen)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"rollcall/messages"
 )
 
-// What one connection may send.
+// Limits of the frames of one connection.
 var (
 	frameRate = limit.Rate{Count: 120, Per: time.Minute, Burst: 30}
 	ackRate   = limit.Rate{Count: 20, Per: time.Second, Burst: 20} // more count as frames

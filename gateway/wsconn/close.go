@@ -131,13 +131,13 @@ func (c *Conn) Close(code uint16, reason string) {
 // beginClose queues and flushes the close frame unless one was queued before,
 // and gives the peer until closeWait to end the connection.
 func (c *Conn) beginClose(why *CloseError) {
-	if !c.sayClose(why) {
+	if !c.queueClose(why) {
 		return
 	}
 	c.flush()
 }
 
-func (c *Conn) sayClose(why *CloseError) bool {
+func (c *Conn) queueClose(why *CloseError) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.why != nil {

@@ -61,7 +61,7 @@ const (
 	KindRamp   = "ramp"
 )
 
-// What ends a publish of a closed loop.
+// Events that end a publish of a closed loop.
 const (
 	UntilAnswered = "answered" // the node's answer
 	UntilReceived = "received" // the answer, and the change at every device that watches

@@ -16,7 +16,7 @@ type virtualTransport struct {
 	client *client
 	link   *actors.Link // nil until Attach has returned; the client's mu guards it
 
-	// What was to be sent before there was a link.
+	// Requests that wait for a link.
 	wantsWatch   bool
 	wantsPublish bool
 }

@@ -10,5 +10,5 @@
 //
 // A file is refused as a whole: unknown and repeated fields, values out of
 // bounds, aliases, and fields that contradict each other are all named at once.
-// What a file leaves out has the default of docs/loadtest.md.
+// A field that a file leaves out has the default of docs/loadtest.md.
 package scenario

@@ -31,7 +31,7 @@ const (
 	maxRecord = 1<<16 - 1
 )
 
-// What is kept of one user at most: the newest records.
+// Bounds of one user's history: the newest records stay.
 const (
 	MaxEntries   = 1000
 	maxUserBytes = 256 << 10

@@ -168,7 +168,7 @@ func (m *Machine) onCommitWritten(id uint64, ok bool) {
 // onMissed is called when another member has something that the disk here has refused.
 func (m *Machine) onMissed(from Member, shard uint16) {
 	if p := m.view.byName[from]; p != nil && m.holds(shard) {
-		m.markBehind(p, shard)
+		m.markStale(p, shard)
 		m.wakeOutdated = true
 	}
 }

@@ -276,7 +276,7 @@ func (m *Machine) Status() Status {
 		Commits: len(m.commits.byID), ReadRepairs: len(m.readRepairs.byFetch), Merges: len(m.merges),
 		ExtraReplicas: m.countExtra(),
 	}
-	for _, n := range m.view.behindPeers {
+	for _, n := range m.view.stalePeers {
 		if n > 0 {
 			s.OutOfSync++
 		}

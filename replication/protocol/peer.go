@@ -182,7 +182,7 @@ func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 		return false
 	case p.incarnation != 0 && serial > p.incarnation && !m.cfg.bugs.noIncarnation:
 		for s := range m.view.mine.All() {
-			m.markBehind(p, s)
+			m.markStale(p, s)
 		}
 	}
 	p.incarnation = serial
@@ -244,7 +244,7 @@ func (m *Machine) markCaughtUp(p *peer, s uint16) {
 	p.differedOnce.Remove(s)
 	if !p.caughtUp.Has(s) {
 		p.caughtUp.Add(s)
-		m.view.behindPeers[s]--
+		m.view.stalePeers[s]--
 	}
 }
 
@@ -255,12 +255,12 @@ func (p *peer) noteCaughtUpTo(s uint16, root uint64) {
 	p.caughtUpTo[s] = root
 }
 
-// markBehind notes that p may have something of a shard of this member's that is
+// markStale notes that p may have something of a shard of this member's that is
 // not here. Answers under way do not count.
-func (m *Machine) markBehind(p *peer, s uint16) {
+func (m *Machine) markStale(p *peer, s uint16) {
 	if p.caughtUp.Has(s) {
 		p.caughtUp.Remove(s)
-		m.view.behindPeers[s]++
+		m.view.stalePeers[s]++
 	}
 	p.differedOnce.Remove(s)
 	if p.pulling.Has(s) {
@@ -319,7 +319,7 @@ func (m *Machine) onMaybeStale(from Member, b *MaybeStale) {
 	shards := shard.SetOf(b.Shards)
 	for s := range shards.All() {
 		if m.view.mine.Has(s) {
-			m.markBehind(p, s)
+			m.markStale(p, s)
 		}
 	}
 	m.tickPeer(p)

@@ -26,7 +26,7 @@ type view struct {
 	byName      map[Member]*peer
 	sets        [][]*peer // by shard; this member is among them
 	mine        shard.Set // shards whose sets this member is in
-	behindPeers []int32   // by shard: peers towards which it is not caught up, if it is one of mine
+	stalePeers  []int32   // by shard: peers towards which it is not caught up, if it is one of mine
 }
 
 // set is empty for a shard that nobody is to hold, or that there is not.
@@ -95,7 +95,7 @@ func newView(old *view, v *View, shards uint16) *view {
 		next.peers = append(next.peers, p)
 		next.byName[name] = p
 	}
-	next.sets, next.behindPeers = make([][]*peer, shards), make([]int32, shards)
+	next.sets, next.stalePeers = make([][]*peer, shards), make([]int32, shards)
 	all := make([]*peer, 0, 3*int(shards))
 	for s := range shards {
 		from := len(all)
@@ -103,7 +103,7 @@ func newView(old *view, v *View, shards uint16) *view {
 		next.sets[s] = all[from:len(all):len(all)]
 		if slices.Contains(next.sets[s], next.self) {
 			next.mine.Add(s)
-			next.behindPeers[s] = int32(len(next.peers))
+			next.stalePeers[s] = int32(len(next.peers))
 		}
 	}
 	return next
@@ -129,7 +129,7 @@ func (m *Machine) holds(number uint16) bool { return number < shard.Count && m.v
 // InSync says whether this member owns a shard and surely has all of it that
 // any live member had. Then its own copy of a user is enough.
 func (m *Machine) InSync(shard uint16) bool {
-	return m.view.owner(shard) == m.view.self && m.view.behindPeers[shard] == 0
+	return m.view.owner(shard) == m.view.self && m.view.stalePeers[shard] == 0
 }
 
 // Suspect says that a member does not answer, or answers again. A suspected one
@@ -157,7 +157,7 @@ func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	for _, s := range shards {
 		if m.holds(s) {
 			for _, p := range m.view.peers {
-				m.markBehind(p, s)
+				m.markStale(p, s)
 			}
 		}
 	}
@@ -169,7 +169,7 @@ func (m *Machine) MarkAllOutOfSync(now time.Time) {
 	m.wakeOutdated = true
 	for s := range m.view.mine.All() {
 		for _, p := range m.view.peers {
-			m.markBehind(p, s)
+			m.markStale(p, s)
 		}
 	}
 }
