@@ -24,7 +24,8 @@ RACE := -race '-gcflags=all=$(LIBRARY)' \
 	$(foreach maker,dgraph-io hashicorp,'-gcflags=github.com/$(maker)/...=$(LIBRARY)') -gcflags=rollcall/...=-dwarf=false
 # Compilers, the linter and make quick trade memory for time. Other tests keep the collector that a node has.
 COMPILE_ENV := GOGC=$(or $(GOGC),300)
-export GOFLAGS := $(sort -trimpath $(GOFLAGS)) # what one clone has compiled, another one does not compile again
+# All targets, clones and CI share one build cache, without paths and without the tables that only a debugger needs.
+export GOFLAGS := $(sort -trimpath -gcflags=all=-dwarf=false $(GOFLAGS))
 export PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD := 1
 
 .PHONY: help

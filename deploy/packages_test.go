@@ -105,5 +105,5 @@ func TestInstallFromGit(t *testing.T) {
 	write(t, dir+"/app/main.go", `package main
 		import "rollcall/client"
 		func main() { println(client.ErrClosed.Error()) }`)
-	has(t, shell(t, user+"export GOMODCACHE=$1/modules GOFLAGS='-modcacherw -trimpath'; cd app; go mod init app\n"+blocks[1][1]+"go run -gcflags='rollcall/...=-N -l' . 2>&1", dir), "client: closed")
+	has(t, shell(t, user+"export GOMODCACHE=$1/modules GOFLAGS=\"${GOFLAGS:-} -modcacherw -trimpath\"; cd app; go mod init app\n"+blocks[1][1]+"go run -gcflags='rollcall/...=-N -l' . 2>&1", dir), "client: closed")
 }
