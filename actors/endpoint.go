@@ -39,6 +39,7 @@ type endpoint struct {
 	viewer      *messages.User                // shared by all registrations
 	secret      secret                        // in its URL
 	resumeToken secret                        // zero: no session can be resumed
+	postedAck   uint64                        // the highest in this session that came to its URL
 
 	client  connection
 	session deviceSession
@@ -296,15 +297,22 @@ func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 	}
 }
 
+// onAck takes an acknowledgement. One that is posted to the endpoint's URL names no session, and may be a late one
+// of the session before: it ends no connection, and a resume checks it.
 func (e *endpoint) onAck(m ack) {
 	if !e.client.isCurrent(m.epoch) {
 		return
 	}
 	now := e.sys.now()
 	batches, err := e.queue.Ack(m.seq, now)
-	if err != nil {
+	switch posted := m.epoch == 0; {
+	case err != nil && posted:
+		return
+	case err != nil:
 		e.client.disconnect(CloseProtocol)
 		return
+	case posted:
+		e.postedAck = max(e.postedAck, m.seq)
 	}
 	received := make([]int64, 0, 128) // collected first: the waits for memory overlap until a metric is touched
 	for i := range batches {

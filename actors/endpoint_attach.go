@@ -29,7 +29,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), time.Time{}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
 	e.limits = e.limitsFor(m.LazyAcks)
-	resumed := e.resumeToken != (secret{}) && m.Session == e.resumeToken.String() && m.Ack <= e.queue.LastSeq()
+	resumed := e.resumes(m.Session, m.Ack)
 	if !resumed {
 		e.begin()
 		e.watches.clientVersions = m.Have
@@ -48,6 +48,11 @@ func (e *endpoint) onAttach(m *attach) {
 		return
 	}
 	e.watches.read()
+}
+
+// resumes reports whether the queue has all batches that follow the last one that the client has.
+func (e *endpoint) resumes(session string, last uint64) bool {
+	return e.resumeToken != (secret{}) && session == e.resumeToken.String() && e.postedAck <= last && last <= e.queue.LastSeq()
 }
 
 func (e *endpoint) limitsFor(lazyAcks bool) *trouter.Limits {
@@ -70,7 +75,7 @@ func (e *endpoint) caughtUp() bool {
 
 // begin starts a new session without the queue and the versions of the old one.
 func (e *endpoint) begin() {
-	e.resumeToken = newSecret()
+	e.resumeToken, e.postedAck = newSecret(), 0
 	e.queue = trouter.Queue[*Update]{}
 	e.watches.wave = registrationWave{}
 	for i := range e.watches.list {

@@ -28,6 +28,7 @@ type events struct {
 	id      *auth.Identity
 	names   *userNames
 	session string    // for the ids of events; set by Welcome
+	lastSeq uint64    // of its request's Last-Event-ID
 	lease   lease     // of the token from Welcome on: nothing comes before that
 	ticket  string    // that opened it; empty: a token did
 	own     *watching // nil: the client watches and acknowledges by requests
@@ -90,7 +91,7 @@ func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err e
 		if at.Ack, err = strconv.ParseUint(seq, 10, 64); err != nil {
 			return nil, at, messages.ErrBadID.With("Last-Event-ID is not one of this service")
 		}
-		at.Session = session
+		at.Session, e.lastSeq = session, at.Ack
 	}
 	return e, at, nil
 }
@@ -165,7 +166,9 @@ func (e *events) Welcome(a actors.Attached) {
 	id := ""
 	if e.ticket != "" { // a client that has seen nothing else must be able to come back
 		e.api.tickets.opened(e.ticket, a.Session)
-		id = a.Session + "/0"
+		if id = a.Session + "/0"; a.Resumed {
+			id = a.Session + "/" + strconv.FormatUint(e.lastSeq, 10)
+		}
 	}
 	if e.own != nil {
 		_ = e.out.Queue(e.own.retry()) // with the next line at the latest it is found out

@@ -102,6 +102,27 @@ func TestStreamsWithoutAnEndpointLeaveNothing(t *testing.T) {
 	}
 }
 
+func TestTicketsResumeAgainWithoutABatchBetween(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	token := n.User(t, "bob")
+	var given struct{ URL string }
+	if err := json.Unmarshal([]byte(call(t, http.MethodPost, n.URL+"/v1/ticket", token, "").body), &given); err != nil {
+		t.Fatal(err)
+	}
+	s := read(t, given.URL+"&endpoint=tab", "", "")
+	url := s.until("welcome").URL
+	call(t, http.MethodPost, n.URL+"/v1/watch", token, `{"url":"`+url+`","add":["`+gatewaytest.MRI(t, "alice")+`"]}`)
+	seen := s.until("batch")
+	call(t, http.MethodPost, url+"ack", token, fmt.Sprintf(`{"seq":%d}`, seen.Seq))
+	for i := range 2 {
+		s.stop()
+		s = read(t, given.URL+"&endpoint=tab", "", seen.id)
+		if seen = s.until("welcome"); !seen.Resumed {
+			t.Fatalf("return %d began a new session", i+1)
+		}
+	}
+}
+
 func TestTickets(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	token, alice := lived(t, n.Node, "bob", 10*time.Minute), gatewaytest.MRI(t, "alice")

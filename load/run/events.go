@@ -250,8 +250,8 @@ func (p *post) do(ctx context.Context, by *http.Client) {
 	}
 }
 
-// isCurrent is false once the stream has ended: the node would take an acknowledgement
-// of its session for one of the next.
+// isCurrent is false once the stream has ended: an acknowledgement of its session
+// is of no use to the next.
 func (p *post) isCurrent() bool {
 	c := p.line.client
 	c.mu.Lock()
