@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -49,8 +50,23 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, refuse(dir, ErrAccess, remedyDir, "%v", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := awaitLock(f); err != nil {
 		return nil, errors.Join(refuse(dir, ErrLocked, "stop that process, or "+remedyDir, "%v", err), f.Close())
 	}
 	return f, nil
+}
+
+// lockWait is how long a taken lock is waited for. A lock outlives its store's close while the process starts another
+// program, whose copy of the descriptor ends only with its exec.
+const lockWait = time.Second
+
+func awaitLock(f *os.File) error {
+	tick := time.NewTicker(lockWait / 50)
+	defer tick.Stop()
+	for deadline := time.Now().Add(lockWait); ; <-tick.C {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
+			return err
+		}
+	}
 }
