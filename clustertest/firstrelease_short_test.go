@@ -28,12 +28,19 @@ func TestFirstReleaseShortRecords(t *testing.T) {
 		if i%2 == 0 { // whose state changes by itself
 			texts = append(texts, `{"source":"app","key":"desk","availability":"Available","activity":"Available","duration":"PT4H"}`)
 		}
-		if err := say(i, append(texts, `{"source":"location","key":"manual","locationType":"unspecified"}`)...); err != nil {
+		if err := say(i, texts...); err != nil {
 			t.Fatal(err)
 		}
 	}
+	var refused error // from the first such record on, the release ends whenever it reads one
+	for i := range people {
+		refused = errors.Join(refused, say(i, `{"source":"location","key":"manual","locationType":"unspecified"}`))
+	}
 	if err := errors.Join(r.node.signal(syscall.SIGTERM), r.node.wait(drainTime)); err != nil {
 		t.Logf("the first release has met such a record: %v", err)
+	}
+	if refused != nil && !strings.Contains(r.node.tail(3000), "stored data is corrupt") {
+		t.Fatal(refused)
 	}
 	r.start(t, false)
 	for i := range people {
