@@ -23,7 +23,8 @@ func TestALockIsWaitedForBriefly(t *testing.T) {
 			t.Errorf("a lock that stays: %v after %v", err, time.Since(began))
 		}
 		// No close: a program that another test starts could keep that lock beyond any virtual time.
-		time.AfterFunc(lockWait/2, func() { _ = unix.Flock(int(first.Fd()), unix.LOCK_UN) }) // the next line tells
+		fd := int(first.Fd())
+		time.AfterFunc(lockWait/2, func() { _ = unix.Flock(fd, unix.LOCK_UN) }) // the next line tells
 		second, err := lockDir(dir)
 		if err != nil {
 			t.Fatal("a lock that ends meanwhile:", err)
