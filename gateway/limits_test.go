@@ -95,13 +95,19 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 	},
 	"open-files": func(t *testing.T, n *gatewaytest.Node) {
 		began := time.Now()
-		silent, err := net.Dial("tcp", strings.TrimPrefix(n.URL, "http://"))
-		if err != nil {
-			t.Fatal(err)
+		// Several, since a request that was answered may keep its place until the next one has come.
+		var all [8]net.Conn
+		for i := range all {
+			c, err := net.Dial("tcp", strings.TrimPrefix(n.URL, "http://"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() }) // nothing was written
+			all[i] = c
 		}
-		defer func() { _ = silent.Close() }() // the node has closed it
+		silent := all[0]
 		for closed := false; !closed; {
-			n.Front.Conns.SetMax(1) // the node sets it anew each second
+			n.Front.Conns.SetMax(len(all)) // the node sets it anew each second
 			if r := call(t, http.MethodGet, n.URL+"/livez", "", ""); r.status != http.StatusOK {
 				t.Fatalf("a health check was answered %d %s", r.status, r.body)
 			}
