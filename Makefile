@@ -56,7 +56,7 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
-quick: build lint ## the daily round: build, linter with vet, Go tests without the race detector; three minutes, less after small changes
+quick: build lint ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
