@@ -183,16 +183,22 @@ func TestHungOwnerDelaysNobodyElse(t *testing.T) {
 	})
 }
 
+// blockedHandover has a hand the shard of u to b, until a.block is closed.
+func (w *network) blockedHandover() (a, b *testNode, u presence.UserID) {
+	a = w.add("a", 1)
+	w.members("a", "a")
+	a.block = make(chan struct{})
+	b = w.add("b", 1)
+	w.members("a b", "a", "b")
+	time.Sleep(100 * time.Millisecond) // of virtual time
+	u = userOf(w.t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateImporting })
+	return a, b, u
+}
+
 // What its caller has given up is not handled any more, wherever it waited.
 func TestDeadlinesTravel(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
-		a := w.add("a", 1)
-		w.members("a", "a")
-		a.block = make(chan struct{})
-		b := w.add("b", 1)
-		w.members("a b", "a", "b")
-		time.Sleep(100 * time.Millisecond)
-		u := userOf(t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateImporting })
+		a, b, u := w.blockedHandover()
 		if _, err := a.read(u, 200*time.Millisecond); err == nil {
 			t.Fatal("it was answered in the middle of a handover")
 		}
@@ -211,13 +217,7 @@ func TestDeadlinesTravel(t *testing.T) {
 // A kept call is in the table of calls too, where any suspicion reads it. The race detector is the judge.
 func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
-		a := w.add("a", 1)
-		w.members("a", "a")
-		a.block = make(chan struct{})
-		b := w.add("b", 1)
-		w.members("a b", "a", "b")
-		time.Sleep(100 * time.Millisecond)
-		u := userOf(t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateImporting })
+		a, b, u := w.blockedHandover()
 		b.Ask(User(u), &messages.Published{}, time.Second, func(any, error) {}) // is never answered, so the call stays
 		if b.shards.kept != 1 {
 			t.Fatalf("%d messages are kept", b.shards.kept)
