@@ -26,8 +26,8 @@ const (
 // and played again. Words in double braces stand for what is known when it is
 // made, see Fill.
 type Call struct {
-	Node      int               `json:"node"` // which is asked, from 0
-	Transport Transport         `json:"transport"`
+	Node      int               `json:"node"`             // which is asked, from 0
+	Transport Transport         `json:"door"`             // as in saved plans
 	Tenant    int               `json:"tenant,omitempty"` // of user and application
 	User      int               `json:"user"`             // whom it is about; calls with one user follow each other
 	App       int               `json:"app,omitempty"`    // the application that makes it; 0: the user does
