@@ -51,7 +51,8 @@ func (s *Store) openBadger() error {
 	o := badgerOptions(&s.cfg)
 	s.compactions = newCompactionGuard(s)
 	ear := &badgerLog{store: s, compactions: s.compactions}
-	o.SyncWrites = !s.cfg.NoSync
+	s.log.init(&s.cfg)
+	o.SyncWrites = !s.cfg.NoSync && !syncsLog
 	o.Logger = ear
 	db, err := badger.Open(o)
 	if err == nil && ear.opening.Load() != nil {
@@ -93,6 +94,7 @@ func (s *Store) closeBadger() error {
 		return nil
 	}
 	s.snapshots.renew(nil)
+	s.log.close()
 	if s.id.State == stateInUse {
 		s.id.State = stateClosed
 		if err := writeIdentity(s.cfg.Dir, s.id); err != nil {
@@ -159,7 +161,10 @@ func (l *badgerLog) Infof(format string, _ ...any) {
 	}
 }
 
-func (l *badgerLog) Debugf(format string, args ...any) { l.compactions.hear(format, args) }
+func (l *badgerLog) Debugf(format string, args ...any) {
+	l.store.log.hear(format)
+	l.compactions.hear(format, args)
+}
 
 func (l *badgerLog) log(level slog.Level, format string, args []any) string {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))

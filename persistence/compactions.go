@@ -67,6 +67,9 @@ func newCompactionGuard(s *Store) *compactionGuard {
 }
 
 func (w *compactionGuard) hear(format string, args []any) {
+	if format != logTable && format != logAllTables { // as the four lines of each commit
+		return
+	}
 	heard := time.Now()
 	defer func() { w.held.Add(int64(time.Since(heard))) }()
 	switch {

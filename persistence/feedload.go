@@ -24,7 +24,7 @@ func loadFeeds(s *Store) (*feeds, error) {
 		return s.loadChains(f, txn)
 	})
 	if err == nil && f.born == 0 {
-		err = f.begins(s.db)
+		err = f.begins(s)
 	}
 	if err != nil {
 		return nil, refuse(s.cfg.Dir, ErrDamaged, remedyReset, "%v", err)
@@ -123,10 +123,14 @@ func numbersIn(key, payload []byte, into ...*uint64) error {
 	return nil
 }
 
-func (f *feeds) begins(db *badger.DB) error {
+func (f *feeds) begins(s *Store) error {
 	f.born = max(1, position(f.now()))
 	f.since = f.born
-	return db.Update(func(txn *badger.Txn) error {
+	err := s.db.Update(func(txn *badger.Txn) error {
 		return txn.SetEntry(numbersEntry(sinceKey(), f.born, f.since))
 	})
+	if err != nil {
+		return err
+	}
+	return s.syncLog()
 }

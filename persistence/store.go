@@ -37,17 +37,18 @@ type Config struct {
 
 // faults lets tests stand in for the disk.
 type faults struct {
-	statfs func(dir string) (free, total uint64, err error)
-	commit func(*badger.Txn) error
-	every  time.Duration // of the guard and the sweep
-	table  int64         // bytes of a memtable
-	batch  int           // bytes of a transaction
-	piece  time.Duration // of a look at shards whose digest is not known
-	giving time.Duration // between two compactions while space is low
-	making func()        // is called before a compaction makes a table
-	made   time.Duration // in which such a table must come to the disk
-	sync   func() error  // tells whether it has
-	shards int           // whose rows are packed for packPace entries of the feed
+	statfs  func(dir string) (free, total uint64, err error)
+	commit  func(*badger.Txn) error
+	syncLog func(*os.File) error
+	every   time.Duration // of the guard and the sweep
+	table   int64         // bytes of a memtable
+	batch   int           // bytes of a transaction
+	piece   time.Duration // of a look at shards whose digest is not known
+	giving  time.Duration // between two compactions while space is low
+	making  func()        // is called before a compaction makes a table
+	made    time.Duration // in which such a table must come to the disk
+	sync    func() error  // tells whether it has
+	shards  int           // whose rows are packed for packPace entries of the feed
 }
 
 // memTable is the size of Badger's memtables; part of the format, since logs
@@ -66,6 +67,7 @@ type Store struct {
 	id          identity
 	lock        *os.File
 	db          *badger.DB
+	log         logSync
 	compactions *compactionGuard
 	writer      *writer
 	reader      *reader

@@ -10,3 +10,5 @@ import (
 func fallocate(*os.File, int64) error { return errors.ErrUnsupported }
 
 func syncfs(*os.File) error { return errors.ErrUnsupported }
+
+func syncData(*os.File) error { return errors.ErrUnsupported }

@@ -256,6 +256,9 @@ func (w *writer) transact(ops []*write, room int) (int, error) {
 	if err := w.apply(b.txn); err != nil {
 		return len(ops), w.store.fail(fmt.Errorf("commit a transaction: %w", err))
 	}
+	if err := w.store.syncLog(); err != nil {
+		return len(ops), w.store.fail(fmt.Errorf("sync a transaction: %w", err))
+	}
 	if n < len(ops) {
 		ops[n].part = next
 	}
