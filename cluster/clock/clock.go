@@ -58,12 +58,13 @@ func New(read func() time.Time, log *slog.Logger) *Clock {
 func (c *Clock) Now() time.Time {
 	now := c.read()
 	a := c.reference.Load()
-	monotonic, offset := a.withoutJumps(now)
+	passed := now.Sub(a.at)
+	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // as withoutJumps has it, for a third of the cost
 	switch {
-	case abs(offset-a.offset) > step || now.Sub(a.at) >= judgeEvery:
+	case abs(offset-a.offset) > step || passed >= judgeEvery:
 		return c.judge()
 	case a.holding:
-		return monotonic
+		return a.at.Add(passed)
 	}
 	return now
 }
