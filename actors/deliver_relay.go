@@ -9,8 +9,8 @@ const (
 	// relaySize is the largest fan-out that is posted at once.
 	relaySize = 1024
 	// relayPartSize is how many endpoints get a larger one at a time. The next ones follow when those have
-	// been written to, so that other users' changes wait for one part at most.
-	relayPartSize = 256
+	// been written to, about a millisecond later: another user's change waits for one part at each of its steps.
+	relayPartSize = 64
 	// relayWithin is about how long a round takes on a node that is busy with other things: parts grow then.
 	relayWithin = time.Second
 	// relayCost is more than one delivery takes. A part's own time must not count as a wait: where a round takes

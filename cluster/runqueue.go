@@ -20,6 +20,7 @@ type runnable interface{ turn() }
 // block: everything behind it on the same processor would wait.
 type runQueues struct {
 	queues []runQueue
+	polls  *pollQueue
 	panics *panics.Log
 	wg     sync.WaitGroup
 }
@@ -43,7 +44,7 @@ type runQueue struct {
 const flushEvery = 16
 
 func startRunQueues(p *panics.Log) *runQueues {
-	r := &runQueues{queues: make([]runQueue, min(runtime.GOMAXPROCS(0), 256)), panics: p}
+	r := &runQueues{queues: make([]runQueue, min(runtime.GOMAXPROCS(0), 256)), polls: startPollQueue(p), panics: p}
 	for i := range r.queues {
 		q := &r.queues[i]
 		q.ready.L = &q.mu
@@ -59,6 +60,7 @@ func (r *runQueues) pick(n uint64) *runQueue { return &r.queues[n%uint64(len(r.q
 
 // close lets the workers finish what is queued and waits for them.
 func (r *runQueues) close() {
+	r.polls.close()
 	for i := range r.queues {
 		q := &r.queues[i]
 		q.mu.Lock()
@@ -173,13 +175,11 @@ func (n *Node) Go(f func()) {
 	n.run.pick(n.plain.Add(1)).push(&j.link)
 }
 
-// GoAfterFlushes is Go behind the flushes that wait on its queue, and those that the turns before it ask for.
+// GoAfterFlushes is Go behind the flushes that wait on its queue, those that the turns before it ask for, and what has
+// come from the network by then. Long work goes on with it, a piece at a time.
 func (n *Node) GoAfterFlushes(f func()) {
 	m := n.newMailbox(n.plain.Add(1))
-	m.OnFlush(func() {
-		defer n.panics.One("work without a mailbox")
-		f()
-	})
+	m.OnFlush(func() { n.run.polls.push(func() { n.Go(f) }) })
 	j := &job{f: m.Flush}
 	j.link.run = j
 	n.run.queues[m.queue].push(&j.link)
