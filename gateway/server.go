@@ -17,6 +17,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/gateway/front"
+	"rollcall/gateway/wsconn"
 )
 
 // ServerConfig says where a node listens.
@@ -155,7 +156,7 @@ func (s *server) start() error {
 		public = s.node.Front.ProxyProtocol(public, headerTimeout)
 	}
 	if s.config.TLS != nil {
-		public = tls.NewListener(public, s.config.TLS)
+		public = tls.NewListener(wsconn.BelowTLS(public), s.config.TLS)
 	}
 	s.serve(s.public, public)
 	if s.config.Admin != nil {

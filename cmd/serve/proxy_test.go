@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
+	"runtime/pprof"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +90,11 @@ func TestManyBehindOneProxy(t *testing.T) {
 				t.Errorf("TLS %t, %q %q: %d, want %d", p.tls != nil, step.preamble, step.header, got, step.want)
 			}
 		}
+	}
+	var stacks strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+	if runtime.GOOS == "linux" && strings.Contains(stacks.String(), "readBlocking") {
+		t.Error("a stream behind TLS or a PROXY header cannot use its descriptor")
 	}
 }
 

@@ -2,7 +2,9 @@ package wsconn
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -257,6 +259,53 @@ func BenchmarkFrames(b *testing.B) {
 			})
 		})
 	}
+}
+
+// A frame of 150 bytes to each of 500 connections with TLS, and what such a connection holds while it is idle. The
+// CPU is that of the whole process, with the client's read; the client decrypts nothing.
+func BenchmarkTLS(b *testing.B) {
+	const record = 150 + 4 + 22
+	payload := bytes.Repeat([]byte("p"), 150)
+	for _, over := range []transport{overTLS, unpolled} {
+		b.Run(string(over), func(b *testing.B) {
+			s := start(b, &Config{}, nil, over)
+			s.ended = make(chan error, benchConns)
+			var fds []int
+			defer func() { closeAll(fds) }()
+			var conns []*Conn
+			before := measure(b)
+			for range benchConns {
+				fds, conns = append(fds, rawTLSClient(b, s)), append(conns, within(b, s.conns, "the server's connection"))
+			}
+			idle, r := measure(b), readAll(b, fds)
+			begun, sent := processCPU(b), 0
+			for b.Loop() {
+				for _, c := range conns {
+					if err := c.Send(Text, payload); err != nil {
+						b.Fatal(err)
+					}
+				}
+				sent += len(conns)
+				r.await(sent * record)
+			}
+			b.ReportMetric(float64((processCPU(b)-begun).Nanoseconds())/1e3/float64(sent), "cpu-us/frame")
+			b.ReportMetric(float64(idle.heap+idle.stack-before.heap-before.stack)/benchConns, "B/conn")
+		})
+	}
+}
+
+// rawTLSClient is rawClient for TLS: after the handshakes only the descriptor is left.
+func rawTLSClient(b *testing.B, s *server) int {
+	p := dialTLS(b, s, tls.VersionTLS13)
+	p.send([]byte(handshake + "\r\n"))
+	p.response()
+	fd, err := -1, errors.ErrUnsupported
+	_ = pollable(p.below.Conn).Control(func(own uintptr) { fd, err = unix.Dup(int(own)) }) // err stays
+	if err := errors.Join(err, p.below.Close()); err != nil {
+		b.Fatal(err)
+	}
+	*p.peer, *p.below = peer{}, wireTap{} // the test's cleanup keeps them
+	return fd
 }
 
 // sendFrames keeps the reader within half a megabyte, so that no write meets a

@@ -146,7 +146,7 @@ func (c *Conn) queueClose(why *CloseError) bool {
 	c.why = why
 	body := closeBody(why)
 	if c.room(len(body)+maxHeader, true) == nil {
-		*c.out = appendFrame(*c.out, ws.OpClose, body)
+		_ = c.putFrame(ws.OpClose, body) // the socket has failed then
 	}
 	c.sealed.Store(true)
 	c.endWithin(c.closeWait)

@@ -24,8 +24,8 @@ func wantCode(t *testing.T, err error, code uint16, byPeer bool) CloseError {
 }
 
 func TestCloseAnsweredByThePeer(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{answerWait: time.Hour}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{answerWait: time.Hour}, nil, over)
 		p, c := dial(t, s)
 		if err := c.Queue(Text, []byte("before")); err != nil {
 			t.Fatal(err)
@@ -47,8 +47,8 @@ func TestCloseAnsweredByThePeer(t *testing.T) {
 }
 
 func TestCloseNotAnsweredEndsAnyway(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{answerWait: 50 * time.Millisecond}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{answerWait: 50 * time.Millisecond}, nil, over)
 		_, c := dial(t, s)
 		c.Close(CodeGoingAway, "")
 		wantCode(t, within(t, s.ended, "Serve to return"), CodeGoingAway, false)
@@ -58,8 +58,8 @@ func TestCloseNotAnsweredEndsAnyway(t *testing.T) {
 // The reader never waits for such a peer, so a read deadline alone would not
 // end it.
 func TestCloseEndsAPeerThatNeverStopsSending(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{answerWait: 100 * time.Millisecond}, func(c *Conn, _ Op, _ []byte) error { return nil }, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{answerWait: 100 * time.Millisecond}, func(c *Conn, _ Op, _ []byte) error { return nil }, over)
 		p, c := dial(t, s)
 		stopped := make(chan struct{})
 		go func() {
@@ -80,8 +80,8 @@ func TestCloseEndsAPeerThatNeverStopsSending(t *testing.T) {
 // Closing a socket with unread input resets it, and the peer would never see
 // the close frame.
 func TestViolationReachesAPeerThatStillSends(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{answerWait: time.Hour}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{answerWait: time.Hour}, nil, over)
 		p, _ := dial(t, s)
 		p.send(masked(0x82, strings.Repeat("x", 4<<20)))
 		p.wantClose(CodeTooBig)
@@ -174,8 +174,8 @@ func captureLog(t *testing.T) *bytes.Buffer {
 }
 
 func TestPeerVanishes(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{}, nil, over)
 		p, c := dial(t, s)
 		inner := p.Conn
 		if tc, ok := inner.(interface{ NetConn() net.Conn }); ok {

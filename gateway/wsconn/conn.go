@@ -23,7 +23,7 @@ type Conn struct {
 	cfg         *Config
 	onMessage   func(op Op, payload []byte) error
 	onEnd       func(error) // may be nil
-	early       []byte      // came with the handshake
+	early       []byte      // came with the handshake; nil: nothing, nor can TLS hold any
 	subprotocol string
 	why         *CloseError // set once, under mu
 	served      bool        // under mu
@@ -109,7 +109,14 @@ func (c *Conn) finish() {
 func (c *Conn) takeEarly() bool {
 	early := c.early
 	c.early = nil
-	return early == nil || c.take(early)
+	return early == nil || c.take(early) && c.takeRead(nil) // TLS may have read ahead
+}
+
+// takeRead is take for what the socket has read.
+func (c *Conn) takeRead(chunk []byte) (more bool) {
+	defer c.caught()
+	more, c.readErr = c.decrypt(chunk, c.take)
+	return more
 }
 
 var errGoexit = errors.New("wsconn: callback ended its goroutine")
@@ -211,8 +218,14 @@ func (c *Conn) queue(op ws.OpCode, payload []byte) error {
 	if err := c.room(len(payload)+maxHeader, false); err != nil {
 		return err
 	}
+	return c.putFrame(op, payload)
+}
+
+// putFrame is called with mu held, after room.
+func (c *Conn) putFrame(op ws.OpCode, payload []byte) error {
+	from := len(*c.out)
 	*c.out = appendFrame(*c.out, op, payload)
-	return nil
+	return c.encrypt(from)
 }
 
 // Send is Queue and Flush.

@@ -21,8 +21,9 @@
 // the connection ends is lost, and the layer above must be able to send it
 // again. Queue, Flush, Send, Ping and Close never wait for the peer.
 //
-// Memory: on Linux a plain connection waits for its peer without a buffer and
-// without a goroutine, until it begins to end. Where the descriptor cannot be
-// polled (TLS, other systems) a goroutine blocks with a small buffer and every
+// Memory: on Linux a connection waits for its peer without a goroutine, until it
+// begins to end, and a plain one without a buffer. TLS lies between frames and
+// outbox (see BelowTLS), so the outbox holds and counts its records. Where the
+// descriptor cannot be polled a goroutine blocks with a small buffer and every
 // flush goes through the drain goroutine.
 package wsconn

@@ -31,8 +31,8 @@ func dialCoder(t *testing.T, s *server, opts *websocket.DialOptions) (*websocket
 }
 
 func TestCoderClient(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{Subprotocols: []string{"rollcall.v1.json"}}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{Subprotocols: []string{"rollcall.v1.json"}}, nil, over)
 		pinged := make(chan struct{}, 1)
 		ws, c, ctx := dialCoder(t, s, &websocket.DialOptions{
 			Subprotocols:    []string{"rollcall.v1.json"},

@@ -31,10 +31,10 @@ type server struct {
 
 // serve starts a server whose callback gets the connection; nil echoes.
 func serve(t testing.TB, cfg *Config, onMessage func(*Conn, Op, []byte) error) *server {
-	return start(t, cfg, onMessage, false)
+	return start(t, cfg, onMessage, plain)
 }
 
-func start(t testing.TB, cfg *Config, onMessage func(*Conn, Op, []byte) error, secure bool) *server {
+func start(t testing.TB, cfg *Config, onMessage func(*Conn, Op, []byte) error, over transport) *server {
 	t.Helper()
 	if onMessage == nil {
 		onMessage = func(c *Conn, op Op, p []byte) error { return c.Send(op, p) }
@@ -52,13 +52,28 @@ func start(t testing.TB, cfg *Config, onMessage func(*Conn, Op, []byte) error, s
 		})
 		s.conns <- c
 	}))
-	if secure {
-		s.StartTLS()
-	} else {
-		s.Start()
-	}
+	over.start(s.Server)
 	t.Cleanup(func() { s.Close(); running.Wait() })
 	return s
+}
+
+type transport string
+
+const (
+	plain    transport = "plain"
+	overTLS  transport = "TLS"
+	unpolled transport = "unpolled" // TLS that hides its descriptor: the way of other systems
+)
+
+func (over transport) start(s *httptest.Server) {
+	if over == plain {
+		s.Start()
+		return
+	}
+	if over == overTLS {
+		s.Listener = BelowTLS(s.Listener)
+	}
+	s.StartTLS()
 }
 
 // peer is a client that writes raw bytes.

@@ -54,18 +54,23 @@ func sendUntilClosed(t *testing.T, send func() error) {
 	t.Fatal("the write timeout never ended the connection")
 }
 
-func transports(t *testing.T, test func(t *testing.T, secure bool)) {
-	t.Run("plain", func(t *testing.T) { t.Parallel(); test(t, false) })
-	t.Run("TLS", func(t *testing.T) { t.Parallel(); test(t, true) })
+func transports(t *testing.T, test func(t *testing.T, over transport)) {
+	for _, over := range []transport{plain, overTLS, unpolled} {
+		t.Run(string(over), func(t *testing.T) { t.Parallel(); test(t, over) })
+	}
 }
 
 func TestSlowReader(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{}, nil, over)
 		slow, c := dial(t, s)
 		neighbour, other := dial(t, s)
 		sent := fill(t, c, 8<<10)
-		if n := c.Buffered(); n > 256<<10 {
+		most := 256 << 10
+		if over == overTLS {
+			most += 8 * 22 // the records around the last frame
+		}
+		if n := c.Buffered(); n > most {
 			t.Fatalf("%d bytes buffered, limit is 256 KiB", n)
 		}
 		neighbour.send(masked(0x81, "unaffected"))
@@ -100,8 +105,8 @@ func (c *Conn) shortenTimeouts(timeout time.Duration) {
 }
 
 func TestWriteTimeout(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{}, nil, over)
 		_, c := dial(t, s)
 		c.shortenTimeouts(50 * time.Millisecond)
 		sendUntilClosed(t, func() error { return c.Send(Binary, make([]byte, 8<<10)) })
@@ -260,8 +265,8 @@ func TestPeerClosesWithoutReading(t *testing.T) {
 // Many goroutines queue, flush, ping and at last close; the peer sees each
 // one's messages in order, and nothing behind the close frame.
 func TestConcurrentUse(t *testing.T) {
-	transports(t, func(t *testing.T, secure bool) {
-		s := start(t, &Config{}, nil, secure)
+	transports(t, func(t *testing.T, over transport) {
+		s := start(t, &Config{}, nil, over)
 		p, c := dial(t, s)
 		const writers, each = 8, 200
 		var wg sync.WaitGroup

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollable returns the descriptor of a plain socket. A TLS connection has
+// pollable returns the descriptor of a plain socket. A tls.Conn has
 // none: its bytes must pass through the cipher.
 func pollable(nc net.Conn) syscall.RawConn {
 	sc, ok := nc.(syscall.Conn)
@@ -52,9 +52,8 @@ func readNow(fd int32, b []byte) (int, error) {
 	return n, readError(n, err)
 }
 
-// read passes the peer's bytes to on, in the caller's goroutine, until on
-// answers false (nil), the peer ends, or the time set by endWithin is over.
-func (s *socket) read(on func(chunk []byte) bool) error {
+// readSocket is read below the socket's cipher.
+func (s *socket) readSocket(on func(chunk []byte) bool) error {
 	if s.rc == nil {
 		return s.readBlocking(on)
 	}

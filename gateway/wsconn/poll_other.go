@@ -23,6 +23,6 @@ func (*pollers) add(*Conn) bool { return false }
 
 func (*pollers) remove(*Conn) {}
 
-func (s *socket) read(on func(chunk []byte) bool) error { return s.readBlocking(on) }
+func (s *socket) readSocket(on func(chunk []byte) bool) error { return s.readBlocking(on) }
 
 func sinceAck(net.Conn) time.Duration { return 0 }

@@ -157,5 +157,5 @@ func (c *Conn) turn() {
 	defer putBuffer(buf)
 	n, err := readNow(c.fd, (*buf)[:readSize]) // the socket is closed by run, which follows the last turn
 	c.readErr = err
-	rest = n > 0 && c.take((*buf)[:n]) && n == readSize
+	rest = n > 0 && c.takeRead((*buf)[:n]) && n == readSize
 }

@@ -1,6 +1,7 @@
 package wsconn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +17,7 @@ import (
 type socket struct {
 	nc           net.Conn
 	rc           syscall.RawConn // nil when the descriptor cannot be polled
+	cipher       *cipherConn     // nil unless TLS lies between the outbox and nc
 	panics       *atomic.Uint64
 	limit        int
 	writeTimeout time.Duration
@@ -51,6 +53,7 @@ func bare(nc net.Conn) net.Conn {
 }
 
 func (s *socket) open(nc net.Conn, c *Config) {
+	nc = s.takeOverTLS(nc)
 	s.nc, s.rc, s.panics = nc, pollable(nc), &c.panics
 	if s.rc != nil && s.rc.Control(func(fd uintptr) { s.fd = int32(fd) }) != nil {
 		s.rc = nil // it is closed, as the first write will report
@@ -104,6 +107,14 @@ func (s *socket) room(n int, always bool) error {
 		return ErrClosed
 	case !always && s.buffered()+n > s.limit:
 		return ErrSlow
+	}
+	s.grow(n)
+	return nil
+}
+
+// grow is room without its checks.
+func (s *socket) grow(n int) {
+	switch {
 	case s.out == nil:
 		s.out = getBuffer(n)
 	case cap(*s.out)-len(*s.out) < n:
@@ -112,7 +123,6 @@ func (s *socket) room(n int, always bool) error {
 		putBuffer(s.out)
 		s.out = larger
 	}
-	return nil
 }
 
 // Flush writes everything queued with one non-blocking write. Bytes that the
@@ -265,6 +275,7 @@ func (s *socket) overdue() bool {
 // input would reset the connection and destroy it. It returns when the peer
 // has closed its side or the time set by endWithin is over.
 func (s *socket) linger() {
+	s.endTLS()
 	s.flush() // the goroutine that queued the last bytes may not have come to it
 	s.awaitDrain()
 	s.mu.Lock()
@@ -277,7 +288,7 @@ func (s *socket) linger() {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
-	_ = s.read(func([]byte) bool { return true }) // any end will do
+	_ = s.readSocket(func([]byte) bool { return true }) // any end will do
 }
 
 func (s *socket) awaitDrain() {
@@ -312,10 +323,21 @@ func (s *socket) end() {
 // close frame.
 var errOverdue = fmt.Errorf("wsconn: peer did not end in time: %w", os.ErrDeadlineExceeded)
 
+// read passes the peer's bytes to on, in the caller's goroutine, until on
+// answers false (nil), the peer ends, or the time set by endWithin is over.
+func (s *socket) read(on func(chunk []byte) bool) error {
+	var refused error
+	err := s.readSocket(func(chunk []byte) (more bool) {
+		more, refused = s.decrypt(chunk, on)
+		return more
+	})
+	return cmp.Or(refused, err)
+}
+
 // smallRead is the buffer of a reader that cannot be parked without one.
 const smallRead = 512
 
-// readBlocking is read for connections whose descriptor cannot be polled.
+// readBlocking is readSocket for connections whose descriptor cannot be polled.
 func (s *socket) readBlocking(on func(chunk []byte) bool) error {
 	buf := make([]byte, smallRead)
 	for !s.overdue() {

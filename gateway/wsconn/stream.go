@@ -91,8 +91,9 @@ func (s *Stream) Queue(event []byte) error {
 	if err := s.room(len(event), false); err != nil {
 		return err
 	}
+	from := len(*s.out)
 	*s.out = append(*s.out, event...)
-	return nil
+	return s.encrypt(from)
 }
 
 // ackSlack is more than the kernel's time of an acknowledgement wavers, in ns.

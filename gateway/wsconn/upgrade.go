@@ -89,8 +89,8 @@ func (c *Config) Upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error) 
 	conn := &Conn{cfg: c, subprotocol: subprotocol}
 	conn.open(nc, c)
 	conn.dec.maxMessage, conn.dec.maxFragments = int32(min(c.maxMessage(), math.MaxInt32)), int32(min(c.maxFragments(), math.MaxInt32))
-	if early, _ := rw.Reader.Peek(rw.Reader.Buffered()); len(early) > 0 { // Peek of what is buffered cannot fail
-		conn.early = append([]byte(nil), early...)
+	if early, _ := rw.Reader.Peek(rw.Reader.Buffered()); len(early) > 0 || conn.cipher != nil { // Peek of what is buffered cannot fail
+		conn.early = append([]byte{}, early...)
 	}
 	conn.heard.Store(monotonic())
 	return conn, nil
