@@ -82,7 +82,7 @@ func (t *token) entraApplication() bool {
 
 // saysUser is true for the marks of a user that outweigh those of an application.
 func (t *token) saysUser() bool {
-	_, scpIsText := as[string](t.claims.find("scp"))
+	_, scpIsText := asText(t.claims.find("scp"))
 	kind := t.claims.text("idtyp")
 	return kind != "" && kind != "app" || scpIsText && t.claims.has("oid")
 }

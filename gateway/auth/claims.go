@@ -1,10 +1,12 @@
 package auth
 
 import (
+	"bytes"
 	"encoding/base64"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/go-jose/go-jose/v4/json" // unlike encoding/json: no name twice
 )
@@ -36,11 +38,26 @@ func (c claims) has(name string) bool { return c.find(name) != nil }
 
 // as reads a claim; false when it is missing or of another type.
 func as[T any](raw json.RawMessage) (T, bool) {
-	var v, zero T
-	if raw == nil || json.Unmarshal(raw, &v) != nil {
+	var zero T
+	if raw == nil {
+		return zero, false
+	}
+	var v T // on the heap
+	if json.Unmarshal(raw, &v) != nil {
 		return zero, false
 	}
 	return v, true
+}
+
+// asText is as for a string. Most have no escape, and the decoder has checked them with their object.
+func asText(raw json.RawMessage) (string, bool) {
+	switch {
+	case len(raw) < 2 || raw[0] != '"':
+		return "", false
+	case bytes.IndexByte(raw, '\\') < 0 && utf8.Valid(raw):
+		return string(raw[1 : len(raw)-1]), true
+	}
+	return as[string](raw)
 }
 
 func (c claims) object(name string) claims {
@@ -49,13 +66,13 @@ func (c claims) object(name string) claims {
 }
 
 func (c claims) text(name string) string {
-	s, _ := as[string](c.find(name))
+	s, _ := asText(c.find(name))
 	return s
 }
 
 // list reads a list of texts, or one text.
 func (c claims) list(name string) []string {
-	if s, ok := as[string](c.find(name)); ok {
+	if s, ok := asText(c.find(name)); ok {
 		return []string{s}
 	}
 	list, _ := as[[]string](c.find(name))
@@ -64,7 +81,7 @@ func (c claims) list(name string) []string {
 
 // words reads a list of texts, or one with blanks between them.
 func (c claims) words(name string) []string {
-	if s, ok := as[string](c.find(name)); ok {
+	if s, ok := asText(c.find(name)); ok {
 		return strings.Fields(s)
 	}
 	return c.list(name)

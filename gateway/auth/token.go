@@ -71,7 +71,7 @@ func (t *token) checkFormat() (err error) {
 	if t.claims, err = decode(parts[1]); err != nil {
 		return fmt.Errorf("claims: %w", err)
 	}
-	typ, isText := as[string](t.header.find("typ"))
+	typ, isText := asText(t.header.find("typ"))
 	typ = strings.TrimPrefix(strings.ToLower(typ), "application/")
 	if t.header.has("typ") && !isText || !slices.Contains([]string{"", "jwt", "at+jwt"}, typ) {
 		return fmt.Errorf("%s, want JWT, at+jwt or none", t.header.show("typ"))
