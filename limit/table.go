@@ -1,7 +1,11 @@
 package limit
 
-// The table of a Window: open addressing, linear probing, at most 3/4 full.
+// The table of a Window: open addressing, linear probing, at most 7/8 full.
 // Targets leave only by a rebuild, so a search ends at the first free slot.
+
+// holds tells whether so many slots are enough. A node has two windows for each caller, and a search in a full
+// table still reads two or three cache lines only.
+func holds(slots, targets int) bool { return 8*targets <= 7*slots }
 
 // fingerprint is 26 bits of a target's hash, never 0.
 func fingerprint(target uint64) uint32 {
@@ -41,7 +45,7 @@ func (w *Window) sweep(passed int) {
 		return
 	}
 	size := 8
-	for 4*kept > 3*size {
+	for !holds(size, kept) {
 		size *= 2
 	}
 	w.rebuild(size, passed)

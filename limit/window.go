@@ -37,8 +37,8 @@ func (q Quota) step() int64 { return (int64(q.Per)-1)/steps + 1 }
 // last use and at most Per/32 (3.2 %) longer, which is the strict side. Targets
 // are told apart by 26 bits of their hash, so at n counted targets a new one is
 // taken for a known one, and passes uncounted, once in 67 million / n times: 1 in
-// 3,355 at 20,000. Memory is 4 bytes a slot in a table at most 3/4 full: 256 B
-// at 40 targets, 32 KiB at 5,000, 128 KiB at 20,000.
+// 3,355 at 20,000. Memory is 4 bytes a slot in a table at most 7/8 full: 256 B
+// at 50 targets, 1 KiB at 200, 32 KiB at 5,000, 128 KiB at 20,000.
 type Window struct {
 	slots []uint32 // fingerprint << 6 | step; 0 is free
 	start int64    // unix ns at which the present step began
@@ -75,7 +75,7 @@ func (w *Window) Add(target uint64, now time.Time, quota Quota) (ok bool, retryA
 		left := int64(steps+1-int(w.old))*length - (ns - w.start)
 		return false, time.Duration(max(left, 1))
 	}
-	if 4*(int(w.used)+1) > 3*len(w.slots) {
+	if !holds(len(w.slots), int(w.used)+1) {
 		w.rebuild(max(8, 2*len(w.slots)), 0)
 	}
 	i, _ := w.find(mark)

@@ -145,6 +145,18 @@ func TestMemoryIsBoundedAndGivenBack(t *testing.T) {
 	}
 }
 
+func TestAContactListTakesLittleRoom(t *testing.T) {
+	for targets, want := range map[int]int{51: 256, 200: 1 << 10} {
+		var w limit.Window
+		for i := range targets {
+			w.Add(target(i), start, limit.Quota{Max: 5000, Per: time.Hour})
+		}
+		if got := 4 * w.Slots(); got != want {
+			t.Errorf("%d targets take %d bytes, want %d", targets, got, want)
+		}
+	}
+}
+
 func TestWindowSurvivesClockJumps(t *testing.T) {
 	var w limit.Window
 	for i := range 100 {
