@@ -89,8 +89,7 @@ func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(cop
 
 // nameUser is how the machine calls a user.
 func nameUser(u presence.UserID) protocol.User {
-	b := make([]byte, 0, len(u.Tenant)+len(u.MRI))
-	return protocol.User(append(append(b, u.Tenant[:]...), u.MRI...))
+	return protocol.User(string(u.Tenant[:]) + u.MRI)
 }
 
 func userOf(name protocol.User) (u presence.UserID) {

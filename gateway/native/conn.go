@@ -65,8 +65,8 @@ func (s *stream) SendBatch(seq uint64, updates []*actors.Update) {
 
 // Answer is of actors.Conn.
 func (s *stream) Answer(id uint64, a actors.Answer) {
-	if left, ok := s.refused.LoadAndDelete(id); ok {
-		a.Refused = left.([]string)
+	if left := s.takeRefused(id); left != nil {
+		a.Refused = left
 	}
 	switch {
 	case a.Err != nil:

@@ -41,8 +41,8 @@ type stream struct {
 	names    userNames
 	lease    lease
 	welcomed atomic.Bool
-	warning  atomic.Int64 // ns until the token ends; 0: nothing to say
-	refused  sync.Map     // id of a publish under way to what was left out of it
+	warning  atomic.Int64             // ns until the token ends; 0: nothing to say
+	refused  atomic.Pointer[sync.Map] // id of a publish under way to what was left out of it; nil: never needed
 }
 
 // serveStream makes the request a socket and lets net/http go.
@@ -158,14 +158,25 @@ func (s *stream) publish(f *frame) error {
 		return err
 	}
 	if len(f.Refused) > 0 && f.ID != 0 {
-		s.refused.Store(f.ID, f.Refused)
+		s.refused.CompareAndSwap(nil, new(sync.Map))
+		s.refused.Load().Store(f.ID, f.Refused)
 	}
 	if err := s.publishFor(user, f.ID, p); err != nil {
-		s.refused.Delete(f.ID)
+		s.takeRefused(f.ID)
 		return err
 	}
 	if len(f.Refused) > 0 && f.ID == 0 { // only errors are answered
 		return messages.ErrBadRequest.With("the rest is taken, but not " + strings.Join(f.Refused, "; "))
+	}
+	return nil
+}
+
+// takeRefused returns and forgets what was left out of a publish.
+func (s *stream) takeRefused(id uint64) []string {
+	if refused := s.refused.Load(); refused != nil {
+		if left, ok := refused.LoadAndDelete(id); ok {
+			return left.([]string)
+		}
 	}
 	return nil
 }
