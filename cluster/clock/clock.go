@@ -59,7 +59,7 @@ func (c *Clock) Now() time.Time {
 	now := c.read()
 	a := c.reference.Load()
 	passed := now.Sub(a.at)
-	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // as withoutJumps has it, for a third of the cost
+	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // as withoutJumps has it, with less arithmetic
 	switch {
 	case abs(offset-a.offset) > step || passed >= judgeEvery:
 		return c.judge()
