@@ -171,7 +171,7 @@ func (f *Fleet) Stop() error {
 
 // arguments are those of a node that serves, after the command's own.
 func (c *Config) arguments(n *Node) []string {
-	most := strconv.Itoa(c.Sockets + 1000)
+	most := strconv.Itoa(2*c.Sockets + 1000) // in a storm all may be back before the node has seen the old sockets end
 	args := append([]string{}, c.Command[1:]...)
 	if c.Floor {
 		return append(args, "floor", "--listen", strings.TrimPrefix(n.URL, "http://"), "--admin-listen", strings.TrimPrefix(n.Admin, "http://"))
