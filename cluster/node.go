@@ -106,6 +106,7 @@ type Node struct {
 	suspects     suspects
 	resends      atomic.Int64
 	run          *runQueues
+	polls        *pollQueue
 	dir          *directory
 	calls        calls
 	metrics      nodeMetrics
@@ -135,6 +136,7 @@ func NewNode(c Config) *Node {
 	}
 	n.panics = panics.New(c.Log, n.metrics.panics.Inc, c.Fatal)
 	n.run = startRunQueues(n.panics)
+	n.polls = startPollQueue(n)
 	n.props = actor.PropsFromProducer(
 		func() actor.Actor { return n.nextActor },
 		actor.WithMailbox(func() actor.Mailbox { return n.next }))
@@ -225,6 +227,7 @@ func (n *Node) Close() {
 	n.Wheel.Stop(&n.shards.timer)
 	n.Wheel.Stop(&n.dir.sweep)
 	n.calls.close()
+	n.polls.close()
 	n.run.close()
 	n.System.Shutdown()
 }

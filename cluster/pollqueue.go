@@ -3,8 +3,6 @@ package cluster
 import (
 	"os"
 	"sync"
-
-	"rollcall/panics"
 )
 
 // pollQueue holds work back until Go has polled the network. Go does that when a processor has nothing to do, and
@@ -19,22 +17,22 @@ type pollQueue struct {
 	in, out *os.File // the goroutine's pipe; nil until it is needed
 }
 
-func startPollQueue(p *panics.Log) *pollQueue {
+func startPollQueue(node *Node) *pollQueue {
 	q := new(pollQueue)
 	q.arrived.L = &q.mu
 	q.running.Go(func() {
-		defer p.All("the queue behind the network")
+		defer node.panics.All("the queue behind the network")
 		for work := q.take(); work != nil; work = q.take() {
 			q.awaitPoll()
 			for _, f := range work {
-				f()
+				node.Go(f)
 			}
 		}
 	})
 	return q
 }
 
-// push has f called on the queue's goroutine, unless the queue is closed before. f must not block.
+// push gives f to the run queues after the next poll, unless the queue is closed before.
 func (q *pollQueue) push(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -68,8 +68,8 @@ func TestWorkGoesOnWithoutAPipe(t *testing.T) {
 		<-done
 	}
 	step()
-	_ = n.run.polls.out.Close()
+	_ = n.polls.out.Close()
 	step()
-	_ = n.run.polls.in.Close()
+	_ = n.polls.in.Close()
 	step()
 }

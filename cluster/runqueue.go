@@ -20,7 +20,6 @@ type runnable interface{ turn() }
 // block: everything behind it on the same processor would wait.
 type runQueues struct {
 	queues []runQueue
-	polls  *pollQueue
 	panics *panics.Log
 	wg     sync.WaitGroup
 }
@@ -44,7 +43,7 @@ type runQueue struct {
 const flushEvery = 16
 
 func startRunQueues(p *panics.Log) *runQueues {
-	r := &runQueues{queues: make([]runQueue, min(runtime.GOMAXPROCS(0), 256)), polls: startPollQueue(p), panics: p}
+	r := &runQueues{queues: make([]runQueue, min(runtime.GOMAXPROCS(0), 256)), panics: p}
 	for i := range r.queues {
 		q := &r.queues[i]
 		q.ready.L = &q.mu
@@ -60,7 +59,6 @@ func (r *runQueues) pick(n uint64) *runQueue { return &r.queues[n%uint64(len(r.q
 
 // close lets the workers finish what is queued and waits for them.
 func (r *runQueues) close() {
-	r.polls.close()
 	for i := range r.queues {
 		q := &r.queues[i]
 		q.mu.Lock()
@@ -179,7 +177,7 @@ func (n *Node) Go(f func()) {
 // come from the network by then. Long work goes on with it, a piece at a time.
 func (n *Node) GoAfterFlushes(f func()) {
 	m := n.newMailbox(n.plain.Add(1))
-	m.OnFlush(func() { n.run.polls.push(func() { n.Go(f) }) })
+	m.OnFlush(func() { n.polls.push(f) })
 	j := &job{f: m.Flush}
 	j.link.run = j
 	n.run.queues[m.queue].push(&j.link)
