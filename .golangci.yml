@@ -29,6 +29,8 @@ linters:
         - pattern: ^time\.Sleep$
           pkg: ^time$
           msg: wait for a condition, a channel or a timer that can be stopped
+        - pattern: ^testing\.\w+\.Skip(f|Now)?$
+          msg: use skip.OutsideCI, or say in a nolint comment where CI runs the test
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -41,6 +43,7 @@ linters:
         text: only the programs under cmd print
         linters: [forbidigo]
       - path: (_test\.go|^actors/testnet/.*)$ # the network of tests, in virtual time
+        text: only the programs under cmd print|wait for a condition
         linters: [forbidigo]
       # Answers read from a raw connection: closing the connection is all there is.
       - path: ^gateway/wsconn/.*_test\.go$

@@ -65,6 +65,7 @@ test: build ## all tests: Go with the race detector, browser, Graph client, SDK;
 
 .PHONY: test-go
 test-go: ## the Go tests alone
+	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
 		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
 

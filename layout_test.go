@@ -27,6 +27,7 @@ var layers = map[string]int{
 	"wheel":                2,
 	"tracing":              2,
 	"panics":               2,
+	"internal/skip":        2,
 	"presence":             1,
 	"trouter":              1,
 	"replication/protocol": 1,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/clustertest/calls"
+	"rollcall/internal/skip"
 )
 
 // TestClusterAnybody makes legal calls of every kind at three nodes, with faults
@@ -19,7 +20,7 @@ import (
 // told, or one that is played again. Then it looks at what they have left.
 func TestClusterAnybody(t *testing.T) {
 	if !*runShort && !*runFull && *anybodyFor == 0 && *anybodyPlan == "" {
-		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short, make fuzz-user")
+		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short, make fuzz-user") //nolint:forbidigo // CI runs it in make cluster-test-short
 	}
 	removeLeftovers()
 	r := &rehearsal{t: t, net: newNetwork(), without: regexp.MustCompile("(?i)" + *anybodyWithout)}
@@ -33,25 +34,29 @@ func TestClusterAnybody(t *testing.T) {
 		r.again(*anybodyPlan)
 		return
 	}
-	began := time.Now()
+	began, faults := time.Now(), possible(t)
 	for seed := *anybodySeed; ; seed++ {
 		progress("seed %d", seed)
-		r.rehearse(fmt.Sprintf("SEED=%d", seed), calls.Make(seed, possible(t.TempDir())))
+		r.rehearse(fmt.Sprintf("SEED=%d", seed), calls.Make(seed, faults))
 		if t.Failed() || time.Since(began) > *anybodyFor {
 			return
 		}
 	}
 }
 
-// possible are the faults that can be made on this machine.
-func possible(dir string) []string {
+// possible are the faults that can be made on this machine. Each fault that
+// cannot is reported as a skipped subtest, which fails in CI.
+func possible(t *testing.T) []string {
 	all := []string{calls.Restart, calls.Kill, calls.Drain}
-	if traceable() == "" {
-		all = append(all, calls.Broken)
+	add := func(fault, lack string) {
+		if lack == "" {
+			all = append(all, fault)
+			return
+		}
+		t.Run(fault, func(t *testing.T) { skip.OutsideCI(t, "%s", lack) })
 	}
-	if mountable(dir) == "" {
-		all = append(all, calls.Full)
-	}
+	add(calls.Broken, traceable())
+	add(calls.Full, mountable(t.TempDir()))
 	return all
 }
 

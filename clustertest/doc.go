@@ -4,7 +4,7 @@
 // A scenario is a text file in testdata, a step to a line. Its nodes are
 // processes of cmd/node, each in a network namespace of its own on a bridge;
 // where namespaces cannot be made they live on loopback addresses, and the
-// scenarios that pull cables are left out and named. Simulated users, each with
+// scenarios that pull cables are skipped, or fail in CI. Simulated users, each with
 // the Go SDK, publish and watch through all gateways meanwhile, and what they
 // saw is judged afterwards:
 //

@@ -60,7 +60,7 @@ func TestFirstReleaseClients(t *testing.T) {
 func needsOld(t *testing.T) {
 	t.Helper()
 	if *oldProgram == "" {
-		t.Skip("it needs the program of the first release: make upgrade-test")
+		t.Skip("it needs the program of the first release: make upgrade-test") //nolint:forbidigo // CI runs it in make upgrade-test
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // on the way there nobody was told anything that is neither the old nor the new.
 func TestClusterHidden(t *testing.T) {
 	if !*runShort && !*runFull && *anybodyFor == 0 {
-		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short")
+		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short") //nolint:forbidigo // CI runs it in make cluster-test-short
 	}
 	removeLeftovers()
 	net := newNetwork()

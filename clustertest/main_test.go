@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"rollcall/internal/skip"
 )
 
 func TestMain(m *testing.M) {
@@ -24,7 +26,7 @@ func TestMain(m *testing.M) {
 // TestCluster plays the scenarios.
 func TestCluster(t *testing.T) {
 	if !*runShort && !*runFull && *oldProgram == "" {
-		t.Skip("real processes run with -clustertest.short, -clustertest.full or -clustertest.old: make cluster-test-short, make cluster-test, make upgrade-test")
+		t.Skip("real processes run with -clustertest.short, -clustertest.full or -clustertest.old: make cluster-test-short, make cluster-test, make upgrade-test") //nolint:forbidigo // CI runs it in make cluster-test-short
 	}
 	removeLeftovers()
 	lacks := newLacks(t)
@@ -43,14 +45,14 @@ func TestCluster(t *testing.T) {
 	lacks.cable = net.why
 	var omitted []string
 	for _, s := range scripts(t) {
-		switch {
-		case !s.wanted():
-			continue
-		case lacks.of(s) != "":
-			omitted = append(omitted, fmt.Sprintf("%s (%s)", s.name, lacks.of(s)))
+		if !s.wanted() {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
+			if why := lacks.of(s); why != "" {
+				omitted = append(omitted, fmt.Sprintf("%s (%s)", s.name, why))
+				skip.OutsideCI(t, "%s", why)
+			}
 			progress("%s: %s", s.name, s.title)
 			f, failures := play(t, s, net)
 			if len(failures) > 0 && f.stall > tooLong {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"rollcall/internal/skip"
 )
 
 // disk is a file system of its own, in a file.
@@ -113,7 +115,7 @@ func (p *scene) blackout() error {
 func TestDiskLosesWhatWasNotSynced(t *testing.T) {
 	base := t.TempDir()
 	if why := mountable(base); why != "" {
-		t.Skip(why)
+		skip.OutsideCI(t, "%s", why)
 	}
 	d, err := newDisk(filepath.Join(base, "power"), filepath.Join(base, "data"), 8)
 	if err != nil {

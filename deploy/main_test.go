@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"rollcall/internal/skip"
 )
 
 var (
@@ -37,7 +39,7 @@ func TestMain(m *testing.M) {
 	again.Stdout, again.Stderr = os.Stdout, os.Stderr
 	again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if err := again.Start(); err != nil {
-		fmt.Fprintln(os.Stderr, "no namespaces, so the tests that need root are left out:", err)
+		fmt.Fprintln(os.Stderr, "no namespaces, so the tests that need root cannot run:", err)
 		os.Exit(m.Run())
 	}
 	if again.Wait() != nil {
@@ -48,7 +50,7 @@ func TestMain(m *testing.M) {
 func begin(t *testing.T) {
 	t.Helper()
 	if *packages == "" {
-		t.Skip("needs packages: make deploy-test")
+		t.Skip("needs packages: make deploy-test") //nolint:forbidigo // CI runs it in make deploy-test
 	}
 	t.Parallel()
 }
@@ -57,7 +59,7 @@ func beginAsRoot(t *testing.T) {
 	t.Helper()
 	begin(t)
 	if !*isolated {
-		t.Skip("needs root")
+		skip.OutsideCI(t, "needs root, for network and mount namespaces")
 	}
 }
 

@@ -15,7 +15,7 @@ func detecting() bool {
 func Only(t *testing.T) {
 	t.Helper()
 	if detecting() {
-		t.Skip("runs without the race detector: make test-norace")
+		t.Skip("runs without the race detector: make test-norace") //nolint:forbidigo // CI runs it in make test-norace
 	}
 }
 

@@ -18,11 +18,15 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// TestCluster starts three nodes with mutual TLS once. Later steps count what earlier ones have done.
+// TestCluster starts three nodes with mutual TLS. Later steps count what earlier ones have done.
 func TestCluster(t *testing.T) {
-	spans, dir := startCollector(t), t.TempDir()
-	nodes := startCluster(t, dir, spans.url)
-	t.Run("a healthy start warns of nothing", func(t *testing.T) { quietStart(t, dir) })
+	spans := startCollector(t)
+	nodes, warnings := startOnTime(t, spans.url)
+	t.Run("a healthy start warns of nothing", func(t *testing.T) {
+		if len(warnings) > 0 {
+			t.Error(warnings)
+		}
+	})
 	t.Run("a publish is traced across nodes", func(t *testing.T) { traced(t, nodes, spans) })
 	t.Run("requests and sockets are counted", func(t *testing.T) { counted(t, nodes[1]) })
 
@@ -63,21 +67,37 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
 // lateness matches warnings that are true of a machine too busy to run three nodes in time.
 var lateness = regexp.MustCompile(`does not answer|acknowledges nothing|in time|by TCP only`)
 
-func quietStart(t *testing.T, dir string) {
-	var warnings []string
+// startOnTime starts a cluster and returns the warnings of its start. If a node was late, the warnings
+// may be due to the machine, so it starts another cluster. The last attempt counts whatever happens.
+func startOnTime(t *testing.T, collector string) (nodes []*node, warnings []string) {
+	t.Helper()
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		dir := t.TempDir()
+		nodes = startCluster(t, dir, collector)
+		warnings, late := warningsIn(t, dir)
+		if !late || attempt == attempts {
+			return nodes, warnings
+		}
+		t.Logf("a node was late in attempt %d of %d: %s", attempt, attempts, warnings)
+		for _, n := range nodes {
+			n.stop()
+		}
+	}
+}
+
+// warningsIn returns the unexpected lines of the nodes' logs, and whether one says that a node was late.
+func warningsIn(t *testing.T, dir string) (warnings []string, late bool) {
+	t.Helper()
 	for line := range strings.Lines(read(t, dir+"/a.log") + read(t, dir+"/b.log") + read(t, dir+"/c.log")) {
 		var entry struct{ Level, Msg string }
 		check(t, json.Unmarshal([]byte(line), &entry))
-		if lateness.MatchString(entry.Msg) {
-			t.Skip("the machine is too busy for a healthy start:", line)
-		}
+		late = late || lateness.MatchString(entry.Msg)
 		if entry.Level != "INFO" || entry.Msg == "request" {
 			warnings = append(warnings, line)
 		}
 	}
-	if len(warnings) > 0 {
-		t.Error(warnings)
-	}
+	return warnings, late
 }
 
 func counted(t *testing.T, m *node) {

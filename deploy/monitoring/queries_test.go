@@ -87,7 +87,7 @@ func promtool(t *testing.T, input string, args ...string) {
 	t.Helper()
 	program := os.Getenv("PROMTOOL")
 	if program == "" {
-		t.Skip("PROMTOOL is not set: make monitoring fetches it")
+		t.Skip("PROMTOOL is not set: make monitoring fetches it") //nolint:forbidigo // CI runs it in make monitoring
 	}
 	c := exec.CommandContext(t.Context(), program, args...)
 	c.Stdin = strings.NewReader(input)

@@ -109,6 +109,20 @@ func pairWithOwner(t *testing.T) (old, next *node) {
 // The node that calls a slow receiver hands the subscription over: the other one waits for
 // the end of that call, and tells nothing twice.
 func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
+	const attempts = 5
+	for range attempts {
+		conclusive := true
+		t.Run("handover", func(t *testing.T) { conclusive = handOverDuringCall(t) })
+		if conclusive || t.Failed() {
+			return
+		}
+	}
+	t.Errorf("in each of %d attempts the handover took longer than a receiver may take to answer", attempts)
+}
+
+// handOverDuringCall reports whether the handover ended before the call's timeout of 10 s. If it
+// did not, the node rightly repeats the call, and the attempt proves nothing.
+func handOverDuringCall(t *testing.T) (conclusive bool) {
 	old, next := pairWithOwner(t)
 	r := newReceiver(t)
 	old.ask(old.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
@@ -123,14 +137,14 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	select {
 	case n := <-r.told:
 		if time.Since(began) >= 10*time.Second {
-			t.Skip("the machine needed longer for the drain than a receiver may take to answer")
+			return false
 		}
 		t.Errorf("told %+v while the call before was under way", n)
 	case <-time.After(time.Second):
 	}
 	answer()
 	if time.Since(began) >= 9*time.Second {
-		t.Skip("the answer may have come later than a receiver's must, so the call is rightly repeated")
+		return false
 	}
 	first, second := r.next(t), r.next(t)
 	if second.ID <= first.ID {
@@ -140,6 +154,7 @@ func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	if third := r.next(t); third.ID <= second.ID {
 		t.Errorf("told of %q, then of %q", second.ID, third.ID)
 	}
+	return true
 }
 
 // A process that follows this one has the next state to tell.

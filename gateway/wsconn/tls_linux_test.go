@@ -20,6 +20,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/internal/skip"
 )
 
 // wireTap lies below a client's TLS.
@@ -201,7 +203,7 @@ type keyChanger struct {
 
 func (p tlsPeer) changeKeys() *keyChanger {
 	if p.Conn.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		p.t.Skip("this processor has no AES")
+		skip.OutsideCI(p.t, "this processor has no AES")
 	}
 	secret, _ := hex.DecodeString(regexp.MustCompile(`CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)`).FindStringSubmatch(p.below.keys.String())[1])
 	return &keyChanger{secret: secret, seq: 1} // after the request
