@@ -404,6 +404,7 @@ func (x *HistoryPage) GetNext() uint32 {
 // that of the erasure, or 0 where nothing was stored.
 type Erase struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Write         *WriteStamp            `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -436,6 +437,13 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
 	return file_history_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Erase) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
 }
 
 // EraseHistory asks a node to drop its records of a user.
@@ -571,8 +579,9 @@ const file_history_proto_rawDesc = "" +
 	"\vHistoryPage\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\fR\arecords\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\rR\x04next\"\a\n" +
-	"\x05Erase\"K\n" +
+	"\x04next\x18\x03 \x01(\rR\x04next\"6\n" +
+	"\x05Erase\x12-\n" +
+	"\x05write\x18\x01 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"K\n" +
 	"\fEraseHistory\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x06R\x05until\"%\n" +
@@ -604,18 +613,20 @@ var file_history_proto_goTypes = []any{
 	(*Element)(nil),       // 8: rollcall.v1.Element
 	(*State)(nil),         // 9: rollcall.v1.State
 	(*User)(nil),          // 10: rollcall.v1.User
+	(*WriteStamp)(nil),    // 11: rollcall.v1.WriteStamp
 }
 var file_history_proto_depIdxs = []int32{
 	8,  // 0: rollcall.v1.Sources.elements:type_name -> rollcall.v1.Element
 	9,  // 1: rollcall.v1.Sources.state:type_name -> rollcall.v1.State
 	10, // 2: rollcall.v1.ReadSources.user:type_name -> rollcall.v1.User
 	10, // 3: rollcall.v1.ReadHistory.user:type_name -> rollcall.v1.User
-	10, // 4: rollcall.v1.EraseHistory.user:type_name -> rollcall.v1.User
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	11, // 4: rollcall.v1.Erase.write:type_name -> rollcall.v1.WriteStamp
+	10, // 5: rollcall.v1.EraseHistory.user:type_name -> rollcall.v1.User
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_history_proto_init() }

@@ -30,6 +30,7 @@ type Status struct {
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	RetryAfterMs  int64                  `protobuf:"varint,3,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	Restamp       uint64                 `protobuf:"fixed64,4,opt,name=restamp,proto3" json:"restamp,omitempty"` // set if a write was refused for its stamp: a version that the owner would accept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +82,13 @@ func (x *Status) GetText() string {
 func (x *Status) GetRetryAfterMs() int64 {
 	if x != nil {
 		return x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *Status) GetRestamp() uint64 {
+	if x != nil {
+		return x.Restamp
 	}
 	return 0
 }
@@ -160,13 +168,14 @@ type Publish struct {
 	Mutations     []*Mutation            `protobuf:"bytes,1,rep,name=mutations,proto3" json:"mutations,omitempty"`
 	Device        string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`      // rate-limit key: endpoint or application
 	Received      int64                  `protobuf:"varint,3,opt,name=received,proto3" json:"received,omitempty"` // unix ns at the front end
-	Id            uint64                 `protobuf:"varint,4,opt,name=id,proto3" json:"id,omitempty"`             // rises per device and gateway: an owner applies none twice and no older one after it. 0: no order
+	Id            uint64                 `protobuf:"varint,4,opt,name=id,proto3" json:"id,omitempty"`             // unix µs, rising per device and gateway: orders publishes for owners before protocol 5. 0: no order
 	Gateway       string                 `protobuf:"bytes,5,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation that holds the device's connection, empty if none does
 	Attached      int64                  `protobuf:"varint,6,opt,name=attached,proto3" json:"attached,omitempty"` // unix ms since when it does, by its clock; 0: not known
 	Again         bool                   `protobuf:"varint,7,opt,name=again,proto3" json:"again,omitempty"`       // said before: it counts only if the device has no session, or one older than the stamp
 	Stamp         uint64                 `protobuf:"fixed64,8,opt,name=stamp,proto3" json:"stamp,omitempty"`      // of the session that the device's endpoint knows to be stored; 0: of none
 	StampNode     uint64                 `protobuf:"fixed64,9,opt,name=stamp_node,json=stampNode,proto3" json:"stamp_node,omitempty"`
 	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"` // W3C traceparent; empty: it is not traced
+	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"` // not set for the renewal of a lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +278,13 @@ func (x *Publish) GetTrace() string {
 		return x.Trace
 	}
 	return ""
+}
+
+func (x *Publish) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
 }
 
 type Published struct {
@@ -479,6 +495,7 @@ type Subscribe struct {
 	End           bool                   `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`           // the endpoint is gone for good: its list is cleared
 	Gateway       string                 `protobuf:"bytes,6,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation that holds the endpoint, empty if it is not known to be connected there
 	Attached      int64                  `protobuf:"varint,7,opt,name=attached,proto3" json:"attached,omitempty"` // unix ms of the connection: of two gateways the later one holds the endpoint
+	Write         *WriteStamp            `protobuf:"bytes,8,opt,name=write,proto3" json:"write,omitempty"`        // not set if the list is only read
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -562,6 +579,13 @@ func (x *Subscribe) GetAttached() int64 {
 	return 0
 }
 
+func (x *Subscribe) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
 type Subscribed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -635,6 +659,7 @@ func (x *Subscribed) GetSession() bool {
 type KeepSubscription struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Element       *Element               `protobuf:"bytes,1,opt,name=element,proto3" json:"element,omitempty"`
+	Write         *WriteStamp            `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +701,13 @@ func (x *KeepSubscription) GetElement() *Element {
 	return nil
 }
 
+func (x *KeepSubscription) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
 // RenewSubscription changes one that exists.
 type RenewSubscription struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -685,6 +717,7 @@ type RenewSubscription struct {
 	Certificate   []byte                 `protobuf:"bytes,4,opt,name=certificate,proto3" json:"certificate,omitempty"` // with its id; empty: as it was
 	CertificateId string                 `protobuf:"bytes,5,opt,name=certificate_id,json=certificateId,proto3" json:"certificate_id,omitempty"`
 	End           bool                   `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
+	Write         *WriteStamp            `protobuf:"bytes,7,opt,name=write,proto3" json:"write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -759,6 +792,13 @@ func (x *RenewSubscription) GetEnd() bool {
 		return x.End
 	}
 	return false
+}
+
+func (x *RenewSubscription) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
 }
 
 type ListSubscriptions struct {
@@ -1352,6 +1392,8 @@ func (x *Blocks) GetMore() bool {
 type SetPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        *Policy                `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	Write         *WriteStamp            `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
+	IfMatch       []uint64               `protobuf:"fixed64,3,rep,packed,name=if_match,json=ifMatch,proto3" json:"if_match,omitempty"` // the stored policy must have one of these versions; empty: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1389,6 +1431,20 @@ func (*SetPolicy) Descriptor() ([]byte, []int) {
 func (x *SetPolicy) GetPolicy() *Policy {
 	if x != nil {
 		return x.Policy
+	}
+	return nil
+}
+
+func (x *SetPolicy) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
+func (x *SetPolicy) GetIfMatch() []uint64 {
+	if x != nil {
+		return x.IfMatch
 	}
 	return nil
 }
@@ -2231,7 +2287,7 @@ type Host struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Endpoint      string                 `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`      // node#incarnation
-	Published     uint64                 `protobuf:"varint,3,opt,name=published,proto3" json:"published,omitempty"` // id of the newest publish that was applied
+	Published     uint64                 `protobuf:"varint,3,opt,name=published,proto3" json:"published,omitempty"` // id of the newest publish that was applied; not used since protocol 5
 	Attached      int64                  `protobuf:"varint,4,opt,name=attached,proto3" json:"attached,omitempty"`   // unix ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2676,6 +2732,7 @@ type EndpointWatch struct {
 	Add           []*UserRun             `protobuf:"bytes,3,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*UserRun             `protobuf:"bytes,4,rep,name=remove,proto3" json:"remove,omitempty"`
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	Write         *WriteStamp            `protobuf:"bytes,6,opt,name=write,proto3" json:"write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2745,6 +2802,13 @@ func (x *EndpointWatch) GetReplace() bool {
 	return false
 }
 
+func (x *EndpointWatch) GetWrite() *WriteStamp {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
 type EndpointWatched struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -2809,7 +2873,8 @@ func (x *EndpointWatched) GetRefused() []string {
 type Superseded struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // the client's id
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`  // the client's id
+	Attached      int64                  `protobuf:"varint,3,opt,name=attached,proto3" json:"attached,omitempty"` // unix ms of the other connection, which supersedes only older ones; 0: not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2858,22 +2923,30 @@ func (x *Superseded) GetEndpoint() string {
 	return ""
 }
 
+func (x *Superseded) GetAttached() int64 {
+	if x != nil {
+		return x.Attached
+	}
+	return 0
+}
+
 var File_node_proto protoreflect.FileDescriptor
 
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"V\n" +
+	"node.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"p\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12$\n" +
-	"\x0eretry_after_ms\x18\x03 \x01(\x03R\fretryAfterMs\"\x81\x01\n" +
+	"\x0eretry_after_ms\x18\x03 \x01(\x03R\fretryAfterMs\x12\x18\n" +
+	"\arestamp\x18\x04 \x01(\x06R\arestamp\"\x81\x01\n" +
 	"\bMutation\x12\x0e\n" +
 	"\x02op\x18\x01 \x01(\rR\x02op\x12.\n" +
 	"\aelement\x18\x02 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12\x1d\n" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
-	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\x99\x02\n" +
+	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\xc8\x02\n" +
 	"\aPublish\x123\n" +
 	"\tmutations\x18\x01 \x03(\v2\x15.rollcall.v1.MutationR\tmutations\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -2886,7 +2959,8 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"stamp_node\x18\t \x01(\x06R\tstampNode\x12\x14\n" +
 	"\x05trace\x18\n" +
-	" \x01(\tR\x05trace\"\xc7\x01\n" +
+	" \x01(\tR\x05trace\x12-\n" +
+	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xc7\x01\n" +
 	"\tPublished\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12(\n" +
@@ -2901,7 +2975,7 @@ const file_node_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12%\n" +
 	"\x04user\x18\x02 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12(\n" +
-	"\x05state\x18\x04 \x01(\v2\x12.rollcall.v1.StateR\x05state\"\xdf\x01\n" +
+	"\x05state\x18\x04 \x01(\v2\x12.rollcall.v1.StateR\x05state\"\x8e\x02\n" +
 	"\tSubscribe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
@@ -2909,22 +2983,25 @@ const file_node_proto_rawDesc = "" +
 	"\areplace\x18\x04 \x01(\bR\areplace\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\bR\x03end\x12\x18\n" +
 	"\agateway\x18\x06 \x01(\tR\agateway\x12\x1a\n" +
-	"\battached\x18\a \x01(\x03R\battached\"\xb1\x01\n" +
+	"\battached\x18\a \x01(\x03R\battached\x12-\n" +
+	"\x05write\x18\b \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xb1\x01\n" +
 	"\n" +
 	"Subscribed\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12.\n" +
 	"\atargets\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\atargets\x12.\n" +
 	"\arefused\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\arefused\x12\x18\n" +
-	"\asession\x18\x04 \x01(\bR\asession\"B\n" +
+	"\asession\x18\x04 \x01(\bR\asession\"q\n" +
 	"\x10KeepSubscription\x12.\n" +
-	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\"\xba\x01\n" +
+	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12-\n" +
+	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xe9\x01\n" +
 	"\x11RenewSubscription\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x03R\aexpires\x12 \n" +
 	"\vcertificate\x18\x04 \x01(\fR\vcertificate\x12%\n" +
 	"\x0ecertificate_id\x18\x05 \x01(\tR\rcertificateId\x12\x10\n" +
-	"\x03end\x18\x06 \x01(\bR\x03end\")\n" +
+	"\x03end\x18\x06 \x01(\bR\x03end\x12-\n" +
+	"\x05write\x18\a \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\")\n" +
 	"\x11ListSubscriptions\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"\x80\x01\n" +
 	"\rSubscriptions\x12)\n" +
@@ -2963,9 +3040,11 @@ const file_node_proto_rawDesc = "" +
 	"\x06Blocks\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12*\n" +
 	"\x05users\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x05users\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"8\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x82\x01\n" +
 	"\tSetPolicy\x12+\n" +
-	"\x06policy\x18\x01 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"c\n" +
+	"\x06policy\x18\x01 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\x12-\n" +
+	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x19\n" +
+	"\bif_match\x18\x03 \x03(\x06R\aifMatch\"c\n" +
 	"\tPolicySet\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12+\n" +
 	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\xeb\x01\n" +
@@ -3060,21 +3139,23 @@ const file_node_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
 	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
-	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xc2\x01\n" +
+	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xf1\x01\n" +
 	"\rEndpointWatch\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
 	"\x06remove\x18\x04 \x03(\v2\x14.rollcall.v1.UserRunR\x06remove\x12\x18\n" +
-	"\areplace\x18\x05 \x01(\bR\areplace\"r\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12-\n" +
+	"\x05write\x18\x06 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"r\n" +
 	"\x0fEndpointWatched\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1a\n" +
 	"\bwatching\x18\x02 \x01(\rR\bwatching\x12\x18\n" +
-	"\arefused\x18\x03 \x03(\tR\arefused\"O\n" +
+	"\arefused\x18\x03 \x03(\tR\arefused\"k\n" +
 	"\n" +
 	"Superseded\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
-	"\bendpoint\x18\x02 \x01(\tR\bendpointB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x1a\n" +
+	"\battached\x18\x03 \x01(\x03R\battachedB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_node_proto_rawDescOnce sync.Once
@@ -3134,58 +3215,65 @@ var file_node_proto_goTypes = []any{
 	(*EndpointWatched)(nil),     // 41: rollcall.v1.EndpointWatched
 	(*Superseded)(nil),          // 42: rollcall.v1.Superseded
 	(*Element)(nil),             // 43: rollcall.v1.Element
-	(*State)(nil),               // 44: rollcall.v1.State
-	(*User)(nil),                // 45: rollcall.v1.User
-	(*UserRun)(nil),             // 46: rollcall.v1.UserRun
-	(*Policy)(nil),              // 47: rollcall.v1.Policy
+	(*WriteStamp)(nil),          // 44: rollcall.v1.WriteStamp
+	(*State)(nil),               // 45: rollcall.v1.State
+	(*User)(nil),                // 46: rollcall.v1.User
+	(*UserRun)(nil),             // 47: rollcall.v1.UserRun
+	(*Policy)(nil),              // 48: rollcall.v1.Policy
 }
 var file_node_proto_depIdxs = []int32{
 	43, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	1,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	0,  // 2: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	44, // 3: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	45, // 4: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
-	0,  // 5: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	45, // 6: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	44, // 7: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	46, // 8: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	46, // 9: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	0,  // 10: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	46, // 11: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	46, // 12: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	43, // 13: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	0,  // 14: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	43, // 15: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	45, // 16: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	45, // 17: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	45, // 18: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
-	15, // 19: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	45, // 20: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
-	0,  // 21: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	46, // 22: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	47, // 23: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	0,  // 24: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	47, // 25: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	45, // 26: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
-	23, // 27: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
-	22, // 28: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
-	23, // 29: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	43, // 30: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	44, // 31: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	32, // 32: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	0,  // 33: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	47, // 34: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	0,  // 35: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	45, // 36: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	46, // 37: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	46, // 38: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	0,  // 39: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	45, // 40: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	44, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	0,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
+	45, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	46, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	0,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
+	46, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	45, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	47, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	47, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	44, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	0,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
+	47, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	47, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	43, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	44, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	44, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	0,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
+	43, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	46, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	46, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	46, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	15, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
+	46, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	0,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
+	47, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	48, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	44, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	0,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
+	48, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	46, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	23, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
+	22, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
+	23, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
+	43, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	45, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	32, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	0,  // 38: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	48, // 39: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	0,  // 40: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	46, // 41: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	47, // 42: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	47, // 43: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	44, // 44: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	0,  // 45: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	46, // 46: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }

@@ -24,6 +24,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// WriteStamp orders a write among the others of its element. The gateway assigns it, and the owner
+// stores it unchanged or refuses the write. Gateways before protocol 5 send none.
+type WriteStamp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"fixed64,1,opt,name=version,proto3" json:"version,omitempty"`
+	Node          uint64                 `protobuf:"fixed64,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteStamp) Reset() {
+	*x = WriteStamp{}
+	mi := &file_presence_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteStamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteStamp) ProtoMessage() {}
+
+func (x *WriteStamp) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteStamp.ProtoReflect.Descriptor instead.
+func (*WriteStamp) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *WriteStamp) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *WriteStamp) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
 // User is a tenant (16 bytes, a UUID) and an MRI.
 type User struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -35,7 +89,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_presence_proto_msgTypes[0]
+	mi := &file_presence_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +101,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[0]
+	mi := &file_presence_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +114,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{0}
+	return file_presence_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *User) GetTenant() []byte {
@@ -90,7 +144,7 @@ type UserRun struct {
 
 func (x *UserRun) Reset() {
 	*x = UserRun{}
-	mi := &file_presence_proto_msgTypes[1]
+	mi := &file_presence_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -102,7 +156,7 @@ func (x *UserRun) String() string {
 func (*UserRun) ProtoMessage() {}
 
 func (x *UserRun) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[1]
+	mi := &file_presence_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -115,7 +169,7 @@ func (x *UserRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRun.ProtoReflect.Descriptor instead.
 func (*UserRun) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{1}
+	return file_presence_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *UserRun) GetTenant() []byte {
@@ -163,7 +217,7 @@ type Element struct {
 
 func (x *Element) Reset() {
 	*x = Element{}
-	mi := &file_presence_proto_msgTypes[2]
+	mi := &file_presence_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -175,7 +229,7 @@ func (x *Element) String() string {
 func (*Element) ProtoMessage() {}
 
 func (x *Element) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[2]
+	mi := &file_presence_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -188,7 +242,7 @@ func (x *Element) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Element.ProtoReflect.Descriptor instead.
 func (*Element) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{2}
+	return file_presence_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Element) GetKey() string {
@@ -365,7 +419,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_presence_proto_msgTypes[3]
+	mi := &file_presence_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +431,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[3]
+	mi := &file_presence_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +444,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{3}
+	return file_presence_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Session) GetAvailability() uint32 {
@@ -452,7 +506,7 @@ type Preferred struct {
 
 func (x *Preferred) Reset() {
 	*x = Preferred{}
-	mi := &file_presence_proto_msgTypes[4]
+	mi := &file_presence_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +518,7 @@ func (x *Preferred) String() string {
 func (*Preferred) ProtoMessage() {}
 
 func (x *Preferred) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[4]
+	mi := &file_presence_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +531,7 @@ func (x *Preferred) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preferred.ProtoReflect.Descriptor instead.
 func (*Preferred) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{4}
+	return file_presence_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Preferred) GetAvailability() uint32 {
@@ -506,7 +560,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_presence_proto_msgTypes[5]
+	mi := &file_presence_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +572,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[5]
+	mi := &file_presence_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +585,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{5}
+	return file_presence_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Note) GetContent() string {
@@ -571,7 +625,7 @@ type Calendar struct {
 
 func (x *Calendar) Reset() {
 	*x = Calendar{}
-	mi := &file_presence_proto_msgTypes[6]
+	mi := &file_presence_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +637,7 @@ func (x *Calendar) String() string {
 func (*Calendar) ProtoMessage() {}
 
 func (x *Calendar) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[6]
+	mi := &file_presence_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +650,7 @@ func (x *Calendar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Calendar.ProtoReflect.Descriptor instead.
 func (*Calendar) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{6}
+	return file_presence_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Calendar) GetEntries() []*CalendarEntry {
@@ -618,7 +672,7 @@ type CalendarEntry struct {
 
 func (x *CalendarEntry) Reset() {
 	*x = CalendarEntry{}
-	mi := &file_presence_proto_msgTypes[7]
+	mi := &file_presence_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +684,7 @@ func (x *CalendarEntry) String() string {
 func (*CalendarEntry) ProtoMessage() {}
 
 func (x *CalendarEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[7]
+	mi := &file_presence_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +697,7 @@ func (x *CalendarEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarEntry.ProtoReflect.Descriptor instead.
 func (*CalendarEntry) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{7}
+	return file_presence_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CalendarEntry) GetKind() uint32 {
@@ -685,7 +739,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_presence_proto_msgTypes[8]
+	mi := &file_presence_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +751,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[8]
+	mi := &file_presence_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +764,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{8}
+	return file_presence_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Call) GetParties() uint32 {
@@ -744,7 +798,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_presence_proto_msgTypes[9]
+	mi := &file_presence_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +810,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[9]
+	mi := &file_presence_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +823,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{9}
+	return file_presence_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Location) GetType() uint32 {
@@ -794,7 +848,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_presence_proto_msgTypes[10]
+	mi := &file_presence_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +860,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[10]
+	mi := &file_presence_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +873,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{10}
+	return file_presence_proto_rawDescGZIP(), []int{11}
 }
 
 type Watch struct {
@@ -832,7 +886,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_presence_proto_msgTypes[11]
+	mi := &file_presence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +898,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[11]
+	mi := &file_presence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +911,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{11}
+	return file_presence_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Watch) GetTargets() []*UserRun {
@@ -892,7 +946,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +958,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +971,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{12}
+	return file_presence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Subscription) GetResource() string {
@@ -1003,7 +1057,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1069,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1082,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{13}
+	return file_presence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *State) GetAvailability() uint32 {
@@ -1123,7 +1177,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1189,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1202,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{14}
+	return file_presence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Stored) GetElements() []*Element {
@@ -1198,7 +1252,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1264,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1277,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{15}
+	return file_presence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Change) GetUser() *User {
@@ -1268,7 +1322,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1334,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1347,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{16}
+	return file_presence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Policy) GetTenant() []byte {
@@ -1391,7 +1445,11 @@ var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
 	"\n" +
-	"\x0epresence.proto\x12\vrollcall.v1\"0\n" +
+	"\x0epresence.proto\x12\vrollcall.v1\":\n" +
+	"\n" +
+	"WriteStamp\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\x06R\x04node\"0\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x10\n" +
 	"\x03mri\x18\x02 \x01(\tR\x03mri\"K\n" +
@@ -1518,44 +1576,45 @@ func file_presence_proto_rawDescGZIP() []byte {
 	return file_presence_proto_rawDescData
 }
 
-var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_presence_proto_goTypes = []any{
-	(*User)(nil),          // 0: rollcall.v1.User
-	(*UserRun)(nil),       // 1: rollcall.v1.UserRun
-	(*Element)(nil),       // 2: rollcall.v1.Element
-	(*Session)(nil),       // 3: rollcall.v1.Session
-	(*Preferred)(nil),     // 4: rollcall.v1.Preferred
-	(*Note)(nil),          // 5: rollcall.v1.Note
-	(*Calendar)(nil),      // 6: rollcall.v1.Calendar
-	(*CalendarEntry)(nil), // 7: rollcall.v1.CalendarEntry
-	(*Call)(nil),          // 8: rollcall.v1.Call
-	(*Location)(nil),      // 9: rollcall.v1.Location
-	(*Block)(nil),         // 10: rollcall.v1.Block
-	(*Watch)(nil),         // 11: rollcall.v1.Watch
-	(*Subscription)(nil),  // 12: rollcall.v1.Subscription
-	(*State)(nil),         // 13: rollcall.v1.State
-	(*Stored)(nil),        // 14: rollcall.v1.Stored
-	(*Change)(nil),        // 15: rollcall.v1.Change
-	(*Policy)(nil),        // 16: rollcall.v1.Policy
+	(*WriteStamp)(nil),    // 0: rollcall.v1.WriteStamp
+	(*User)(nil),          // 1: rollcall.v1.User
+	(*UserRun)(nil),       // 2: rollcall.v1.UserRun
+	(*Element)(nil),       // 3: rollcall.v1.Element
+	(*Session)(nil),       // 4: rollcall.v1.Session
+	(*Preferred)(nil),     // 5: rollcall.v1.Preferred
+	(*Note)(nil),          // 6: rollcall.v1.Note
+	(*Calendar)(nil),      // 7: rollcall.v1.Calendar
+	(*CalendarEntry)(nil), // 8: rollcall.v1.CalendarEntry
+	(*Call)(nil),          // 9: rollcall.v1.Call
+	(*Location)(nil),      // 10: rollcall.v1.Location
+	(*Block)(nil),         // 11: rollcall.v1.Block
+	(*Watch)(nil),         // 12: rollcall.v1.Watch
+	(*Subscription)(nil),  // 13: rollcall.v1.Subscription
+	(*State)(nil),         // 14: rollcall.v1.State
+	(*Stored)(nil),        // 15: rollcall.v1.Stored
+	(*Change)(nil),        // 16: rollcall.v1.Change
+	(*Policy)(nil),        // 17: rollcall.v1.Policy
 }
 var file_presence_proto_depIdxs = []int32{
-	3,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
-	4,  // 1: rollcall.v1.Element.preferred:type_name -> rollcall.v1.Preferred
-	5,  // 2: rollcall.v1.Element.note:type_name -> rollcall.v1.Note
-	6,  // 3: rollcall.v1.Element.calendar:type_name -> rollcall.v1.Calendar
-	8,  // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
-	9,  // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
-	10, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
-	11, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
-	7,  // 8: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
-	1,  // 9: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
-	12, // 10: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
-	5,  // 11: rollcall.v1.State.note:type_name -> rollcall.v1.Note
-	9,  // 12: rollcall.v1.State.location:type_name -> rollcall.v1.Location
-	2,  // 13: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
-	13, // 14: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
-	0,  // 15: rollcall.v1.Change.user:type_name -> rollcall.v1.User
-	13, // 16: rollcall.v1.Change.state:type_name -> rollcall.v1.State
+	4,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
+	5,  // 1: rollcall.v1.Element.preferred:type_name -> rollcall.v1.Preferred
+	6,  // 2: rollcall.v1.Element.note:type_name -> rollcall.v1.Note
+	7,  // 3: rollcall.v1.Element.calendar:type_name -> rollcall.v1.Calendar
+	9,  // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
+	10, // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
+	11, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
+	12, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
+	8,  // 8: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
+	2,  // 9: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
+	13, // 10: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
+	6,  // 11: rollcall.v1.State.note:type_name -> rollcall.v1.Note
+	10, // 12: rollcall.v1.State.location:type_name -> rollcall.v1.Location
+	3,  // 13: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
+	14, // 14: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
+	1,  // 15: rollcall.v1.Change.user:type_name -> rollcall.v1.User
+	14, // 16: rollcall.v1.Change.state:type_name -> rollcall.v1.State
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -1568,7 +1627,7 @@ func file_presence_proto_init() {
 	if File_presence_proto != nil {
 		return
 	}
-	file_presence_proto_msgTypes[2].OneofWrappers = []any{
+	file_presence_proto_msgTypes[3].OneofWrappers = []any{
 		(*Element_Session)(nil),
 		(*Element_Preferred)(nil),
 		(*Element_Note)(nil),
@@ -1578,14 +1637,14 @@ func file_presence_proto_init() {
 		(*Element_Block)(nil),
 		(*Element_Watch)(nil),
 	}
-	file_presence_proto_msgTypes[16].OneofWrappers = []any{}
+	file_presence_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_presence_proto_rawDesc), len(file_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

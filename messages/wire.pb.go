@@ -37,6 +37,7 @@ type ClientFrame struct {
 	//	*ClientFrame_Token
 	//	*ClientFrame_Bye
 	Frame         isClientFrame_Frame `protobuf_oneof:"frame"`
+	SentAt        uint64              `protobuf:"varint,10,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"` // of a publish, watch or bye: the cluster's time when it was sent, unix µs; 0: not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +156,13 @@ func (x *ClientFrame) GetBye() *Bye {
 		}
 	}
 	return nil
+}
+
+func (x *ClientFrame) GetSentAt() uint64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
 }
 
 type isClientFrame_Frame interface {
@@ -719,6 +727,7 @@ type ServerFrame struct {
 	//	*ServerFrame_Pong
 	//	*ServerFrame_Notice
 	Frame         isServerFrame_Frame `protobuf_oneof:"frame"`
+	Time          uint64              `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // the cluster's time, unix µs: in the welcome, and in answers once the client has sent a sent_at
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +828,13 @@ func (x *ServerFrame) GetNotice() *Notice {
 		}
 	}
 	return nil
+}
+
+func (x *ServerFrame) GetTime() uint64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 type isServerFrame_Frame interface {
@@ -1408,7 +1424,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\x9a\x03\n" +
+	"wire.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xb3\x03\n" +
 	"\vClientFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
 	"\x05hello\x18\x02 \x01(\v2\x12.rollcall.v1.HelloH\x00R\x05hello\x126\n" +
@@ -1418,7 +1434,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x04ping\x18\x06 \x01(\v2\x11.rollcall.v1.PingH\x00R\x04ping\x123\n" +
 	"\bactivity\x18\a \x01(\v2\x15.rollcall.v1.ActivityH\x00R\bactivity\x121\n" +
 	"\x05token\x18\b \x01(\v2\x19.rollcall.v1.TokenRefreshH\x00R\x05token\x12$\n" +
-	"\x03bye\x18\t \x01(\v2\x10.rollcall.v1.ByeH\x00R\x03byeB\a\n" +
+	"\x03bye\x18\t \x01(\v2\x10.rollcall.v1.ByeH\x00R\x03bye\x12\x17\n" +
+	"\asent_at\x18\n" +
+	" \x01(\x04R\x06sentAtB\a\n" +
 	"\x05frame\"\x9a\x01\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
@@ -1457,7 +1475,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
 	"\fTokenRefresh\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x05\n" +
-	"\x03Bye\"\xb3\x02\n" +
+	"\x03Bye\"\xc7\x02\n" +
 	"\vServerFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.rollcall.v1.WelcomeH\x00R\awelcome\x12'\n" +
@@ -1465,7 +1483,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\v2\x14.rollcall.v1.FailureH\x00R\x05error\x12*\n" +
 	"\x05batch\x18\x05 \x01(\v2\x12.rollcall.v1.BatchH\x00R\x05batch\x12'\n" +
 	"\x04pong\x18\x06 \x01(\v2\x11.rollcall.v1.PongH\x00R\x04pong\x12-\n" +
-	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06noticeB\a\n" +
+	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06notice\x12\x12\n" +
+	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
 	"\x05frame\"\x8f\x02\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
