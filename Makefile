@@ -145,7 +145,7 @@ fuzz-user: ## anybody's legal calls, with faults between, for SECONDS (600), eac
 	@$(STEP) fuzz-user tools/fuzzuser $(SECONDS)
 
 .PHONY: upgrade-test
-upgrade-test: ## nodes of the first release are replaced by today's program one by one, and one goes back; a minute and a half
+upgrade-test: ## rolling upgrade from each release and rollback to it, with its data, backups and clients; three minutes
 	@$(STEP) upgrade-test tools/clustertest upgrade
 
 .PHONY: check

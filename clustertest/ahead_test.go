@@ -15,7 +15,7 @@ import (
 // TestFirstReleaseIsLeftAlone: a later release that does not understand the first
 // one any more gets no shard from it, and says why, until it is gone.
 func TestFirstReleaseIsLeftAlone(t *testing.T) {
-	r := firstRelease(t)
+	r := startRelease(t, firstRelease, 1)
 	program, err := buildAhead(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

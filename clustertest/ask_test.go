@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,7 +12,7 @@ import (
 
 // request is what is sent: an empty method is POST where there is a body, else
 // GET.
-type request struct{ json, token, method string }
+type request struct{ json, token, method, ifMatch string }
 
 // refusal is an answer that is none of success.
 type refusal struct {
@@ -49,6 +50,9 @@ func fetch(ctx context.Context, h *http.Client, url string, body *request) ([]by
 	if r.token != "" {
 		req.Header.Set("Authorization", "Bearer "+r.token)
 	}
+	if r.ifMatch != "" {
+		req.Header.Set("If-Match", r.ifMatch)
+	}
 	res, err := h.Do(req)
 	if err != nil {
 		return nil, err
@@ -69,4 +73,37 @@ func refused(status int, answer []byte) *refusal {
 		body.Error.Message = string(answer[:min(len(answer), 200)])
 	}
 	return &refusal{status, body.Error.Code, body.Error.Message}
+}
+
+// ask is fetch by a client that repeats a request after 429 and 503, as the protocol tells it to.
+func (c *cluster) ask(ctx context.Context, url string, r *request) (answer []byte, err error) {
+	patient := &http.Client{Transport: c.http.Transport, Timeout: maxWait}
+	_ = poll(maxWait, func() error { // err is its last error
+		answer, err = fetch(ctx, patient, url, r)
+		if status := statusOf(err); status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
+			return err
+		}
+		return nil
+	})
+	return answer, err
+}
+
+// askJSON is ask with a decoded answer.
+func (c *cluster) askJSON(ctx context.Context, url string, r *request, answer any) error {
+	text, err := c.ask(ctx, url, r)
+	if err == nil {
+		err = json.Unmarshal(text, answer)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", url, err)
+	}
+	return nil
+}
+
+// statusOf returns the status of a refusal, and 0 for any other error.
+func statusOf(err error) int {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.status
+	}
+	return 0
 }

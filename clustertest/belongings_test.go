@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -21,6 +22,10 @@ type belongings struct {
 	cluster *cluster
 	tenant  string
 	middle  string // a token of the change feed, from when half of it was said
+
+	second       bool   // with the kinds that the second release has added
+	subscription string // its id, if second
+	signals      int    // how often the subscribed user has changed
 }
 
 // person is the token of one of them; the first also has lists.
@@ -28,7 +33,7 @@ func (b *belongings) person(i int) string { return b.cluster.issuer.userToken(b.
 
 func (b *belongings) app() string {
 	return b.cluster.issuer.sign(b.tenant, appNumber, map[string]any{"idtyp": "app", "roles": []string{
-		"Presence.Changes.Read.All", "Presence.Policy.ReadWrite.All",
+		"Presence.Changes.Read.All", "Presence.Policy.ReadWrite.All", "Presence.ReadWrite.All",
 	}})
 }
 
@@ -63,9 +68,10 @@ func sayings(now time.Time) [][]string {
 	}
 }
 
-// bring makes a tenant whose people say what they have to say through a node.
-func bring(ctx context.Context, c *cluster, n *node, number int) (*belongings, error) {
-	b := &belongings{cluster: c, tenant: fmt.Sprintf("44444444-2222-4333-8444-%012x", number)}
+// bring makes a tenant whose people say what they have to say through a node. Unless
+// second is set, they store only what the first release knows.
+func bring(ctx context.Context, c *cluster, n *node, number int, second bool) (*belongings, error) {
+	b := &belongings{cluster: c, tenant: fmt.Sprintf("44444444-2222-4333-8444-%012x", number), second: second}
 	all := sayings(time.Now())
 	for i, texts := range all {
 		if i == len(all)/2 {
@@ -76,19 +82,26 @@ func bring(ctx context.Context, c *cluster, n *node, number int) (*belongings, e
 			b.middle = lines[len(lines)-1].Token
 		}
 		for _, text := range texts {
-			if _, err := fetch(ctx, c.http, n.url("/v1/publish"), &request{json: text, token: b.person(i)}); err != nil {
+			if _, err := c.ask(ctx, n.url("/v1/publish"), &request{json: text, token: b.person(i)}); err != nil {
 				return nil, fmt.Errorf("%s: %w", text, err)
 			}
 		}
 	}
 	for i := range 3 {
 		ask := &request{method: http.MethodPut, token: b.person(0)}
-		if _, err := fetch(ctx, c.http, n.url("/v1/me/blocks/"+userMRI(i+1)), ask); err != nil {
+		if _, err := c.ask(ctx, n.url("/v1/me/blocks/"+userMRI(i+1)), ask); err != nil {
 			return nil, err
 		}
 	}
-	policy := fmt.Sprintf(`{"federation":"allowList","tenants":[%q],"idleAfter":"PT6M","org":"firm-%d","quotas":{"endpoints":7}}`, farTenant, number)
-	if _, err := fetch(ctx, c.http, n.url(b.policyPath()), &request{method: http.MethodPut, json: policy, token: b.app()}); err != nil {
+	var more string
+	if second {
+		more = `,"history":"P2D","lastSeen":false`
+		if err := b.bringSecond(ctx, n); err != nil {
+			return nil, err
+		}
+	}
+	policy := fmt.Sprintf(`{"federation":"allowList","tenants":[%q],"idleAfter":"PT6M","org":"firm-%d","quotas":{"endpoints":7}%s}`, farTenant, number, more)
+	if _, err := c.ask(ctx, n.url(b.policyPath()), &request{method: http.MethodPut, json: policy, token: b.app()}); err != nil {
 		return nil, err
 	}
 	s, err := openStream(ctx, c.http, n.url(""), b.person(0), onceWriterEndpoint)
@@ -105,7 +118,7 @@ func (n *node) url(path string) string { return "http://" + n.address(clientPort
 func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error) {
 	all := map[string]any{}
 	get := func(path, token string) error {
-		text, err := fetch(ctx, b.cluster.http, n.url(path), &request{token: token})
+		text, err := b.cluster.ask(ctx, n.url(path), &request{token: token})
 		var v any
 		if err == nil {
 			err = json.Unmarshal(text, &v)
@@ -117,12 +130,15 @@ func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error)
 		return nil
 	}
 	errs := []error{get("/v1/me/blocks", b.person(0)), get(b.policyPath(), b.app())}
-	if policy, ok := all[b.policyPath()].(map[string]any); ok {
+	if policy, ok := all[b.policyPath()].(map[string]any); ok && !b.second {
 		delete(policy, "lastSeen") // the first release does not know it: there it is as if it were true
 		delete(policy, "history")
 	}
 	for i := range sayings(time.Now()) {
 		errs = append(errs, get("/v1/presence?user="+url.QueryEscape(userMRI(i)), b.person(i)))
+	}
+	if b.second {
+		errs = append(errs, get("/v1/me/settings", b.person(discreet)), b.findSecond(ctx, n, all))
 	}
 	watched, err := watchedBy(ctx, b.cluster.http, n.url(""), b.person(0), onceWriterEndpoint)
 	all["the watch list"] = watched
@@ -155,7 +171,7 @@ type change struct {
 
 // feed is what has changed since a token.
 func (b *belongings) feed(ctx context.Context, n *node, after string) (lines []change, err error) {
-	text, err := fetch(ctx, b.cluster.http, n.url("/v1/changes?after="+url.QueryEscape(after)), &request{token: b.app()})
+	text, err := b.cluster.ask(ctx, n.url("/v1/changes?after="+url.QueryEscape(after)), &request{token: b.app()})
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +186,79 @@ func (b *belongings) feed(ctx context.Context, n *node, after string) (lines []c
 		lines = append(lines, c)
 	}
 	return lines, nil
+}
+
+// memory is what a node said of belongings when they were new.
+type memory struct {
+	*belongings
+	said, fed, history map[string]any
+}
+
+// remember stores belongings through a node and reads them back.
+func remember(ctx context.Context, c *cluster, n *node, number int, second bool) (*memory, error) {
+	b, err := bring(ctx, c, n, number, second)
+	if err != nil {
+		return nil, err
+	}
+	m := &memory{belongings: b}
+	return m, poll(maxWait, func() error {
+		var errs [3]error
+		m.said, errs[0] = b.found(ctx, n)
+		m.fed, errs[1] = b.told(ctx, n)
+		m.history, errs[2] = b.explained(ctx, n)
+		return errors.Join(errs[:]...)
+	})
+}
+
+// backedUpAt returns an error unless the node has all that a backup holds.
+func (m *memory) backedUpAt(ctx context.Context, n *node) error {
+	said, err := m.found(ctx, n)
+	return errors.Join(err, few(lacking(m.said, said, "")))
+}
+
+// wholeAt is backedUpAt, with the change feed and the history.
+func (m *memory) wholeAt(ctx context.Context, n *node) error {
+	fed, errFeed := m.told(ctx, n)
+	history, errHistory := m.explained(ctx, n)
+	return errors.Join(m.backedUpAt(ctx, n), errFeed, errHistory, few(append(lacking(m.fed, fed, ""), lacking(m.history, history, "")...)))
+}
+
+// store is the step of that name.
+func (p *scene) store(nodes []*node) error {
+	first := len(p.memories)
+	p.memories = append(p.memories, make([]*memory, len(nodes))...)
+	return concurrently(len(nodes), func(i int) (err error) {
+		p.memories[first+i], err = remember(p.t.Context(), p.cluster, nodes[i], first+i+1, true)
+		return err
+	})
+}
+
+// intact is the step of that name.
+func (p *scene) intact(most time.Duration) error {
+	if len(p.memories) == 0 {
+		return errors.New("nothing was stored")
+	}
+	nodes := p.cluster.answering()
+	return concurrently(len(p.memories), func(i int) error {
+		m := p.memories[i]
+		for _, n := range nodes {
+			if err := poll(most, func() error { return m.wholeAt(p.t.Context(), n) }); err != nil {
+				return fmt.Errorf("tenant %s at %s: %w", m.tenant, n.name, err)
+			}
+		}
+		return m.stillCalled(p.t.Context(), nodes[i%len(nodes)], most)
+	})
+}
+
+// concurrently calls f with 0 to count-1 and joins the errors.
+func concurrently(count int, f func(i int) error) error {
+	errs := make([]error, count)
+	var wg sync.WaitGroup
+	for i := range count {
+		wg.Go(func() { errs[i] = f(i) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
 }
 
 // lacking finds what one node has said and another has not, or says otherwise.

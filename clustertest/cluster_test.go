@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -31,7 +32,9 @@ type cluster struct {
 
 	delays map[string]time.Duration // of what nodes send, by name
 
-	old map[string]bool // nodes, by name, that run the program of the first release
+	releases map[string]string // the commit whose program a node runs, by name; none: today's program
+	env      []string          // more variables for nodes and for commands
+	receiver *receiver         // of webhooks; nil unless the scenario stores belongings
 
 	least int // nodes that must be able to keep a change; zero: as the program has it
 
@@ -53,15 +56,29 @@ func newCluster(net *network, dir string, s *script) (*cluster, error) {
 		return nil, err
 	}
 	h := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	return &cluster{net: net, issuer: i, dir: dir, program: path, name: "test", http: h, roles: map[string]string{}, delays: map[string]time.Duration{}, old: map[string]bool{}}, nil
+	c := &cluster{net: net, issuer: i, dir: dir, program: path, name: "test", http: h, roles: map[string]string{}, delays: map[string]time.Duration{}, releases: map[string]string{}}
+	if s.stores {
+		err = c.allowBelongings()
+	}
+	return c, err
 }
 
 // programOf is what a node runs when it is started.
 func (c *cluster) programOf(n *node) string {
-	if c.old[n.name] {
-		return *oldProgram
+	if commit := c.releases[n.name]; commit != "" {
+		return releasedProgram(commit, "node")
 	}
 	return c.program
+}
+
+// run runs a command of a node's program, which must succeed.
+func (c *cluster) run(program string, args ...string) error {
+	cmd := exec.Command(program, args...)
+	cmd.Env = append(os.Environ(), c.env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("node %s: %w\n%s", args[0], err, out)
+	}
+	return nil
 }
 
 // node finds a node by its name, n1, n2 and so on.
@@ -109,7 +126,7 @@ func (c *cluster) prepare(number int, name, label, secrets string) (*node, error
 	}
 	n := &node{
 		name: name, host: h, log: filepath.Join(c.dir, name+".log"), http: c.http,
-		data: filepath.Join(c.dir, name), role: c.roles[name], clock: c.clockOf(name),
+		data: filepath.Join(c.dir, name), role: c.roles[name], clock: c.clockOf(name), env: c.env,
 	}
 	n.args = []string{
 		"serve", "--listen", n.address(clientPort), "--admin-listen", n.address(adminPort),
@@ -279,6 +296,9 @@ func (c *cluster) close() error {
 			_ = n.signal(syscall.SIGKILL) // it may have ended just now
 			<-n.end
 		}
+	}
+	if c.receiver != nil {
+		c.receiver.Close()
 	}
 	errs = append(errs, c.issuer.close(), c.net.clear(), c.unmount())
 	c.http.CloseIdleConnections()

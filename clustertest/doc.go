@@ -27,8 +27,8 @@
 // the wall clock of one process moves as that of a machine does (clock_test.go);
 // the first such build takes some minutes.
 //
-// A step may say that a node runs the program of the first release, which is built
-// from the history (tools/firstrelease); firstrelease_test.go has what is asked of
+// A step may say that a node runs the program of an earlier release, which is built
+// from the history (tools/buildrelease); release_test.go has what is asked of
 // its data and its clients.
 //
 // The processes run with a flag only: make cluster-test and make

@@ -13,7 +13,7 @@ import (
 // today's SDK watch, follow some users and change a policy. Each asks the old node first. They are
 // several, so that both nodes keep lists of some.
 func TestFirstReleaseBesideApplications(t *testing.T) {
-	c := firstReleaseAmong(t, 2).cluster
+	c := startRelease(t, firstRelease, 2).cluster
 	ctx, cancel := context.WithTimeout(t.Context(), 4*maxWait)
 	defer cancel()
 	const tenant, count = "44444444-2222-4333-8444-00000000000a", 8

@@ -13,7 +13,7 @@ import (
 // without type and place so that it cannot read it again itself. Today's program has
 // all of them, and what was said before.
 func TestFirstReleaseShortRecords(t *testing.T) {
-	r := firstRelease(t)
+	r := startRelease(t, firstRelease, 1)
 	b := &belongings{cluster: r.cluster, tenant: "44444444-2222-4333-8444-000000000009"}
 	const people = 4
 	say := func(who int, texts ...string) (err error) {
@@ -42,7 +42,7 @@ func TestFirstReleaseShortRecords(t *testing.T) {
 	if refused != nil && !strings.Contains(r.node.tail(3000), "stored data is corrupt") {
 		t.Fatal(refused)
 	}
-	r.start(t, false)
+	r.start(t, today)
 	for i := range people {
 		if err := say(i, `{"source":"call","key":"talk","parties":2,"duration":"PT1H"}`); err != nil {
 			t.Errorf("person %d: %v", i, err)
@@ -53,5 +53,5 @@ func TestFirstReleaseShortRecords(t *testing.T) {
 		}
 	}
 	r.stop(t)
-	runs(t, r.cluster.program, "check", "--data", r.node.data)
+	r.run(t, r.cluster.program, "check", "--data", r.node.data)
 }

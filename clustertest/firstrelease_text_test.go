@@ -16,7 +16,7 @@ import (
 // the first release refuses, are copied to its node all the same, and whole when
 // that has today's program.
 func TestFirstReleaseText(t *testing.T) {
-	needsOld(t)
+	needsReleases(t)
 	net := newNetwork()
 	c, err := newCluster(net, t.TempDir(), &script{})
 	if err != nil {
@@ -27,7 +27,7 @@ func TestFirstReleaseText(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	c.old["n2"] = true
+	c.releases["n2"] = firstRelease
 	if err := c.form(2); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestFirstReleaseText(t *testing.T) {
 	if err := errors.Join(old.signal(syscall.SIGTERM), old.wait(drainTime)); err != nil {
 		t.Fatal(err)
 	}
-	c.old["n2"] = false
+	delete(c.releases, "n2")
 	if err := errors.Join(old.start(c.programOf(old)), c.agreed(maxWait)); err != nil {
 		t.Fatal(err)
 	}

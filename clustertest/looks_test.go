@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"time"
 )
@@ -111,11 +110,7 @@ func (c *cluster) checked() error {
 	for _, n := range c.reachable() {
 		args = append(args, "--admin", n.admin(""))
 	}
-	out, err := exec.Command(c.program, args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("node check: %w\n%s", err, out)
-	}
-	return nil
+	return c.run(c.program, args...)
 }
 
 // durability waits until nodes report that so many are to hold what is written,

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 
 // TestCluster plays the scenarios.
 func TestCluster(t *testing.T) {
-	if !*runShort && !*runFull && *oldProgram == "" {
-		t.Skip("real processes run with -clustertest.short, -clustertest.full or -clustertest.old: make cluster-test-short, make cluster-test, make upgrade-test") //nolint:forbidigo // CI runs it in make cluster-test-short
+	if !*runShort && !*runFull && *releasesIn == "" {
+		t.Skip("real processes run with -clustertest.short, -clustertest.full or -clustertest.releases: make cluster-test-short, make cluster-test, make upgrade-test") //nolint:forbidigo // CI runs it in make cluster-test-short
 	}
 	removeLeftovers()
 	lacks := newLacks(t)
@@ -81,7 +81,7 @@ func TestCluster(t *testing.T) {
 // wanted is whether the flags ask for a scenario.
 func (s *script) wanted() bool {
 	if s.old {
-		return *runFull || *oldProgram != ""
+		return *runFull || *releasesIn != ""
 	}
 	return *runFull || *runShort && s.short
 }
@@ -101,8 +101,8 @@ func (l *lacks) of(s *script) string {
 		return l.cable
 	case s.disk && l.disk != "":
 		return l.disk
-	case s.old && *oldProgram == "":
-		return "the program of the first release was not given (make upgrade-test)"
+	case s.old && *releasesIn == "":
+		return "the programs of the earlier releases were not given (make upgrade-test)"
 	case s.trace && l.trace != "":
 		return l.trace
 	case s.clock && l.clock != "":

@@ -28,10 +28,11 @@ type node struct {
 	name  string
 	host  *host
 	args  []string
-	data  string // directory
-	role  string // its only one, empty: it has both
-	log   string // file, over all its processes
-	clock string // file by which its clock is set
+	env   []string // more variables
+	data  string   // directory
+	role  string   // its only one, empty: it has both
+	log   string   // file, over all its processes
+	clock string   // file by which its clock is set
 	http  *http.Client
 
 	id string // by which the others know it
@@ -87,7 +88,7 @@ func (n *node) start(path string, more ...string) error {
 	defer func() { _ = out.Close() }() // the process has its own
 	cmd := exec.Command(path, append(slices.Clone(n.args), more...)...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = append(os.Environ(), "GOTRACEBACK=all", clockVariable+"="+n.clock)
+	cmd.Env = slices.Concat(os.Environ(), n.env, []string{"GOTRACEBACK=all", clockVariable + "=" + n.clock})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	end := make(chan struct{})
 	if err := n.host.within(end, cmd.Start); err != nil {
@@ -155,7 +156,7 @@ func (n *node) said(words ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return bytes.Contains(text, []byte(w)) })
 }
 
-// tail is the end of the log without the requests, of which the test makes many.
+// tail is the end of the log without the requests and explanations, of which the test makes many.
 func (n *node) tail(size int) string {
 	text, err := os.ReadFile(n.log)
 	if err != nil {
@@ -163,7 +164,7 @@ func (n *node) tail(size int) string {
 	}
 	var lines []byte
 	for line := range bytes.Lines(text) {
-		if !bytes.Contains(line, []byte(`"msg":"request"`)) {
+		if !bytes.Contains(line, []byte(`"msg":"request"`)) && !bytes.Contains(line, []byte(`"msg":"audit: explain"`)) {
 			lines = append(lines, line...)
 		}
 	}

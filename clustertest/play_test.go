@@ -39,7 +39,10 @@ var before = map[string]func(*scene, step) error{
 	"drift": func(p *scene, st step) error { return p.setClock(st.names[0], 0, st.count) },
 	"program": func(p *scene, st step) error {
 		for _, name := range st.names {
-			p.cluster.old[name] = st.word == "old"
+			p.cluster.releases[name] = st.word
+			if st.word == "new" {
+				delete(p.cluster.releases, name)
+			}
 		}
 		return nil
 	},
@@ -85,6 +88,7 @@ var faultSteps = map[string]func(*scene, step, []*node) error{
 	"users":   func(p *scene, st step, _ []*node) error { return p.users(st.count) },
 	"traffic": func(p *scene, st step, _ []*node) error { return p.traffic(st.time) },
 	"hush":    func(p *scene, _ step, _ []*node) error { return p.hush() },
+	"store":   func(p *scene, _ step, n []*node) error { return p.store(n) },
 	"outside": func(p *scene, st step, _ []*node) error { return p.comeOutside(st.count) },
 	"policy": func(p *scene, st step, n []*node) error {
 		return p.shutOut(n[0], st.word != "open", st.word == "testament")
@@ -125,6 +129,8 @@ var lookSteps = map[string]func(*scene, step, []*node) error{
 	"newcomers":   func(p *scene, st step, _ []*node) error { return p.newcomers(st.count, st.time) },
 	"others":      func(p *scene, st step, _ []*node) error { return p.others(st.time) },
 	"obeyed":      func(p *scene, st step, _ []*node) error { return p.obeyed(st.time) },
+	"intact":      func(p *scene, st step, _ []*node) error { return p.intact(st.time) },
+	"crosswrite":  func(p *scene, _ step, _ []*node) error { return p.crosswrite() },
 	"intruder":    func(p *scene, st step, _ []*node) error { return p.intruder(st.word) },
 	"garbage":     func(p *scene, _ step, n []*node) error { return p.garbage(n[0]) },
 	"undisturbed": func(p *scene, st step, _ []*node) error { return p.undisturbed(st.time) },

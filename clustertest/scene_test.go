@@ -44,6 +44,9 @@ type scene struct {
 	closed    bool      // they may see nobody
 	decided   time.Time // when that was said last
 	policies  map[presence.Version]bool
+
+	memories []*memory // by the step store
+	rounds   int       // of the step crosswrite
 }
 
 // play runs a scenario and gives what it measured and what was wrong.

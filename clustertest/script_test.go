@@ -19,8 +19,10 @@ type script struct {
 	clock bool   // it needs clocks that can be set
 	trace bool   // it needs system calls that fail
 	delay bool   // it needs cables that take their time
-	old   bool   // it needs the program of the first release
+	old   bool   // it needs the program of an earlier release
 	steps []step
+
+	stores bool // it stores belongings, which need an admin token and a receiver of webhooks
 }
 
 // step is one line.
@@ -62,7 +64,7 @@ var verbs = map[string]string{
 	"delay":       "NODE D",                     // before it is there: what it sends arrives so late, or up to a tenth later
 	"clock":       "NODE SHIFT",                 // its machine's clock is so far ahead from now on; before it is there: from the start
 	"drift":       "NODE N",                     // its machine's clock runs N % too fast, until it is set
-	"program":     "NODES old|new",              // they run the first release, or what is built here, from their next start on; before they are there: from the first
+	"program":     "NODES e9c1b2c|cb9ce71|new",  // they run that release, or what is built here, from their next start on; before they are there: from the first
 	"unfit":       "NODE within D",              // start a node whose clock is wrong: it must not serve, and say why
 	"nodes":       "N",                          // start n1 .. nN and wait until they are one cluster
 	"users":       "N",                          // that many simulated users come on line, and publish from now on; once-writers write, a reader follows the feed
@@ -96,6 +98,9 @@ var verbs = map[string]string{
 	"heal":        "",                           // mend all nodes
 	"policy":      "NODE open|closed|testament", // shut those outside out, or let them in; testament: closed, and it is killed as soon as it has acknowledged
 	"obeyed":      "within D",                   // since then every node has the policy and those outside see what they may
+	"store":       "NODES",                      // through each of them a new tenant stores belongings of every kind
+	"intact":      "within D",                   // every node has all belongings, and their subscribers are still called
+	"crosswrite":  "",                           // every kind of write goes through every gateway to every owner, and replaces the one before
 	"unlisted":    "NODES within D",             // nobody lists them any more
 	"readonly":    "NODE within D",              // it refuses changes, as too few could keep them, and goes on to answer readers
 	"listed":      "within D",                   // every node lists all that live
@@ -158,6 +163,8 @@ func parse(name, text string) (*script, error) {
 			s.clock = true
 		case "program":
 			s.old = true
+		case "store", "crosswrite":
+			s.stores = true
 		}
 		s.steps = append(s.steps, st)
 	}

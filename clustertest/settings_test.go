@@ -12,7 +12,7 @@ var (
 	tableTo    = flag.String("clustertest.table", "", "file to which the table of figures is written")
 	logsTo     = flag.String("clustertest.logs", "", "directory in which the nodes' logs are kept")
 	program    = flag.String("clustertest.node", "", "program to run instead of one built from cmd/node")
-	oldProgram = flag.String("clustertest.old", "", "program of the first release: run the scenarios that begin with it")
+	releasesIn = flag.String("clustertest.releases", "", "directory that tools/buildrelease has filled: run the tests with earlier releases")
 	clocked    = flag.String("clustertest.clocked", "", "the same for nodes whose clocks are set; see settable")
 
 	anybodyFor     = flag.Duration("clustertest.for", 0, "play anybody's calls, or who sees what, with one seed after the other for so long")

@@ -1,0 +1,248 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/presence"
+)
+
+// crossTime is the time within which the next gateway must show an acknowledged write.
+const crossTime = 10 * time.Second
+
+// crosswrite sends every kind of write to every owner, through one gateway after the other. Each write
+// undoes the one before. In a cluster of two releases, it shows that gateways of either release
+// can write to owners of the other, and that neither release's timestamps shut out the other's.
+func (p *scene) crosswrite() error {
+	p.rounds++
+	nodes, kinds := p.cluster.answering(), sorted(switches)
+	return concurrently(len(nodes)*len(kinds), func(i int) error {
+		owner, kind := nodes[i%len(nodes)], kinds[i/len(nodes)]
+		w, err := newCrossWriter(p.t.Context(), p.cluster, owner, p.rounds<<8|i)
+		if err == nil {
+			err = w.toggle(switches[kind], nodes)
+		}
+		if err != nil {
+			return fmt.Errorf("%s, owned by %s: %w", kind, owner.name, err)
+		}
+		return nil
+	})
+}
+
+// crossWriter is the only user of a tenant. One node owns both the user and the tenant's policy.
+type crossWriter struct {
+	belongings
+	ctx context.Context
+	who int
+}
+
+func newCrossWriter(ctx context.Context, c *cluster, owner *node, number int) (*crossWriter, error) {
+	v, err := owner.view()
+	if err != nil {
+		return nil, err
+	}
+	table, err := v.table()
+	if err != nil {
+		return nil, err
+	}
+	owns := func(u presence.UserID) bool {
+		m, ok := table.Owner(u.Shard())
+		return ok && m.ID == v.Self
+	}
+	for who := 1 << 10; who < 1<<12; who++ {
+		text := fmt.Sprintf("55555555-2222-4333-8444-%08x%04x", number, who)
+		id, err := presence.ParseTenant(text)
+		if err != nil {
+			return nil, err
+		}
+		if owns(presence.UserID{Tenant: id}) && owns(presence.UserID{Tenant: id, MRI: userMRI(who)}) {
+			return &crossWriter{belongings{cluster: c, tenant: text}, ctx, who}, nil
+		}
+	}
+	return nil, fmt.Errorf("%s owns nobody", owner.name)
+}
+
+// toggle turns a value on and off in turn. Of an odd number of gateways, each does both.
+func (w *crossWriter) toggle(s valueSwitch, gateways []*node) error {
+	for i := range 2 * len(gateways) {
+		on, through, next := i%2 == 0, gateways[i%len(gateways)], gateways[(i+1)%len(gateways)]
+		if err := s.set(w, through, on); err != nil {
+			return fmt.Errorf("write %d, through %s: %w", i+1, through.name, err)
+		}
+		err := poll(crossTime, func() error {
+			got, err := s.get(w, next)
+			if err == nil && got != on {
+				err = fmt.Errorf("got %t, want %t", got, on)
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("write %d was acknowledged by %s and read at %s: %w", i+1, through.name, next.name, err)
+		}
+	}
+	return nil
+}
+
+// valueSwitch is a kind of write, reduced to a value that is on or off. It is off at first.
+type valueSwitch struct {
+	set func(w *crossWriter, n *node, on bool) error
+	get func(w *crossWriter, n *node) (bool, error)
+}
+
+var switches = map[string]valueSwitch{
+	"note": {
+		func(w *crossWriter, n *node, on bool) error {
+			return w.publish(w.ctx, n, w.who, pick(on, `{"source":"note","note":"on"}`, `{"source":"note","clear":true}`))
+		},
+		(*crossWriter).hasNote,
+	},
+	"erasure": {
+		func(w *crossWriter, n *node, on bool) error {
+			if on {
+				return w.publish(w.ctx, n, w.who, `{"source":"note","note":"on"}`)
+			}
+			return w.erase(w.ctx, n, w.who)
+		},
+		(*crossWriter).hasNote,
+	},
+	"session by Graph": {
+		func(w *crossWriter, n *node, on bool) error {
+			return w.send(w.ctx, n, w.who, http.MethodPost, "/v1.0/me/presence/setPresence",
+				`{"sessionId":"desk",`+pick(on, `"availability":"Busy","activity":"InACall"}`, `"availability":"Away","activity":"Away"}`))
+		},
+		func(w *crossWriter, n *node) (bool, error) {
+			p, err := w.shown(w.ctx, n, w.who)
+			return p.Availability == "Busy", err
+		},
+	},
+	"block": {
+		func(w *crossWriter, n *node, on bool) error {
+			return w.send(w.ctx, n, w.who, pick(on, http.MethodPut, http.MethodDelete), "/v1/me/blocks/"+userMRI(0), "")
+		},
+		func(w *crossWriter, n *node) (bool, error) {
+			text, err := w.cluster.ask(w.ctx, n.url("/v1/me/blocks"), &request{token: w.person(w.who)})
+			return strings.Contains(string(text), userMRI(0)), err
+		},
+	},
+	"setting": {
+		func(w *crossWriter, n *node, on bool) error {
+			return w.send(w.ctx, n, w.who, http.MethodPut, "/v1/me/settings", fmt.Sprintf(`{"lastSeen":%t}`, !on))
+		},
+		func(w *crossWriter, n *node) (bool, error) {
+			var settings struct{ LastSeen bool }
+			err := w.cluster.askJSON(w.ctx, n.url("/v1/me/settings"), &request{token: w.person(w.who)}, &settings)
+			return !settings.LastSeen, err
+		},
+	},
+	"revocation": {
+		func(w *crossWriter, n *node, on bool) error {
+			return w.revocation(w.ctx, n, pick(on, http.MethodPut, http.MethodDelete), w.who)
+		},
+		func(w *crossWriter, n *node) (bool, error) { return w.lockedOut(w.ctx, n, w.who) },
+	},
+	"watch list":   {(*crossWriter).setWatchList, (*crossWriter).hasWatchList},
+	"subscription": {(*crossWriter).setSubscription, (*crossWriter).hasSubscription},
+	"policy":       {(*crossWriter).setPrivacy, (*crossWriter).hasPrivacy},
+}
+
+func pick(on bool, ifOn, ifOff string) string {
+	if on {
+		return ifOn
+	}
+	return ifOff
+}
+
+func (w *crossWriter) hasNote(n *node) (bool, error) {
+	p, err := w.shown(w.ctx, n, w.who)
+	return p.Note.Content != "", err
+}
+
+func (w *crossWriter) setWatchList(n *node, on bool) error {
+	ctx, cancel := context.WithTimeout(w.ctx, maxWait)
+	defer cancel()
+	s, err := openStream(ctx, w.cluster.http, n.url(""), w.person(w.who), onceWriterEndpoint)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	return s.replace(ctx, []string{pick(on, userMRI(0), userMRI(1))})
+}
+
+func (w *crossWriter) hasWatchList(n *node) (bool, error) {
+	ctx, cancel := context.WithTimeout(w.ctx, listTime)
+	defer cancel()
+	list, err := watchedBy(ctx, w.cluster.http, n.url(""), w.person(w.who), onceWriterEndpoint)
+	if err == nil && len(list) != 1 {
+		err = fmt.Errorf("the list is %q, want one user", list)
+	}
+	return slices.Contains(list, userMRI(0)), err
+}
+
+// renewal is the life of a renewed subscription, which is well above that of a new one.
+const renewal = 55 * time.Minute
+
+// setSubscription makes and renews a subscription, or deletes it.
+func (w *crossWriter) setSubscription(n *node, on bool) (err error) {
+	if !on {
+		return w.send(w.ctx, n, w.who, http.MethodDelete, "/v1.0/subscriptions/"+w.subscription, "")
+	}
+	if w.subscription, err = w.subscribe(w.ctx, n, w.who); err != nil {
+		return err
+	}
+	body := fmt.Sprintf(`{"expirationDateTime":%q}`, time.Now().Add(renewal).UTC().Format(time.RFC3339))
+	return w.send(w.ctx, n, w.who, http.MethodPatch, "/v1.0/subscriptions/"+w.subscription, body)
+}
+
+func (w *crossWriter) hasSubscription(n *node) (bool, error) {
+	var got struct{ ExpirationDateTime time.Time }
+	err := w.cluster.askJSON(w.ctx, n.url("/v1.0/subscriptions/"+w.subscription), &request{token: w.person(w.who)}, &got)
+	if statusOf(err) == http.StatusNotFound {
+		return false, nil
+	}
+	if err == nil && time.Until(got.ExpirationDateTime) < renewal-5*time.Minute {
+		err = fmt.Errorf("the subscription was not renewed: it ends at %s", got.ExpirationDateTime)
+	}
+	return true, err
+}
+
+type privacyPolicy struct {
+	Version     string
+	PrivacyMode bool
+}
+
+func (w *crossWriter) policy(n *node) (p privacyPolicy, err error) {
+	err = w.cluster.askJSON(w.ctx, n.url(w.policyPath()), &request{token: w.app()}, &p)
+	return p, err
+}
+
+// setPrivacy writes the policy with If-Match. A second write with the same ETag must be refused.
+func (w *crossWriter) setPrivacy(n *node, on bool) error {
+	was, err := w.policy(n)
+	if err != nil {
+		return err
+	}
+	put := func(on bool) error {
+		_, err := w.cluster.ask(w.ctx, n.url(w.policyPath()), &request{
+			method: http.MethodPut, json: fmt.Sprintf(`{"privacyMode":%t}`, on), token: w.app(), ifMatch: strconv.Quote(was.Version),
+		})
+		return err
+	}
+	if err := put(on); err != nil {
+		return err
+	}
+	if err := put(!on); statusOf(err) != http.StatusPreconditionFailed {
+		return errors.Join(errors.New("a write with an outdated If-Match was not refused with 412"), err)
+	}
+	return nil
+}
+
+func (w *crossWriter) hasPrivacy(n *node) (bool, error) {
+	p, err := w.policy(n)
+	return p.PrivacyMode, err
+}

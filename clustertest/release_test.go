@@ -1,0 +1,181 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// The releases, by their commits.
+const (
+	firstRelease  = "e9c1b2c"
+	secondRelease = "cb9ce71"
+	today         = "" // the program under test
+)
+
+var releases = []string{firstRelease, secondRelease}
+
+// releasedProgram is the path of a program that tools/buildrelease has built.
+func releasedProgram(commit, name string) string {
+	return filepath.Join(*releasesIn, commit, "bin", name)
+}
+
+// TestReleaseData checks that today's program finds all that a release has stored, in its
+// directory and in its backup. For a rollback, it checks the same in the other direction.
+func TestReleaseData(t *testing.T) {
+	needsReleases(t)
+	for _, commit := range releases {
+		t.Run(commit, func(t *testing.T) { testReleaseData(t, commit) })
+	}
+}
+
+func testReleaseData(t *testing.T, commit string) {
+	r := startRelease(t, commit, 1)
+	early, earlyBackup := r.remember(t, 1), r.backup(t)
+
+	r.stop(t)
+	r.run(t, r.cluster.program, "check", "--data", r.node.data)
+	r.start(t, today)
+	r.has(t, "today's program, in the release's directory,", (*memory).wholeAt, early)
+
+	late, lateBackup := r.remember(t, 2), r.backup(t)
+	r.stop(t)
+	r.run(t, releasedProgram(commit, "node"), "check", "--data", r.node.data)
+	r.start(t, commit)
+	r.has(t, "the release, in today's directory,", (*memory).wholeAt, early, late)
+
+	r.restore(t, today, earlyBackup)
+	r.has(t, "today's program, in the release's backup,", (*memory).backedUpAt, early)
+
+	r.restore(t, commit, lateBackup)
+	r.has(t, "the release, in today's backup,", (*memory).backedUpAt, early, late)
+}
+
+// TestReleaseClients runs a release's own cluster test with today's nodes. Its users have the
+// release's SDK, its once-writers and readers the release's protocol, and it starts and
+// inspects the nodes with the release's flags and admin routes.
+func TestReleaseClients(t *testing.T) {
+	needsReleases(t)
+	nodes, err := built()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, commit := range releases {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel() // each process has a network of its own
+			play := exec.CommandContext(t.Context(), releasedProgram(commit, "clustertest"),
+				"-test.v", "-test.run=^TestCluster$/^restart$", "-clustertest.short", "-clustertest.node="+nodes)
+			play.Dir = filepath.Join(*releasesIn, commit, "clustertest") // where its scenarios are
+			out, err := play.CombinedOutput()
+			if err != nil || !bytes.Contains(out, []byte("--- PASS: TestCluster/restart")) {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
+	}
+}
+
+func needsReleases(t *testing.T) {
+	t.Helper()
+	if *releasesIn == "" {
+		t.Skip("it needs the programs of the releases: make upgrade-test") //nolint:forbidigo // CI runs it in make upgrade-test
+	}
+}
+
+// release is one node that changes its program.
+type release struct {
+	commit  string
+	cluster *cluster
+	node    *node
+}
+
+// startRelease starts a cluster whose first node runs a release. The others run today's program.
+func startRelease(t *testing.T, commit string, nodes int) *release {
+	t.Helper()
+	needsReleases(t)
+	net := newNetwork()
+	c, err := newCluster(net, t.TempDir(), &script{stores: commit != firstRelease})
+	if err != nil {
+		t.Fatal(errors.Join(err, net.close()))
+	}
+	t.Cleanup(func() {
+		for _, n := range c.nodes {
+			if t.Failed() {
+				t.Logf("end of the log of %s:\n%s", n.name, n.tail(3000))
+			}
+		}
+		if err := errors.Join(c.close(), net.close()); err != nil {
+			t.Error(err)
+		}
+	})
+	c.releases["n1"] = commit
+	if err := c.form(nodes); err != nil {
+		t.Fatal(err)
+	}
+	return &release{commit, c, c.nodes[0]}
+}
+
+func (r *release) stop(t *testing.T) {
+	t.Helper()
+	if err := errors.Join(r.node.signal(syscall.SIGTERM), r.node.wait(drainTime)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (r *release) start(t *testing.T, commit string) {
+	t.Helper()
+	r.cluster.releases[r.node.name] = commit
+	if err := errors.Join(r.node.start(r.cluster.programOf(r.node)), r.cluster.agreed(maxWait)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// backup makes a backup with the program that the node runs, and returns its path.
+func (r *release) backup(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "backup")
+	r.run(t, r.cluster.programOf(r.node), "backup", "--admin", r.node.admin(""), "-o", path)
+	return path
+}
+
+// restore replaces the node's data by a backup. The program of commit restores and serves it.
+func (r *release) restore(t *testing.T, commit, backup string) {
+	t.Helper()
+	r.stop(t)
+	if err := r.node.wipe(); err != nil {
+		t.Fatal(err)
+	}
+	r.cluster.releases[r.node.name] = commit
+	r.run(t, r.cluster.programOf(r.node), "restore", "--data", r.node.data, backup)
+	r.start(t, commit)
+}
+
+// remember stores belongings of every kind that the release knows.
+func (r *release) remember(t *testing.T, tenant int) *memory {
+	t.Helper()
+	m, err := remember(t.Context(), r.cluster, r.node, tenant, r.commit != firstRelease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// has checks that the node has the belongings, and that it calls their subscribers.
+func (r *release) has(t *testing.T, what string, check func(*memory, context.Context, *node) error, all ...*memory) {
+	t.Helper()
+	for _, m := range all {
+		if err := errors.Join(check(m, t.Context(), r.node), m.stillCalled(t.Context(), r.node, maxWait)); err != nil {
+			t.Errorf("%s lacks something of tenant %s: %v", what, m.tenant, err)
+		}
+	}
+}
+
+func (r *release) run(t *testing.T, program string, args ...string) {
+	t.Helper()
+	if err := r.cluster.run(program, args...); err != nil {
+		t.Fatal(err)
+	}
+}
