@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"rollcall/internal/skip"
 )
 
 // healTime is for how long the truth is waited for after it was due, only to
@@ -69,12 +71,12 @@ func (p *scene) correct(most time.Duration) error {
 
 // steady is for faults in which every device stays known to somebody. Where nodes
 // took others for dead that were not, on a machine with too little to give, it
-// only tells.
+// only tells, except in CI.
 func (p *scene) steady() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
 	off := falseOffline(p.record.sights, p.mayVanish)
-	if n := p.falseDeaths(); n > 0 && len(off) > 0 {
+	if n := p.falseDeaths(); n > 0 && len(off) > 0 && !skip.InCI() {
 		progress("%s: %d false deaths, by which %d pairs were shown as offline", p.script.name, n, len(off))
 		return nil
 	}

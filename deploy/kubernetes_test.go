@@ -16,6 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/client"
+	"rollcall/internal/skip"
 )
 
 func TestPodsOutliveFaults(t *testing.T) {
@@ -122,6 +123,7 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 	r := install(t, "drain.delaySeconds=3")
 	r.start(0, 1, 2)
 	r.awaitCluster()
+	checked := 0
 	for i, old := range r.pods {
 		note := fmt.Sprint("update ", i)
 		old.publishes(note, "200 OK")
@@ -136,6 +138,7 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 			if answer, err := old.readAlice(), old.connect(told.Add(delay)); inTime() {
 				has(t, answer, "200 OK", "close=true", note)
 				check(t, err)
+				checked++
 			}
 			time.Sleep(time.Second)
 		}
@@ -143,6 +146,9 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 		r.start(i)
 		r.awaitCluster()
 		await(t, note, r.pods[i].readAlice)
+	}
+	if checked == 0 {
+		skip.OutsideCI(t, "no pod answered within the delay of %s", delay)
 	}
 }
 

@@ -14,8 +14,14 @@ import (
 func OutsideCI(t testing.TB, format string, args ...any) {
 	t.Helper()
 	reason := fmt.Sprintf(format, args...)
-	if ci, _ := strconv.ParseBool(os.Getenv("CI")); ci {
+	if InCI() {
 		t.Fatalf("this test must run in CI: %s", reason)
 	}
 	t.Skip(reason) //nolint:forbidigo // not in CI
+}
+
+// InCI reports whether the environment has CI=true.
+func InCI() bool {
+	ci, _ := strconv.ParseBool(os.Getenv("CI")) // unset or not a boolean: false
+	return ci
 }
