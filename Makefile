@@ -139,6 +139,12 @@ cluster-test: ## every scenario of clustertest with real nodes: killed, wiped, p
 cluster-test-short: ## the short scenarios: a minute and a half
 	@$(STEP) cluster-test-short tools/clustertest short
 
+.PHONY: order-test
+order-test: SEEDS := 100
+order-test: PARALLEL := 3
+order-test: ## look for acknowledged writes that faults undo: SEEDS (100) from FIRST (1) on, PARALLEL (3) at a time
+	@$(STEP) order-test tools/ordertest $(FIRST) $(SEEDS) $(PARALLEL)
+
 .PHONY: fuzz-user
 fuzz-user: SECONDS := 600
 fuzz-user: ## anybody's legal calls, with faults between, for SECONDS (600), each time others; a failure says how to play it again

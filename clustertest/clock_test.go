@@ -147,6 +147,12 @@ func settable() string {
 
 func (c *cluster) clockOf(name string) string { return filepath.Join(c.dir, name+".clock") }
 
+// writeClock replaces the file from which a node reads its clock.
+func (c *cluster) writeClock(name string, ahead time.Duration, percent int) error {
+	file, text := c.clockOf(name), fmt.Sprintln(ahead.Nanoseconds(), percent*10_000)
+	return errors.Join(os.WriteFile(file+".new", []byte(text), 0o600), os.Rename(file+".new", file))
+}
+
 // setClock sets the clock of a node's machine, or makes it run too fast from where
 // it is.
 func (p *scene) setClock(name string, ahead time.Duration, percent int) error {
@@ -158,8 +164,7 @@ func (p *scene) setClock(name string, ahead time.Duration, percent int) error {
 		ahead = p.ahead[name]
 	}
 	p.ahead[name] = ahead
-	file, text := p.cluster.clockOf(name), fmt.Sprintln(ahead.Nanoseconds(), percent*10_000)
-	if err := errors.Join(os.WriteFile(file+".new", []byte(text), 0o600), os.Rename(file+".new", file)); err != nil {
+	if err := p.cluster.writeClock(name, ahead, percent); err != nil {
 		return err
 	}
 	n, err := p.cluster.node(name)

@@ -143,7 +143,7 @@ func (c *cluster) prepare(number int, name, label, secrets string) (*node, error
 	}
 	for i := 1; i <= c.size; i++ {
 		if i != number {
-			n.args = append(n.args, "--join", fmt.Sprintf("%s.%d:%d", c.net.subnet, i, gossipPort))
+			n.args = append(n.args, "--join", fmt.Sprintf("%s:%d", c.net.address(i), gossipPort))
 		}
 	}
 	return n, nil

@@ -16,9 +16,11 @@
 //
 // Users hide a loss: their clients publish and watch again what they had.
 // Once-writers write what nobody says again, notes, blocks and watch lists, and every
-// acknowledged write must be there when it is read through each gateway. A write
-// that nobody has answered is the last one of its once-writer, who goes on as somebody
-// else, so that no late arrival can excuse a loss.
+// acknowledged write must be there when it is read through each gateway. After a
+// write without an answer a once-writer goes on with its next one.
+//
+// The test of the order of writes has no scenarios. A seed chooses its faults and
+// what its writers do, and no acknowledged write may be undone: order_test.go.
 //
 // Anybody makes the calls of package calls, which no scenario has thought of, and
 // looks at what they leave behind: anybody_test.go.

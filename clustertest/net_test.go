@@ -25,7 +25,23 @@ type network struct {
 	why     string // there is no bridge
 	subnet  string // the first three bytes of every address
 	hosts   []*host
+
+	offset int        // added to a node's number, for its address and its namespace
+	lanes  []*network // parts of this network, each for one cluster at a time
 }
+
+// laneSize is how many addresses a lane has.
+const laneSize = 10
+
+// lane returns a part of the network with addresses of its own, so that clusters can run side by side.
+func (n *network) lane() *network {
+	l := &network{name: n.name, bridged: n.bridged, why: n.why, subnet: n.subnet, offset: laneSize * len(n.lanes)}
+	n.lanes = append(n.lanes, l)
+	return l
+}
+
+// address is that of node number i.
+func (n *network) address(i int) string { return fmt.Sprintf("%s.%d", n.subnet, n.offset+i) }
 
 // host is the place of one node. Its addresses stay over restarts.
 type host struct {
@@ -111,11 +127,11 @@ func (n *network) host(i int, delay time.Duration) (*host, error) {
 }
 
 func (n *network) addHost(i int, bridged bool, delay time.Duration) (*host, error) {
-	h := &host{number: i, addr: fmt.Sprintf("%s.%d", n.subnet, i)}
+	h := &host{number: i, addr: n.address(i)}
 	if !bridged {
 		return h, nil
 	}
-	h.space = fmt.Sprintf("%s-n%d", n.name, i)
+	h.space = fmt.Sprintf("%s-n%d", n.name, n.offset+i)
 	err := command("ip", "netns", "add", h.space)
 	switch {
 	case err != nil:
@@ -151,6 +167,8 @@ func (n *network) removeHost(h *host) error {
 	err = errors.Join(err, command("ip", "netns", "del", h.space))
 	// The pair goes with the namespace, but later; a next one of the same name must not meet it.
 	_ = command("ip", "link", "del", h.space) // it may be gone
+	// The next host with this address has another hardware address.
+	_ = command("ip", "neigh", "del", h.addr, "dev", n.name) // there may be no entry
 	return err
 }
 
@@ -196,6 +214,9 @@ func (n *network) clear() error {
 
 func (n *network) close() error {
 	err := n.clear()
+	for _, l := range n.lanes {
+		err = errors.Join(err, l.clear())
+	}
 	if n.bridged || n.why == "" {
 		err = errors.Join(err, command("ip", "link", "del", n.name))
 	}

@@ -19,13 +19,12 @@ const (
 	onceWriterGap   = 400 * time.Millisecond // least time between two writes of a once-writer
 	onceWriterVary  = 800 * time.Millisecond // added evenly
 	onceWriterFirst = 1 << 20                // number of the first one
-	replacedFrom    = 1 << 32                // where a once-writer's later numbers begin
 	onceWriteTime   = 6 * time.Second        // for one write: above the node's own bound
 )
 
 // onceWriters are people who write down what nobody says again: notes, block lists,
-// and what their endpoints watch. Once a write has had no answer a once-writer goes
-// on as somebody else, so that it cannot arrive behind a later one.
+// and what their endpoints watch. After a write without an answer a once-writer goes
+// on with its next one, which the unanswered write must not replace.
 type onceWriters struct {
 	cluster *cluster
 	ledger  *ledger
@@ -36,7 +35,7 @@ type onceWriters struct {
 	wg      sync.WaitGroup
 	calm    atomic.Bool
 	busy    atomic.Int64
-	past    atomic.Int64 // once-writers that have become somebody else
+	unheard atomic.Int64 // writes that had no answer
 }
 
 func newOnceWriters(c *cluster, r *record) *onceWriters {
@@ -76,7 +75,7 @@ func (k *onceWriters) live(writer int, random *rand.Rand) {
 		}
 		k.busy.Add(1) // before it is asked: whoever makes us quiet sees one or the other
 		if !k.calm.Load() && k.write(place{writer, kind(turn % 3)}, turn) != nil {
-			writer = int(replacedFrom + k.past.Add(1))
+			k.unheard.Add(1)
 		}
 		k.busy.Add(-1)
 	}

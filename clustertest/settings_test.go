@@ -19,6 +19,9 @@ var (
 	anybodySeed    = flag.Uint64("clustertest.seed", 0, "the first of these seeds")
 	anybodyPlan    = flag.String("clustertest.plan", "", "file with calls that are to be made again instead")
 	anybodyWithout = flag.String("clustertest.without", "", "leave out calls that match this regular expression")
+
+	orderSeeds    = flag.Int("clustertest.seeds", 0, "run the test of the order of writes with so many seeds, from -clustertest.seed on")
+	orderParallel = flag.Int("clustertest.parallel", 3, "how many of these seeds run at the same time")
 )
 
 // Bounds of waits that are no measurement of their own.

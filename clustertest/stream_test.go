@@ -28,6 +28,27 @@ type stream struct{ ws *websocket.Conn }
 
 // openStream connects an endpoint. The caller closes it.
 func openStream(ctx context.Context, h *http.Client, gateway, token, endpoint string) (*stream, error) {
+	s, err := dialStream(ctx, h, gateway)
+	if err != nil {
+		return nil, err
+	}
+	err = s.send(ctx, hello(token, endpoint))
+	if err == nil {
+		_, err = s.await(ctx, "welcome")
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func hello(token, endpoint string) map[string]any {
+	return map[string]any{"type": "hello", "token": token, "endpoint": endpoint, "device": "Web"}
+}
+
+// dialStream makes the handshake and sends no frame. The caller closes the stream.
+func dialStream(ctx context.Context, h *http.Client, gateway string) (*stream, error) {
 	ws, res, err := websocket.Dial(ctx, gateway+"/v1/stream", &websocket.DialOptions{
 		HTTPClient: h, Subprotocols: []string{"rollcall.v1.json"},
 	})
@@ -38,16 +59,7 @@ func openStream(ctx context.Context, h *http.Client, gateway, token, endpoint st
 		_ = res.Body.Close() // the handshake's, empty
 	}
 	ws.SetReadLimit(1 << 20)
-	s := &stream{ws: ws}
-	err = s.send(ctx, map[string]any{"type": "hello", "token": token, "endpoint": endpoint, "device": "Web"})
-	if err == nil {
-		_, err = s.await(ctx, "welcome")
-	}
-	if err != nil {
-		s.close()
-		return nil, err
-	}
-	return s, nil
+	return &stream{ws: ws}, nil
 }
 
 // close breaks the connection off: the node is told nothing.

@@ -88,7 +88,7 @@ func (p *scene) steady() error {
 func (p *scene) answered() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
-	return few(unanswered(p.record.refusals, p.onceWriters.past.Load()))
+	return few(unanswered(p.record.refusals, p.onceWriters.unheard.Load()))
 }
 
 // unanswered are the publishes that users gave up, and what once-writers wrote without

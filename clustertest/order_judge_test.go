@@ -1,0 +1,205 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// outcome is what a writer knows of a write.
+type outcome int
+
+const (
+	unansweredWrite outcome = iota // it may have been stored
+	acknowledgedWrite
+	refusedWrite // it was not stored
+)
+
+func (o outcome) String() string { return [...]string{"unanswered", "acknowledged", "refused"}[o] }
+
+// attempt is one request. A retry is another attempt.
+type attempt struct {
+	what, value string // value: what a read shows after it
+	node        string
+	sent, ended time.Time
+	outcome     outcome
+	answer      string // unless it was acknowledged
+}
+
+// faultRecord is a fault that has happened.
+type faultRecord struct {
+	orderFault
+	began, undone time.Time
+	settled       time.Time // when the nodes agreed again
+}
+
+type valueVerdict int
+
+const (
+	rightValue valueVerdict = iota
+	toleratedValue
+	wrongValue
+)
+
+// orderJudge decides whether what was read fits a value's history.
+type orderJudge struct {
+	faults []faultRecord
+	skews  map[string]time.Duration
+}
+
+// verdict asks for a write of the value that was read, which no acknowledged write has followed.
+func (j orderJudge) verdict(history []attempt, read string) valueVerdict {
+	best := wrongValue
+	for i, a := range history {
+		if a.value != read || a.outcome == refusedWrite {
+			continue
+		}
+		v := rightValue
+		for _, later := range history[i+1:] {
+			switch {
+			case later.outcome != acknowledgedWrite:
+			case j.orderedByClocks(a, later):
+				v = max(v, toleratedValue)
+			default:
+				v = wrongValue
+			}
+		}
+		best = min(best, v)
+	}
+	return best
+}
+
+// orderedByClocks is the one exception in docs/guarantees.md, "the true order across a partition". It reports
+// whether two writes went to different sides of a cut, closer in time than the skew between their nodes.
+func (j orderJudge) orderedByClocks(earlier, later attempt) bool {
+	if later.sent.Sub(earlier.ended) >= (j.skews[earlier.node] - j.skews[later.node]).Abs() {
+		return false
+	}
+	return slices.ContainsFunc(j.faults, func(f faultRecord) bool {
+		apart := (earlier.node == f.node) != (later.node == f.node)
+		return f.kind == cutFault && apart && later.ended.After(f.began) && earlier.sent.Before(f.settled)
+	})
+}
+
+// verdictOfAll judges what each node shows. Whichever write has won, all nodes must show the same.
+func (j orderJudge) verdictOfAll(history []attempt, reads []string) valueVerdict {
+	if len(slices.Compact(slices.Clone(reads))) != 1 {
+		return wrongValue
+	}
+	return j.verdict(history, reads[0])
+}
+
+// judgeRace allows one success among writes with the same If-Match.
+func judgeRace(race []attempt) valueVerdict {
+	won := slices.DeleteFunc(slices.Clone(race), func(a attempt) bool { return a.outcome != acknowledgedWrite })
+	switch {
+	case len(won) <= 1:
+		return rightValue
+	case slices.ContainsFunc(race, func(a attempt) bool { return a.ended.Sub(a.sent) >= failoverTime }):
+		return toleratedValue
+	}
+	return wrongValue
+}
+
+// orderFinding is a broken promise.
+type orderFinding struct {
+	group   string // is the same for similar findings
+	text    string
+	history []attempt
+}
+
+// describe adds the history and the faults, with times in seconds since the seed began.
+func (f orderFinding) describe(began time.Time, faults []faultRecord) string {
+	second := func(t time.Time) float64 { return t.Sub(began).Seconds() }
+	var lines []string
+	for _, a := range f.history {
+		line := fmt.Sprintf("%7.3f to %7.3f  %s  %s %q: %s %s", second(a.sent), second(a.ended), a.node, a.what, a.value, a.outcome, a.answer)
+		lines = append(lines, strings.TrimRight(line, " "))
+	}
+	for _, g := range faults {
+		lines = append(lines, fmt.Sprintf("%7.3f to %7.3f  FAULT %s; settled at %.3f", second(g.began), second(g.undone), g.orderFault, second(g.settled)))
+	}
+	slices.Sort(lines) // by the time in front
+	return f.text + "\n    " + strings.Join(lines, "\n    ")
+}
+
+// judge reads every value at every node. It reads wrong ones again until the nodes have had time to converge.
+func (r *orderRun) judge() {
+	j := orderJudge{r.faults, r.plan.skews}
+	var mu sync.Mutex
+	verdicts, texts := map[*orderWriter]valueVerdict{}, map[*orderWriter]string{}
+	deadline := time.Now().Add(convergeTime)
+	for open, last := slices.Clone(r.writers), false; len(open) > 0 && !last; {
+		last = time.Now().After(deadline)
+		_ = forEach(open, func(w *orderWriter) error { // a failed read is a verdict
+			v, text := r.readEverywhere(j, w)
+			mu.Lock()
+			defer mu.Unlock()
+			verdicts[w], texts[w] = v, text
+			return nil
+		})
+		if open = slices.DeleteFunc(open, func(w *orderWriter) bool { return verdicts[w] != wrongValue }); len(open) > 0 && !last {
+			pause(r.ctx, 2*time.Second)
+		}
+	}
+	for _, w := range r.writers {
+		w.close()
+		r.count(w, verdicts[w], texts[w])
+	}
+}
+
+func (r *orderRun) readEverywhere(j orderJudge, w *orderWriter) (valueVerdict, string) {
+	var reads, texts []string
+	for _, n := range r.cluster.nodes {
+		read, err := w.readAt(n)
+		if err != nil {
+			return wrongValue, fmt.Sprintf("user %d cannot be read at %s: %v", w.user, n.name, err)
+		}
+		reads, texts = append(reads, read), append(texts, fmt.Sprintf("%q at %s", read, n.name))
+	}
+	return j.verdictOfAll(w.attempts(), reads), fmt.Sprintf("user %d reads %s", w.user, strings.Join(texts, ", "))
+}
+
+// readAt waits out a rate limit: a node takes only ten requests about policies a second.
+func (w *orderWriter) readAt(n *node) (string, error) {
+	ctx, cancel := context.WithTimeout(w.shared.ctx, listTime)
+	defer cancel()
+	for {
+		read, err := w.kind.read(ctx, w, n)
+		if statusOf(err) != http.StatusTooManyRequests {
+			return read, err
+		}
+		pause(ctx, 3*pollEvery)
+	}
+}
+
+// count adds a writer that has ended to the counts and the findings.
+func (r *orderRun) count(w *orderWriter, v valueVerdict, text string) {
+	history, group := w.attempts(), strings.TrimSpace(w.kind.name+" "+w.role)
+	r.counts.values++
+	for _, a := range history {
+		switch a.outcome {
+		case acknowledgedWrite:
+			r.counts.acknowledged++
+		case unansweredWrite:
+			r.counts.unanswered++
+		case refusedWrite:
+			r.counts.refused++
+		}
+	}
+	switch v {
+	case toleratedValue:
+		r.counts.tolerated++
+	case wrongValue:
+		r.counts.wrong++
+		r.findings = append(r.findings, orderFinding{group, text, history})
+	}
+	if len(w.superseded) > 0 {
+		text := fmt.Sprintf("the newest connection of user %d was closed with 4409 %s", w.user, w.superseded[0])
+		r.findings = append(r.findings, orderFinding{group + ", 4409", text, history})
+	}
+}

@@ -1,0 +1,138 @@
+package clustertest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// orderFaultKind is what is done to a node.
+type orderFaultKind string
+
+const (
+	pauseFault      orderFaultKind = "pause"            // it is stopped for the fault's length
+	killFault       orderFaultKind = "kill"             // it is killed, and started after the fault's length
+	pausedKillFault orderFaultKind = "pause and kill"   // it is stopped for the fault's length, killed and started
+	drainFault      orderFaultKind = "drain"            // it hands its users over, ends and is started
+	joinFault       orderFaultKind = "join"             // it is new
+	pausedJoinFault orderFaultKind = "pause in join of" // it is new, and is stopped during the handover
+	cutFault        orderFaultKind = "cut"              // it and the other nodes lose each other's packets; clients reach all
+)
+
+type orderFault struct {
+	kind   orderFaultKind
+	node   string
+	length time.Duration
+}
+
+func (f orderFault) joins() bool { return f.kind == joinFault || f.kind == pausedJoinFault }
+
+func (f orderFault) String() string {
+	if f.length == 0 {
+		return fmt.Sprintf("%s %s", f.kind, f.node)
+	}
+	return fmt.Sprintf("%s %s for %s", f.kind, f.node, short(f.length))
+}
+
+// orderPlan is what a seed does to its cluster.
+type orderPlan struct {
+	seed   uint64
+	faults []orderFault
+	skews  map[string]time.Duration // by how much clocks are ahead, by the node's name
+}
+
+const (
+	orderNodes = 3    // at the start
+	joinerName = "n4" // of the node that joins
+	longEvery  = 16   // one of so many seeds begins with a long pause
+	skewEvery  = 3    // one of so many seeds has skewed clocks
+	maxSkew    = 4 * time.Second
+)
+
+var longPauses = []time.Duration{60 * time.Second, 20 * time.Second, 35 * time.Second}
+
+// faultDeck has each kind as often as it is to be drawn.
+var faultDeck = slices.Concat(
+	slices.Repeat([]orderFaultKind{pauseFault}, 7),
+	slices.Repeat([]orderFaultKind{cutFault}, 3),
+	[]orderFaultKind{killFault, pausedKillFault, drainFault, drainFault, joinFault, pausedJoinFault, pausedJoinFault},
+)
+
+// newOrderPlan gives no node two faults, and has one cut at most: a link that breaks three times is held down
+// for a minute.
+func newOrderPlan(seed uint64) *orderPlan {
+	random := rand.New(rand.NewPCG(seed, 1))
+	p := &orderPlan{seed: seed}
+	victims := random.Perm(orderNodes)
+	count := 2 + random.IntN(2)
+	if seed%longEvery == 0 {
+		count = 2
+		p.faults = []orderFault{{pauseFault, fmt.Sprint("n", 1+victims[0]), longPauses[seed/longEvery%uint64(len(longPauses))]}}
+	}
+	for len(p.faults) < count {
+		f := orderFault{kind: faultDeck[random.IntN(len(faultDeck))], node: fmt.Sprint("n", 1+victims[len(p.faults)])}
+		f.length = faultLength(f.kind, random)
+		if f.joins() {
+			f.node = joinerName
+		}
+		if !slices.ContainsFunc(p.faults, func(g orderFault) bool { return g.node == f.node || g.kind == cutFault && f.kind == cutFault }) {
+			p.faults = append(p.faults, f)
+		}
+	}
+	if seed%skewEvery == 0 {
+		p.skew(random)
+	}
+	return p
+}
+
+func faultLength(kind orderFaultKind, random *rand.Rand) time.Duration {
+	switch {
+	case kind == drainFault || kind == joinFault:
+		return 0
+	case kind == cutFault:
+		return between(random, 500*time.Millisecond, 5*time.Second)
+	case kind == pausedJoinFault: // long enough for a stand-in to answer twice
+		return between(random, 800*time.Millisecond, 2*time.Second)
+	case kind != pauseFault:
+		return between(random, 400*time.Millisecond, 2*time.Second)
+	case random.IntN(4) == 0:
+		return between(random, 200*time.Millisecond, time.Second)
+	}
+	return between(random, time.Second, 4500*time.Millisecond)
+}
+
+// skew sets clocks apart by maxSkew at most. With a cut, only the node that is cut off has another clock. A
+// clock that is ahead raises later stamps on its own side too, so with a third clock the skew between two nodes
+// would not say which writes the partition may reorder.
+func (p *orderPlan) skew(random *rand.Rand) {
+	p.skews = map[string]time.Duration{}
+	if i := slices.IndexFunc(p.faults, func(f orderFault) bool { return f.kind == cutFault }); i >= 0 {
+		p.skews[p.faults[i].node] = between(random, -maxSkew, maxSkew)
+		return
+	}
+	for i := range orderNodes + 1 {
+		p.skews[fmt.Sprint("n", 1+i)] = between(random, -maxSkew/2, maxSkew/2)
+	}
+}
+
+func (p *orderPlan) has(kind orderFaultKind) bool {
+	return slices.ContainsFunc(p.faults, func(f orderFault) bool { return f.kind == kind })
+}
+
+func (p *orderPlan) String() string {
+	var parts []string
+	for _, f := range p.faults {
+		parts = append(parts, f.String())
+	}
+	for _, name := range sorted(p.skews) {
+		parts = append(parts, fmt.Sprintf("clock of %s %+.1f s", name, p.skews[name].Seconds()))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// between returns a duration from least up to, but not including, most.
+func between(random *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(random.Int64N(int64(most-least)))
+}

@@ -1,0 +1,238 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/coder/websocket"
+)
+
+const (
+	orderEndpoint   = "desk"
+	closeSuperseded = 4409
+)
+
+var (
+	deviceView = stateView(appStates)
+	// listView reads a watch list, whose value is its length. Reading takes the endpoint over, so it ends the writer.
+	listView = valueView{
+		values: 5,
+		shows:  func(_ *orderWriter, value int) string { return strconv.Itoa(value) + " watched" },
+		read: func(ctx context.Context, w *orderWriter, n *node) (string, error) {
+			w.close()
+			s, err := openStream(ctx, w.http, n.url(""), w.token, orderEndpoint)
+			if err != nil {
+				return "", err
+			}
+			defer s.close()
+			count, err := s.refresh(ctx)
+			return strconv.Itoa(count) + " watched", err
+		},
+	}
+)
+
+var socketKinds = []*valueKind{
+	{name: "socket device state", valueView: deviceView, write: sendState, connects: true, leased: true, noClear: true, bursts: true},
+	{name: "socket activity", valueView: deviceView, write: sendState, connects: true, leased: true, noClear: true, opening: []int{touched}},
+	{name: "socket state and bye", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye"},
+	{name: "socket bye and state", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye", opening: []int{cleared}},
+	{name: "socket hello", valueView: deviceView, write: sendState, connects: true, leased: true, noClear: true, silent: true},
+	{name: "socket note", valueView: noteView, write: sendNote, connects: true},
+	{name: "socket watch list", valueView: listView, write: sendList, connects: true, noClear: true, bursts: true},
+	{name: "socket bye and watch list", valueView: listView, write: sendList, connects: true, clearName: "bye", opening: []int{cleared}},
+}
+
+func sendState(ctx context.Context, w *orderWriter, value int) error {
+	switch value {
+	case touched:
+		return w.ask(ctx, object{"type": "activity", "active": true})
+	case cleared:
+		return w.signOut(ctx)
+	}
+	return w.ask(ctx, object{"type": "publish", "source": "client", "availability": appStates[value][0], "activity": appStates[value][1]})
+}
+
+func sendNote(ctx context.Context, w *orderWriter, value int) error {
+	return w.ask(ctx, object{"type": "publish", "source": "note", "note": valueText(value)})
+}
+
+func sendList(ctx context.Context, w *orderWriter, value int) error {
+	if value == cleared {
+		return w.signOut(ctx)
+	}
+	users := make([]string, value)
+	for i := range users {
+		users[i] = bystander(w.user*8 + i)
+	}
+	return w.ask(ctx, object{"type": "watch", "add": users, "replace": true})
+}
+
+func (w *orderWriter) signOut(ctx context.Context) error {
+	defer w.hangUp()
+	return w.ask(ctx, object{"type": "bye"})
+}
+
+// orderSocket is a WebSocket that is read all the time, so that pings are answered and its end is seen.
+type orderSocket struct {
+	*stream
+	greeted bool
+	lastID  int
+	answers chan socketAnswer
+	ended   chan struct{}
+	err     error // why it has ended; set before
+}
+
+type socketAnswer struct {
+	id  int // zero for the welcome
+	err error
+}
+
+// open reports whether there is a socket and it has not ended.
+func (s *orderSocket) open() bool {
+	if s == nil {
+		return false
+	}
+	select {
+	case <-s.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// dial replaces the writer's socket. A writer closes its socket before it opens another, so the one that it reads
+// is always the endpoint's newest.
+func (w *orderWriter) dial(ctx context.Context) error {
+	w.hangUp()
+	at := w.at
+	stream, err := dialStream(ctx, w.http, at.url(""))
+	if err != nil {
+		return err
+	}
+	s := &orderSocket{stream: stream, answers: make(chan socketAnswer, 4), ended: make(chan struct{})}
+	w.socket = s
+	go func() { // ends with hangUp at the latest, which waits for it
+		defer close(s.ended)
+		if s.err = s.listen(); websocket.CloseStatus(s.err) == closeSuperseded {
+			w.noteSuperseded(at.name)
+		}
+	}()
+	return nil
+}
+
+func (w *orderWriter) noteSuperseded(node string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.superseded = append(w.superseded, fmt.Sprintf("at %s, at %.3f s", node, time.Since(w.shared.began).Seconds()))
+}
+
+func (s *orderSocket) listen() error {
+	for {
+		f, err := s.next(context.Background())
+		switch f.Type {
+		case "batch":
+			_ = s.send(context.Background(), object{"type": "ack", "seq": f.Seq}) // the next read fails too
+		case "welcome", "done", "error":
+			select {
+			case s.answers <- socketAnswer{f.ID, err}:
+			default: // errors about no request, which nobody waits for
+			}
+		default:
+			if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// exchange sends a frame and waits for the answer with an id.
+func (s *orderSocket) exchange(ctx context.Context, frame object, id int) error {
+	if err := s.send(ctx, frame); err != nil {
+		return err
+	}
+	for {
+		select {
+		case a := <-s.answers:
+			if a.id == id {
+				return a.err
+			}
+		case <-s.ended:
+			if len(s.answers) == 0 {
+				return s.err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// dialSilently leaves the writer with a socket whose hello is still to be sent.
+func (w *orderWriter) dialSilently() error {
+	return poll(maxWait, func() error {
+		ctx, cancel := context.WithTimeout(w.shared.ctx, maxPatience)
+		defer cancel()
+		return w.dial(ctx)
+	})
+}
+
+// connect makes sure that the writer has a socket that was welcomed.
+func (w *orderWriter) connect(ctx context.Context) error {
+	if !w.socket.open() {
+		if err := w.dial(ctx); err != nil {
+			return err
+		}
+	}
+	if w.socket.greeted {
+		return nil
+	}
+	if err := w.socket.exchange(ctx, hello(w.token, orderEndpoint), 0); err != nil {
+		w.hangUp()
+		return errors.New("hello: " + brief(err))
+	}
+	w.socket.greeted = true
+	return nil
+}
+
+// ask sends a request. After any failure it closes the socket.
+func (w *orderWriter) ask(ctx context.Context, frame object) error {
+	if err := w.connect(ctx); err != nil {
+		return notSent(err)
+	}
+	w.socket.lastID++
+	frame["id"] = w.socket.lastID
+	err := w.socket.exchange(ctx, frame, w.socket.lastID)
+	if err != nil {
+		w.hangUp()
+	}
+	return err
+}
+
+// hangUp closes the socket, if there is one, without a word to the node.
+func (w *orderWriter) hangUp() {
+	if w.socket != nil {
+		w.socket.close()
+		<-w.socket.ended
+		w.socket = nil
+	}
+}
+
+// stayConnected keeps a device's session alive after its last step, through later faults: when its connection
+// ends it connects again and repeats its state, as the protocol asks.
+func (w *orderWriter) stayConnected(ctx context.Context) {
+	if !w.kind.leased || w.steps[len(w.steps)-1].value == cleared {
+		return
+	}
+	for ctx.Err() == nil {
+		if !w.socket.open() {
+			w.try(ctx, w.state, 1, lastPatience)
+			continue
+		}
+		select {
+		case <-w.socket.ended:
+		case <-ctx.Done():
+		}
+	}
+}
