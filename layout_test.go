@@ -28,6 +28,8 @@ var layers = map[string]int{
 	"tracing":              2,
 	"panics":               2,
 	"internal/skip":        2,
+	"internal/inbound":     2,
+	"internal/order":       2,
 	"presence":             1,
 	"trouter":              1,
 	"replication/protocol": 1,

@@ -95,7 +95,7 @@ func BenchmarkFanOut50(b *testing.B) {
 		if (i/publishers)%2 == 0 {
 			p = w.away()
 		}
-		w.node.Ask(userAddress(users[i%publishers]), p.message(), time.Minute, func(any, error) { <-inFlight })
+		w.node.Ask(userAddress(users[i%publishers]), p.message(nil), time.Minute, func(any, error) { <-inFlight })
 	}
 	for range cap(inFlight) {
 		inFlight <- struct{}{}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/tracing"
@@ -19,7 +21,7 @@ type Snapshot struct {
 	User    presence.UserID
 	Version presence.Version
 	State   presence.State
-	Copies  int // of a publish: nodes that had stored it when it was answered, 0 if it changed nothing
+	Copies  int // of a publish: nodes that had stored it when it was answered, 0 if nothing had to be stored
 }
 
 // RequestTimeout bounds a request whose context has no deadline of its own.
@@ -33,12 +35,18 @@ const retries = 3
 // limits. received is when the front end got it, for the latency histogram.
 // Errors are *messages.Error.
 func (s *System) Publish(ctx context.Context, u presence.UserID, p Publish) (Snapshot, error) {
-	s.tracePublish(ctx, u, &p)
-	a, err := ask[*messages.Published](ctx, s, cluster.User(u), p.message())
-	endSpan(p.span, a, err)
-	if err == nil {
-		err = a.Error.Err()
+	w, err := s.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Snapshot{}, err
 	}
+	return s.PublishStamped(ctx, w, u, p)
+}
+
+// PublishStamped is Publish for a write that its front end has stamped by NewWrite.
+func (s *System) PublishStamped(ctx context.Context, w order.Write, u presence.UserID, p Publish) (Snapshot, error) {
+	s.tracePublish(ctx, u, &p)
+	a, err := writeStamped[*messages.Published](ctx, s, &w, cluster.User(u), p.message)
+	endSpan(p.span, a, err)
 	if err != nil {
 		return Snapshot{}, err
 	}
@@ -57,19 +65,17 @@ type Publish struct {
 
 	gateway     string            // process that holds the device's connection, empty if none does
 	attached    int64             // unix ms since when it does
-	id          uint64            // rises per device and gateway
+	id          uint64            // rises per device and gateway; owners of earlier releases order publishes by it
 	republished bool              // said before: it counts only if the device has no session, or an older one than said
-	session     *publishedSession // the session that this publishes or renews, as its endpoint knows it
+	session     *publishedSession // the session that this publishes; only its endpoint may read it
+	known       presence.Stamp    // under which the session is stored that this renews or repeats; zero: not known
 	span        *tracing.Span
 }
 
-func (p *Publish) message() *messages.Publish {
+func (p *Publish) message(at *messages.WriteStamp) any {
 	m := &messages.Publish{
 		Device: p.Device, Received: p.Received.UnixNano(), Gateway: p.gateway, Attached: p.attached, Id: p.id, Again: p.republished,
-		Trace: p.span.ID(),
-	}
-	if p.session != nil {
-		m.Stamp, m.StampNode = uint64(p.session.stamp.Version), p.session.stamp.Node
+		Trace: p.span.ID(), Write: at, Stamp: uint64(p.known.Version), StampNode: p.known.Node,
 	}
 	for _, x := range p.Mutations {
 		m.Mutations = append(m.Mutations, messages.FromMutation(x))
@@ -160,30 +166,6 @@ func (s *System) blocks(ctx context.Context, u presence.UserID) (all []presence.
 		}
 		m = &messages.ListBlocks{Pages: true, After: string(presence.BlockKey(page[len(page)-1]))}
 	}
-}
-
-// Policy is the policy in force for a tenant on this node.
-func (s *System) Policy(t presence.TenantID) presence.Policy {
-	p := s.policies.of(t).Policy
-	p.Tenant = t
-	return p
-}
-
-// SetPolicy stores a tenant's policy and puts it in force: running watches
-// follow within moments. It returns the policy with its version.
-func (s *System) SetPolicy(ctx context.Context, p presence.Policy) (presence.Policy, error) {
-	wire, err := messages.FromPolicy(p)
-	if err != nil {
-		return p, err
-	}
-	a, err := ask[*messages.PolicySet](ctx, s, cluster.Tenant(p.Tenant), &messages.SetPolicy{Policy: wire})
-	if err == nil {
-		err = a.Error.Err()
-	}
-	if err != nil {
-		return p, err
-	}
-	return messages.ToPolicy(a.Policy)
 }
 
 // ask sends a request that is safe to repeat and waits for its answer.

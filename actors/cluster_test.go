@@ -323,10 +323,11 @@ func TestLapsedSessionIsSaidAgain(t *testing.T) {
 		u := n.userOn("n2", "pub")
 		phone := nodes[0].connect(u, "phone")
 		phone.publishSession(1, presence.Busy, presence.ActInACall)
-		clear := Publish{Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{{
-			Op: presence.Clear, Key: presence.SessionKey("phone"),
+		lapse := Publish{Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{{
+			Op: presence.Lease, Key: presence.SessionKey("phone"), Expires: time.Now().Add(time.Second).UnixMilli(),
 		}}}
-		nodes[1].publish(u, clear)
+		nodes[1].publish(u, lapse)
+		wait(2 * time.Second)
 		if s := nodes[1].read(bob, u); s.State.Availability != presence.Offline {
 			t.Fatalf("not ended: %+v", s)
 		}

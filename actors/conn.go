@@ -4,7 +4,7 @@ import "time"
 
 // Conn is a client's connection as its endpoint sees it; every framing (JSON,
 // protobuf, server-sent events) is one. The endpoint calls it from its own turns
-// only, so calls never overlap. No method may block: bytes go to the
+// only, and once after its end to answer a bye, so calls never overlap. No method may block: bytes go to the
 // connection's outbox, and what does not fit there closes it.
 type Conn interface {
 	// Welcome is called once, before anything else.
@@ -43,7 +43,7 @@ const (
 type Answer struct {
 	Err      error  // *messages.Error or nil
 	Version  uint64 // of a publish
-	Copies   int    // of a publish: nodes that had stored it, 0 if it changed nothing
+	Copies   int    // of a publish: nodes that had stored it, 0 if nothing had to be stored
 	Refused  []string
 	Watching int
 }

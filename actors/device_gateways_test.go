@@ -32,7 +32,7 @@ func TestLateWordOfAnOldGateway(t *testing.T) {
 		end := Publish{Device: "phone", gateway: old, Mutations: []presence.Mutation{{
 			Op: presence.Lease, Key: presence.SessionKey("phone"), Expires: time.Now().Add(time.Second).UnixMilli(),
 		}}}
-		tell(end.message())
+		tell(end.message(nil))
 		wait(3 * time.Second)
 		if now.reason() != 0 {
 			t.Errorf("the present connection was closed for %v", now.reason())
@@ -62,7 +62,7 @@ func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 				Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{x},
 				gateway: nodes[1].self.Name(), attached: second,
 			}
-			tell(p.message())
+			tell(p.message(nil))
 		}
 		key := presence.SessionKey("phone")
 		renew(presence.Mutation{
@@ -103,7 +103,7 @@ func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
 			Op: presence.Put, Key: presence.SessionKey("phone"), Expires: w.now().Add(LeaseTime).UnixMilli(),
 			Value: presence.Session{Availability: a, Activity: act, Leased: true},
 		}}}
-		got, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message())
+		got, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message(nil))
 		if err != nil || got.Error.Err() != nil {
 			t.Fatal(err, got.GetError())
 		}
@@ -113,7 +113,7 @@ func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
 		t.Errorf("it is %v", got)
 	}
 	end := Publish{Device: "phone", Received: w.now(), Mutations: []presence.Mutation{{Op: presence.Clear, Key: presence.SessionKey("phone")}}}
-	if _, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), end.message()); err != nil {
+	if _, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), end.message(nil)); err != nil {
 		t.Fatal(err)
 	}
 	said(presence.BeRightBack, presence.ActBeRightBack)
@@ -309,7 +309,7 @@ func word(at *peerNode, attached time.Time, a presence.Availability) *messages.P
 	p := put(presence.SessionKey("phone"), said, time.Now().Add(time.Minute))
 	p.Device, p.Received, p.gateway, p.attached = "phone", time.Now(), at.self.Name(), attached.UnixMilli()
 	p.id = uint64(p.Received.UnixMicro())
-	return p.message()
+	return p.message(fromStamp(at.ownWrite().Stamp)).(*messages.Publish)
 }
 
 func hangs(t *testing.T, asks bool) {

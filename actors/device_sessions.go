@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -68,50 +69,48 @@ func (d *devices) remember(k presence.Key, s presence.Session) {
 	*d.ended = append(ended, endedSession{strings.Clone(endpoint), s})
 }
 
-// liveSession is a session of a connected device, and when its owner heard of the device last
-// (unix ms).
-type liveSession struct {
-	presence.Element
-	last int64
-}
-
 // aliveSessions are the sessions, of this owner and of another, whose gateways live. An owner
 // that was cut off from a gateway has ended its sessions by mistake, and under newer stamps
 // than the devices' own.
-func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []liveSession) {
-	add := func(e presence.Element, gateway string, published uint64) {
+func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []presence.Element) {
+	add := func(e presence.Element, gateway string) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) && d.user.sys.member(gateway) {
-			alive = append(alive, liveSession{e, int64(published / 1000)})
+			alive = append(alive, e)
 		}
 	}
 	for _, h := range d.connected {
 		e, _ := d.user.record.Get(presence.SessionKey(h.endpoint))
-		add(e, h.gateway.name, h.lastPublish)
+		add(e, h.gateway.name)
 	}
 	for _, e := range theirs {
 		i := slices.IndexFunc(hosts, func(h *messages.Host) bool { return presence.SessionKey(h.Endpoint) == e.Key })
 		if i >= 0 {
-			add(e, hosts[i].Gateway, hosts[i].Published)
+			add(e, hosts[i].Gateway)
 		}
 	}
 	return alive
 }
 
-// restoreSessions brings back sessions that a lease has ended although their devices are
-// connected, and those that an older word of the device has replaced. A session that the
-// client itself has ended stays ended.
-func (d *devices) restoreSessions(alive []liveSession, now time.Time) (restored []presence.Element) {
+// leaseEnded reports whether an owner has cleared a session because its lease ran out.
+func leaseEnded(e presence.Element) bool {
+	return e.Value == nil && e.Expires != 0 && e.Stamp.Version.Millis() >= e.Expires
+}
+
+// restoreSessions brings back sessions of connected devices that another owner has ended, or has
+// let fade from older knowledge. It never replaces what the client itself has written.
+func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (restored []presence.Element) {
 	u := d.user
+	idleAfter := u.rules().Rules.IdleAfter
 	for _, s := range alive {
 		is, _ := u.record.Get(s.Key)
-		at := is.Said(u.rules().Rules.IdleAfter)
-		leaseEnded := is.Value == nil && is.Expires != 0 && at >= is.Expires
-		if is.Stamp == s.Stamp || !leaseEnded && at >= s.last {
+		faded := is.Said(idleAfter) != is.Stamp.Version.Millis()
+		lastWord := max(s.Said(idleAfter), s.Value.(presence.Session).LastActive)
+		if is.Stamp == s.Stamp || !leaseEnded(is) && (!faded || is.Said(idleAfter) >= lastWord) {
 			continue
 		}
-		s.Stamp = presence.Stamp{Version: u.record.clock.Next(now), Node: u.sys.seed}
-		u.record.Merge(s.Element)
-		restored = append(restored, s.Element)
+		s.Stamp = order.Successor(is.Stamp)
+		u.record.merge(s, now)
+		restored = append(restored, s)
 	}
 	return restored
 }
@@ -121,7 +120,7 @@ func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 		switch {
 		case d.find(h.Endpoint) != nil: // it has come here already
 		case d.user.sys.member(h.Gateway):
-			d.put(h.Endpoint, h.Gateway, h.Published).attachedAt = h.Attached
+			d.put(h.Endpoint, h.Gateway).attachedAt = h.Attached
 		default: // it is gone, or not known here yet: then it renews the session
 			d.shortenLease(h.Endpoint, now, now.Add(max(d.user.rules().Grace, renewEveryLease+5*time.Second)).UnixMilli())
 		}

@@ -3,6 +3,7 @@ package actors
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"rollcall/cluster/topology"
 	"rollcall/messages"
@@ -20,10 +21,9 @@ type devices struct {
 // deviceGateway is the gateway process that holds a device's connection. It is soft state:
 // with it a session ends soon after its gateway has died.
 type deviceGateway struct {
-	endpoint    string
-	gateway     *gateway
-	lastPublish uint64 // id of the newest publish that was applied
-	attachedAt  int64  // unix ms of its connection there, as far as it is known
+	endpoint   string
+	gateway    *gateway
+	attachedAt int64 // unix ms of its connection there, as far as it is known
 }
 
 // maxDevices bounds what is kept of a user's devices. The oldest one makes room.
@@ -38,15 +38,40 @@ func (d *devices) find(endpoint string) *deviceGateway {
 	return nil
 }
 
+// movedOn reports whether a device has a newer connection than the one at gateway, which began at
+// attached (unix ms).
+func (d *devices) movedOn(endpoint, gateway string, attached int64) bool {
+	h := d.find(endpoint)
+	return h != nil && gateway != "" && h.gateway.name != gateway && attached < h.attachedAt
+}
+
+// outdatedUpkeep reports whether a publish must be answered without a change. This concerns only what
+// an endpoint sends by itself to keep its session: a renewal, or the session again.
+func (d *devices) outdatedUpkeep(m *messages.Publish, now time.Time) bool {
+	if !m.Again && !onlyLeases(m) {
+		return false
+	}
+	if d.movedOn(m.Device, m.Gateway, m.Attached) {
+		return true
+	}
+	e, _ := d.user.record.Get(presence.SessionKey(m.Device))
+	known := knownStamp(m)
+	if !m.Again || known.Version != 0 && e.Stamp.Compare(known) < 0 {
+		return false
+	}
+	endedByClient := e.Value == nil && e.Expires != 0 && !leaseEnded(e)
+	return d.alive(m.Device, now) || endedByClient && known.Version != 0
+}
+
 // note keeps the gateway that an applied publish came from.
 func (d *devices) note(m *messages.Publish) {
-	if m.Gateway != "" && d.user.sys.member(m.Gateway) {
-		h := d.put(m.Device, m.Gateway, m.Id)
+	if m.Gateway != "" && d.user.sys.member(m.Gateway) && !d.movedOn(m.Device, m.Gateway, m.Attached) {
+		h := d.put(m.Device, m.Gateway)
 		h.attachedAt = max(h.attachedAt, m.Attached)
 	}
 }
 
-func (d *devices) put(endpoint, name string, published uint64) *deviceGateway {
+func (d *devices) put(endpoint, name string) *deviceGateway {
 	h := d.find(endpoint)
 	if h == nil {
 		if len(d.connected) == maxDevices {
@@ -56,9 +81,8 @@ func (d *devices) put(endpoint, name string, published uint64) *deviceGateway {
 		h = &d.connected[len(d.connected)-1]
 	}
 	if h.gateway == nil || h.gateway.name != name {
-		h.gateway, h.lastPublish, h.attachedAt = d.user.sys.gateways.of(name), 0, 0
+		h.gateway, h.attachedAt = d.user.sys.gateways.of(name), 0
 	}
-	h.lastPublish = max(h.lastPublish, published)
 	return h
 }
 
@@ -68,18 +92,21 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 	u := d.user
 	h := d.find(m.Endpoint)
 	switch {
+	case d.movedOn(m.Endpoint, m.Gateway, m.Attached):
+		return
 	case m.End:
 		d.connected = slices.DeleteFunc(d.connected, func(h deviceGateway) bool { return h.endpoint == m.Endpoint })
 		return
-	case m.Gateway == "" || h != nil && h.gateway.name != m.Gateway && m.Attached < h.attachedAt:
-		return // it has come late: the device has left that gateway since
+	case m.Gateway == "":
+		return
 	case h != nil && h.gateway.name != m.Gateway && u.sys.member(h.gateway.name):
-		over := &messages.Superseded{User: messages.FromUser(u.id), Endpoint: m.Endpoint}
+		over := &messages.Superseded{User: messages.FromUser(u.id), Endpoint: m.Endpoint, Attached: m.Attached}
 		if u.sys.node.TellNode(topology.NodeOf(h.gateway.name), over) != nil {
 			u.sys.metrics.dropped.Inc() // it finds out when the connection is silent
 		}
 	}
-	d.put(m.Endpoint, m.Gateway, 0).attachedAt = m.Attached
+	h = d.put(m.Endpoint, m.Gateway)
+	h.attachedAt = max(h.attachedAt, m.Attached)
 }
 
 // onGatewaysGone drops the registrations of dead gateways and gives their devices the tenant's

@@ -14,7 +14,8 @@
 //	            v
 //	         trouter.Queue -> batch -> Conn -> client -> ack
 //
-// Promises. A state is announced only after it is committed. A publisher's
+// Promises. A write is stored under the stamp of its gateway, so it never replaces a later one
+// (package order). A state is announced only after it is committed. A publisher's
 // states reach an endpoint in the order of their versions; some may be skipped,
 // the newest never is. Nothing in a turn waits: the store answers by message,
 // sockets take bytes without blocking.

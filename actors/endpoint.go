@@ -33,6 +33,7 @@ type endpoint struct {
 
 	overflowed   atomic.Bool // updates did not fit into the mailbox
 	disconnected atomic.Bool // there is no connection, and none is taken any more
+	signedOut    atomic.Bool // the client has said bye
 
 	mailbox     *cluster.Mailbox
 	doneChan    atomic.Pointer[chan struct{}] // made for who waits, closed when the endpoint has ended
@@ -165,7 +166,7 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	case sessionEnded:
 		e.session.onEnded()
 	case supersededElsewhere:
-		e.onSuperseded()
+		e.onSuperseded(m)
 	case *listRetry:
 		if m.session == e.resumeToken {
 			e.watches.read()

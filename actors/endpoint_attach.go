@@ -3,18 +3,22 @@ package actors
 import (
 	"time"
 
-	"rollcall/cluster"
 	"rollcall/messages"
-	"rollcall/presence"
 	"rollcall/trouter"
 )
+
+var errNewerConnection = messages.ErrMoved.With("the endpoint has a newer connection")
 
 // onAttach takes a new connection. With the session that is still here the
 // client gets what it has not acknowledged and nothing else; otherwise its
 // durable list is read and every watched user registered anew.
 func (e *endpoint) onAttach(m *attach) {
 	if e.leaving {
-		m.done <- nil
+		m.done <- attachResult{err: messages.ErrClosing}
+		return
+	}
+	if isOpen(e.client.conn) && m.Opened.UnixMilli() < e.client.openedAt {
+		m.done <- attachResult{err: errNewerConnection}
 		return
 	}
 	now := e.sys.now()
@@ -25,7 +29,7 @@ func (e *endpoint) onAttach(m *attach) {
 	}
 	e.client.epoch++
 	e.client.conn, e.client.lostAt, e.client.attachedAt = m.Conn, time.Time{}, now.UnixMilli()
-	e.client.device, e.session.returning = m.Device, m.Session != ""
+	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
 	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), time.Time{}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
 	e.limits = e.limitsFor(m.LazyAcks)
@@ -38,7 +42,7 @@ func (e *endpoint) onAttach(m *attach) {
 		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: len(e.watches.list), LazyAcks: m.LazyAcks,
 	})
 	e.client.unwritten = true
-	m.done <- &Link{endpoint: e, epoch: e.client.epoch}
+	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
 	if e.session.alive {
 		e.session.lease(now.Add(LeaseTime + PingEvery))
 	}
@@ -81,28 +85,6 @@ func (e *endpoint) begin() {
 	for i := range e.watches.list {
 		e.watches.list[i].setVersion(0)
 	}
-}
-
-// onBye ends the endpoint at once: the session leaves the presence, the durable
-// list is cleared.
-func (e *endpoint) onBye(m bye) {
-	if !e.client.isCurrent(m.epoch) {
-		return
-	}
-	if e.session.alive {
-		e.session.tell(presence.Mutation{Op: presence.Clear, Key: presence.SessionKey(e.key.ID)})
-	}
-	self := cluster.User(e.key.User)
-	if e.sys.node.Tell(self, &messages.Subscribe{Endpoint: e.key.ID, Replace: true, End: true}) != nil {
-		e.sys.metrics.dropped.Inc() // the list ends by its lease
-	}
-	if e.client.conn != nil {
-		e.client.conn.Answer(m.id, Answer{})
-		e.client.conn.Flush()
-		e.client.disconnect(CloseEnded)
-	}
-	e.session.alive = false
-	e.end()
 }
 
 // end is the endpoint's last turn.
@@ -167,11 +149,16 @@ func (e *endpoint) arm(now time.Time) {
 }
 
 // supersededElsewhere says that the client has connected to another gateway.
-type supersededElsewhere struct{}
+type supersededElsewhere struct {
+	openedAt int64 // unix ms of that connection; 0: not known
+}
 
 // onSuperseded ends the endpoint of a client that has connected to another gateway. Its session
 // and its list go on there.
-func (e *endpoint) onSuperseded() {
+func (e *endpoint) onSuperseded(m supersededElsewhere) {
+	if m.openedAt != 0 && m.openedAt < e.client.openedAt {
+		return // the client has come back since
+	}
 	e.client.disconnectFor(CloseSuperseded)
 	e.session.alive = false
 	e.end()

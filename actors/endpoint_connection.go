@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"time"
 
 	"rollcall/presence"
@@ -15,6 +16,7 @@ type connection struct {
 	device     presence.Device
 	unwritten  bool  // conn holds what no flush has written
 	attachedAt int64 // unix ms, of the connection there was last
+	openedAt   int64 // unix ms of its Attach.Opened, which orders the connections of a device
 
 	lostAt      time.Time // when the last one ended; zero: there is one
 	checkAt     time.Time // when the client is asked for a sign of life, or its answer is looked for
@@ -25,6 +27,22 @@ type connection struct {
 // isCurrent reports whether a message came over the present connection.
 func (c *connection) isCurrent(epoch uint32) bool {
 	return epoch == 0 || (epoch == c.epoch && c.conn != nil)
+}
+
+// stillWaits returns a function that reports, in any goroutine, whether the client still waits for
+// the answer to a request. ctx is that of the request, or nil if it came over the connection.
+func (c *connection) stillWaits(ctx context.Context) func() bool {
+	if ctx != nil {
+		return func() bool { return ctx.Err() == nil }
+	}
+	e, conn := c.endpoint, c.conn
+	return func() bool { return !e.signedOut.Load() && isOpen(conn) }
+}
+
+// isOpen reports whether a connection exists, and neither side is known to have begun to close it.
+func isOpen(conn Conn) bool {
+	c, ok := conn.(interface{ Closing() bool })
+	return conn != nil && (!ok || !c.Closing())
 }
 
 func (c *connection) onDetach(m detach) {

@@ -40,7 +40,7 @@ func (s *System) Evict(ctx context.Context, u presence.UserID) bool {
 
 func (e *endpoint) onEvict(m evict) {
 	// A client has the answer to its close frame before the endpoint is told of the end.
-	if c, ok := e.client.conn.(interface{ Closing() bool }); ok && c.Closing() {
+	if !isOpen(e.client.conn) {
 		e.client.onDetach(detach{e.client.epoch})
 	}
 	if !e.client.lostAt.IsZero() {

@@ -2,10 +2,13 @@ package actors
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -14,8 +17,12 @@ import (
 // watchRemote changes what an endpoint of another gateway watches: a client
 // may send the request, which names its endpoint's URL, to any.
 func (t *endpoints) watchRemote(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
+	write, err := t.sys.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Answer{}, err
+	}
 	got, err := t.sys.node.RequestNode(ctx, a.Node, &messages.EndpointWatch{
-		User: messages.FromUser(u), Endpoint: a.Endpoint,
+		User: messages.FromUser(u), Endpoint: a.Endpoint, Write: fromStamp(write.Stamp),
 		Add: messages.FromUsers(c.Add), Remove: messages.FromUsers(c.Remove), Replace: c.Replace,
 	})
 	if err != nil && ctx.Err() != nil {
@@ -55,7 +62,11 @@ func (t *endpoints) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.
 		refuse(errNoEndpoint)
 		return
 	}
-	err = e.mailbox.Post(&watch{WatchChange: c, done: func(a Answer) {
+	w := t.sys.ownWrite() // a gateway of an earlier release sends no stamp
+	if m.Write != nil {
+		w = order.NewWrite(toStamp(m.Write), time.Time{}, false)
+	}
+	err = e.mailbox.Post(&watch{write: w, WatchChange: c, ctx: context.Background(), done: func(a Answer) {
 		reply(&messages.EndpointWatched{
 			Error: messages.StatusOf(a.Err), Watching: uint32(a.Watching), Refused: a.Refused,
 		})
@@ -76,7 +87,7 @@ func (t *endpoints) onSuperseded(m *messages.Superseded) {
 	e := t.byKey[EndpointKey{User: u, ID: m.Endpoint}]
 	t.mu.Unlock()
 	if e != nil {
-		e.mailbox.PostOwn(supersededElsewhere{})
+		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
 	}
 }
 

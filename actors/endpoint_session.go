@@ -1,10 +1,12 @@
 package actors
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -49,10 +51,10 @@ func (d *deviceSession) onPublish(m *publish) {
 		m.session, e.client.sleptAt = d.remember(*x), time.Time{}
 	}
 	if m.done != nil {
-		d.send(m.Publish, func(a *messages.Published, err error) { m.done(a, err) })
+		d.send(m.write, m.Publish, e.client.stillWaits(m.ctx), m.done)
 		return
 	}
-	d.publish(m.epoch, m.id, m.Publish)
+	d.publish(m.epoch, m.id, m.write, m.Publish)
 }
 
 // restateWithin is the time in which a client that has come back repeats its state by itself.
@@ -112,7 +114,7 @@ func (d *deviceSession) onOutcome(m publishDone) {
 		return
 	}
 	if m.session.refused = m.refused; !m.refused {
-		m.session.stamp, m.session.previous = m.stamp, nil
+		m.session.stamp, m.session.previous = cmp.Or(m.stamp, m.session.stamp), nil
 	}
 	for d.last != nil && d.last.refused {
 		d.alive, d.last = d.last.wasAlive, d.last.previous
@@ -126,21 +128,21 @@ func (d *deviceSession) onActivity(m activity) {
 	}
 	now := e.sys.now()
 	d.lastUsed, d.returning, e.client.sleptAt = now.UnixMilli(), false, time.Time{}
-	d.publish(m.epoch, m.id, Publish{
+	d.publish(m.epoch, m.id, m.write, Publish{
 		Device: e.key.ID, Received: now,
 		Mutations: []presence.Mutation{{Op: presence.Touch, Key: presence.SessionKey(e.key.ID)}},
 	})
 }
 
-func (d *deviceSession) publish(epoch uint32, id uint64, p Publish) {
-	d.send(p, func(a *messages.Published, err error) {
+func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p Publish) {
+	d.send(w, p, d.endpoint.client.stillWaits(nil), func(a *messages.Published, err error) {
 		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, a, err})
 	})
 }
 
 // send sends a publish of the endpoint's own user when those before it have been
 // answered. done may run in any goroutine and must not block.
-func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
+func (d *deviceSession) send(w order.Write, p Publish, wanted func() bool, done func(*messages.Published, error)) {
 	e := d.endpoint
 	if len(d.queue.waiting) >= maxPublishes {
 		d.onOutcome(publishDone{session: p.session, refused: !p.republished})
@@ -148,12 +150,15 @@ func (d *deviceSession) send(p Publish, done func(*messages.Published, error)) {
 		done(nil, messages.ErrOverloaded.With("too many publishes of this endpoint wait for an answer"))
 		return
 	}
-	p.gateway, p.attached = e.sys.node.Name, e.client.attachedAt
+	p.gateway, p.attached = e.sys.node.Name, e.client.openedAt
 	d.queue.lastID = max(d.queue.lastID+1, uint64(e.sys.now().UnixMicro()))
 	p.id = d.queue.lastID
 	send := func() {
 		d.queue.busy = true
-		e.sys.node.Ask(cluster.User(e.key.User), p.message(), RequestTimeout, func(a any, err error) {
+		if p.republished {
+			p.known = p.session.stamp
+		}
+		e.sys.sendWrite(w, cluster.User(e.key.User), p.message, wanted, func(a any, err error) {
 			answer, _ := a.(*messages.Published)
 			endSpan(p.span, answer, err)
 			done(answer, err)
@@ -223,7 +228,9 @@ func (d *deviceSession) republish(now, until time.Time) {
 		s.LastActive = d.lastUsed
 		m.Value = s
 	}
-	d.publish(0, 0, Publish{Device: d.endpoint.key.ID, Received: now, Mutations: []presence.Mutation{m}, republished: true, session: d.last})
+	d.publish(0, 0, d.endpoint.sys.ownWrite(), Publish{
+		Device: d.endpoint.key.ID, Received: now, Mutations: []presence.Mutation{m}, republished: true, session: d.last,
+	})
 }
 
 func (d *deviceSession) onEnded() {
@@ -245,8 +252,10 @@ func (d *deviceSession) lease(until time.Time) {
 		m.Value = presence.Session{LastActive: d.lastUsed}
 	}
 	p := d.publication(m)
-	p.session = d.last
-	e.sys.node.Ask(cluster.User(e.key.User), p.message(), RequestTimeout, func(a any, err error) {
+	if d.last != nil {
+		p.known = d.last.stamp
+	}
+	e.sys.node.Ask(cluster.User(e.key.User), p.message(nil), RequestTimeout, func(a any, err error) {
 		answer, _ := a.(*messages.Published)
 		if err == nil && errors.Is(answer.GetError().Err(), messages.ErrNoSession) {
 			e.mailbox.PostOwn(sessionEnded{})
@@ -254,16 +263,7 @@ func (d *deviceSession) lease(until time.Time) {
 	})
 }
 
-// tell publishes for the endpoint's own user without an answer.
-func (d *deviceSession) tell(m presence.Mutation) {
-	e := d.endpoint
-	p := d.publication(m)
-	if e.sys.node.Tell(cluster.User(e.key.User), p.message()) != nil {
-		e.sys.metrics.dropped.Inc() // the session ends by itself
-	}
-}
-
 func (d *deviceSession) publication(m presence.Mutation) *Publish {
 	e := d.endpoint
-	return &Publish{Device: e.key.ID, Mutations: []presence.Mutation{m}, Received: e.sys.now(), gateway: e.sys.node.Name, attached: e.client.attachedAt}
+	return &Publish{Device: e.key.ID, Mutations: []presence.Mutation{m}, Received: e.sys.now(), gateway: e.sys.node.Name, attached: e.client.openedAt}
 }

@@ -55,25 +55,28 @@ func TestPublishesOfAnEndpointFollowEachOther(t *testing.T) {
 	}
 }
 
-// An owner applies a publish once, however often it comes, and none that a later
-// one of the same device has overtaken.
+// A gateway of an earlier release sends ids instead of stamps. An owner applies its publish once,
+// however often it comes, and none that a later one has overtaken.
 func TestRepeatedAndOvertakenPublishes(t *testing.T) {
 	w := start(t)
 	w.fast(home)
+	base := uint64(time.Now().UnixMicro())
 	send := func(id uint64, note string) *messages.Published {
 		p := put(presence.NoteKey, presence.Note{Content: note}, time.Time{})
-		p.Device, p.gateway, p.id = "phone", w.node.Name, id
-		a, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message())
-		if err != nil || a.Error.Err() != nil {
-			t.Fatal(err, a.GetError())
+		p.Device, p.gateway, p.id = "phone", w.node.Name, base+id
+		a, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message(nil))
+		if err != nil {
+			t.Fatal(err)
 		}
 		return a
 	}
 	first := send(5, "five")
-	if again := send(5, "five once more"); again.Version != first.Version {
-		t.Error("a publish that came twice was applied twice")
+	if again := send(5, "five once more"); again.Error != nil || again.Version != first.Version {
+		t.Errorf("a publish that came twice: %v", again)
 	}
-	send(4, "four, which came late")
+	if late := send(4, "four, which came late"); !errors.Is(late.Error.Err(), messages.ErrMoved) {
+		t.Errorf("a publish that came late: %v", late)
+	}
 	if got := w.read(alice, alice).State.Note.Content; got != "five" {
 		t.Errorf("the note is %q", got)
 	}

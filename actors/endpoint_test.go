@@ -278,11 +278,11 @@ func TestAttachWhileTheNodeCloses(t *testing.T) {
 	w.endpoints.closeAll()
 	eventually(t, "the client is told", func() bool { return d.reason() == CloseGoingAway })
 	late := w.device(bob, "phone")
-	done := make(chan *Link, 1)
+	done := make(chan attachResult, 1)
 	if err := e.mailbox.Post(&attach{Attach: Attach{Key: late.key, Conn: late}, done: done}); err != nil {
 		t.Fatal(err)
 	}
-	if l := <-done; l != nil {
+	if r := <-done; r.link != nil {
 		t.Error("a node that goes away has taken a connection")
 	}
 }

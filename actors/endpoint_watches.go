@@ -49,11 +49,14 @@ func (ws *endpointWatches) onWatch(m *watch) {
 type listChanges struct{ waiting []*watch }
 
 func (ws *endpointWatches) change(m *watch) {
-	ws.requestList(m, func() *messages.Subscribe {
-		return &messages.Subscribe{
-			Endpoint: ws.endpoint.key.ID, Replace: m.Replace,
-			Add: messages.FromUsers(m.Add), Remove: messages.FromUsers(m.Remove),
-		}
+	e := ws.endpoint
+	wanted := e.client.stillWaits(m.ctx)
+	ws.requestList(m, func(done func(any, error)) {
+		e.sys.sendWrite(m.write, cluster.User(e.key.User), func(at *messages.WriteStamp) any {
+			return &messages.Subscribe{
+				Endpoint: e.key.ID, Replace: m.Replace, Add: messages.FromUsers(m.Add), Remove: messages.FromUsers(m.Remove), Write: at,
+			}
+		}, wanted, done)
 	})
 }
 
@@ -286,15 +289,16 @@ func (ws *endpointWatches) onRegistrationLost(publisher presence.UserID) {
 
 // read asks the endpoint's own user for the durable list, which renews it.
 func (ws *endpointWatches) read() {
-	ws.renewAt = ws.endpoint.sys.now().Add(renewEvery).Unix()
+	e := ws.endpoint
+	ws.renewAt = e.sys.now().Add(renewEvery).Unix()
 	m := ws.listRequest()
-	ws.requestList(nil, func() *messages.Subscribe { return m })
+	ws.requestList(nil, func(done func(any, error)) { e.sys.node.Ask(cluster.User(e.key.User), m, RequestTimeout, done) })
 }
 
 // listRequest asks for the durable list and says where the endpoint is.
 func (ws *endpointWatches) listRequest() *messages.Subscribe {
 	e := ws.endpoint
-	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.sys.node.Name, Attached: e.client.attachedAt}
+	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.sys.node.Name, Attached: e.client.openedAt}
 }
 
 // renew reads the durable list, which renews it, without need of the answer.

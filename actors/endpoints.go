@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -170,6 +171,10 @@ type Attach struct {
 	Conn    Conn
 
 	LazyAcks bool // see trouter.LazyWindow
+
+	// Opened is the System.ClusterTime at which the client opened the connection; zero: now. Of two
+	// connections of an endpoint the one that was opened later stays, whenever their hellos arrive.
+	Opened time.Time
 }
 
 // Attached is the answer to a hello.
@@ -185,12 +190,15 @@ type Attached struct {
 // endpoint calls Conn.Welcome before anything else. An older connection of the
 // same endpoint is closed as superseded.
 func (s *System) Attach(ctx context.Context, a Attach) (*Link, error) {
+	if a.Opened.IsZero() {
+		a.Opened = s.ClusterTime()
+	}
 	for {
 		e, err := s.endpoints.open(a.Key)
 		if err != nil {
 			return nil, err
 		}
-		done := make(chan *Link, 1)
+		done := make(chan attachResult, 1)
 		err = e.mailbox.Post(&attach{Attach: a, done: done})
 		if errors.Is(err, cluster.ErrClosed) && ctx.Err() == nil {
 			s.endpoints.forget(e) // it ended just now
@@ -200,11 +208,8 @@ func (s *System) Attach(ctx context.Context, a Attach) (*Link, error) {
 			return nil, err
 		}
 		select {
-		case l := <-done:
-			if l == nil {
-				return nil, messages.ErrClosing
-			}
-			return l, nil
+		case r := <-done:
+			return r.link, r.err
 		case <-e.done():
 			continue
 		case <-ctx.Done():

@@ -3,6 +3,8 @@ package actors
 import (
 	"context"
 
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -20,7 +22,11 @@ type Link struct {
 type (
 	attach struct {
 		Attach
-		done chan<- *Link
+		done chan<- attachResult
+	}
+	attachResult struct {
+		link *Link
+		err  error
 	}
 	detach struct{ epoch uint32 }
 	ack    struct {
@@ -30,18 +36,23 @@ type (
 	publish struct {
 		epoch uint32
 		id    uint64
+		write order.Write
 		Publish
 		done func(*messages.Published, error) // instead of an answer over the connection
+		ctx  context.Context                  // of the caller of done
 	}
 	watch struct {
 		epoch uint32
 		id    uint64
+		write order.Write
 		WatchChange
-		done func(Answer) // instead of an answer over the connection
+		done func(Answer)    // instead of an answer over the connection
+		ctx  context.Context // of the caller of done
 	}
 	activity struct {
 		epoch uint32
 		id    uint64
+		write order.Write
 	}
 	sleep struct {
 		epoch uint32
@@ -50,6 +61,7 @@ type (
 	bye struct {
 		epoch uint32
 		id    uint64
+		write order.Write
 	}
 	dropQueue struct{ bytes int }
 )
@@ -67,8 +79,7 @@ func (l *Link) Key() EndpointKey { return l.endpoint.key }
 // Publish sends a publish of the endpoint's own user; the answer goes over the
 // connection under id.
 func (l *Link) Publish(id uint64, p Publish) error {
-	l.endpoint.sys.tracePublish(context.Background(), l.endpoint.key.User, &p)
-	return l.endpoint.mailbox.Post(&publish{epoch: l.epoch, id: id, Publish: p})
+	return l.now().Publish(id, p)
 }
 
 // PublishWait is Publish for a front end that is not the endpoint's connection.
@@ -78,8 +89,12 @@ func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
 		err       error
 	}
 	got := make(chan answer, 1)
+	w, err := l.endpoint.sys.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Snapshot{}, err
+	}
 	l.endpoint.sys.tracePublish(ctx, l.endpoint.key.User, &p)
-	err := l.endpoint.mailbox.Post(&publish{Publish: p, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
+	err = l.endpoint.mailbox.Post(&publish{write: w, Publish: p, ctx: ctx, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
 	if err != nil {
 		return Snapshot{}, err
 	}
@@ -102,13 +117,17 @@ func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
 // Watch changes the endpoint's list; the answer goes over the connection under
 // id, and the snapshots follow it.
 func (l *Link) Watch(id uint64, c WatchChange) error {
-	return l.endpoint.mailbox.Post(&watch{epoch: l.epoch, id: id, WatchChange: c})
+	return l.now().Watch(id, c)
 }
 
 // WatchWait is Watch for a front end that is not the endpoint's connection.
 func (l *Link) WatchWait(ctx context.Context, c WatchChange) (Answer, error) {
 	got := make(chan Answer, 1)
-	err := l.endpoint.mailbox.Post(&watch{WatchChange: c, done: func(a Answer) { got <- a }})
+	w, err := l.endpoint.sys.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Answer{}, err
+	}
+	err = l.endpoint.mailbox.Post(&watch{write: w, WatchChange: c, ctx: ctx, done: func(a Answer) { got <- a }})
 	if err != nil {
 		return Answer{}, err
 	}
@@ -129,7 +148,7 @@ func (l *Link) Ack(seq uint64) error {
 
 // Active says that the device's user is active now.
 func (l *Link) Active(id uint64) error {
-	return l.endpoint.mailbox.Post(activity{l.epoch, id})
+	return l.now().Active(id)
 }
 
 // Sleep says that the device is about to sleep, or that it is awake. While it sleeps it
@@ -137,11 +156,45 @@ func (l *Link) Active(id uint64) error {
 func (l *Link) Sleep(on bool) error { return l.endpoint.mailbox.Post(sleep{l.epoch, on}) }
 
 // Bye ends the endpoint for good: its session leaves the presence at once and
-// its list is forgotten.
+// its list is forgotten. The answer under id follows when both are stored.
 func (l *Link) Bye(id uint64) error {
-	return l.endpoint.mailbox.Post(bye{l.epoch, id})
+	return l.now().Bye(id)
 }
 
 // Closed says that the connection is gone. The endpoint waits for the client to
 // come back.
 func (l *Link) Closed() { l.endpoint.mailbox.PostOwn(detach{l.epoch}) }
+
+// StampedLink is a Link for one write that its front end has stamped by System.NewWrite. The
+// methods of Link stamp a write when they are called.
+type StampedLink struct {
+	link  *Link
+	write order.Write
+}
+
+// Stamped returns the link for a write.
+func (l *Link) Stamped(w order.Write) StampedLink { return StampedLink{l, w} }
+
+func (l *Link) now() StampedLink { return l.Stamped(l.endpoint.sys.ownWrite()) }
+
+// Publish is Link.Publish.
+func (s StampedLink) Publish(id uint64, p Publish) error {
+	e := s.link.endpoint
+	e.sys.tracePublish(context.Background(), e.key.User, &p)
+	return e.mailbox.Post(&publish{epoch: s.link.epoch, id: id, write: s.write, Publish: p})
+}
+
+// Watch is Link.Watch.
+func (s StampedLink) Watch(id uint64, c WatchChange) error {
+	return s.link.endpoint.mailbox.Post(&watch{epoch: s.link.epoch, id: id, write: s.write, WatchChange: c})
+}
+
+// Active is Link.Active.
+func (s StampedLink) Active(id uint64) error {
+	return s.link.endpoint.mailbox.Post(activity{s.link.epoch, id, s.write})
+}
+
+// Bye is Link.Bye.
+func (s StampedLink) Bye(id uint64) error {
+	return s.link.endpoint.mailbox.Post(bye{s.link.epoch, id, s.write})
+}

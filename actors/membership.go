@@ -121,8 +121,11 @@ const controlTime = 5 * time.Second
 const afterFirstRelease = 3
 
 // besideFirstRelease says whether another member is of the first release.
-func (s *System) besideFirstRelease() bool {
+func (s *System) besideFirstRelease() bool { return s.besideProtocolBefore(afterFirstRelease) }
+
+// besideProtocolBefore reports whether another member speaks an older protocol than version.
+func (s *System) besideProtocolBefore(version uint32) bool {
 	return slices.ContainsFunc(s.node.Table().Members, func(m topology.Member) bool {
-		return m.Protocol < afterFirstRelease && m.ID != s.node.ID
+		return m.Protocol < version && m.ID != s.node.ID
 	})
 }

@@ -40,7 +40,7 @@ func TestPanicLeavesNobodyWaiting(t *testing.T) {
 	e := newEndpoint(w.System, EndpointKey{User: alice, ID: "x"}, 1)
 	e.mailbox = m
 	w.listLimiter.active = maxListRequests - 1
-	e.watches.requestList(nil, func() *messages.Subscribe { panic("as told") })
+	e.watches.requestList(nil, func(func(any, error)) { panic("as told") })
 	if s := <-got; !errors.Is(s.err, messages.ErrInternal) || w.listLimiter.active != maxListRequests-1 {
 		t.Errorf("a request that panicked was answered with %v, %d are under way", s.err, w.listLimiter.active)
 	}

@@ -93,7 +93,7 @@ func TestBlockIsSentBeforeItIsAnswered(t *testing.T) {
 	d.sees(alice, presence.Busy, presence.ActInACall)
 	watched, p, atAnswer := w.watchedUsers.find(alice), block(bob, true), make(chan presence.Version, 1)
 	before := w.watchedUsers.newest(watched)
-	w.node.Ask(cluster.User(alice), p.message(), RequestTimeout, func(any, error) { atAnswer <- w.watchedUsers.newest(watched) })
+	w.node.Ask(cluster.User(alice), p.message(nil), RequestTimeout, func(any, error) { atAnswer <- w.watchedUsers.newest(watched) })
 	if <-atAnswer <= before {
 		t.Error("the block was answered before the watcher's gateway had it")
 	}
@@ -277,7 +277,7 @@ func TestQuotas(t *testing.T) {
 func TestBadPublishes(t *testing.T) {
 	w := start(t)
 	for name, m := range map[string]presence.Mutation{
-		"no such session":  {Op: presence.Clear, Key: presence.SessionKey("x"), MustExist: true},
+		"no such session":  {Op: presence.Put, Key: presence.NoteKey, Value: presence.Note{Content: "x"}, MustExist: true},
 		"touch of nothing": {Op: presence.Touch, Key: presence.SessionKey("x")},
 		"no operation":     {Key: presence.NoteKey, Value: presence.Note{Content: "x"}},
 		"wrong value":      {Op: presence.Put, Key: presence.NoteKey, Value: presence.Call{Parties: 2}},

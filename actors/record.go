@@ -3,7 +3,6 @@ package actors
 import (
 	"time"
 
-	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -135,43 +134,6 @@ func (r *record) noteUse() {
 	if s := &r.state; s.Availability != presence.Offline && s.LastActive != 0 {
 		s.LastActive = max(s.LastActive, r.LastUsed())
 	}
-}
-
-// apply merges what a source says as the verdict allows.
-func (r *record) apply(m *messages.Publish, ms []presence.Mutation, v verdict, now time.Time) ([]presence.Element, error) {
-	switch v {
-	case stalePublish:
-		return nil, messages.ErrMoved
-	case unknownSession:
-		return nil, presence.ErrNoSession
-	case restoreSession:
-		r.advance(presence.Version(m.Stamp), now)
-		return r.Apply(ms, stampIn(m), now)
-	}
-	return r.Apply(ms, r.date(ms, receivedAt(m), now), now)
-}
-
-// date is the stamp of mutations: when they reached their gateway, but above the elements that
-// they replace. So a delayed publish does not hide what another node has stored meanwhile.
-// Stamps of blocks are versions of the state too, and rise with these.
-func (r *record) date(ms []presence.Mutation, received, now time.Time) presence.Stamp {
-	if first := now.Add(-RequestTimeout); received.Before(first) { // by a clock that is behind: no request is as old
-		received = first
-	} else if received.After(now) {
-		received = now
-	}
-	var c presence.Clock
-	c.Observe(r.Erased())
-	for i := range ms {
-		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
-			return presence.Stamp{Version: r.clock.Next(now), Node: r.user.sys.seed}
-		}
-		e, _ := r.Get(ms[i].Key)
-		c.Observe(e.Stamp.Version)
-	}
-	v := c.Next(received)
-	r.clock.Observe(v)
-	return presence.Stamp{Version: v, Node: r.user.sys.seed}
 }
 
 // stampOf is the stamp of an endpoint's session.

@@ -35,11 +35,15 @@ type waiter struct {
 	sender   *actor.PID
 	received int64
 	span     *tracing.Span
-	stamp    presence.Stamp // of the device's session, if an endpoint waits
+	stamp    presence.Stamp   // of the device's session, if an endpoint waits
+	refusal  *messages.Status // the answer, if the commit stores only the stamp of a refused publish
 }
 
 // answer is the answer to a publish.
 func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messages.Published {
+	if w.refusal != nil {
+		return &messages.Published{Error: w.refusal}
+	}
 	return &messages.Published{
 		Version: uint64(v), State: messages.FromState(s), Copies: uint32(copies),
 		Stamp: uint64(w.stamp.Version), StampNode: w.stamp.Node,
@@ -96,7 +100,7 @@ func (r *record) commit(f *pendingCommit) {
 	f.announced = f.announceAlways || state.Visible(r.state)
 	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would show them to everybody
 	if f.announced || r.version == 0 && !onlyBlocks {
-		f.version = r.clock.Next(now)
+		f.version = r.clock.Next(u.sys.latest(now)) // not below the stamp of a policy, which viewers get as a version
 	}
 	r.pending = f
 	u.sys.store.Commit(persistence.Commit{
@@ -158,9 +162,6 @@ func (r *record) undo(ctx actor.Context, f *pendingCommit, err error) {
 	}
 	for _, a := range adopted {
 		r.adopted(ctx, a, err)
-	}
-	for i := range u.devices.connected {
-		u.devices.connected[i].lastPublish = 0 // some of it may not be stored
 	}
 	refusal := &messages.Published{Error: messages.StatusOf(persistence.ClientError(err))}
 	for _, w := range waiters {

@@ -8,6 +8,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/cluster"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -26,10 +28,13 @@ func (s *System) Erase(ctx context.Context, u presence.UserID) (Erasure, error) 
 	if owner, ok := table.Owner(u.Shard()); ok && !s.keepsHistory(owner) {
 		return Erasure{}, messages.ErrOldMember.With("the user's node is of a release that cannot erase: upgrade all nodes first")
 	}
-	a, err := ask[*messages.Published](ctx, s, cluster.User(u), &messages.Erase{})
-	if err == nil {
-		err = a.Error.Err()
+	w, err := s.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Erasure{}, err
 	}
+	a, err := writeStamped[*messages.Published](ctx, s, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+		return &messages.Erase{Write: at}
+	})
 	if err != nil {
 		return Erasure{}, err
 	}
@@ -43,44 +48,45 @@ func (s *System) Erase(ctx context.Context, u presence.UserID) (Erasure, error) 
 	}
 	slices.Sort(lists)
 	for _, key := range slices.Compact(lists) {
-		if err := s.eraseList(ctx, u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
+		if err := s.eraseList(ctx, w.Next(), u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
 			return Erasure{}, err
 		}
 	}
 	return Erasure{Found: a.Stamp != 0 || len(lists) > 0, Silent: silent}, nil
 }
 
-func (s *System) eraseList(ctx context.Context, u presence.UserID, key presence.Key) error {
-	_, endpoint := key.Split()
-	var end any = &messages.Subscribe{Endpoint: endpoint, End: true}
-	if id, ok := key.SubscriptionID(); ok {
-		end = &messages.RenewSubscription{Id: id, End: true}
-	}
-	a, err := ask[interface{ GetError() *messages.Status }](ctx, s, cluster.User(u), end)
-	if err != nil {
-		return err
-	}
-	return a.GetError().Err()
+func (s *System) eraseList(ctx context.Context, w order.Write, u presence.UserID, key presence.Key) error {
+	_, err := writeStamped[writeAnswer](ctx, s, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+		if id, ok := key.SubscriptionID(); ok {
+			return &messages.RenewSubscription{Id: id, End: true, Write: at}
+		}
+		_, endpoint := key.Split()
+		return &messages.Subscribe{Endpoint: endpoint, End: true, Write: at}
+	})
+	return err
 }
 
-// onErase stores nothing for a user who is unknown: the name may be mistyped.
-func (r *record) onErase(ctx actor.Context, sender *actor.PID) {
+// onErase clears the record. Of an unknown user it stores only the marker, which refuses older
+// writes that are still on their way.
+func (r *record) onErase(ctx actor.Context, m *messages.Erase, sender *actor.PID) {
 	u := r.user
-	if r.version == 0 && len(r.Elements()) == 0 && !u.watchers.blocksUnknown {
-		u.answer(ctx, sender, &messages.Published{})
+	marker, erasedBefore := r.Get(presence.ErasedKey)
+	at, _, err := r.checkWrite(m.Write, marker.Stamp, max(r.clock.Last(), r.Newest()))
+	if err != nil {
+		u.answer(ctx, sender, &messages.Published{Error: writeStatus(err)})
 		return
 	}
-	now := u.sys.now()
-	r.clock.Observe(r.Newest())
-	at := presence.Stamp{Version: r.clock.Next(now), Node: u.sys.seed}
-	replaced := slices.Clone(r.Kind(presence.KindBlock))
-	cleared := r.Erase(at)
+	elements := len(r.Elements())
+	known := r.version != 0 || elements > 1 || elements == 1 && !erasedBefore || u.watchers.blocksUnknown
+	f := &pendingCommit{waiters: []waiter{{sender: sender}}, replaced: slices.Clone(r.Kind(presence.KindBlock))}
+	if known {
+		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
+	}
+	f.elements = r.Erase(at)
+	f.blocks = blocksOf(f.elements)
 	u.devices.ended = nil
-	r.commit(&pendingCommit{
-		waiters: []waiter{{sender: sender, stamp: at}}, elements: cleared, blocks: blocksOf(cleared), replaced: replaced,
-		erases: true, announceAlways: true,
-	})
-	r.settle(now)
+	r.commit(f)
+	r.settle(u.sys.now())
 }
 
 // keepErased clears what another node has brought from before an erasure.

@@ -269,14 +269,14 @@ func TestLatencyOfAPublishThatJoinsATimersWrite(t *testing.T) {
 		s.hold("commit")
 		first := w.busy()
 		first.Received = time.Unix(0, 0)
-		w.node.Ask(userAddress(alice), first.message(), time.Minute, func(any, error) {})
+		w.node.Ask(userAddress(alice), first.message(nil), time.Minute, func(any, error) {})
 		phone.link.Closed()
 		wait(20 * time.Second)
 		if err := w.node.Tell(userAddress(alice), cluster.Idle{}); err != nil { // stores the session's end
 			t.Fatal(err)
 		}
 		second := w.away()
-		w.node.Ask(userAddress(alice), second.message(), time.Minute, func(any, error) {})
+		w.node.Ask(userAddress(alice), second.message(nil), time.Minute, func(any, error) {})
 		synctest.Wait()
 		s.release()
 		wait(3 * time.Second)

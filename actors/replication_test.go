@@ -238,7 +238,7 @@ func TestPublishThatComesTwiceWaitsForItsWrite(t *testing.T) {
 		p.Device, p.gateway, p.attached, p.id = "phone", nodes[0].node.Name, 1, uint64(time.Now().UnixMicro())
 		answers := make(chan error, 2)
 		for range 2 {
-			nodes[0].node.Ask(cluster.User(u), p.message(), RequestTimeout, func(a any, err error) {
+			nodes[0].node.Ask(cluster.User(u), p.message(nil), RequestTimeout, func(a any, err error) {
 				if m, ok := a.(*messages.Published); ok {
 					err = m.Error.Err()
 				}

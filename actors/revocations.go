@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/inbound"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -86,7 +88,7 @@ func (v *Revocations) OfToken(u presence.UserID, application string, issued time
 
 // EndsSubscription reports whether a revoked token may have made or renewed a subscription at the given time.
 func (v *Revocations) EndsSubscription(u presence.UserID, application string, at time.Time) bool {
-	return v.find(u, application, func(r *messages.Revocation) bool { return at.UnixMilli() <= r.From }) != nil
+	return v.find(u, application, func(r *messages.Revocation) bool { return at.UnixMilli() <= max(r.From, r.Made().UnixMilli()) }) != nil
 }
 
 // find asks covers about the revocations that are not for all tokens.
@@ -110,6 +112,16 @@ func (v *Revocations) List() []*messages.Revocation {
 
 // Stamp checks a new revocation, or the lifting of one, and gives it its version.
 func (v *Revocations) Stamp(r *messages.Revocation) error {
+	return v.StampContext(context.Background(), r)
+}
+
+// StampContext is Stamp for the request in ctx. Any node may store a revocation, so this node is both
+// its gateway and its owner.
+func (v *Revocations) StampContext(ctx context.Context, r *messages.Revocation) error {
+	w, err := v.sys.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return err
+	}
 	r.Application = strings.ToLower(r.Application)
 	if err := r.Check(); err != nil {
 		return err
@@ -121,10 +133,13 @@ func (v *Revocations) Stamp(r *messages.Revocation) error {
 	case !r.Lifted && (old == nil || old.Lifted) && len(v.List()) >= MaxRevocations:
 		return messages.ErrBadRequest.With(fmt.Sprintf("there are %d revocations already: lift one first", MaxRevocations))
 	}
-	var clock presence.Clock
-	clock.Observe(presence.Version(old.GetVersion()))
-	r.Version = uint64(clock.Next(v.sys.now()))
-	return nil
+	stored := presence.Stamp{Version: presence.Version(old.GetVersion()), Node: math.MaxUint64} // it is stored without a node
+	for again := true; again; {
+		r.Version = uint64(w.Stamp.Version)
+		_, _, err = v.sys.checkWrite(fromStamp(w.Stamp), stored, 0)
+		w, again = v.sys.restamp(w, writeStatus(err))
+	}
+	return err
 }
 
 // Put puts a stamped revocation in force on this node and waits for the disk. If the disk refuses

@@ -22,6 +22,7 @@ type stalls struct {
 	begun time.Time
 	timer wheel.Timer
 	beat  atomic.Int64 // ns since begun
+	ended atomic.Int64 // ns since begun at which the last stall was noticed; 0: there was none
 	n     atomic.Uint32
 	mu    sync.Mutex
 }
@@ -57,8 +58,16 @@ func (s *stalls) count() uint32 {
 			s.sys.policySync.restart()
 			s.sys.metrics.stalls.Inc()
 			s.n.Add(1)
+			s.ended.Store(int64(time.Since(s.begun)))
 			s.beat.Store(int64(time.Since(s.begun)))
 		}
 	}
 	return s.n.Load()
+}
+
+// endedAfter reports whether the last stall ended after t.
+func (s *stalls) endedAfter(t time.Time) bool {
+	s.count()
+	ended := s.ended.Load()
+	return ended != 0 && time.Duration(ended) > t.Sub(s.begun)
 }

@@ -129,7 +129,7 @@ func (s *System) Subscriptions(ctx context.Context, u presence.UserID) (all []pr
 	ctx, cancel := withTimeout(ctx)
 	defer cancel()
 	for m := (&messages.ListSubscriptions{}); ; {
-		page, more, err := s.askSubscriptions(ctx, u, m)
+		page, more, err := toSubscriptions(ask[*messages.Subscriptions](ctx, s, cluster.User(u), m))
 		if err != nil {
 			return nil, err
 		}
@@ -141,8 +141,7 @@ func (s *System) Subscriptions(ctx context.Context, u presence.UserID) (all []pr
 	}
 }
 
-func (s *System) askSubscriptions(ctx context.Context, u presence.UserID, m any) ([]presence.Element, bool, error) {
-	a, err := ask[*messages.Subscriptions](ctx, s, cluster.User(u), m)
+func toSubscriptions(a *messages.Subscriptions, err error) ([]presence.Element, bool, error) {
 	if err == nil {
 		err = a.Error.Err()
 	}
@@ -164,7 +163,9 @@ func (s *System) Subscribe(ctx context.Context, u presence.UserID, e presence.El
 	if s.besideFirstRelease() {
 		return e, messages.ErrOldMember
 	}
-	return s.changeSubscription(ctx, u, &messages.KeepSubscription{Element: messages.FromElement(e)})
+	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {
+		return &messages.KeepSubscription{Element: messages.FromElement(e), Write: at}
+	})
 }
 
 // Renewal changes a subscription.
@@ -179,17 +180,19 @@ type Renewal struct {
 
 // Renew changes a subscription of u that lives; else it is messages.ErrNotSubscribed.
 func (s *System) Renew(ctx context.Context, u presence.UserID, r Renewal) (presence.Element, error) {
-	m := &messages.RenewSubscription{
-		Id: r.ID, Application: r.Application, Certificate: []byte(r.Certificate), CertificateId: r.CertificateID, End: r.End,
-	}
-	if !r.Until.IsZero() {
-		m.Expires = r.Until.UnixMilli()
-	}
-	return s.changeSubscription(ctx, u, m)
+	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {
+		m := &messages.RenewSubscription{
+			Id: r.ID, Application: r.Application, Certificate: []byte(r.Certificate), CertificateId: r.CertificateID, End: r.End, Write: at,
+		}
+		if !r.Until.IsZero() {
+			m.Expires = r.Until.UnixMilli()
+		}
+		return m
+	})
 }
 
-func (s *System) changeSubscription(ctx context.Context, u presence.UserID, m any) (presence.Element, error) {
-	all, _, err := s.askSubscriptions(ctx, u, m)
+func (s *System) changeSubscription(ctx context.Context, u presence.UserID, request writeRequest) (presence.Element, error) {
+	all, _, err := toSubscriptions(write[*messages.Subscriptions](ctx, s, cluster.User(u), request))
 	if err == nil && len(all) != 1 {
 		err = messages.ErrInternal
 	}

@@ -22,7 +22,7 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of a System. All fields but Joining, Replicator, Revocations, Tracer and Fatal are required.
+// Config of a System. All fields but Joining, Replicator, Revocations, Latest, Tracer and Fatal are required.
 type Config struct {
 	Self        topology.Member // this node: id, incarnation and roles
 	Joining     bool            // serves nothing before the first list of members
@@ -33,6 +33,7 @@ type Config struct {
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
 	Now         func() time.Time
+	Latest      func(now time.Time) time.Time // the time of the member whose clock is ahead; nil: now
 	Registerer  prometheus.Registerer
 	Tracer      *tracing.Tracer
 	Limits      trouter.Limits
@@ -51,6 +52,8 @@ type System struct {
 	log          *slog.Logger
 	wheel        *wheel.Wheel
 	now          func() time.Time
+	latest       func(now time.Time) time.Time
+	versions     versionSequence
 	limits       trouter.Limits
 	lazyLimits   trouter.Limits
 	metrics      *metrics
@@ -72,6 +75,8 @@ type System struct {
 	histories    *histories // nil: the node keeps none
 	closing      sync.Once
 
+	policyCondition sync.Mutex // held by SetPolicyIf while an owner may be of an earlier release
+
 	feedReads atomic.Pointer[FeedReads]
 	surveys   atomic.Pointer[Surveys]
 }
@@ -84,6 +89,9 @@ func New(c Config) (*System, error) {
 	s := &System{
 		seed: c.Seed, store: c.Store, replicator: c.Replicator, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
 		limits: c.Limits, lazyLimits: c.Limits.Lazy(), metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
+	}
+	if s.latest = c.Latest; s.latest == nil {
+		s.latest = func(now time.Time) time.Time { return now }
 	}
 	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)
 	s.endpoints.init(s)

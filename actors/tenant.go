@@ -1,6 +1,10 @@
 package actors
 
 import (
+	"math"
+	"reflect"
+	"slices"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/cluster"
@@ -16,14 +20,15 @@ type tenant struct {
 	sys     *System
 	id      presence.TenantID
 	mailbox *cluster.Mailbox
-	clock   presence.Clock
 	waiting []request // the first is being stored
 
 	handoff chan<- finalState // the shard moves; every node has every policy
 }
 
 type (
-	policyStored struct {
+	// policiesKnown says that this node has the policies of the others, or has waited long enough.
+	policiesKnown struct{}
+	policyStored  struct {
 		policy presence.Policy
 		err    error
 	}
@@ -43,8 +48,11 @@ func (t *tenant) Receive(ctx actor.Context) {
 		}
 		t.waiting = append(t.waiting, request{m, ctx.Sender()})
 		if len(t.waiting) == 1 {
-			t.store(ctx)
+			t.sys.stalls.count() // after a stall, another node may have a newer policy
+			t.sys.policySync.whenComplete(func() { t.mailbox.PostOwn(policiesKnown{}) })
 		}
+	case policiesKnown:
+		t.store(ctx)
 	case policyStored:
 		t.onStored(ctx, m)
 	case policySafe:
@@ -76,7 +84,7 @@ func (t *tenant) store(ctx actor.Context) {
 			t.sys.store.CommitPolicy(p, func(err error) { t.mailbox.PostOwn(policyStored{p, err}) })
 			return
 		}
-		t.finish(ctx, &messages.PolicySet{Error: messages.StatusOf(err)})
+		t.finish(ctx, &messages.PolicySet{Error: writeStatus(err)})
 	}
 	t.tryHandoff()
 }
@@ -90,9 +98,18 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	if err := p.Check(); err != nil {
 		return p, messages.ErrBadRequest.With(err.Error())
 	}
-	t.clock.Observe(t.sys.policies.of(t.id).Version)
-	p.Version = t.clock.Next(t.sys.now())
-	return p, nil
+	old := t.sys.policies.of(t.id).Policy
+	p.Version = presence.Version(m.Write.GetVersion())
+	stored := presence.Stamp{Version: old.Version, Node: math.MaxUint64} // a policy is stored without the node of its stamp
+	if reflect.DeepEqual(p, old) {
+		stored.Node = m.Write.GetNode()
+	}
+	at, repeated, err := t.sys.checkWrite(m.Write, stored, 0)
+	if !repeated && len(m.IfMatch) > 0 && !slices.Contains(m.IfMatch, uint64(old.Version)) {
+		return p, ErrPolicyVersion
+	}
+	p.Version = at.Version
+	return p, err
 }
 
 func (t *tenant) onStored(ctx actor.Context, m policyStored) {

@@ -33,7 +33,6 @@ type user struct {
 	timer   wheel.Timer
 	handoff chan<- finalState // the shard moves: where the user's state goes; nil: it stays
 	stalls  uint32            // of the process, as counted when the user was read last
-	delayed bool              // the message in hand has waited while the process was stopped, or since
 }
 
 // loading holds what waits for a user to be loaded.
@@ -149,7 +148,7 @@ func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
 	case *messages.ReadSources:
 		u.answer(ctx, sender, u.record.sources(m))
 	case *messages.Erase:
-		u.record.onErase(ctx, sender)
+		u.record.onErase(ctx, m, sender)
 	case *messages.Recheck:
 		u.onRecheck(m)
 	case *messages.Adopt:
@@ -228,11 +227,9 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		u.record.settle(now)
 		u.record.catchUp()
 	}
-	u.delayed = l.refresh
 	for _, a := range l.waiting {
 		u.handle(ctx, a.msg, a.sender)
 	}
-	u.delayed = false
 	u.tryHandoff()
 }
 
@@ -340,7 +337,7 @@ func (u *user) tryHandoff() {
 		a.Elements = append(a.Elements, messages.FromElement(e))
 	}
 	for _, h := range u.devices.connected {
-		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Published: h.lastPublish, Attached: h.attachedAt})
+		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Attached: h.attachedAt})
 	}
 	u.leave(a)
 }

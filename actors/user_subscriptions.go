@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -43,16 +44,15 @@ func (l *watchLists) loadSubscriptions() {
 }
 
 // onSubscriptionsLoaded answers who asks for the list, and stores what is to change.
-func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, m subscriptionsLoaded) {
+func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptionsLoaded) {
 	u := l.user
-	if m.err != nil {
-		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: messages.StatusOf(persistence.ClientError(m.err))})
+	if loaded.err != nil {
+		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: messages.StatusOf(persistence.ClientError(loaded.err))})
 		return
 	}
 	s, now := &(*l.changes)[l.changes.of(allSubscriptions)], u.sys.now()
 	var live []presence.Element
-	for _, e := range m.all {
-		u.record.clock.Observe(e.Stamp.Version)
+	for _, e := range loaded.all {
 		if w, ok := e.Value.(presence.Watch); ok && w.Subscription != nil && e.Live(now) {
 			live = append(live, e)
 		}
@@ -67,17 +67,32 @@ func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, m subscriptionsLoa
 		l.answerSubscriptions(ctx, subscriptionsAfter(live, m.After))
 		return
 	case *messages.KeepSubscription:
-		changed, err = newSubscription(live, m)
+		changed, err = l.stamped(loaded.all, presence.Key(m.Element.GetKey()), m.Write, func() (presence.Element, error) { return newSubscription(live, m) })
 	case *messages.RenewSubscription:
-		changed, err = renewed(live, m)
+		changed, err = l.stamped(loaded.all, presence.SubscriptionKey(m.Id), m.Write, func() (presence.Element, error) { return renewed(live, m) })
 	}
 	if err != nil {
-		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: messages.StatusOf(err)})
+		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: writeStatus(err)})
 		return
 	}
-	changed.Stamp = presence.Stamp{Version: u.record.clock.Next(now), Node: u.sys.seed}
 	s.changed = changed
 	l.store(allSubscriptions, changed)
+}
+
+// stamped returns the subscription that change makes, under the stamp of its write. A write that
+// has been applied before gets the stored element, also if it has deleted the subscription.
+func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, change func() (presence.Element, error)) (presence.Element, error) {
+	var stored presence.Element
+	if i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == key }); i >= 0 {
+		stored = all[i]
+	}
+	at, repeated, refused := l.user.record.checkWrite(w, stored.Stamp, 0)
+	e, err := change()
+	if repeated && err != nil {
+		return stored, nil
+	}
+	e.Stamp = at
+	return e, cmp.Or(err, refused)
 }
 
 // subscriptionsAfter are as many as go into a message to another node.

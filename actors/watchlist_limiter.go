@@ -3,7 +3,6 @@ package actors
 import (
 	"sync"
 
-	"rollcall/cluster"
 	"rollcall/messages"
 )
 
@@ -64,11 +63,11 @@ func (l *watchListLimiter) count() int {
 }
 
 // requestList sends a request about the endpoint's durable list when its turn comes, and
-// posts the answer. The request is made then, beside the endpoint's turns: it must only
+// posts the answer. send is called then, beside the endpoint's turns: it must only
 // read what does not change.
-func (ws *endpointWatches) requestList(w *watch, request func() *messages.Subscribe) {
+func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error))) {
 	e := ws.endpoint
-	s, session, user := e.sys, e.resumeToken, cluster.User(e.key.User)
+	s, session := e.sys, e.resumeToken
 	over := func(a any, err error) {
 		if next := s.listLimiter.leave(); next != nil {
 			s.node.Go(next)
@@ -77,19 +76,18 @@ func (ws *endpointWatches) requestList(w *watch, request func() *messages.Subscr
 		e.mailbox.PostOwn(listAnswer{watch: w, session: session, answer: answer, err: err})
 	}
 	ask := func() {
-		if m := ws.tryRequest(request); m != nil {
-			s.node.Ask(user, m, RequestTimeout, over)
-			return
+		if !ws.trySend(send, over) {
+			over(nil, messages.ErrInternal)
 		}
-		over(nil, messages.ErrInternal)
 	}
 	if !s.listLimiter.enter(ask) {
 		e.mailbox.PostOwn(listAnswer{watch: w, session: session, err: messages.ErrOverloaded})
 	}
 }
 
-// tryRequest gives nil after a panic: the turn must end all the same.
-func (ws *endpointWatches) tryRequest(request func() *messages.Subscribe) *messages.Subscribe {
+// trySend is false after a panic: the turn must end all the same.
+func (ws *endpointWatches) trySend(send func(done func(any, error)), done func(any, error)) (sent bool) {
 	defer ws.endpoint.sys.panics.One("the list of an endpoint")
-	return request()
+	send(done)
+	return true
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -111,28 +112,45 @@ func (l *watchLists) onLoaded(ctx actor.Context, m listLoaded) {
 		l.answer(ctx, m.endpoint, &messages.Subscribed{Targets: messages.FromUsers(old)})
 		return
 	}
-	targets, refused, err := change(old, s.req, u.rules().Quotas.WatchesPerEndpoint)
+	e, err := l.changedList(s, m.element, old, now)
+	switch {
+	case err != nil:
+		l.answer(ctx, m.endpoint, &messages.Subscribed{Error: writeStatus(err)})
+	case e.Key == "":
+		l.answer(ctx, m.endpoint, s.answer)
+	default:
+		l.store(m.endpoint, e)
+	}
+}
+
+// changedList sets the answer to a request and returns the element to store, which has no key if
+// there is none. A request that only reads the list renews it under the next stamp.
+func (l *watchLists) changedList(s *listChange, stored presence.Element, old []presence.UserID, now time.Time) (e presence.Element, err error) {
+	u, m := l.user, s.req
+	targets, refused, err := change(old, m, u.rules().Quotas.WatchesPerEndpoint)
 	if err != nil {
-		l.answer(ctx, m.endpoint, &messages.Subscribed{Error: messages.StatusOf(err)})
-		return
+		return e, err
 	}
 	s.answer = &messages.Subscribed{
-		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: u.devices.alive(m.endpoint, now),
+		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: u.devices.alive(m.Endpoint, now),
 	}
-	fresh := m.element.Expires-now.UnixMilli() > renewWatch.Milliseconds()
-	if slices.Equal(old, targets) && (len(targets) == 0 || fresh) && !s.req.End && !l.maybeLost {
-		l.answer(ctx, m.endpoint, s.answer)
-		return
+	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {
+	case m.End && u.devices.movedOn(m.Endpoint, m.Gateway, m.Attached):
+		return e, nil // the list belongs to the newer connection
+	case m.Replace || m.End || len(m.Add)+len(m.Remove) > 0:
+		if e.Stamp, _, err = u.record.checkWrite(m.Write, stored.Stamp, 0); err != nil {
+			return e, err
+		}
+	case stored.Key == "" || (len(targets) == 0 || fresh) && !l.maybeLost:
+		return e, nil
+	default:
+		e.Stamp = order.Successor(stored.Stamp)
 	}
-	u.record.clock.Observe(m.element.Stamp.Version)
-	e := presence.Element{
-		Key: presence.WatchKey(m.endpoint), Expires: now.Add(WatchLease).UnixMilli(),
-		Stamp: presence.Stamp{Version: u.record.clock.Next(now), Node: u.sys.seed},
-	}
-	if !s.req.End && len(targets) > 0 {
+	e.Key, e.Expires = presence.WatchKey(m.Endpoint), now.Add(WatchLease).UnixMilli()
+	if !m.End && len(targets) > 0 {
 		e.Value = presence.Watch{Targets: targets}
 	}
-	l.store(m.endpoint, e)
+	return e, nil
 }
 
 func (l *watchLists) store(endpoint string, e presence.Element) {

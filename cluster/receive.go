@@ -15,7 +15,7 @@ import (
 func (n *Node) Receive(from string, e *messages.Envelope) {
 	n.learnEpoch(e.Epoch, e.Table)
 	for _, r := range e.Routed {
-		if e.Sent >= lateAfter && n.mayBeAnswered(r) {
+		if e.Sent >= lateAfter && e.Protocol < StampedWrites && n.mayBeAnswered(r) {
 			n.askIfWanted(from, r)
 			continue
 		}
@@ -35,6 +35,10 @@ func (n *Node) notify(m *messages.Notify) {
 	defer n.panics.One("rollcall.v1.Notify")
 	n.hooks.Notify(m)
 }
+
+// StampedWrites is the first version of the protocol between nodes in which every write carries its
+// stamp. A late message of such a member is harmless, so only those of older members are checked.
+const StampedWrites = 5
 
 // lateAfter is below the time after which a sender suspects this node, in ms.
 const lateAfter = 250

@@ -41,7 +41,7 @@ func (n *Node) Tell(a Address, msg any) error {
 // that the actor or the way to it gave, or with ErrTimeout. done runs in the
 // answering actor's turn or on the timing wheel: it must not block. When the
 // owner dies before it answers the message goes to the next one, so an actor
-// may get it twice: what is asked must be idempotent.
+// may get it twice, and after later messages: a write must carry a stamp (package order).
 func (n *Node) Ask(a Address, msg any, timeout time.Duration, done func(any, error)) {
 	n.ask(&packet{to: a, msg: msg}, timeout, done)
 }
@@ -106,6 +106,9 @@ func (n *Node) request(ctx context.Context, p *packet) (any, error) {
 	type answer struct {
 		msg any
 		err error
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
 	got := make(chan answer, 1)
 	timeout := 10 * time.Second

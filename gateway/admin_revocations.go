@@ -112,7 +112,7 @@ func (n *Node) liftRevocation(q *adminQuery) (*RevokeReport, error) {
 }
 
 func (n *Node) spreadRevocation(q *adminQuery, r *messages.Revocation, what string) (*RevokeReport, error) {
-	if err := cmp.Or(q.check("user", "application"), n.actors.Revocations().Stamp(r)); err != nil {
+	if err := cmp.Or(q.check("user", "application"), n.actors.Revocations().StampContext(q.request.Context(), r)); err != nil {
 		return nil, err
 	}
 	answers, missing := survey[int](q.request.Context(), n, "revoke", r.Encode())

@@ -93,7 +93,7 @@ func (n *Node) openActors(c *Config) (err error) {
 	n.actors, err = actors.New(actors.Config{
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
 		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Limits: trouter.DefaultLimits,
-		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store,
+		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store, Latest: n.clock.Latest,
 	})
 	return err
 }

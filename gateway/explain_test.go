@@ -56,7 +56,7 @@ func TestWhoMayExplainAndErase(t *testing.T) {
 			t.Errorf("%s, %s: %d %s", c.who, c.request, r.status, r.body)
 		}
 	}
-	if r := call(t, http.MethodGet, n.Admin+"/admin/v1/check", "", ""); !strings.Contains(r.body, `"users":0,"erased":1`) {
+	if r := call(t, http.MethodGet, n.Admin+"/admin/v1/check", "", ""); !strings.Contains(r.body, `"users":0,"erased":2`) { // the erasure of an unknown user is kept too
 		t.Errorf("the check: %s", r.body)
 	}
 }

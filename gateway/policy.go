@@ -110,11 +110,9 @@ func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 // adminRate is what a node takes of administration.
 var adminRate = limit.Rate{Count: 10, Per: time.Second, Burst: 10}
 
-// policies serves /admin/v1/tenants/{id}/policy. Changes follow one another, so
-// that If-Match means what it says.
+// policies serves /admin/v1/tenants/{id}/policy.
 type policies struct {
 	front *front.Front
-	write sync.Mutex
 
 	mu   sync.Mutex
 	rate limit.Bucket
@@ -198,28 +196,25 @@ func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, er
 // set stores the policy. With If-Match it must still have the version that the
 // caller has read.
 func (a *policies) set(r *http.Request, p presence.Policy) (presence.Policy, error) {
-	a.write.Lock()
-	defer a.write.Unlock()
-	if tags := strings.Join(r.Header.Values("If-Match"), ","); tags != "" {
-		now, err := a.front.Actors.KnownPolicy(p.Tenant)
-		if err != nil {
-			return p, err
-		}
-		if !matches(tags, now.Version.String()) {
-			return p, front.ErrConflict
-		}
+	tags := strings.Join(r.Header.Values("If-Match"), ",")
+	versions, anyVersion := parseTags(tags)
+	if tags == "" || anyVersion {
+		return a.front.Actors.SetPolicy(r.Context(), p)
 	}
-	return a.front.Actors.SetPolicy(r.Context(), p)
+	return a.front.Actors.SetPolicyIf(r.Context(), p, versions)
 }
 
-// matches tells whether a version is among the tags of If-Match. A proxy that
-// packs answers makes their tags weak; they still name one version.
-func matches(tags, version string) bool {
+// parseTags returns the versions among the tags of If-Match, and reports whether "*" is among them.
+// A proxy that compresses answers makes their tags weak; they still name one version.
+func parseTags(tags string) (versions []presence.Version, anyVersion bool) {
 	for tag := range strings.SplitSeq(tags, ",") {
 		tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
-		if tag == "*" || strings.Trim(tag, `"`) == version {
-			return true
+		if tag == "*" {
+			return nil, true
+		}
+		if v, err := presence.ParseVersion(strings.Trim(tag, `"`)); err == nil {
+			versions = append(versions, v)
 		}
 	}
-	return false
+	return versions, false
 }

@@ -64,7 +64,7 @@ func newServer(c *Config, n *Node) *server {
 	s.admin = &http.Server{Handler: n.Front.Wrap(s.adminRoutes()), ConnState: n.Front.Conns.OperatorState}
 	for _, h := range []*http.Server{s.public, s.admin} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout
-		h.MaxHeaderBytes = maxHeader
+		h.MaxHeaderBytes, h.ConnContext = maxHeader, front.ConnContext
 		h.ErrorLog = slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug) // broken handshakes and the like
 		h.Protocols = new(http.Protocols)
 		h.Protocols.SetHTTP1(true) // sockets and event streams need a connection of their own

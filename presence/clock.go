@@ -64,6 +64,9 @@ func (c *Clock) Next(now time.Time) Version {
 	return c.last
 }
 
+// Last returns the highest version that the clock has returned or observed.
+func (c *Clock) Last() Version { return c.last }
+
 // Observe raises the clock to v without a check: for versions from the node's
 // own store.
 func (c *Clock) Observe(v Version) { c.last = max(c.last, v) }

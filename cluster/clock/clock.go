@@ -28,6 +28,7 @@ type Clock struct {
 	read      func() time.Time
 	log       *slog.Logger
 	reference atomic.Pointer[reference] // never nil
+	lead      atomic.Pointer[lead]      // nil: no other clock has been ahead
 
 	mu    sync.Mutex
 	peers map[string]peerClock
@@ -138,11 +139,16 @@ func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 	now := c.read()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, known := c.peers[peer]
+	before, known := c.peers[peer]
 	if !known && len(c.peers) >= maxPeers || unix <= 0 || unix >= maxUnix || offset <= -maxOffset || offset >= maxOffset {
 		return false
 	}
 	c.peers[peer] = peerClock{at: now, time: time.UnixMilli(unix), offset: time.Duration(offset) * time.Millisecond}
+	shown := time.UnixMilli(unix)
+	if earlier := before.time.Add(now.Sub(before.at)); known && earlier.Before(shown) {
+		shown = earlier // one reading alone may be wrong
+	}
+	c.follow(shown, now)
 	return !known
 }
 

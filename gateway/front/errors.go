@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/messages"
 )
@@ -30,7 +31,7 @@ var (
 	ErrResync      = &messages.Error{Code: "resync", Text: "the feed no longer reaches back to the token: read the present state and go on without a token"}
 	ErrFeedPart    = &messages.Error{Code: "feed_partial", Text: "more than 64 nodes keep users: their changes cannot be followed together"}
 	ErrNoGateway   = &messages.Error{Code: "no_gateway", Text: "this node keeps presence for others and serves no clients: ask a node with the role gateway"}
-	ErrConflict    = &messages.Error{Code: "version_conflict", Text: "the stored version is another one: read it and try again"}
+	ErrConflict    = actors.ErrPolicyVersion
 )
 
 // statuses is the one table from codes to HTTP.

@@ -44,6 +44,11 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 			WriteError(rec, ErrHeaders)
 			return
 		}
+		var err error
+		if r, err = f.withSentAt(rec, r); err != nil {
+			WriteError(rec, err)
+			return
+		}
 		next.ServeHTTP(rec, r)
 	})
 }

@@ -38,6 +38,7 @@ type message struct {
 	URL      string              `json:"url"`
 	Resumed  bool                `json:"resumed"`
 	User     string              `json:"user"`
+	Time     int64               `json:"time"`
 }
 
 // client is a socket that speaks JSON.

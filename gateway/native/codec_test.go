@@ -64,8 +64,8 @@ func TestEncodersAppend(t *testing.T) {
 		for name, encode := range map[string]func(b []byte) []byte{
 			"welcome": func(b []byte) []byte { return c.welcome(b, w) },
 			"batch":   func(b []byte) []byte { return c.batch(b, 1, home, updates()) },
-			"done":    func(b []byte) []byte { return c.done(b, 1, &actors.Answer{Version: 5}) },
-			"failure": func(b []byte) []byte { return c.failure(b, 1, messages.ErrBadID) },
+			"done":    func(b []byte) []byte { return c.done(b, 1, 0, &actors.Answer{Version: 5}) },
+			"failure": func(b []byte) []byte { return c.failure(b, 1, 0, messages.ErrBadID) },
 			"notice":  func(b []byte) []byte { return c.notice(b, notice{Code: "x", AfterMS: 1}) },
 			"pong":    c.pong,
 		} {

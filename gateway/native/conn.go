@@ -70,9 +70,9 @@ func (s *stream) Answer(id uint64, a actors.Answer) {
 	}
 	switch {
 	case a.Err != nil:
-		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.refusal(a.Err)) })
+		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), s.refusal(a.Err)) })
 	case id != 0:
-		s.queue(func(b []byte) []byte { return s.codec.done(b, id, &a) })
+		s.queue(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &a) })
 	}
 }
 

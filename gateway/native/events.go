@@ -13,6 +13,8 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -34,6 +36,7 @@ type events struct {
 	own     *watching // nil: the client watches and acknowledges by requests
 	brief   bool      // the client did not name its endpoint: nothing is kept for it
 	device  presence.Device
+	write   order.Write // of its request, which may replace the endpoint's list
 }
 
 const eventType = "text/event-stream"
@@ -82,6 +85,12 @@ func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err e
 			return nil, at, err
 		}
 	}
+	request := inbound.FromContext(r.Context())
+	request.Remote = request.Remote && !e.brief // a stream with an endpoint of its own replaces nothing
+	if e.write, err = a.front.Actors.NewWrite(request); err != nil {
+		return nil, at, err
+	}
+	at.Opened = time.UnixMilli(e.write.Stamp.Version.Millis())
 	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return nil, at, err
@@ -123,7 +132,7 @@ func (e *events) serve(attach actors.Attach) {
 	ctx, cancel := context.WithTimeout(e.api.ctx, helloWithin)
 	link, err := e.api.front.Attach(ctx, attach)
 	if err == nil && e.own != nil {
-		err = e.own.list(link)
+		err = e.own.list(link, e.write)
 	}
 	cancel()
 	switch {

@@ -43,6 +43,7 @@ type frame struct {
 	Replace  bool     `json:"replace"`
 	Active   *bool    `json:"active"`
 	Asleep   bool     `json:"asleep"`
+	SentAt   uint64   `json:"sentAt"`
 	front.Source
 
 	misspelled error // a name that stands for one of these fields
@@ -53,7 +54,7 @@ func (f *frame) Fields() []string {
 	var own string
 	switch f.Type {
 	case typePublish:
-		return append(f.Source.Fields(), "type", "id")
+		return append(f.Source.Fields(), "type", "id", "sentAt")
 	case typeHello:
 		own = "token endpoint device session ack lazyAcks"
 	case typeWatch:
@@ -67,7 +68,7 @@ func (f *frame) Fields() []string {
 	case typeToken:
 		own = "token"
 	}
-	return append(strings.Fields(own), "type", "id")
+	return append(strings.Fields(own), "type", "id", "sentAt")
 }
 
 // swapped refuses a field of another type of frame where this type's own is
@@ -109,6 +110,7 @@ type welcome struct {
 	PingMS     int64  `json:"pingMs"`
 	MaxMessage int    `json:"maxMessage"`
 	LazyAcks   bool   `json:"lazyAcks,omitempty"`
+	Time       uint64 `json:"time"`
 }
 
 // maxMessage bounds a client's message, in bytes.
@@ -134,14 +136,15 @@ func goingAway(h actors.Hint) notice {
 	return notice{Code: messages.ErrClosing.Code, URL: h.URL, DelayMS: h.Delay.Milliseconds()}
 }
 
-// codec is one encoding of the protocol. Encoders append a whole frame to b.
+// codec is one encoding of the protocol. Encoders append a whole frame to b. now is the
+// cluster's time in unix microseconds, which is left out if it is 0.
 type codec interface {
 	op() wsconn.Op
 	decode(payload []byte, into *frame) error
 	welcome(b []byte, w *welcome) []byte
 	batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte
-	done(b []byte, id uint64, a *actors.Answer) []byte
-	failure(b []byte, id uint64, e *messages.Error) []byte
+	done(b []byte, id, now uint64, a *actors.Answer) []byte
+	failure(b []byte, id, now uint64, e *messages.Error) []byte
 	notice(b []byte, n notice) []byte
 	pong(b []byte) []byte
 }
@@ -150,5 +153,6 @@ func newWelcome(f *front.Front, k actors.EndpointKey, a *actors.Attached, userNa
 	return &welcome{
 		Endpoint: k.ID, Session: a.Session, URL: a.Address.URL(f.Base), Resumed: a.Resumed, Watching: a.Watching,
 		User: k.User.MRI, UserName: userName, PingMS: actors.PingEvery.Milliseconds(), MaxMessage: maxMessage, LazyAcks: a.LazyAcks,
+		Time: uint64(f.Actors.ClusterTime().UnixMicro()),
 	}
 }

@@ -77,14 +77,15 @@ func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*acto
 	return append(b, ']')
 }
 
-func (jsonCodec) done(b []byte, id uint64, a *actors.Answer) []byte {
+func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer) []byte {
 	d := struct {
 		ID         uint64   `json:"id"`
 		Version    string   `json:"version,omitempty"`
 		Durability int      `json:"durability,omitempty"`
 		Watching   *int     `json:"watching,omitempty"`
 		Refused    []string `json:"refused,omitempty"`
-	}{ID: id, Refused: a.Refused, Durability: a.Copies}
+		Time       uint64   `json:"time,omitempty"`
+	}{ID: id, Time: now, Refused: a.Refused, Durability: a.Copies}
 	if a.Version != 0 {
 		d.Version = presence.Version(a.Version).String()
 	} else {
@@ -93,11 +94,12 @@ func (jsonCodec) done(b []byte, id uint64, a *actors.Answer) []byte {
 	return appendTyped(b, "done", d)
 }
 
-func (jsonCodec) failure(b []byte, id uint64, e *messages.Error) []byte {
+func (jsonCodec) failure(b []byte, id, now uint64, e *messages.Error) []byte {
 	return appendTyped(b, "error", struct {
 		ID uint64 `json:"id,omitempty"`
 		front.ErrorBody
-	}{id, front.Body(e)})
+		Time uint64 `json:"time,omitempty"`
+	}{id, front.Body(e), now})
 }
 
 func (jsonCodec) notice(b []byte, n notice) []byte { return appendTyped(b, "notice", n) }

@@ -25,7 +25,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	if m.UnmarshalVT(payload) != nil {
 		return errBadFrame
 	}
-	f.ID = m.Id
+	f.ID, f.SentAt = m.Id, m.SentAt
 	switch x := m.Frame.(type) {
 	case *messages.ClientFrame_Hello:
 		f.Type, f.Token, f.Endpoint = typeHello, x.Hello.GetToken(), x.Hello.GetEndpoint()
@@ -81,7 +81,7 @@ func source(m *messages.SourcePublish) front.Source {
 }
 
 func (protoCodec) welcome(b []byte, w *welcome) []byte {
-	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
+	return appendFrame(b, &messages.ServerFrame{Time: w.Time, Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
 		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching), LazyAcks: w.LazyAcks,
 	}}})
@@ -112,14 +112,14 @@ func (c protoCodec) batch(b []byte, seq uint64, viewer presence.TenantID, update
 	return b
 }
 
-func (protoCodec) done(b []byte, id uint64, a *actors.Answer) []byte {
-	return appendFrame(b, &messages.ServerFrame{Id: id, Frame: &messages.ServerFrame_Done{Done: &messages.Done{
+func (protoCodec) done(b []byte, id, now uint64, a *actors.Answer) []byte {
+	return appendFrame(b, &messages.ServerFrame{Id: id, Time: now, Frame: &messages.ServerFrame_Done{Done: &messages.Done{
 		Version: a.Version, Refused: a.Refused, Watching: uint32(a.Watching), Durability: uint32(a.Copies),
 	}}})
 }
 
-func (protoCodec) failure(b []byte, id uint64, e *messages.Error) []byte {
-	return appendFrame(b, &messages.ServerFrame{Id: id, Frame: &messages.ServerFrame_Error{Error: &messages.Failure{
+func (protoCodec) failure(b []byte, id, now uint64, e *messages.Error) []byte {
+	return appendFrame(b, &messages.ServerFrame{Id: id, Time: now, Frame: &messages.ServerFrame_Error{Error: &messages.Failure{
 		Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfterMS(),
 	}}})
 }

@@ -20,7 +20,7 @@ func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
 		Version    string   `json:"version"`
-		Durability int      `json:"durability"` // nodes that have stored it, 0 if it changed nothing
+		Durability int      `json:"durability"` // nodes that have stored it
 		Refused    []string `json:"refused,omitempty"`
 	}{s.Version.String(), s.Copies, refused})
 }

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -35,12 +37,14 @@ type stream struct {
 	// Touched by the reading goroutine alone.
 	limits frameLimits
 	link   *actors.Link // nil until the hello was taken
+	opened int64        // unix ms of the cluster's time, before the client got the answer to its handshake
 
 	key      actors.EndpointKey // set before the endpoint knows the connection
 	device   presence.Device
 	names    userNames
 	lease    lease
 	welcomed atomic.Bool
+	dated    atomic.Bool              // the client sends the times of its writes, and needs the cluster's in answers
 	warning  atomic.Int64             // ns until the token ends; 0: nothing to say
 	refused  atomic.Pointer[sync.Map] // id of a publish under way to what was left out of it; nil: never needed
 }
@@ -51,12 +55,13 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	opened := a.front.Actors.ClusterTime().UnixMilli()
 	ws, err := a.sockets.Upgrade(w, r)
 	if err != nil {
 		a.give(slot)
 		return
 	}
-	s := &stream{api: a, ws: ws, slot: slot}
+	s := &stream{api: a, ws: ws, slot: slot, opened: opened}
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
@@ -112,7 +117,7 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	if err == nil || errors.As(err, &end) {
 		return err
 	}
-	s.send(func(b []byte) []byte { return s.codec.failure(b, f.ID, s.refusal(err)) })
+	s.send(func(b []byte) []byte { return s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err)) })
 	return nil
 }
 
@@ -122,6 +127,13 @@ func (s *stream) refusal(err error) *messages.Error {
 }
 
 func (s *stream) handle(f *frame) error {
+	var w order.Write
+	if f.Type != typeAck && f.Type != typePing {
+		var err error
+		if w, err = s.stamp(f); err != nil {
+			return err
+		}
+	}
 	if s.link == nil {
 		return s.hello(f)
 	}
@@ -132,27 +144,27 @@ func (s *stream) handle(f *frame) error {
 	case typeAck:
 		return s.link.Ack(f.Seq)
 	case typePublish:
-		return s.publish(f)
+		return s.publish(f, w)
 	case typeWatch:
-		return s.watch(f)
+		return s.watch(f, w)
 	case typeUnwatch:
-		return s.watch(&frame{ID: f.ID, Remove: f.Users})
+		return s.watch(&frame{ID: f.ID, Remove: f.Users}, w)
 	case typeActivity:
-		return s.active(f)
+		return s.active(f, w)
 	case typeToken:
 		return s.refresh(f)
 	case typePing:
 		s.send(s.codec.pong)
 		return nil
 	case typeBye:
-		return s.link.Bye(f.ID)
+		return s.link.Stamped(w).Bye(f.ID)
 	case typeHello:
 		return messages.ErrBadRequest.With("hello was said already")
 	}
 	return messages.ErrBadRequest.With("the type of the frame is not known")
 }
 
-func (s *stream) publish(f *frame) error {
+func (s *stream) publish(f *frame, w order.Write) error {
 	user, p, err := s.api.front.Publication(s.lease.identity(), &f.Source, front.Origin{Endpoint: s.key.ID, Device: s.device})
 	if err != nil {
 		return err
@@ -161,7 +173,7 @@ func (s *stream) publish(f *frame) error {
 		s.refused.CompareAndSwap(nil, new(sync.Map))
 		s.refused.Load().Store(f.ID, f.Refused)
 	}
-	if err := s.publishFor(user, f.ID, p); err != nil {
+	if err := s.publishFor(user, f.ID, w, p); err != nil {
 		s.takeRefused(f.ID)
 		return err
 	}
@@ -183,12 +195,12 @@ func (s *stream) takeRefused(id uint64) []string {
 
 // publishFor hands a publish to the endpoint, if it is about the endpoint's own user. An
 // application's is about somebody else, and is waited for here, which keeps their order.
-func (s *stream) publishFor(user presence.UserID, id uint64, p actors.Publish) error {
+func (s *stream) publishFor(user presence.UserID, id uint64, w order.Write, p actors.Publish) error {
 	s.meter.Published(user)
 	if user == s.key.User {
-		return s.link.Publish(id, p)
+		return s.link.Stamped(w).Publish(id, p)
 	}
-	stored, err := s.api.front.Actors.Publish(s.api.ctx, user, p)
+	stored, err := s.api.front.Actors.PublishStamped(s.api.ctx, w, user, p)
 	if err != nil {
 		return err
 	}
@@ -197,19 +209,19 @@ func (s *stream) publishFor(user presence.UserID, id uint64, p actors.Publish) e
 	return nil
 }
 
-func (s *stream) watch(f *frame) error {
+func (s *stream) watch(f *frame, w order.Write) error {
 	c, err := s.api.watchChange(s.lease.identity(), f.Add, f.Remove, f.Replace)
 	if err != nil {
 		return err
 	}
 	s.names.watch(s.lease.identity(), c, f.Add)
-	return s.link.Watch(f.ID, c)
+	return s.link.Stamped(w).Watch(f.ID, c)
 }
 
 // active takes a sign of the user, or of the device alone: it is awake, or goes to sleep.
-func (s *stream) active(f *frame) error {
+func (s *stream) active(f *frame, w order.Write) error {
 	if !f.Asleep && (f.Active == nil || *f.Active) {
-		return s.link.Active(f.ID)
+		return s.link.Stamped(w).Active(f.ID)
 	}
 	if err := s.link.Sleep(f.Asleep); err != nil {
 		return err
@@ -220,7 +232,7 @@ func (s *stream) active(f *frame) error {
 
 func (s *stream) done(id uint64) {
 	if id != 0 {
-		s.send(func(b []byte) []byte { return s.codec.done(b, id, &actors.Answer{}) })
+		s.send(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &actors.Answer{}) })
 	}
 }
 
@@ -240,7 +252,7 @@ func (s *stream) hello(f *frame) error {
 // refuse answers with an error that ends the connection.
 func (s *stream) refuse(id uint64, err error) error {
 	e := s.refusal(err)
-	s.send(func(b []byte) []byte { return s.codec.failure(b, id, e) })
+	s.send(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), e) })
 	return &wsconn.CloseError{Code: closeCode(e.Code), Reason: e.Code}
 }
 
@@ -268,6 +280,7 @@ func (s *stream) attach(f *frame) error {
 	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s,
+		Opened: time.UnixMilli(s.opened),
 	})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/order"
 	"rollcall/presence"
 )
 
@@ -41,12 +42,13 @@ func (w *watching) retry() []byte {
 
 // list makes the endpoint watch whom the request named. Each part of the list is
 // numbered by how many are to come.
-func (w *watching) list(link *actors.Link) error {
+func (w *watching) list(link *actors.Link, write order.Write) error {
 	parts := slices.Collect(slices.Chunk(w.users, front.MaxWatchCall))
 	for i, some := range parts {
-		if err := link.Watch(uint64(len(parts)-1-i), actors.WatchChange{Add: some, Replace: i == 0}); err != nil {
+		if err := link.Stamped(write).Watch(uint64(len(parts)-1-i), actors.WatchChange{Add: some, Replace: i == 0}); err != nil {
 			return err
 		}
+		write = write.Next()
 	}
 	return nil
 }

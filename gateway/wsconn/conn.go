@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/gobwas/ws"
+
+	"rollcall/internal/inbound"
 )
 
 // Conn is one WebSocket connection, server side. Its methods may be called by
@@ -254,3 +256,6 @@ func (c *Conn) LastHeard() time.Time {
 
 // Subprotocol is the agreed subprotocol, empty when none was.
 func (c *Conn) Subprotocol() string { return c.subprotocol }
+
+// Socket returns the socket below the connection, which knows when data last arrived.
+func (c *Conn) Socket() inbound.Socket { return inbound.RawSocket(c.rc) }

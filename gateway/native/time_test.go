@@ -1,0 +1,83 @@
+package native_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/gateway/gatewaytest"
+)
+
+func clusterTime(t *testing.T, n *gatewaytest.Node) int64 {
+	t.Helper()
+	var body struct{ Time int64 }
+	r := call(t, http.MethodGet, n.URL+"/v1/time", "", "")
+	if err := json.Unmarshal([]byte(r.body), &body); err != nil || time.Since(time.UnixMicro(body.Time)).Abs() > time.Minute {
+		t.Fatalf("the time: %d %s", r.status, r.body)
+	}
+	return body.Time
+}
+
+func TestDatedRequests(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	token, first := n.User(t, "alice"), clusterTime(t, n)
+	micros := func(at int64) string { return strconv.FormatInt(at, 10) }
+	for _, c := range []struct {
+		note, sentAt string
+		status       int
+		stored       string
+	}{
+		{"first", micros(first), http.StatusOK, "first"},
+		{"later", micros(first + 1), http.StatusOK, "later"},
+		{"delayed", micros(first - 1), http.StatusServiceUnavailable, "later"},
+		{"ancient", "1", http.StatusServiceUnavailable, "later"},
+		{"malformed", "yesterday", http.StatusBadRequest, "later"},
+		{"future", micros(first + time.Hour.Microseconds()), http.StatusOK, "future"},
+		{"undated", "", http.StatusOK, "undated"},
+	} {
+		req, err := http.NewRequest(http.MethodPost, n.URL+"/v1/publish", strings.NewReader(`{"source":"note","note":"`+c.note+`"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header = http.Header{"Authorization": {"Bearer " + token}, "Rollcall-Sent-At": {c.sentAt}}
+		r := do(t, req)
+		if told, _ := strconv.ParseInt(r.header.Get("Rollcall-Time"), 10, 64); r.status != c.status || (told >= first) != (c.sentAt != "") {
+			t.Errorf("%s: %d with the time %d: %s", c.note, r.status, told, r.body)
+		}
+		if r := call(t, http.MethodGet, n.URL+"/v1/presence?user="+gatewaytest.MRI(t, "alice"), token, ""); !strings.Contains(r.body, `"`+c.stored+`"`) {
+			t.Errorf("after %s: %s, want the note %s", c.note, r.body, c.stored)
+		}
+	}
+}
+
+func TestDatedFrames(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	c := connect(t, n, "alice", "desk")
+	first := c.welcome.Time
+	if m := c.publish(1, "Busy", "Busy"); first == 0 || m.Time != 0 {
+		t.Errorf("the welcome has the time %d, the answer to an undated frame %d", first, m.Time)
+	}
+	c.watch(2, gatewaytest.MRI(t, "bob"))
+	for i, frame := range []map[string]any{
+		{"type": "publish", "source": "client", "availability": "Away"},
+		{"type": "watch", "add": []string{gatewaytest.MRI(t, "carol")}},
+		{"type": "unwatch", "users": []string{gatewaytest.MRI(t, "carol")}},
+	} {
+		id := uint64(10 + 2*i)
+		frame["id"], frame["sentAt"] = id, first
+		c.send(frame)
+		m := c.answer(id)
+		if m.Code != "moved" || m.Time <= first {
+			t.Errorf("a delayed %s: %+v", frame["type"], m)
+		}
+		frame["sentAt"] = m.Time
+		if again := c.do(id+1, frame); again.Time < m.Time {
+			t.Errorf("its repetition: %+v", again)
+		}
+	}
+}

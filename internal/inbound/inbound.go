@@ -1,0 +1,70 @@
+// Package inbound tells when a client's request reached this machine, and when the client sent it.
+//
+// A process that was paused or is overloaded reads a request long after its arrival. The kernel
+// knows when a socket last received data. That moment is not before the request was sent, and not
+// after the client gave up the connection, so it orders the request among the client's others.
+package inbound
+
+import (
+	"context"
+	"net"
+	"syscall"
+	"time"
+)
+
+// Socket is the connection on which a request has arrived. The zero Socket stands for none.
+type Socket struct{ raw syscall.RawConn }
+
+// RawSocket returns the socket of a raw connection, which may be nil.
+func RawSocket(raw syscall.RawConn) Socket { return Socket{raw} }
+
+// SocketOf returns the socket below TLS and other wrappers that have a NetConn method.
+func SocketOf(c net.Conn) Socket {
+	for {
+		outer, ok := c.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		c = outer.NetConn()
+	}
+	sc, ok := c.(syscall.Conn)
+	if !ok {
+		return Socket{}
+	}
+	raw, _ := sc.SyscallConn() // nil after an error
+	return Socket{raw}
+}
+
+// resolution is more than one tick of the kernel's clock.
+const resolution = 20 * time.Millisecond
+
+// Age returns a lower bound of the time since the socket last received data. If ok is false, the
+// system does not know it.
+func (s Socket) Age() (age time.Duration, ok bool) {
+	if s.raw == nil {
+		return 0, false
+	}
+	age, ok = sinceData(s.raw)
+	return max(age-resolution, 0), ok
+}
+
+// Request describes how a request has reached the node. The zero Request is one that the process
+// makes itself.
+type Request struct {
+	Remote bool // it has come from the network, and may have waited there
+	Socket Socket
+	SentAt time.Time // in the cluster's time, by the client's estimate; zero if it has sent none
+}
+
+type contextKey struct{}
+
+// NewContext returns a context that carries r.
+func NewContext(ctx context.Context, r Request) context.Context {
+	return context.WithValue(ctx, contextKey{}, r)
+}
+
+// FromContext returns the Request of ctx, or the zero Request.
+func FromContext(ctx context.Context) Request {
+	r, _ := ctx.Value(contextKey{}).(Request)
+	return r
+}
