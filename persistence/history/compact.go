@@ -52,6 +52,9 @@ func (k Retention) Trim(list []Record) []Record {
 // Compact writes a bucket anew, with further records from another node, and without those that
 // are too old, erased, damaged or there twice.
 func (l *Log) Compact(number int, further []byte, keep Retention) error {
+	if err := l.checkFormat(); err != nil {
+		return err
+	}
 	b := &l.buckets[number]
 	if len(further) > 0 && !l.writable() {
 		return errors.New("history: the disk is nearly full")
@@ -87,8 +90,12 @@ func (l *Log) Compact(number int, further []byte, keep Retention) error {
 	return nil
 }
 
+// replace syncs the new file before it gets the old one's name. Otherwise a power cut could leave the bucket empty.
 func (l *Log) replace(path string, content []byte) error {
-	if _, err := l.write(path+halfWritten, os.O_TRUNC, content); err != nil {
+	if err := l.markFormat(); err != nil {
+		return err
+	}
+	if _, err := l.write(path+halfWritten, os.O_TRUNC, content, l.syncFile); err != nil {
 		_ = os.Remove(path + halfWritten) // if it was made at all
 		return err
 	}

@@ -7,8 +7,9 @@
 // releases, digests and backups never meet a record.
 //
 // It promises less than the store. A record is read back at once and is in its file after the
-// next Flush; nothing is forced to the disk. A record with a wrong checksum is skipped. Records
-// never change, so copies merge as sets, in any order.
+// next Flush, which does not force it to the disk. A file is replaced only by one that is on the
+// disk. A record with a wrong checksum is skipped. Records never change, so copies merge as sets,
+// in any order. A folder of a later format is neither read nor written.
 //
 // It never blocks or fails a commit, starts no goroutine, and does not read users' payloads.
 package history

@@ -28,7 +28,9 @@ const (
 type Log struct {
 	dir      string
 	writable func() bool
-	room     int64 // bytes of one file
+	room     int64                // bytes of one file
+	syncFile func(*os.File) error // replaced by tests
+	marked   atomic.Bool          // the format file names this release's format
 	buckets  [Buckets]bucket
 }
 
@@ -45,7 +47,7 @@ type bucket struct {
 // Open finds the files in dir, which is made when it is needed. No file grows while writable is
 // false.
 func Open(dir string, writable func() bool) *Log {
-	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets}
+	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets, syncFile: (*os.File).Sync}
 	for i := range l.buckets {
 		b := &l.buckets[i]
 		b.path = filepath.Join(dir, fmt.Sprintf("%02x", i))
@@ -94,10 +96,13 @@ func (l *Log) Flush(keep Retention) (err error) {
 }
 
 func (l *Log) flush(b *bucket) error {
+	if err := l.markFormat(); err != nil {
+		return err
+	}
 	b.file.Lock()
 	defer b.file.Unlock()
 	pending, _ := b.waiting()
-	n, err := l.write(b.path, os.O_APPEND, pending)
+	n, err := l.write(b.path, os.O_APPEND, pending, nil)
 	b.size.Add(int64(n))
 	if err == nil {
 		b.written(len(pending), false)
@@ -129,7 +134,8 @@ func (b *bucket) written(n int, compacted bool) {
 	}
 }
 
-func (l *Log) write(path string, mode int, content []byte) (int, error) {
+// write calls syncFile, unless that is nil, before it closes the file.
+func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.File) error) (int, error) {
 	mode |= os.O_WRONLY | os.O_CREATE
 	f, err := os.OpenFile(path, mode, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -140,6 +146,9 @@ func (l *Log) write(path string, mode int, content []byte) (int, error) {
 		return 0, err
 	}
 	n, err := f.Write(content)
+	if err == nil && syncFile != nil {
+		err = syncFile(f)
+	}
 	return n, errors.Join(err, f.Close())
 }
 

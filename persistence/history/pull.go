@@ -31,6 +31,9 @@ func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
 	if err != nil || m.Bucket >= Buckets {
 		return errors.New("history: a pull of no bucket, or of no set of shards")
 	}
+	if err := l.checkFormat(); err != nil {
+		return err
+	}
 	return l.buckets[m.Bucket].view(func(r Record) bool {
 		at := r.ID().Millis()
 		return shards.Has(r.shard()) && at >= m.Since && at <= m.Until

@@ -19,6 +19,9 @@ var windows = sync.Pool{New: func() any { return new(window) }}
 
 // Read gives the records of a user, for Union.
 func (l *Log) Read(u presence.UserID) ([]byte, error) {
+	if err := l.checkFormat(); err != nil {
+		return nil, err
+	}
 	b, user := &l.buckets[bucketOf(u.Shard())], append(u.Tenant[:], u.MRI...)
 	b.file.RLock()
 	defer b.file.RUnlock()

@@ -1,0 +1,63 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"rollcall/messages"
+	"rollcall/shard"
+)
+
+// The folder in testdata was written by cb9ce71, which has no format file.
+func TestFolderWithoutAFormatIsReadAndMarked(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS("testdata/cb9ce71")))
+	l := open(dir)
+	want(t, l, ann, "first", "second")
+	l.Append(entry(ann, 0, "third"))
+	must(t, l.Flush(day))
+	want(t, open(dir), ann, "first", "second", "third")
+	if text, err := os.ReadFile(filepath.Join(dir, formatFile)); string(text) != "1\n" {
+		t.Errorf("the format file has %q, %v; want 1", text, err)
+	}
+}
+
+func TestFolderOfALaterFormatIsLeftAlone(t *testing.T) {
+	dir, later := t.TempDir(), []byte("records of a later release")
+	must(t, os.WriteFile(filepath.Join(dir, formatFile), []byte("2\n"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "00"), later, 0o600))
+	l := open(dir)
+	_, readErr := l.Read(ann)
+	l.Append(entry(ann, 0, "new"))
+	for call, err := range map[string]error{
+		"Read": readErr, "Flush": l.Flush(day), "Compact": l.Compact(0, nil, day),
+		"FillHave": l.FillHave(&messages.PullHistory{Shards: new(shard.Set).Bytes()}),
+	} {
+		if err == nil {
+			t.Errorf("%s succeeded, want an error", call)
+		}
+	}
+	if got, err := os.ReadFile(l.buckets[0].path); !bytes.Equal(got, later) {
+		t.Errorf("the bucket has %q, %v; want %q", got, err, later)
+	}
+}
+
+func TestBucketIsReplacedOnlyByASyncedFile(t *testing.T) {
+	l := open(t.TempDir())
+	l.Append(entry(ann, time.Hour, "old"))
+	must(t, l.Flush(day))
+	errDisk := errors.New("the disk has failed")
+	l.syncFile = func(*os.File) error { return errDisk }
+	l.Append(entry(ann, 0, "new"))
+	if err := l.Compact(0, nil, day); !errors.Is(err, errDisk) {
+		t.Errorf("Compact returned %v, want %v", err, errDisk)
+	}
+	want(t, open(l.dir), ann, "old")
+	l.syncFile = (*os.File).Sync
+	must(t, l.Compact(0, nil, day))
+	want(t, open(l.dir), ann, "old", "new")
+}
