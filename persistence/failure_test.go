@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/skip"
 	"rollcall/presence"
 )
 
@@ -127,7 +128,7 @@ func TestTooFewFilesToOpen(t *testing.T) {
 func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
+		skip.OutsideCI(t, "only root can give files away")
 	}
 	const nobody = 65534
 	cfg := testConfig(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/skip"
 	"rollcall/presence"
 )
 
@@ -146,11 +147,11 @@ func TestTooLittleRoomToStart(t *testing.T) {
 func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
+		skip.OutsideCI(t, "mounting needs root")
 	}
 	mount := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=900m", "rollcall-test", mount).CombinedOutput(); err != nil {
-		t.Skipf("cannot mount a tmpfs here: %s", out)
+		skip.OutsideCI(t, "cannot mount a tmpfs here: %s", out)
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("umount", mount).CombinedOutput(); err != nil {

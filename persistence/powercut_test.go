@@ -8,15 +8,16 @@ import (
 	"syscall"
 	"testing"
 
+	"rollcall/internal/skip"
 	"rollcall/presence"
 )
 
-// mountImage mounts an ext4 image; the test is skipped where that cannot be.
+// mountImage mounts an ext4 image; outside CI the test is skipped where that cannot be.
 func mountImage(t *testing.T, image string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
-		t.Skipf("cannot mount a loop image here: %s", out)
+		skip.OutsideCI(t, "cannot mount a loop image here: %s", out)
 	}
 	return dir
 }
@@ -52,7 +53,7 @@ func copyFile(t *testing.T, from, to string) {
 func TestAcknowledgedCommitsSurvivePowerCut(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
+		skip.OutsideCI(t, "mounting needs root")
 	}
 	base := t.TempDir()
 	image := filepath.Join(base, "disk.img")
@@ -60,7 +61,7 @@ func TestAcknowledgedCommitsSurvivePowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("mkfs.ext4", "-q", "-F", image).CombinedOutput(); err != nil {
-		t.Skipf("cannot make a file system here: %v %s", err, out)
+		skip.OutsideCI(t, "cannot make a file system here: %v %s", err, out)
 	}
 	disk := mountImage(t, image)
 	defer unmount(t, disk)
