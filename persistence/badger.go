@@ -35,7 +35,7 @@ func badgerOptions(cfg *Config) badger.Options {
 		o.ValueLogFileSize = 1 << 20
 		o.BaseTableSize = 1 << 20
 	}
-	o.NumCompactors = 2
+	o.NumCompactors = compactors
 	o.NumVersionsToKeep = 1
 	o.DetectConflicts = false // one writer
 	o.MetricsEnabled = false
@@ -49,16 +49,24 @@ func (s *Store) openBadger() error {
 		return fmt.Errorf("persistence: %w", err)
 	}
 	o := badgerOptions(&s.cfg)
-	s.compactions = newCompactionGuard(s)
+	guard, err := newCompactionGuard(s)
+	if err != nil {
+		return fmt.Errorf("persistence: %w", err)
+	}
+	s.compactions = guard
 	ear := &badgerLog{store: s, compactions: s.compactions}
 	s.log.init(&s.cfg)
-	o.SyncWrites = !s.cfg.NoSync && !syncsLog
+	o.SyncWrites = !s.cfg.NoSync && !syncCoversMappings
 	o.Logger = ear
+	if s.cfg.faults.options != nil {
+		s.cfg.faults.options(&o)
+	}
 	db, err := badger.Open(o)
 	if err == nil && ear.opening.Load() != nil {
 		err = errors.Join(errors.New(*ear.opening.Load()), db.Close())
 	}
 	if err != nil {
+		guard.close()
 		return refuse(s.cfg.Dir, ErrDamaged, remedyReset, "badger: %v", err)
 	}
 	ear.running.Store(true)
@@ -111,10 +119,13 @@ const closeTime = 3 * time.Second
 // goroutines end with the process, which has nothing to lose by then.
 func (s *Store) endBadger() error {
 	ended := make(chan error, 1)
-	go func() { ended <- s.db.Close() }()
+	go func() {
+		err := s.db.Close()
+		s.compactions.close()
+		ended <- err
+	}()
 	select {
 	case err := <-ended:
-		s.compactions.close()
 		return err
 	case <-s.broken:
 	}
@@ -146,6 +157,7 @@ func (l *badgerLog) Errorf(format string, args ...any) {
 }
 
 func (l *badgerLog) Warningf(format string, args ...any) {
+	l.compactions.observe(format, args)
 	text := l.log(slog.LevelWarn, format, args)
 	if strings.Contains(text, "Unable to fill tables") {
 		return // there was nothing to compact
@@ -161,10 +173,7 @@ func (l *badgerLog) Infof(format string, _ ...any) {
 	}
 }
 
-func (l *badgerLog) Debugf(format string, args ...any) {
-	l.store.log.hear(format)
-	l.compactions.hear(format, args)
-}
+func (l *badgerLog) Debugf(format string, args ...any) { l.compactions.observe(format, args) }
 
 func (l *badgerLog) log(level slog.Level, format string, args []any) string {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))

@@ -221,19 +221,16 @@ func BenchmarkBesideLargeUsers(b *testing.B) {
 	b.ReportMetric(waited[len(waited)-1].Seconds()*1000, "others-most-ms")
 }
 
-// BenchmarkWitness is what it costs to see every compaction's tables on the disk
-// before the old ones go: for how long that holds each up, beside commits of small
-// tables that are compacted all the time.
-func BenchmarkWitness(b *testing.B) {
-	s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1, faults: faults{table: 4 << 20}})
+// BenchmarkCommitBesideCompactions uses small tables and levels, so that several levels are compacted all the time.
+func BenchmarkCommitBesideCompactions(b *testing.B) {
+	small := func(o *badger.Options) { o.BaseLevelSize = 4 << 20 }
+	s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1, faults: faults{table: 4 << 20, options: small}})
+	began := cpu(b)
 	b.ResetTimer()
-	for done := int64(0); done < int64(b.N); done = s.compactions.done.Load() {
-		fill{commits: 20_000, users: 20_000, inFlight: 4096, announced: true}.run(b, s)
-	}
+	fill{commits: b.N, users: 1_000_000, inFlight: 4096, announced: true}.run(b, s)
 	b.StopTimer()
-	n := s.compactions.done.Load()
-	held := time.Duration(s.compactions.held.Load())
-	b.ReportMetric(held.Seconds()*1000/float64(n), "held-ms/compaction")
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commits/s")
+	b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-us/commit")
 }
 
 // diskBytes counts allocated blocks: Badger's logs are sparse.

@@ -1,275 +1,162 @@
 package persistence
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
 
-	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// Badger's log lines during a compaction: before it makes a table, with the number
-// of its keys, and when it has begun all of them. The compacting goroutine logs
-// them, and goes on when the logger returns.
+// Badger's log lines during a compaction. The first argument of each is the id of the compactor.
 const (
-	logTable     = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
-	logAllTables = "Discard stats: %v"
+	// logTable precedes the writing of each table. Its second argument is the number of keys; with 0 no table follows.
+	logTable = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
+	// logCompactionFailed ends a compaction that has failed.
+	logCompactionFailed = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
 )
 
-// tableTime is how long a new table may take to come to the disk.
-const tableTime = time.Minute
+// compactors is the least number that Badger accepts. Their ids count from 0; Flatten uses a higher one.
+const compactors = 2
 
-// compactionGuard keeps compactions from losing tables. Badger makes each new one in a
-// goroutine that ends with "defer inflightBuilders.Done(err)", where err is still
-// nil: a table that could not be made, because the process had no file left or
-// the disk failed, is left out, the compaction counts as a success, and the old
-// tables are deleted with all that was in them.
+// compactionGuard keeps compactions from losing tables. Badger v4.9.6 drops the error of a table that a compaction
+// could not write: subcompact defers inflightBuilders.Done(err) while err is still nil. The compaction then replaces
+// its inputs with the remaining tables, and the keys of the missing table are lost.
 //
-// So the witness, to whom Badger's log goes, lets a compaction pass the point
-// where it has begun all its tables only when all of them are whole on the disk.
-// If one does not come the store has failed, and this compaction never goes on:
-// the manifest still names the old tables, and the next start has everything.
-//
-// A table whose last write alone has failed looks whole: it is in memory. The kernel
-// tells of such errors whoever has had a file of that file system open since before.
+// The guard counts the tables that a compaction announces in Badger's log, and checks the compaction's change of the
+// manifest before it is written (manifesthook.go). The change must create exactly that number of tables. Otherwise
+// the compaction and the store fail, and the manifest keeps the inputs. The check uses Badger's own result, so it does
+// not depend on why a table is missing. If the log line changes, the count is missing and the change is refused too.
 type compactionGuard struct {
 	store *Store
-	dir   string
-	disk  atomic.Pointer[os.File] // open since before the first compaction
-	held  atomic.Int64            // ns for which it has held compactions up
-	done  atomic.Int64            // of them
 
-	mu     sync.Mutex
-	making []*making
+	newestSeen     atomic.Uint64 // the highest id of a table that the hook has seen, or that existed at the start
+	flattenAllowed atomic.Bool   // mayFlatten has allowed the next compaction of Flatten
 
-	looking sync.Mutex
-	known   map[uint64]bool // tables that were looked at, by id
-	newest  uint64          // version in the tables that came from the log
-	ready   atomic.Bool     // known has all from before the first compaction
+	mu      sync.Mutex
+	running map[int]*compaction // by compactor
 }
 
-// making is a table that a compaction makes.
-type making struct {
-	keys uint32
-	made bool
+// compaction lasts from its first log line until its change of the manifest, or its failure. Several goroutines
+// announce its tables.
+type compaction struct {
+	guard     *compactionGuard
+	compactor int
+	started   sync.Once
+	announced atomic.Int64
+	refusal   error // set under started
 }
 
-func newCompactionGuard(s *Store) *compactionGuard {
-	return &compactionGuard{store: s, dir: filepath.Join(s.cfg.Dir, badgerDir), known: make(map[uint64]bool)}
+// A change of the manifest names neither its compactor nor its database. Therefore only one compaction of the process
+// writes tables at a time: the one that holds compactionSlot.
+var (
+	compactionSlot   = make(chan struct{}, 1)
+	activeCompaction atomic.Pointer[compaction]
+)
+
+// newCompactionGuard must be called before Badger opens the directory.
+func newCompactionGuard(s *Store) (*compactionGuard, error) {
+	ids, err := tableFiles(s.badgerDir())
+	if err != nil {
+		return nil, err
+	}
+	g := &compactionGuard{store: s, running: make(map[int]*compaction)}
+	g.newestSeen.Store(slices.Max(append(ids, 0)))
+	manifestHook.add(g)
+	return g, nil
 }
 
-func (w *compactionGuard) hear(format string, args []any) {
-	if format != logTable && format != logAllTables { // as the four lines of each commit
+// close must not be called while Badger runs.
+func (g *compactionGuard) close() { manifestHook.remove(g) }
+
+// observe receives Badger's log lines. Badger's goroutine goes on when it returns.
+func (g *compactionGuard) observe(format string, args []any) {
+	if format != logTable && format != logCompactionFailed {
 		return
 	}
-	heard := time.Now()
-	defer func() { w.held.Add(int64(time.Since(heard))) }()
-	switch {
-	case format == logTable && len(args) > 1:
-		if keys, ok := args[1].(uint64); ok && keys > 0 {
-			w.begin(uint32(keys))
+	compactor, ok := args[0].(int)
+	if !ok {
+		return
+	}
+	if format == logCompactionFailed {
+		g.end(compactor)
+		return
+	}
+	c := g.join(compactor)
+	if keys, _ := args[1].(uint64); keys > 0 {
+		c.announced.Add(1)
+	}
+}
+
+// join returns the compaction of a compactor, once that is the active one.
+func (g *compactionGuard) join(compactor int) *compaction {
+	g.mu.Lock()
+	c := g.running[compactor]
+	if c == nil {
+		c = &compaction{guard: g, compactor: compactor}
+		g.running[compactor] = c
+	}
+	g.mu.Unlock()
+	c.started.Do(func() {
+		if compactor >= compactors && !g.flattenAllowed.Swap(false) {
+			c.refusal = g.store.fail(fmt.Errorf("%w: a compaction began without the check for space", errBadgerChanged))
 		}
-	case format == logAllTables:
-		w.finish()
-		w.done.Add(1)
-	}
-}
-
-// begin notes a table that is about to be made, when there is a file for it.
-func (w *compactionGuard) begin(keys uint32) {
-	w.until(w.room)
-	w.mu.Lock()
-	w.making = append(w.making, &making{keys: keys})
-	w.mu.Unlock()
-	if w.store.cfg.faults.making != nil {
-		w.store.cfg.faults.making()
-	}
-}
-
-// room looks at the tables that were there before the first compaction, and later
-// only whether there is a file.
-func (w *compactionGuard) room() error {
-	if !w.ready.Load() {
-		if err := w.look(); err != nil {
-			return err
-		}
-	}
-	f, err := os.Open(w.dir)
-	if err != nil || w.disk.CompareAndSwap(nil, f) {
-		return err
-	}
-	return f.Close()
-}
-
-// synced tells whether all that was written since the last time is on the disk.
-func (w *compactionGuard) synced() error {
-	if w.store.cfg.faults.sync != nil {
-		return w.store.cfg.faults.sync()
-	}
-	return syncfs(w.disk.Load())
-}
-
-// ofDisk tells an error of the disk from that of a system which cannot be asked, as
-// where a container may not.
-func ofDisk(err error) bool {
-	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// close is called when no compaction is left.
-func (w *compactionGuard) close() {
-	if f := w.disk.Swap(nil); f != nil {
-		_ = f.Close() // only read
-	}
-}
-
-// finish returns when every table that was begun before is there.
-func (w *compactionGuard) finish() {
-	w.mu.Lock()
-	begun := slices.Clone(w.making)
-	w.mu.Unlock()
-	w.until(func() error {
-		if err := w.look(); err != nil {
-			return err
-		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, m := range begun {
-			if !m.made {
-				return fmt.Errorf("a table of %d keys was not made", m.keys)
-			}
-		}
-		return nil
+		compactionSlot <- struct{}{}
+		activeCompaction.Store(c)
 	})
-	if len(begun) == 0 || w.store.cfg.NoSync {
-		return
-	}
-	if err := w.synced(); ofDisk(err) {
-		w.stop(fmt.Errorf("the disk has not taken a table: %w", err))
+	return c
+}
+
+// end lets the next compaction begin. It does nothing if the compactor has none.
+func (g *compactionGuard) end(compactor int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c := g.running[compactor]; c != nil && activeCompaction.CompareAndSwap(c, nil) {
+		delete(g.running, compactor)
+		<-compactionSlot
 	}
 }
 
-// stop ends the store, and the compaction where it is.
-func (w *compactionGuard) stop(why error) {
-	_ = w.store.fail(fmt.Errorf("a compaction was stopped: %w", why)) // the error went to Fatal
-	select {}
+// errBadgerChanged means that the program was built with a library that the store's hooks do not fit.
+var errBadgerChanged = errors.New("this build's Badger does not behave as the store expects")
+
+// checkCompaction decides whether the active compaction may replace its inputs with so many tables, and ends it.
+func checkCompaction(created int) error {
+	c := activeCompaction.Load()
+	if c == nil {
+		return fmt.Errorf("%w: a compaction was not announced", errBadgerChanged)
+	}
+	defer c.guard.end(c.compactor)
+	if announced := int(c.announced.Load()); created != announced {
+		return c.guard.store.fail(fmt.Errorf("a compaction was stopped: it wrote %d of its %d tables", created, announced))
+	}
+	return c.refusal
 }
 
-// until tries until it succeeds. A machine that stands still does not count.
-func (w *compactionGuard) until(try func() error) {
-	most := tableTime
-	if w.store.cfg.faults.made > 0 {
-		most = w.store.cfg.faults.made
+// beforeNaming is called before a manifest names the table with this id, which may be another store's. It syncs the
+// directory. Badger omits that for a table made from a log, although it deletes the log next.
+func (g *compactionGuard) beforeNaming(id uint64) error {
+	dir := g.store.badgerDir()
+	_, err := os.Stat(table.NewFilename(id, dir))
+	if err == nil {
+		g.newestSeen.Store(max(g.newestSeen.Load(), id)) // the hook makes one call at a time
+		err = g.store.cfg.faults.syncDir(dir)
 	}
-	var err error
-	for waited, rest := time.Duration(0), time.Millisecond; waited < most; waited += rest {
-		if err = try(); err == nil {
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// audit fails the store if Badger uses a table that has not passed the hook.
+func (g *compactionGuard) audit() {
+	for _, t := range g.store.db.Tables() {
+		if t.ID > g.newestSeen.Load() {
+			_ = g.store.fail(fmt.Errorf("%w: table %d entered the manifest unchecked", errBadgerChanged, t.ID)) // it went to Fatal
 			return
 		}
-		<-time.After(rest)
-		rest = min(2*rest, 50*time.Millisecond)
 	}
-	w.stop(err)
-}
-
-// look finds out where the tables that are new in the directory come from.
-func (w *compactionGuard) look() error {
-	w.looking.Lock()
-	defer w.looking.Unlock()
-	ids, err := tableFiles(w.dir)
-	if err != nil {
-		return err
-	}
-	slices.Sort(ids) // whatever a table was made of is older
-	for _, id := range ids {
-		if w.known[id] {
-			continue
-		}
-		if err := w.place(id); err != nil {
-			return err
-		}
-	}
-	w.ready.Store(true)
-	for id := range w.known {
-		if _, there := slices.BinarySearch(ids, id); !there {
-			delete(w.known, id)
-		}
-	}
-	return nil
-}
-
-// place tells a table that came from the log, whose versions are newer than all
-// before, from one that a compaction has made of others.
-func (w *compactionGuard) place(id uint64) error {
-	index, err := tableIndex(table.NewFilename(id, w.dir))
-	if errors.Is(err, errUnfinished) || errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if w.ready.Load() && index.MaxVersion() <= w.newest {
-		w.made(index.KeyCount())
-	}
-	w.newest = max(w.newest, index.MaxVersion())
-	w.known[id] = true
-	return nil
-}
-
-// made notes that a table with so many keys is there.
-func (w *compactionGuard) made(keys uint32) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if i := slices.IndexFunc(w.making, func(m *making) bool { return m.keys == keys }); i >= 0 {
-		w.making[i].made = true
-		w.making = slices.Delete(w.making, i, i+1)
-	}
-}
-
-// errUnfinished is the state of a table that is being written.
-var errUnfinished = errors.New("the table is not whole")
-
-// tableIndex reads the last part of a table to be written, its index.
-func tableIndex(name string) (*fb.TableIndex, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	// Behind the index are its length, its checksum, and the length of that.
-	size, tail := info.Size(), int64(0)
-	for range 2 {
-		tail += 4
-		var length [4]byte
-		if size < tail {
-			return nil, errUnfinished
-		}
-		if _, err := f.ReadAt(length[:], size-tail); err != nil {
-			return nil, err
-		}
-		tail += int64(binary.BigEndian.Uint32(length[:]))
-	}
-	if tail == 8 || tail > size {
-		return nil, errUnfinished
-	}
-	b := make([]byte, tail)
-	if _, err := f.ReadAt(b, size-tail); err != nil {
-		return nil, err
-	}
-	index, err := checkIndex(b)
-	if err != nil {
-		return nil, errUnfinished
-	}
-	return fb.GetRootAsTableIndex(index, 0), nil
 }

@@ -36,7 +36,7 @@
 // A commit costs one key, the user's. A batch's entries in a tenant's feed lie
 // under one key more (feedpage.go), and where the entries of a shard's chains
 // are is written later and by the dozen (feedindex.go). On Linux a batch costs
-// one sync (logsync.go), elsewhere two.
+// one sync (logsync.go), elsewhere three.
 //
 // Reads show the store after the last finished commit: they never wait for the one
 // that is on its way to the disk (snapshot.go).

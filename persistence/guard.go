@@ -72,6 +72,7 @@ func (g *guard) run() {
 		select {
 		case <-tick.C:
 			g.check()
+			g.store.compactions.audit()
 		case <-g.store.stop:
 			return
 		}

@@ -1,29 +1,30 @@
 package persistence
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
-	"sync/atomic"
 )
 
-// logNewLog is Badger's line when it leaves a full log for a new one, ahead of the transaction that goes there.
-const logNewLog = "Flushing memtable, mt.size=%d size of flushChan: %d\n"
-
-// syncsLog says that the store forces Badger's log to the disk by itself. Badger would first sync its value log,
-// which is always empty here, and so have the disk flush its cache twice for each commit. Only Linux promises that
-// the sync of a file covers what was written to a mapping of it.
-const syncsLog = runtime.GOOS == "linux"
+// syncCoversMappings says that the sync of a file covers what was written to a mapping of it, which only Linux
+// promises. There Badger does not sync at all: it would first sync its value log, which is always empty here, and so
+// have the disk flush its cache twice for each commit. Elsewhere Badger calls msync, and the store's sync follows,
+// because on macOS msync does not flush the drive's cache.
+const syncCoversMappings = runtime.GOOS == "linux"
 
 // logSync forces the log that has the last transaction to the disk. One goroutine at a time commits and syncs.
+//
+// Badger numbers its logs consecutively, and begins at most one for a transaction. So the open log has the last
+// transaction unless its successor exists.
 type logSync struct {
 	dir      string
-	file     *os.File             // nil before the first sync
-	syncFile func(*os.File) error // replaced by tests
-	replaced atomic.Bool          // Badger has begun another log
+	file     *os.File // nil before the first sync
+	next     string   // the name of the file's successor
+	syncFile func(*os.File) error
 }
 
 func (l *logSync) init(cfg *Config) {
@@ -33,19 +34,30 @@ func (l *logSync) init(cfg *Config) {
 	}
 }
 
-func (l *logSync) hear(format string) {
-	if format == logNewLog {
-		l.replaced.Store(true)
-	}
-}
-
 func (l *logSync) sync() error {
-	if l.replaced.Swap(false) || l.file == nil {
-		if err := l.openNewest(); err != nil {
-			return err
-		}
+	replaced, err := l.replaced()
+	if replaced {
+		err = l.openNewest()
+	}
+	if err != nil {
+		return err
 	}
 	return l.syncFile(l.file)
+}
+
+// replaced reports whether the last transaction went to another log than the open one. It is an error if the open log
+// was deleted without a successor: a sync of it would succeed and cover nothing.
+func (l *logSync) replaced() (bool, error) {
+	if l.file == nil {
+		return true, nil
+	}
+	if err := access(l.next); !errors.Is(err, os.ErrNotExist) {
+		return err == nil, err
+	}
+	if err := access(l.file.Name()); err != nil {
+		return false, fmt.Errorf("the log is gone and has no successor: %w", err)
+	}
+	return false, nil
 }
 
 // openNewest also syncs the log's name, which Badger does not.
@@ -64,11 +76,19 @@ func (l *logSync) openNewest() error {
 	if newest == "" {
 		return fmt.Errorf("%s has no log", l.dir)
 	}
+	if newest != l.name(highest) {
+		return fmt.Errorf("%w: its log is named %s", errBadgerChanged, newest)
+	}
 	if err := syncDir(l.dir); err != nil {
 		return err
 	}
+	l.next = l.name(highest + 1)
 	l.file, err = os.OpenFile(newest, os.O_WRONLY, 0)
 	return err
+}
+
+func (l *logSync) name(number int) string {
+	return filepath.Join(l.dir, fmt.Sprintf("%05d.mem", number))
 }
 
 func (l *logSync) close() {
@@ -80,7 +100,7 @@ func (l *logSync) close() {
 
 // syncLog follows each transaction, before anybody hears of it or can read it.
 func (s *Store) syncLog() error {
-	if s.cfg.NoSync || !syncsLog {
+	if s.cfg.NoSync {
 		return nil
 	}
 	return s.log.sync()

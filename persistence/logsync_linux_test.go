@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"rollcall/presence"
 )
 
@@ -18,6 +20,7 @@ func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 	var synced atomic.Pointer[[]byte]
 	logs := map[string]bool{}
 	cfg := testConfig(t)
+	cfg.faults.options = func(o *badger.Options) { o.Logger = nil } // the sync depends on no log line
 	cfg.faults.syncLog = func(f *os.File) error {
 		content, err := os.ReadFile(f.Name())
 		logs[f.Name()] = true
@@ -39,6 +42,18 @@ func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 	if len(logs) < 3 {
 		t.Errorf("%d logs were synced, want three or more", len(logs))
 	}
+}
+
+func TestNoCommitIsAcknowledgedInADeletedLog(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.Fatal = func(error) {}
+	s := openStore(t, cfg)
+	commit(t, s, commitOf(user(contoso, 1), 1, presence.Away))
+	if err := os.Remove(s.log.name(1)); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusedCommit(t, s)
 }
 
 func TestACommitIsNeitherReadNorAnsweredBeforeItsSync(t *testing.T) {

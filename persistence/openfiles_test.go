@@ -40,17 +40,17 @@ func filesChild() bool {
 	thief := &fileHog{dir: dir, waits: make(chan struct{}), struck: make(chan struct{})}
 	cfg := crashConfig(dir)
 	cfg.NoSync = true
-	cfg.faults.made = 2 * time.Second
 	cfg.Fatal = func(err error) {
 		fmt.Println("failed", err)
 		os.Exit(1)
 	}
-	switch os.Getenv(filesModeEnv) {
-	case "once":
-		cfg.faults.making = thief.strike
-	case "unwritten":
-		cfg.NoSync = false
-		cfg.faults.sync = func() error { return syscall.EIO }
+	if os.Getenv(filesModeEnv) == "once" {
+		cfg.faults.options = filterLog(func(format string) bool {
+			if format == logTable {
+				thief.strike()
+			}
+			return true
+		})
 	}
 	s, err := Open(cfg)
 	if err == nil {
@@ -87,7 +87,7 @@ func (t *fileHog) fill(s *Store) {
 			}
 		}
 		fmt.Println("stored", n+filesGroup)
-		if s.cfg.faults.making == nil || s.db.Levels()[0].NumTables < s.db.Opts().NumLevelZeroTables {
+		if s.cfg.faults.options == nil || s.db.Levels()[0].NumTables < s.db.Opts().NumLevelZeroTables {
 			continue
 		}
 		// More commits could stall behind the compaction that is due, which waits for them.
@@ -217,34 +217,11 @@ func runOutOfFiles(t *testing.T, mode string) (stored, lost int, said string) {
 func TestTableThatACompactionCannotMake(t *testing.T) {
 	t.Parallel()
 	stored, lost, said := runOutOfFiles(t, "once")
-	if !strings.Contains(said, "a compaction was stopped") {
-		t.Errorf("the store ended with %q: does Badger say something else than %q and %q?", said, logTable, logAllTables)
+	if !strings.Contains(said, ErrFailed.Error()) {
+		t.Errorf("the child ended with %q, want a failure of the store", said)
 	}
 	if lost > 0 || stored == 0 {
 		t.Errorf("%d of %d commits are lost", lost, stored)
-	}
-}
-
-// A table that a disk has not taken looks whole. The old ones stay.
-func TestTableThatTheDiskHasNotTaken(t *testing.T) {
-	t.Parallel()
-	stored, lost, said := runOutOfFiles(t, "unwritten")
-	if !strings.Contains(said, "the disk has not taken a table") {
-		t.Errorf("the store ended with %q", said)
-	}
-	if lost > 0 || stored == 0 {
-		t.Errorf("%d of %d commits are lost", lost, stored)
-	}
-}
-
-func TestOnlyTheDisksErrorsStopACompaction(t *testing.T) {
-	t.Parallel()
-	for err, want := range map[error]bool{
-		nil: false, syscall.ENOSYS: false, syscall.EPERM: false, syscall.EIO: true, syscall.ENOSPC: true,
-	} {
-		if ofDisk(err) != want {
-			t.Errorf("%v stops it: %t", err, !want)
-		}
 	}
 }
 

@@ -101,6 +101,7 @@ func (s *Store) mayFlatten() {
 	if s.stopped() || s.failure() != nil || !s.guard.low.Load() || !s.compactionFits() {
 		panic(errEnough)
 	}
+	s.compactions.flattenAllowed.Store(true)
 }
 
 func (s *Store) tableBytes() (n int64) {

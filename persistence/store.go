@@ -40,14 +40,13 @@ type faults struct {
 	statfs  func(dir string) (free, total uint64, err error)
 	commit  func(*badger.Txn) error
 	syncLog func(*os.File) error
+	syncDir func(dir string) error // before the manifest names a table
+	options func(*badger.Options)
 	every   time.Duration // of the guard and the sweep
 	table   int64         // bytes of a memtable
 	batch   int           // bytes of a transaction
 	piece   time.Duration // of a look at shards whose digest is not known
 	giving  time.Duration // between two compactions while space is low
-	making  func()        // is called before a compaction makes a table
-	made    time.Duration // in which such a table must come to the disk
-	sync    func() error  // tells whether it has
 	shards  int           // whose rows are packed for packPace entries of the feed
 }
 
@@ -117,6 +116,9 @@ func (c *Config) defaults() {
 	}
 	if c.faults.statfs == nil {
 		c.faults.statfs = statfs
+	}
+	if c.faults.syncDir == nil {
+		c.faults.syncDir = syncDir
 	}
 }
 

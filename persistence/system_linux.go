@@ -9,8 +9,6 @@ import (
 
 func fallocate(f *os.File, size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
 
-func syncfs(f *os.File) error { return unix.Syncfs(int(f.Fd())) }
-
 func syncData(f *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); !errors.Is(err, unix.EINTR) {

@@ -9,6 +9,5 @@ import (
 
 func fallocate(*os.File, int64) error { return errors.ErrUnsupported }
 
-func syncfs(*os.File) error { return errors.ErrUnsupported }
-
-func syncData(*os.File) error { return errors.ErrUnsupported }
+// syncData flushes the drive's cache too: on macOS, Sync uses F_FULLFSYNC.
+func syncData(f *os.File) error { return f.Sync() }

@@ -20,6 +20,15 @@ func statfs(dir string) (free, total uint64, err error) {
 	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), nil
 }
 
+// access returns nil if the file exists. Unlike a stat it does not read the file's times, which would make Linux
+// record the time of the next write exactly.
+func access(name string) error {
+	if err := unix.Access(name, unix.F_OK); err != nil {
+		return &fs.PathError{Op: "access", Path: name, Err: err}
+	}
+	return nil
+}
+
 func owner(info fs.FileInfo) (uid, gid int) {
 	st := info.Sys().(*syscall.Stat_t) // as os.Stat gives it here
 	return int(st.Uid), int(st.Gid)

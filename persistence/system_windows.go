@@ -14,4 +14,6 @@ func lockDir(dir string) (*os.File, error) {
 
 func statfs(string) (free, total uint64, err error) { return 0, 0, errors.ErrUnsupported }
 
+func access(string) error { return errors.ErrUnsupported }
+
 func owner(fs.FileInfo) (uid, gid int) { return 0, 0 }
