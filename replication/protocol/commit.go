@@ -42,6 +42,7 @@ type commits struct {
 	byID    map[uint64]*commit
 	byDelta map[uint64]*commit // those with other ids
 	waiting deadlines[*commit]
+	missed  shard.Set // with a commit that others stored and the disk here refused; it outlasts views
 }
 
 func (c *commits) init() {
@@ -158,7 +159,7 @@ func (m *Machine) onCommitWritten(id uint64, ok bool) {
 		c.write = refused
 		for i, p := range c.set {
 			if c.acked&(1<<i) != 0 {
-				m.onMissed(p.name, c.shard)
+				m.onOwnMissed(p.name, c.shard)
 			}
 		}
 	}
@@ -170,6 +171,25 @@ func (m *Machine) onMissed(from Member, shard uint16) {
 	if p := m.view.byName[from]; p != nil && m.holds(shard) {
 		m.markStale(p, shard)
 		m.wakeOutdated = true
+	}
+}
+
+// onOwnMissed is onMissed for a commit of this member. Members that lack the commit expect
+// it from this one, so passOnMissed tells them when it is here.
+func (m *Machine) onOwnMissed(from Member, shard uint16) {
+	m.commits.missed.Add(shard)
+	m.onMissed(from, shard)
+}
+
+// passOnMissed has the set compare a shard, once this member has recovered the commits
+// that its disk refused.
+func (m *Machine) passOnMissed(shard uint16) {
+	if !m.commits.missed.Has(shard) || m.view.stalePeers[shard] > 0 {
+		return
+	}
+	m.commits.missed.Remove(shard)
+	for _, p := range m.view.set(shard) {
+		m.notifyStale(p.name, shard)
 	}
 }
 
@@ -186,7 +206,7 @@ func (m *Machine) onAck(from Member, a Ack) {
 	if a.OK {
 		c.acked, c.set[i].lastStored = c.acked|1<<i, m.elapsed
 		if c.write == refused {
-			m.onMissed(from, c.shard)
+			m.onOwnMissed(from, c.shard)
 		}
 	}
 	m.check(c)

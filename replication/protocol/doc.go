@@ -37,7 +37,8 @@
 //   - A member that does not own a shard asks the whole set: commits of the owner
 //     in the present view may have missed it.
 //   - The disk here may refuse a commit that others store. Each acknowledgement of
-//     such a commit ends being caught up with its sender.
+//     such a commit ends being caught up with its sender. When the member has caught
+//     up again, it sends MaybeStale to the set, which may have missed the commit too.
 //   - Two members may commit at once, while views differ or a backup serves. A
 //     member that takes a delta from another one than the owner sends MaybeStale to
 //     the rest of the set, until they compare. The owner does the same for members

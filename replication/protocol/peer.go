@@ -245,6 +245,7 @@ func (m *Machine) markCaughtUp(p *peer, s uint16) {
 	if !p.caughtUp.Has(s) {
 		p.caughtUp.Add(s)
 		m.view.stalePeers[s]--
+		m.passOnMissed(s)
 	}
 }
 

@@ -261,3 +261,28 @@ func TestGatherInANewView(t *testing.T) {
 		t.Errorf("%+v", done)
 	}
 }
+
+// The owner's disk refuses a commit, b stores it and c misses it. When c is first told to
+// compare, the owner has nothing to give. So c is told again once the owner has caught up.
+func TestOwnerPassesOnACommitThatItsDiskRefused(t *testing.T) {
+	s := newTestMachine(t, Config{Ack: 1})
+	s.agree(s.view(1, "a", "b", "c"), 1, 1, 0, "b", "c")
+	s.m.Commit(s.now, 5, 0, "u", nil)
+	s.m.Wrote(s.now, 5, false)
+	s.hear("b", Ack{ID: 5, OK: true})
+	s.pass(confirmTime + time.Second)
+	s.hear("c", Roots{Round: 9, View: 1, Table: 1, Shards: []uint16{0}, Roots: []uint64{0}})
+	var out []Output
+	for len(sent[Roots](out, "b")) == 0 {
+		out = s.pass(roundPace)
+	}
+	if told := sent[MaybeStale](out, "c"); len(told) != 0 {
+		t.Fatalf("c is told before the owner has the commit: %+v", told)
+	}
+	round := sent[Roots](out, "b")[0].Round
+	pull := sent[Pull](s.hear("b", Differs{Round: round, View: 1, Table: 1, Shards: []uint16{0}, Roots: []uint64{7}}), "b")[0]
+	s.m.Wrote(s.now, only[Merge](s.hear("b", Page{ID: pull.ID, Root: 7, OK: true}))[0].ID, true)
+	if out := s.pass(time.Second); len(sent[MaybeStale](out, "c")) == 0 {
+		t.Errorf("c is not told that the owner has the commit now: %+v", out)
+	}
+}
