@@ -228,6 +228,8 @@ func (n *feedNet) say(p *feedNode, u presence.UserID, busy bool) bool {
 	if err != nil {
 		return false
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	n.announced[announced{u, s.Version}] = true
 	return true
 }

@@ -208,6 +208,9 @@ func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed
 				c.readRepairs.keep(cs[i])
 			}
 			m.Wrote(now, group[i].id, stored)
+			if stored && c.feedGaps.setAside(c.cfg.Disk, &group[i], now) {
+				m.Compare(now, group[i].from, group[i].shard)
+			}
 		}
 	})
 	for i, why := range refused {

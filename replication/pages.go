@@ -267,6 +267,9 @@ func (c *Replicator) mergePage(o *protocol.Merge, p *page, bad error) {
 		c.step(func(m *protocol.Machine, now time.Time) {
 			c.diskFull.noteError(o.Shard, err, now)
 			m.Wrote(now, o.ID, err == nil)
+			if c.feedGaps.open(c.cfg.Disk, o.From, o.Shard, now) {
+				m.Compare(now, o.From, o.Shard)
+			}
 		})
 	}
 	if len(cs) == 0 && len(feed) == 0 {

@@ -64,6 +64,7 @@ type Replicator struct {
 	unwritten   unwritten
 	readRepairs readRepairs
 	feedSync    feedSync
+	feedGaps    feedGaps
 	closing     bool          // nothing new is taken
 	closed      bool          // everything has been answered
 	idle        chan struct{} // closed when no commit is left, while closing

@@ -43,6 +43,8 @@
 //     member that takes a delta from another one than the owner sends MaybeStale to
 //     the rest of the set, until they compare. The owner does the same for members
 //     that have not acknowledged a commit.
+//   - A delta may overtake the page that brings the earlier entries of the change feed.
+//     The runtime then calls Compare until the log has the delta's entry too.
 //   - After a handover, or a stop of this process, the runtime calls MarkOutOfSync.
 //
 // # Extra replicas

@@ -262,6 +262,23 @@ func TestGatherInANewView(t *testing.T) {
 	}
 }
 
+// Compare is called for every delta of a busy shard. It must neither void the answer that
+// leads to the pull, nor make the owner ask other members before it serves a user.
+func TestCompareVoidsNothing(t *testing.T) {
+	s := newTestMachine(t, Config{Ack: 2})
+	s.agree(s.view(1, "a", "b"), 1, 1, 0, "b")
+	s.m.Compare(s.now, "b", 0)
+	asked := sent[Roots](s.pass(roundTime), "b")
+	if len(asked) != 1 || len(asked[0].Shards) != 1 {
+		t.Fatalf("b was asked %+v, want one question about one shard", asked)
+	}
+	s.m.Compare(s.now, "b", 0)
+	out := s.hear("b", Differs{Round: asked[0].Round, View: 1, Table: 1, Shards: []uint16{0}, Roots: []uint64{7}})
+	if len(sent[Pull](out, "b")) != 1 || !s.m.InSync(0) {
+		t.Errorf("in sync: %v, outputs %+v, want a pull", s.m.InSync(0), out)
+	}
+}
+
 // The owner's disk refuses a commit, b stores it and c misses it. When c is first told to
 // compare, the owner has nothing to give. So c is told again once the owner has caught up.
 func TestOwnerPassesOnACommitThatItsDiskRefused(t *testing.T) {

@@ -163,6 +163,21 @@ func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	}
 }
 
+// Compare has a shard compared with a member in the next round, and pulled if it differs.
+// Unlike MarkOutOfSync it voids no proof and no answer under way, so it may be called for
+// every delta. It does nothing while the shard is being pulled from the member: the caller
+// checks again when a page is stored.
+func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
+	m.at(now)
+	p := m.view.byName[member]
+	if p == nil || !m.holds(shard) || p.pulling.Has(shard) {
+		return
+	}
+	p.toCompare.Add(shard)
+	p.differedOnce.Add(shard) // the difference is known not to be a change on its way
+	m.wakeOutdated = true
+}
+
 // MarkAllOutOfSync is MarkOutOfSync for every shard: this process was stopped for a while.
 func (m *Machine) MarkAllOutOfSync(now time.Time) {
 	m.at(now)
