@@ -19,14 +19,19 @@ import (
 // A request goes to the next address when a node cannot be reached or goes away, and is sent
 // again when a user has moved, the token has ended, or reads come too fast. Other refusals are
 // an *Error, whose RetryAfter says when to try again.
+//
+// A write carries the time at which it was sent, so that a copy delayed in a proxy cannot replace a
+// later write. The first write, and the first after ten minutes without one, asks the node for the time.
 type API struct {
 	cfg   Config
 	nodes []gateway
 	turn  atomic.Int64 // the node that is asked first, modulo their number
+	clock clusterClock
 
-	mu      sync.Mutex
-	token   string
-	renewAt time.Time
+	mu        sync.Mutex
+	token     string
+	renewAt   time.Time
+	askTimeAt time.Time // no node is asked for the time before this
 }
 
 // NewAPI uses Server, Servers, Token, HTTP and Log of the Config. Errors are ErrConfig.

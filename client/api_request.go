@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,13 +31,22 @@ type request struct {
 	method, path string
 	body         any // nil: none
 	ifMatch      string
+	readOnly     bool  // a POST that changes nothing
+	sentAt       int64 // set by call for each attempt of a write; 0: none
 }
+
+func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.readOnly }
 
 // call makes a request and reads the JSON of its answer, unless into is nil.
 func (a *API) call(ctx context.Context, r request, into any) error {
-	return a.retry(ctx, func(to *gateway, token string) error {
+	return a.retry(ctx, func(to *gateway, token string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
+		if r.isWrite() {
+			if r.sentAt, err = a.sentAt(ctx, to, token); err != nil {
+				return err
+			}
+		}
 		body, err := a.send(ctx, to, token, r)
 		if err != nil {
 			return err
@@ -131,7 +141,20 @@ func (a *API) dropToken() {
 }
 
 // send makes one attempt and returns the body of a success, which the caller closes.
-func (a *API) send(ctx context.Context, to *gateway, token string, r request) (body io.ReadCloser, err error) {
+func (a *API) send(ctx context.Context, to *gateway, token string, r request) (io.ReadCloser, error) {
+	resp, err := a.roundTrip(ctx, to, token, r)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
+		defer func() { _ = resp.Body.Close() }() // it was read
+		return nil, refused(resp)
+	}
+	return resp.Body, nil
+}
+
+// roundTrip sends a request and returns the response, whatever its status.
+func (a *API) roundTrip(ctx context.Context, to *gateway, token string, r request) (resp *http.Response, err error) {
 	var text []byte
 	header := http.Header{"Authorization": {"Bearer " + token}, "User-Agent": {userAgent()}}
 	if r.body != nil {
@@ -143,18 +166,17 @@ func (a *API) send(ctx context.Context, to *gateway, token string, r request) (b
 	if r.ifMatch != "" {
 		header.Set("If-Match", `"`+r.ifMatch+`"`)
 	}
+	if r.sentAt != 0 {
+		header.Set(sentAtHeader, strconv.FormatInt(r.sentAt, 10))
+	}
 	req, err := http.NewRequestWithContext(ctx, r.method, to.base()+r.path, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
 	req.Header = header
-	resp, err := a.cfg.HTTP.Do(req)
-	if err != nil {
+	if resp, err = a.cfg.HTTP.Do(req); err != nil {
 		return nil, unreached(to.server, err)
 	}
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
-		defer func() { _ = resp.Body.Close() }() // it was read
-		return nil, refused(resp)
-	}
-	return resp.Body, nil
+	a.observeTime(resp.Header)
+	return resp, nil
 }

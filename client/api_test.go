@@ -36,6 +36,9 @@ type scriptedNodes struct {
 }
 
 func (s *scriptedNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/v1/time" { // api_time_test.go has the scripts for this request
+		return &http.Response{StatusCode: http.StatusNotFound, Body: http.NoBody}, nil
+	}
 	token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	got := strings.TrimSpace(fmt.Sprintln(r.Method, r.URL.Host, token, r.URL.Query().Get("after")))
 	if len(s.left) == 0 || s.left[0].want != got {

@@ -26,6 +26,9 @@ type call struct {
 	left  bool      // nobody waits for the answer
 	done  chan answer
 
+	user   string  // id of the user that a sent publish names; empty if it names none
+	answer *answer // received, but not acted on until earlier calls that overlap are answered
+
 	retries int  // after its user had moved
 	holds   bool // while it is put off, later calls wait
 }
@@ -113,21 +116,39 @@ func (c *Client) abandon(k *call) {
 		}
 		return x == k
 	})
+	c.settleAnswered(time.Now())
+	nudge(c.wake)
 }
 
-// answered settles the call with this number; c.mu is held.
+// answered takes the answer to the call with this number; c.mu is held.
 func (c *Client) answered(id uint64, a answer, now time.Time) {
 	i := slices.IndexFunc(c.calls, func(k *call) bool { return k.id == id && k.sent })
 	if i < 0 {
 		return
 	}
-	k := c.calls[i]
-	if c.again(k, a.err, now) {
-		return
+	c.calls[i].answer = &a
+	c.settleAnswered(now)
+}
+
+// settleAnswered completes or reschedules the calls that have an answer. A call stays while an
+// earlier one that overlaps it is in flight. That one may have to be sent again, with a newer
+// timestamp, and would undo this call unless this call is repeated after it; c.mu is held.
+func (c *Client) settleAnswered(now time.Time) {
+	for i := 0; i < len(c.calls); i++ {
+		k := c.calls[i]
+		if k.answer == nil || slices.ContainsFunc(c.calls[:i], func(x *call) bool { return x.sent && x.overlaps(k) }) {
+			continue
+		}
+		a := *k.answer
+		k.answer = nil
+		if c.again(k, a.err, now) {
+			continue
+		}
+		c.calls = slices.Delete(c.calls, i, i+1)
+		c.settle(k, &a)
+		k.done <- a
+		i = -1 // settle may have removed other calls
 	}
-	c.calls = slices.Delete(c.calls, i, i+1)
-	c.settle(k, &a)
-	k.done <- a
 }
 
 // settle draws the consequences of an answer for what the client remembers.
@@ -172,6 +193,11 @@ func (c *Client) failAll() {
 	c.calls = nil
 }
 
+// isWrite reports whether a call changes what the cluster stores, and so carries a timestamp.
+func (k *call) isWrite() bool {
+	return k.frame.GetPublish() != nil || k.frame.GetWatch() != nil || k.frame.GetBye() != nil
+}
+
 // tellsDevice says whether a call publishes the device's state, repeatsDevice
 // whether it is this package that does so again.
 func (k *call) tellsDevice() bool   { return k.frame.GetPublish().GetSource() == "client" }
@@ -179,9 +205,9 @@ func (k *call) repeatsDevice() bool { return k.link && k.tellsDevice() }
 
 // nextCall is the oldest call that has still to be sent, and otherwise when one
 // that was put off has its turn. The device's state is not repeated while there is a
-// newer one that may yet be refused; c.mu is held.
+// newer one that may yet be refused, nor after SignOut, whose bye it would undo; c.mu is held.
 func (c *Client) nextCall(now time.Time) (next *call, later time.Time) {
-	newer := slices.ContainsFunc(c.calls, func(k *call) bool { return !k.link && k.tellsDevice() })
+	newer := c.signOut || slices.ContainsFunc(c.calls, func(k *call) bool { return !k.link && k.tellsDevice() })
 	for _, k := range c.calls {
 		if k.sent || newer && k.repeatsDevice() {
 			continue

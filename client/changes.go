@@ -152,7 +152,7 @@ func (r *feedReader) follow(ctx context.Context) error {
 func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.ReadCloser, error) {
 	path := fmt.Sprintf("/v1/changes?checkpoints=true&follow=%t&after=%s", r.live, url.QueryEscape(r.After))
 	if n := len(r.Users); n > 0 && n <= maxNamed {
-		body, err := r.api.send(ctx, to, token, request{method: http.MethodPost, path: path, body: userList{r.Users}})
+		body, err := r.api.send(ctx, to, token, request{method: http.MethodPost, path: path, body: userList{r.Users}, readOnly: true})
 		if !errors.Is(err, errMethod) {
 			return body, err
 		}

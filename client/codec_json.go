@@ -20,6 +20,7 @@ func (jsonCodec) kind() websocket.MessageType { return websocket.MessageText }
 type jsonOut struct {
 	Type     string `json:"type"`
 	ID       uint64 `json:"id,omitempty"`
+	SentAt   uint64 `json:"sentAt,omitempty"`
 	Token    string `json:"token,omitempty"`
 	Endpoint string `json:"endpoint,omitempty"`
 	Device   string `json:"device,omitempty"`
@@ -63,7 +64,7 @@ type jsonEntry struct {
 }
 
 func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
-	o := jsonOut{ID: f.Id}
+	o := jsonOut{ID: f.Id, SentAt: f.SentAt}
 	switch x := f.Frame.(type) {
 	case *messages.ClientFrame_Hello:
 		o.Type, o.Token, o.Endpoint = "hello", x.Hello.Token, x.Hello.Endpoint
@@ -117,6 +118,7 @@ func jsonTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC
 type jsonIn struct {
 	Type         string              `json:"type"`
 	ID           uint64              `json:"id"`
+	Time         uint64              `json:"time"`
 	Endpoint     string              `json:"endpoint"`
 	Session      string              `json:"session"`
 	URL          string              `json:"url"`
@@ -143,7 +145,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 	if err := json.Unmarshal(b, &in); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	f := &messages.ServerFrame{Id: in.ID}
+	f := &messages.ServerFrame{Id: in.ID, Time: in.Time}
 	var err error
 	switch in.Type {
 	case "welcome":

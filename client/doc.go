@@ -19,7 +19,8 @@
 // Order. Changes of one user come with rising versions; some may be skipped when
 // the caller is slow, the newest never is. There is no order between users.
 // Requests reach the node in the order in which they were made, also over a
-// reconnect.
+// reconnect. Each write carries the cluster's time at which it was sent, so a copy that was
+// delayed in a proxy cannot replace a later write of the same Client or API.
 //
 // Memory is bounded by the number of watched users, however slow the caller is.
 // Nothing is durable here: the node keeps the list and the presence. A request

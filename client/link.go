@@ -27,6 +27,7 @@ type link struct {
 	expiring chan struct{}
 	ping     time.Duration
 	most     int   // bytes of a message to the node
+	timed    bool  // the welcome had the node's time, so writes carry theirs
 	hint     *hint // touched by the reader alone
 
 	// Guarded by c.mu.
@@ -84,6 +85,7 @@ func (l *link) greet() error {
 		}
 		switch x := f.Frame.(type) {
 		case *messages.ServerFrame_Welcome:
+			l.timed = int64(f.Time) > 0
 			l.welcome(x.Welcome)
 			return nil
 		case *messages.ServerFrame_Error:
@@ -184,6 +186,7 @@ func (l *link) read(ctx context.Context) (f *messages.ServerFrame, err error) {
 		f, err = l.c.codec.decode(b)
 		return err
 	})
+	l.c.clock.observe(int64(f.GetTime()), time.Now())
 	return f, err
 }
 

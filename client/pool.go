@@ -18,6 +18,7 @@ type pool struct {
 	codec   codec
 	http    *http.Client
 	feed    *feed
+	clock   clusterClock
 	changes chan Presence
 	ctx     context.Context         // of the connections
 	halt    context.CancelCauseFunc // ends them

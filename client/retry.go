@@ -64,15 +64,19 @@ func (c *Client) repeatAfter(k *call) {
 	for _, later := range c.calls[slices.Index(c.calls, k)+1:] {
 		if k.overlaps(later) {
 			c.number(later)
-			later.sent = false
+			later.sent, later.answer = false, nil
 		}
 	}
 }
 
-// overlaps reports whether two calls change the list, or the same kind of source.
-func (k *call) overlaps(other *call) bool {
-	if p := k.frame.GetPublish(); p != nil {
-		return p.Source == other.frame.GetPublish().GetSource()
+// overlaps reports whether k and a later call may change the same thing: the list, or one user's
+// source of one kind. A bye ends the list and the device's session.
+func (k *call) overlaps(later *call) bool {
+	if later.frame.GetBye() != nil {
+		return k.tellsDevice() || k.frame.GetWatch() != nil
 	}
-	return k.frame.GetWatch() != nil && other.frame.GetWatch() != nil
+	if p := k.frame.GetPublish(); p != nil {
+		return p.Source == later.frame.GetPublish().GetSource() && (k.user == later.user || k.user == "" || later.user == "")
+	}
+	return k.frame.GetWatch() != nil && later.frame.GetWatch() != nil
 }

@@ -119,7 +119,7 @@ func (a *API) items(ctx context.Context, path string, users []string) ([]message
 	all := make([]messages.ItemJSON, 0, len(users))
 	for _, part := range chunks(users, maxNamed, maxListBytes) {
 		var got struct{ Items []messages.ItemJSON }
-		if err := a.call(ctx, request{method: http.MethodPost, path: path, body: userList{part}}, &got); err != nil {
+		if err := a.call(ctx, request{method: http.MethodPost, path: path, body: userList{part}, readOnly: true}, &got); err != nil {
 			return nil, err
 		}
 		if len(got.Items) != len(part) {

@@ -119,6 +119,13 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 			idle := c.idle(now).Milliseconds()
 			p.IdleMs = &idle
 		}
+		k.frame.SentAt = 0
+		if l.timed && k.isWrite() {
+			k.frame.SentAt = uint64(c.clock.next(now))
+		}
+		if user := k.frame.GetPublish().GetUser(); user != "" {
+			k.user, _ = canonical(user, c.home) // the node refuses an invalid one
+		}
 		b, err := c.codec.encode(k.frame)
 		if err != nil {
 			return nil, now, err
@@ -162,12 +169,13 @@ func tooLarge(size, most int) *Error {
 }
 
 // repeat makes everything unanswered due again on a new connection, after what
-// the node may have lost: the list of watched users and, with device, the
-// device's state; c.mu is held.
+// the node may have lost: the list of watched users and, with device or if its last
+// repetition got no answer, the device's state; c.mu is held.
 func (c *Client) repeat(device bool) {
+	device = device || slices.ContainsFunc(c.calls, (*call).repeatsDevice)
 	c.calls = slices.DeleteFunc(c.calls, func(k *call) bool { return k.link })
 	for _, k := range c.calls {
-		k.sent = false
+		k.sent, k.answer = false, nil
 	}
 	waiting := c.calls
 	c.calls = nil

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// driftDivisor takes 0.02 % off the elapsed time, which is more than a local clock gains.
+	driftDivisor = 5000
+	// maxLead is how far the last timestamp may be ahead of a new sample and still count. A larger
+	// lead comes from a clock that was wrong.
+	maxLead = time.Minute
+)
+
+// clusterClock estimates the cluster's time from the latest time that a node has sent. Writes carry
+// that estimate, so that a copy which was delayed on its way cannot replace a later write. All
+// cluster times are Unix microseconds. It is safe for concurrent use.
+type clusterClock struct {
+	mu           sync.Mutex
+	sample       int64     // 0 until a node has sent its time
+	received     time.Time // local time of the sample
+	receivedWall time.Time // the same without the monotonic reading, which stops while the machine sleeps
+	last         int64     // the latest result of next
+}
+
+// observe records a time that a node has sent. Zero, which stands for none, is ignored.
+func (c *clusterClock) observe(sample int64, now time.Time) {
+	if sample <= 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sample, c.received, c.receivedWall = sample, now, now.Round(0)
+	if c.last-sample > maxLead.Microseconds() {
+		c.last = 0
+	}
+}
+
+// sampledWithin reports whether there is a sample that is at most maxAge old.
+func (c *clusterClock) sampledWithin(maxAge time.Duration, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sample != 0 && c.elapsed(now) <= maxAge
+}
+
+// next returns the timestamp for a write that is sent now: a lower bound of the cluster's time, but
+// greater than the timestamp before. It requires a sample.
+func (c *clusterClock) next(now time.Time) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	elapsed := c.elapsed(now)
+	c.last = max(c.sample+(elapsed-elapsed/driftDivisor).Microseconds(), c.last+1)
+	return c.last
+}
+
+// elapsed returns the age of the sample; c.mu is held.
+func (c *clusterClock) elapsed(now time.Time) time.Duration {
+	return max(now.Sub(c.received), now.Sub(c.receivedWall), 0)
+}
