@@ -1,5 +1,6 @@
 // Single requests, without a connection: for servers, scripts and applications, and what a connection does not carry.
 
+import { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { ExplainOptions, Explanation } from './explanation.js';
 import type { Failure, Presence, Source } from './protocol.js';
@@ -12,6 +13,9 @@ const BODY = 64_000; // bytes of them
 const NAMED = 60; // users in a URL; of more, the others' changes are left out here
 const LATEST = 30_000; // ms that a request waits in all before its refusal is told
 const SPREAD = 100; // ms more at most with each try, so that requests which were refused together come back apart
+const MAX_SAMPLE_AGE = 600_000; // ms after which a write asks for the time first
+const NO_TIME_PAUSE = 60_000; // ms for which writes go without a timestamp after a server did not tell its time
+const UNAVAILABLE = [502, 503, 504]; // how a proxy reports a node that it cannot reach
 
 export interface ApiOptions {
   /** The address that the node prints; several are nodes of one cluster. */
@@ -35,13 +39,23 @@ export interface Settings {
   lastSeen: boolean;
 }
 
+interface RequestOptions {
+  body?: object;
+  signal?: AbortSignal;
+  /** A POST that changes nothing. Any other request but a GET is a write, and carries the time at which it was sent. */
+  readOnly?: boolean;
+}
+
 export class Api {
   #servers: Servers;
   #tokens: Tokens;
+  #clock: Clock;
+  #askTimeAt = 0;
 
-  constructor({ server, token }: ApiOptions, tokens = new Tokens(token)) {
+  constructor({ server, token }: ApiOptions, tokens = new Tokens(token), clock = new Clock()) {
     this.#servers = new Servers(server);
     this.#tokens = tokens;
+    this.#clock = clock;
   }
 
   /** The presence of users as it is, however many they are. */
@@ -64,7 +78,7 @@ export class Api {
 
   /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
   publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[] }> {
-    return this.#json('POST', '/v1/publish', source);
+    return this.#json('POST', '/v1/publish', { body: source });
   }
 
   /** The people whom the user has blocked: they see the user as offline. */
@@ -85,7 +99,7 @@ export class Api {
   }
 
   changeSettings(settings: Settings): Promise<Settings> {
-    return this.#json('PUT', '/v1/me/settings', settings);
+    return this.#json('PUT', '/v1/me/settings', { body: settings });
   }
 
   /**
@@ -100,7 +114,7 @@ export class Api {
         if (given) names ??= await this.#feedUsers(given);
         const query = new URLSearchParams({ follow: 'true', checkpoints: 'true', ...(after && { after }) });
         if (names && names.size <= NAMED) for (const id of names.keys()) query.append('user', id);
-        const answer = await this.#once('GET', `/v1/changes?${query}`, undefined, signal);
+        const answer = await this.#once('GET', `/v1/changes?${query}`, { signal });
         for await (const line of lines(answer.body!)) {
           tries = 0;
           if (line.error) throw new PresenceError(line.error);
@@ -129,23 +143,23 @@ export class Api {
 
   async #items<T>(path: string, users: readonly string[]): Promise<T[]> {
     const items: T[] = [];
-    for (const part of parts(users, READ, BODY)) items.push(...(await this.#json<{ items: T[] }>('POST', path, { users: part })).items);
+    for (const part of parts(users, READ, BODY)) items.push(...(await this.#json<{ items: T[] }>('POST', path, { body: { users: part }, readOnly: true })).items);
     return items;
   }
 
-  async #json<T>(method: string, path: string, body?: object): Promise<T> {
-    return (await this.#request(method, path, body)).json() as Promise<T>;
+  async #json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
+    return (await this.#request(method, path, options)).json() as Promise<T>;
   }
 
-  // A token that has ended is replaced, and a fault that passes is waited for, once. A rate limit is waited for again:
-  // another request may have taken the turn, and timers can fire early.
-  async #request(method: string, path: string, body?: object): Promise<Response> {
+  // A token that has ended is replaced, and a fault that passes is waited for, once. A rate limit and `moved` are waited
+  // for again: another request may have taken the turn, and timers can fire early.
+  async #request(method: string, path: string, options?: RequestOptions): Promise<Response> {
     for (let repeated = false, waited = 0, tries = 0; ; ) {
       try {
-        return await this.#once(method, path, body);
+        return await this.#once(method, path, options);
       } catch (err) {
         const { code, retryAfterMs = Infinity } = errorOf(err, 'no_answer');
-        if (code !== 'rate_limited') {
+        if (code !== 'rate_limited' && code !== 'moved') {
           if (repeated) throw err;
           repeated = true;
         }
@@ -161,20 +175,48 @@ export class Api {
     }
   }
 
-  async #once(method: string, path: string, body?: object, signal?: AbortSignal): Promise<Response> {
+  async #once(method: string, path: string, { body, signal, readOnly = method === 'GET' }: RequestOptions = {}): Promise<Response> {
     const headers: Record<string, string> = { Authorization: `Bearer ${await this.#tokens.get()}` };
+    const server = this.#servers.present;
+    if (!readOnly && (await this.#knowsTime(server, headers))) headers['Rollcall-Sent-At'] = String(this.#clock.next());
     if (body) headers['Content-Type'] = 'application/json';
+    const answer = await this.#fetch(server + path, { method, headers, body: body && JSON.stringify(body), signal });
+    if (answer.ok) return answer;
+    throw await refusal(answer, `${method} ${path}`);
+  }
+
+  // Asks the server for the time if the clock needs a sample. Older nodes do not tell it, and get writes without a timestamp.
+  async #knowsTime(server: string, headers: Record<string, string>): Promise<boolean> {
+    if (this.#clock.age <= MAX_SAMPLE_AGE) return true;
+    if (Date.now() < this.#askTimeAt) return false;
+    const answer = await this.#fetch(`${server}/v1/time`, { headers: { ...headers } });
+    if (answer.status === 200) {
+      const told = (await answer.json().catch(() => undefined)) as { time?: unknown } | undefined;
+      if (this.#clock.observe(told?.time)) return true;
+    } else {
+      const err = await refusal(answer, 'GET /v1/time');
+      if (UNAVAILABLE.includes(answer.status) && (err.code === 'no_answer' || err.code === 'going_away')) throw err;
+    }
+    this.#askTimeAt = Date.now() + NO_TIME_PAUSE;
+    return false;
+  }
+
+  async #fetch(url: string, init: RequestInit): Promise<Response> {
     let answer: Response;
     try {
-      answer = await fetch(this.#servers.present + path, { method, headers, body: body && JSON.stringify(body), signal });
+      answer = await fetch(url, init);
     } catch (err) {
       this.#servers.next(0); // another node of the cluster may be there
       throw errorOf(err, 'no_answer');
     }
-    if (answer.ok) return answer;
-    const { error } = (await answer.json().catch(() => ({}))) as { error?: Failure };
-    throw new PresenceError(error ?? { code: 'no_answer', message: `${method} ${path} was answered with ${answer.status}` });
+    this.#clock.observe(Number(answer.headers.get('Rollcall-Time')));
+    return answer;
   }
+}
+
+async function refusal(answer: Response, request: string): Promise<PresenceError> {
+  const { error } = (await answer.json().catch(() => ({}))) as { error?: Failure };
+  return new PresenceError(error ?? { code: 'no_answer', message: `${request} was answered with ${answer.status}` });
 }
 
 // A machine without a time zone has one that no node knows.

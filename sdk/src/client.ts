@@ -1,5 +1,6 @@
 import { followInput, followLife } from './activity.js';
 import { Api, type ApiOptions } from './api.js';
+import { Clock } from './clock.js';
 import { endpointOf } from './endpoint.js';
 import { errorOf, PresenceError } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
@@ -46,6 +47,7 @@ export class Client {
   readonly api: Api;
   #o: ClientOptions;
   #tokens: Tokens;
+  #clock = new Clock();
   #ids: Ids;
   #tabs?: Tabs;
   #state: State = { status: 'connecting' };
@@ -65,7 +67,7 @@ export class Client {
     if (typeof options.token !== 'function') throw new PresenceError({ code: 'bad_option', message: 'token must be a function that gives an access token' });
     if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws as WebSocket' });
     this.#tokens = new Tokens(options.token);
-    this.api = new Api(options, this.#tokens);
+    this.api = new Api(options, this.#tokens, this.#clock);
     this.#ids = new Ids(this.api, { found: (ids) => this.#want(ids), error: (err) => this.#emit('error', err) });
     if (inPage) {
       const life = {
@@ -180,7 +182,7 @@ export class Client {
     const { id, another, shared } = endpointOf(endpoint, [server].flat()[0]!, this.#tokens.claims);
     if (present) this.#memory.device ??= { source: 'client', availability: 'Available', activity: 'Available' };
     const options = {
-      servers: server, stay, tokens: this.#tokens, endpoint: id, another, device,
+      servers: server, stay, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
     this.#tabs = new Tabs(shared, (tell) => new Hub(options, this.#memory, tell), (news) => this.#hear(news));

@@ -1,5 +1,6 @@
 // One person's connection for all tabs of a browser: who watches whom, spread over as many endpoints as that takes.
 
+import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { Device, DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';
@@ -40,6 +41,7 @@ export interface HubOptions {
   servers: string | readonly string[];
   stay?: boolean;
   tokens: Tokens;
+  clock: Clock;
   endpoint: string;
   another?: () => string;
   device: DeviceKind;

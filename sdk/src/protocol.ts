@@ -108,20 +108,20 @@ export type Cleared =
 /** `duration` is ISO 8601, `PT30M`; times are RFC 3339. An application names the `user` for whom it publishes. */
 export type Source = (Device | AppSession | Preferred | Note | Calendar | Call | Location | Cleared) & { user?: string };
 
-// Frames of a client.
+// Frames of a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
   | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean }
-  | ({ type: 'publish'; id?: number } & Source)
-  | { type: 'watch'; id?: number; add?: string[]; remove?: string[]; replace?: boolean }
-  | { type: 'unwatch'; id?: number; users: string[] }
+  | ({ type: 'publish'; id?: number; sentAt?: number } & Source)
+  | { type: 'watch'; id?: number; sentAt?: number; add?: string[]; remove?: string[]; replace?: boolean }
+  | { type: 'unwatch'; id?: number; sentAt?: number; users: string[] }
   | { type: 'ack'; seq: number }
   | { type: 'activity'; id?: number; active: boolean; asleep?: boolean }
   | { type: 'token'; id?: number; token: string }
   | { type: 'ping' }
-  | { type: 'bye'; id?: number };
+  | { type: 'bye'; id?: number; sentAt?: number };
 
-// Frames of a node.
+// Frames of a node. `time` is the cluster's time in Unix microseconds; older nodes send none.
 
 export interface Welcome {
   type: 'welcome';
@@ -135,6 +135,7 @@ export interface Welcome {
   pingMs: number;
   maxMessage: number;
   lazyAcks?: boolean;
+  time?: number;
 }
 
 export interface Batch {
@@ -150,6 +151,7 @@ export interface Done {
   durability?: number;
   watching?: number;
   refused?: string[];
+  time?: number;
 }
 
 export interface Failure {
@@ -162,7 +164,7 @@ export type Notice =
   | { type: 'notice'; code: 'token_expiring'; afterMs: number }
   | { type: 'notice'; code: 'going_away'; afterMs: number; url?: string; delayMs?: number };
 
-export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number } & Failure) | Notice | { type: 'pong' };
+export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | { type: 'pong' };
 
 /** The codes with which a node refuses; docs/limits.md says when. */
 export const nodeErrors = [

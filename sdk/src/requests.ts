@@ -26,6 +26,7 @@ interface Request {
 export class Requests {
   #waiting = new Map<number, Request>();
   #lastId = 0;
+  #byeSent = false; // and not refused. A write after it has the later timestamp, and would bring back what the bye has ended
 
   get pending(): boolean {
     return this.#waiting.size > 0;
@@ -48,6 +49,7 @@ export class Requests {
 
   /** The next frame to send; a number: none is due for so many ms. Publishes go one by one, so that the last one counts. */
   next(now: number): (Asking & { id: number }) | number {
+    if (this.#byeSent) return Infinity;
     let soonest = Infinity;
     let publishing = false;
     for (const request of this.#waiting.values()) {
@@ -57,6 +59,7 @@ export class Requests {
       if (held) continue;
       if (request.after <= now) {
         request.sent = true;
+        this.#byeSent = request.frame.type === 'bye';
         return { ...request.frame, id: request.id };
       }
       soonest = Math.min(soonest, request.after - now);
@@ -72,6 +75,7 @@ export class Requests {
   refused(id: number, err: PresenceError): boolean {
     const request = this.#waiting.get(id);
     if (!request) return false;
+    if (request.frame.type === 'bye') this.#byeSent = false;
     const wait = err.retryAfterMs ?? Infinity;
     const again = Date.now() + wait;
     if (wait <= LONGEST_WAIT && again < request.until) Object.assign(request, { sent: false, after: again });
@@ -81,6 +85,7 @@ export class Requests {
 
   /** The connection is gone: all but what belonged to it is due again. */
   lost(): void {
+    this.#byeSent = false;
     for (const request of this.#waiting.values()) {
       if (request.until < Infinity) request.sent = false;
       else this.#settle(request.id)?.reject(noAnswer('the connection was lost before the node answered'));

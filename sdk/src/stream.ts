@@ -6,6 +6,7 @@
 // A stream resumes by itself: it says which session it was in and what has arrived, and the node sends the rest. Where the
 // session is gone it asks for everything again.
 
+import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
 import { Receiver } from './receiver.js';
@@ -22,6 +23,7 @@ const SETTLED = 10_000; // ms after which a connection was a good one
 const GRACE = 10_000; // ms for which a lost connection leaves the device's session as it is, with something to spare
 const RENEW_AGAIN = 10_000;
 const MAX_REFUSALS = 3;
+const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
 const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
 
 export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
@@ -49,6 +51,7 @@ export interface State {
 export interface StreamOptions {
   servers: Servers;
   tokens: Tokens;
+  clock: Clock;
   endpoint: string;
   /** Another id for an endpoint that is taken; undefined where it was chosen by the app. */
   another?: () => string;
@@ -80,6 +83,7 @@ export class Stream {
   #session = '';
   #deviceDue = false;
   #asleep = false;
+  #timed = false; // the welcome had the node's time, so writes carry theirs
   #heard = 0;
   #openedAt = 0;
   #lostAt = 0;
@@ -193,7 +197,7 @@ export class Stream {
       this.watching.restart();
     }
     this.#asleep = false;
-    this.#deviceDue = !resumed || now - this.#lostAt > GRACE || this.#o.idle() < now - this.#lostAt;
+    this.#deviceDue ||= !resumed || now - this.#lostAt > GRACE || this.#o.idle() < now - this.#lostAt;
     this.#planRenewal();
     const tenant = TENANT.exec(url)?.[1];
     this.#enter({ status: 'connected', resumed, user, userName, tenant, endpoint, server: this.#o.servers.present });
@@ -206,8 +210,10 @@ export class Stream {
     this.#heard = Date.now();
     this.#timers.clear('answer');
     this.#timers.after('ping', this.#pingMs, () => (Date.now() - this.#heard > GONE ? this.#drop(0) : this.#ping()));
+    const timed = 'time' in frame && this.#o.clock.observe(frame.time);
     switch (frame.type) { // a type that is not known is from a newer node and may be ignored
       case 'welcome':
+        this.#timed = timed;
         this.#welcome(frame);
         break;
       case 'batch':
@@ -275,7 +281,7 @@ export class Stream {
           this.#pump();
         },
         (err: PresenceError) => {
-          if (own(err)) return; // the next welcome begins anew
+          if (own(err)) return this.watching.restart(); // also a resumed session may lack the change
           this.#o.on.refused(this.watching.failed(), err);
           this.#pump();
         },
@@ -283,14 +289,15 @@ export class Stream {
     }
     if (this.#deviceDue && this.device && !this.#requests.tellsDevice) {
       const again = { type: 'publish', ...this.device, idleMs: this.#o.idle() } as const;
-      this.#requests.add(again, Infinity).catch((err: PresenceError) => own(err) || this.#o.on.error(err));
+      this.#requests.add(again, Infinity).catch((err: PresenceError) => (own(err) ? (this.#deviceDue = true) : this.#o.on.error(err)));
     }
     this.#deviceDue = false;
   }
 
   #send(frame: ClientFrame): void {
     if (this.#socket?.readyState !== 1) return;
-    this.#socket.send(JSON.stringify(frame));
+    const sentAt = this.#timed && WRITES.includes(frame.type) ? this.#o.clock.next() : undefined;
+    this.#socket.send(JSON.stringify({ ...frame, sentAt }));
     if ('id' in frame || frame.type === 'ping' || frame.type === 'hello') this.#expect();
   }
 
