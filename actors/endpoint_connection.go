@@ -1,7 +1,6 @@
 package actors
 
 import (
-	"context"
 	"time"
 
 	"rollcall/presence"
@@ -30,11 +29,8 @@ func (c *connection) isCurrent(epoch uint32) bool {
 }
 
 // stillWaits returns a function that reports, in any goroutine, whether the client still waits for
-// the answer to a request. ctx is that of the request, or nil if it came over the connection.
-func (c *connection) stillWaits(ctx context.Context) func() bool {
-	if ctx != nil {
-		return func() bool { return ctx.Err() == nil }
-	}
+// answers on this connection.
+func (c *connection) stillWaits() func() bool {
 	e, conn := c.endpoint, c.conn
 	return func() bool { return !e.signedOut.Load() && isOpen(conn) }
 }

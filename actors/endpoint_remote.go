@@ -66,7 +66,7 @@ func (t *endpoints) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.
 	if m.Write != nil {
 		w = order.NewWrite(toStamp(m.Write), time.Time{}, false)
 	}
-	err = e.mailbox.Post(&watch{write: w, WatchChange: c, ctx: context.Background(), done: func(a Answer) {
+	err = e.mailbox.Post(&watch{write: w, WatchChange: c, waits: func() bool { return true }, done: func(a Answer) {
 		reply(&messages.EndpointWatched{
 			Error: messages.StatusOf(a.Err), Watching: uint32(a.Watching), Refused: a.Refused,
 		})

@@ -51,7 +51,7 @@ func (d *deviceSession) onPublish(m *publish) {
 		m.session, e.client.sleptAt = d.remember(*x), time.Time{}
 	}
 	if m.done != nil {
-		d.send(m.write, m.Publish, e.client.stillWaits(m.ctx), m.done)
+		d.send(m.write, m.Publish, m.waits, m.done)
 		return
 	}
 	d.publish(m.epoch, m.id, m.write, m.Publish)
@@ -135,7 +135,7 @@ func (d *deviceSession) onActivity(m activity) {
 }
 
 func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p Publish) {
-	d.send(w, p, d.endpoint.client.stillWaits(nil), func(a *messages.Published, err error) {
+	d.send(w, p, d.endpoint.client.stillWaits(), func(a *messages.Published, err error) {
 		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, a, err})
 	})
 }

@@ -50,7 +50,10 @@ type listChanges struct{ waiting []*watch }
 
 func (ws *endpointWatches) change(m *watch) {
 	e := ws.endpoint
-	wanted := e.client.stillWaits(m.ctx)
+	wanted := m.waits
+	if wanted == nil {
+		wanted = e.client.stillWaits()
+	}
 	ws.requestList(m, func(done func(any, error)) {
 		e.sys.sendWrite(m.write, cluster.User(e.key.User), func(at *messages.WriteStamp) any {
 			return &messages.Subscribe{

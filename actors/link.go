@@ -38,16 +38,16 @@ type (
 		id    uint64
 		write order.Write
 		Publish
-		done func(*messages.Published, error) // instead of an answer over the connection
-		ctx  context.Context                  // of the caller of done
+		done  func(*messages.Published, error) // instead of an answer over the connection
+		waits func() bool                      // whether the caller of done still waits
 	}
 	watch struct {
 		epoch uint32
 		id    uint64
 		write order.Write
 		WatchChange
-		done func(Answer)    // instead of an answer over the connection
-		ctx  context.Context // of the caller of done
+		done  func(Answer) // instead of an answer over the connection
+		waits func() bool  // whether the caller of done still waits
 	}
 	activity struct {
 		epoch uint32
@@ -94,7 +94,7 @@ func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
 		return Snapshot{}, err
 	}
 	l.endpoint.sys.tracePublish(ctx, l.endpoint.key.User, &p)
-	err = l.endpoint.mailbox.Post(&publish{write: w, Publish: p, ctx: ctx, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
+	err = l.endpoint.mailbox.Post(&publish{write: w, Publish: p, waits: func() bool { return ctx.Err() == nil }, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
 	if err != nil {
 		return Snapshot{}, err
 	}
@@ -127,7 +127,7 @@ func (l *Link) WatchWait(ctx context.Context, c WatchChange) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	err = l.endpoint.mailbox.Post(&watch{write: w, WatchChange: c, ctx: ctx, done: func(a Answer) { got <- a }})
+	err = l.endpoint.mailbox.Post(&watch{write: w, WatchChange: c, waits: func() bool { return ctx.Err() == nil }, done: func(a Answer) { got <- a }})
 	if err != nil {
 		return Answer{}, err
 	}
