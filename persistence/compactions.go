@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
 )
 
@@ -134,6 +135,13 @@ func checkCompaction(created int) error {
 		return c.guard.store.fail(fmt.Errorf("a compaction was stopped: it wrote %d of its %d tables", created, announced))
 	}
 	return c.refusal
+}
+
+// hasTables reports whether a change of a manifest can be this store's: its directory has every table that is named.
+func (g *compactionGuard) hasTables(changes []*pb.ManifestChange) bool {
+	return !slices.ContainsFunc(changes, func(c *pb.ManifestChange) bool {
+		return errors.Is(access(table.NewFilename(c.Id, g.store.badgerDir())), os.ErrNotExist)
+	})
 }
 
 // beforeNaming is called before a manifest names the table with this id, which may be another store's. It syncs the

@@ -131,3 +131,26 @@ func TestLogStaysUntilTheNameOfItsTableIsSynced(t *testing.T) {
 		t.Errorf("the store was closed with %v, want %v", err, ErrFailed)
 	}
 }
+
+// A program may have a Badger database of its own beside a store.
+func TestOtherDatabaseCompactsBesideAStore(t *testing.T) {
+	openStore(t, testConfig(t))
+	options := badger.DefaultOptions(t.TempDir()).WithLogger(nil).WithMemTableSize(8 << 20).WithValueLogFileSize(1 << 20)
+	db, err := badger.Open(options.WithCompactL0OnClose(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = db.Update(func(txn *badger.Txn) error { return txn.Set([]byte("key"), []byte("value")) })
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if db, err = badger.Open(options); err != nil {
+		t.Fatal(err)
+	}
+	if tables := db.Tables(); len(tables) != 1 || tables[0].Level == 0 {
+		t.Errorf("the tables were not compacted: %+v", tables)
+	}
+	if err := db.Close(); err != nil {
+		t.Error(err)
+	}
+}

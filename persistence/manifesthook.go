@@ -11,8 +11,8 @@ import (
 // manifestHook checks every change of a Badger manifest before it is written. Badger has no callback there, but it
 // encodes the change first and gives up if that fails. So the hook wraps the Marshal method of the message type.
 //
-// The method table belongs to the process. Once a store was opened, a Badger database that is not a store's cannot
-// compact in the same process. compactionGuard.audit notices if the hook is no longer called.
+// The method table belongs to the process, so the hook also sees the changes of Badger databases that are not a
+// store's. It lets those pass. compactionGuard.audit notices if the hook is no longer called.
 var manifestHook changeHook
 
 type changeHook struct {
@@ -49,6 +49,11 @@ func (h *changeHook) install() {
 }
 
 func (h *changeHook) check(changes []*pb.ManifestChange) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.ContainsFunc(h.guards, func(g *compactionGuard) bool { return g.hasTables(changes) }) {
+		return nil
+	}
 	var created []uint64
 	for _, c := range changes {
 		if c.Op == pb.ManifestChange_CREATE {
@@ -64,8 +69,6 @@ func (h *changeHook) check(changes []*pb.ManifestChange) error {
 		return nil
 	}
 	newest := slices.Max(created)
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	for _, g := range h.guards {
 		if err := g.beforeNaming(newest); err != nil {
 			return err
