@@ -102,7 +102,7 @@ const (
 
 // racePolicies sends writes with the same If-Match to all nodes at once, while there is no fault.
 func (r *orderRun) racePolicies() error {
-	if !r.settled { // a stand-in may serve beside the owner
+	if !r.withoutStandIns() {
 		return nil
 	}
 	w := &orderWriter{user: r.newUser(), shared: r, http: &http.Client{Timeout: maxWait, Transport: &http.Transport{}}}
@@ -121,16 +121,21 @@ func (r *orderRun) racePolicies() error {
 		}
 		race := w.race(etag)
 		r.counts.races++
-		switch judgeRace(race) {
-		case toleratedValue:
-			r.counts.slowRaces++
-		case wrongValue:
+		switch v := judgeRace(race); {
+		case v == rightValue:
+		case v == toleratedValue || !r.withoutStandIns():
+			r.counts.failovers++
+		default:
 			text := "more than one write with If-Match " + etag + " has succeeded"
 			r.findings = append(r.findings, orderFinding{"concurrent policy writers", text, race})
 		}
 	}
 	return nil
 }
+
+// withoutStandIns reports whether every shard is with its owner now. On a busy machine a node may be suspected
+// without a fault.
+func (r *orderRun) withoutStandIns() bool { return r.cluster.agreed(0) == nil }
 
 func (w *orderWriter) race(etag string) []attempt {
 	nodes := w.shared.cluster.nodes

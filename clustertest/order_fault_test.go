@@ -14,6 +14,7 @@ import (
 
 const (
 	writersPerKind = 2
+	writersAtOnce  = 16 // that are prepared or read
 	// A burst fills the window between two nodes: more than 64 envelopes within the 300 ms after which
 	// a gateway turns to another node.
 	burstWriters = 120
@@ -62,7 +63,7 @@ func (r *orderRun) settle() error {
 	if err := r.cluster.listing(maxWait, false); err != nil {
 		return err
 	}
-	r.settled = r.cluster.agreed(handBackTime) == nil
+	_ = r.cluster.agreed(handBackTime) // the next fault may meet stand-ins
 	return nil
 }
 
@@ -174,7 +175,7 @@ func (o *orderRound) prepare() error {
 func forEach(writers []*orderWriter, f func(*orderWriter) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(writers))
-	slots := make(chan struct{}, 16)
+	slots := make(chan struct{}, writersAtOnce)
 	for i, w := range writers {
 		slots <- struct{}{}
 		wg.Go(func() {

@@ -41,7 +41,7 @@ var graphKinds = []*valueKind{
 		}),
 	},
 	{
-		name: "Graph subscription", valueView: valueView{5, subscriptionEnd, readSubscription},
+		name: "Graph subscription", valueView: valueView{values: 5, shows: subscriptionEnd, read: readSubscription},
 		prepare: subscribe, write: renewOrDelete, clearEnds: true, clearName: "delete",
 	},
 }

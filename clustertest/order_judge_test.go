@@ -130,13 +130,19 @@ func (f orderFinding) describe(began time.Time, faults []faultRecord) string {
 // judge reads every value at every node. It reads wrong ones again until the nodes have had time to converge.
 func (r *orderRun) judge() {
 	j := orderJudge{r.faults, r.plan.skews}
+	h := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: writersAtOnce}}
+	defer h.CloseIdleConnections()
 	var mu sync.Mutex
 	verdicts, texts := map[*orderWriter]valueVerdict{}, map[*orderWriter]string{}
-	deadline := time.Now().Add(convergeTime)
+	deadline, waited := time.Now().Add(convergeTime), false
 	for open, last := slices.Clone(r.writers), false; len(open) > 0 && !last; {
-		last = time.Now().After(deadline)
+		if last = time.Now().After(deadline); last && !waited && !r.withoutStandIns() {
+			// Nodes that hold each other down both serve a user, as in a partition.
+			_ = r.cluster.agreed(holdDownWait) // what still differs then is a finding
+			deadline, last, waited = time.Now().Add(convergeTime), false, true
+		}
 		_ = forEach(open, func(w *orderWriter) error { // a failed read is a verdict
-			v, text := r.readEverywhere(j, w)
+			v, text := r.readEverywhere(j, w, h)
 			mu.Lock()
 			defer mu.Unlock()
 			verdicts[w], texts[w] = v, text
@@ -152,10 +158,14 @@ func (r *orderRun) judge() {
 	}
 }
 
-func (r *orderRun) readEverywhere(j orderJudge, w *orderWriter) (valueVerdict, string) {
+func (r *orderRun) readEverywhere(j orderJudge, w *orderWriter, h *http.Client) (valueVerdict, string) {
+	if w.kind.takesOver {
+		w.close()
+	}
+	reader := &orderWriter{kind: w.kind, user: w.user, tenant: w.tenant, token: w.token, subscription: w.subscription, shared: r, http: h}
 	var reads, texts []string
 	for _, n := range r.cluster.nodes {
-		read, err := w.readAt(n)
+		read, err := reader.readAt(n)
 		if err != nil {
 			return wrongValue, fmt.Sprintf("user %d cannot be read at %s: %v", w.user, n.name, err)
 		}

@@ -34,6 +34,8 @@ type valueView struct {
 	values int                                    // how many there are besides cleared
 	shows  func(w *orderWriter, value int) string // what read returns after a write
 	read   func(ctx context.Context, w *orderWriter, n *node) (string, error)
+
+	takesOver bool // read connects as the writer's endpoint, so the writer is closed first
 }
 
 var valueKinds = slices.Concat(nativeKinds, graphKinds, adminKinds, socketKinds, sdkKinds)
@@ -124,7 +126,7 @@ func valueText(value int) string {
 }
 
 func textView(field func(*ownItem) string) valueView {
-	return valueView{5, func(_ *orderWriter, value int) string { return valueText(value) }, readItem(field)}
+	return valueView{values: 5, shows: func(_ *orderWriter, value int) string { return valueText(value) }, read: readItem(field)}
 }
 
 // statePair is an availability and an activity.
@@ -149,7 +151,7 @@ func stateView(states []statePair) valueView {
 		}
 		return states[value][1]
 	}
-	return valueView{len(states) - 1, shows, readItem(func(i *ownItem) string { return i.Activity })}
+	return valueView{values: len(states) - 1, shows: shows, read: readItem(func(i *ownItem) string { return i.Activity })}
 }
 
 // switchView is that of a value that is on or off.

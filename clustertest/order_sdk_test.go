@@ -17,7 +17,7 @@ var sdkKinds = []*valueKind{
 	{name: "SDK client device state", valueView: deviceView, sdk: true, write: withClient(clientDevice), noClear: true},
 	{name: "SDK client note", valueView: noteView, sdk: true, write: withClient(clientNote)},
 	{
-		name: "SDK client watch", valueView: valueView{1, listView.shows, listView.read}, sdk: true,
+		name: "SDK client watch", valueView: valueView{values: 1, shows: listView.shows, read: listView.read, takesOver: true}, sdk: true,
 		write: withClient(clientWatch), clearName: "unwatch",
 	},
 }

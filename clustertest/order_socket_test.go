@@ -17,12 +17,11 @@ const (
 
 var (
 	deviceView = stateView(appStates)
-	// listView reads a watch list, whose value is its length. Reading takes the endpoint over, so it ends the writer.
+	// listView reads a watch list, whose value is its length.
 	listView = valueView{
-		values: 5,
-		shows:  func(_ *orderWriter, value int) string { return strconv.Itoa(value) + " watched" },
+		values: 5, takesOver: true,
+		shows: func(_ *orderWriter, value int) string { return strconv.Itoa(value) + " watched" },
 		read: func(ctx context.Context, w *orderWriter, n *node) (string, error) {
-			w.close()
 			s, err := openStream(ctx, w.http, n.url(""), w.token, orderEndpoint)
 			if err != nil {
 				return "", err

@@ -24,7 +24,7 @@ import (
 func TestClusterOrder(t *testing.T) {
 	seeds := wantedOrderSeeds()
 	if len(seeds) == 0 {
-		t.Skip("real processes run with -clustertest.seeds: make order-test") //nolint:forbidigo // it is asked for by a flag
+		t.Skip("real processes run with -clustertest.short or -clustertest.seeds: make cluster-test-short, make order-test") //nolint:forbidigo // CI runs it in make cluster-test-short
 	}
 	removeLeftovers()
 	net := newNetwork()
@@ -67,10 +67,18 @@ const (
 
 	orderRest    = 2 * time.Second  // after the last fault, for stale copies to arrive
 	convergeTime = 12 * time.Second // for all nodes to show a value; the docs promise 10 s after a partition
+	holdDownWait = 90 * time.Second // for a node that is held down, which lasts a minute
 	handBackTime = 4 * time.Second  // for shards to return to their owners
 )
 
+// shortOrderSeeds run with the scenarios. They have pauses, a paused join, a kill and a cut. None has skewed clocks,
+// whose program takes minutes to build.
+var shortOrderSeeds = []uint64{1, 25, 17}
+
 func wantedOrderSeeds() (seeds []uint64) {
+	if *orderSeeds == 0 && (*runShort || *runFull) {
+		return shortOrderSeeds
+	}
 	for i := range uint64(max(*orderSeeds, 0)) {
 		seeds = append(seeds, *anybodySeed+i)
 	}
@@ -104,7 +112,6 @@ type orderRun struct {
 	wg      sync.WaitGroup // of the writers
 	writing sync.WaitGroup // of those that have steps left
 
-	settled  bool // every shard is with its owner
 	lastUser int
 	writers  []*orderWriter
 	faults   []faultRecord
@@ -171,7 +178,6 @@ func (r *orderRun) form() error {
 	if err := c.form(orderNodes); err != nil {
 		return err
 	}
-	r.settled = true
 	for _, n := range c.nodes {
 		errs = append(errs, n.shows(r.plan.skews[n.name]))
 	}
@@ -211,7 +217,7 @@ func (r *orderRun) report(err error) string {
 type orderCounts struct {
 	seeds, values, acknowledged, unanswered, refused int
 	wrong, tolerated                                 int // values
-	races, slowRaces                                 int
+	races, failovers                                 int
 	failed                                           []uint64 // seeds
 }
 
@@ -224,13 +230,13 @@ func (c *orderCounts) add(o orderCounts) {
 	c.wrong += o.wrong
 	c.tolerated += o.tolerated
 	c.races += o.races
-	c.slowRaces += o.slowRaces
+	c.failovers += o.failovers
 	c.failed = append(c.failed, o.failed...)
 	slices.Sort(c.failed)
 }
 
 func (c orderCounts) String() string {
 	return fmt.Sprintf("%d values, %d wrong, %d ordered by skewed clocks across a cut; writes: %d acknowledged, %d unanswered, %d refused; "+
-		"%d races with If-Match, %d too slow to judge",
-		c.values, c.wrong, c.tolerated, c.acknowledged, c.unanswered, c.refused, c.races, c.slowRaces)
+		"%d races with If-Match, %d with two winners in a failover",
+		c.values, c.wrong, c.tolerated, c.acknowledged, c.unanswered, c.refused, c.races, c.failovers)
 }
