@@ -33,7 +33,7 @@ type endpoint struct {
 
 	overflowed   atomic.Bool // updates did not fit into the mailbox
 	disconnected atomic.Bool // there is no connection, and none is taken any more
-	signedOut    atomic.Bool // the client has said bye
+	signedOut    atomic.Bool // the bye is on its way to the owner
 
 	mailbox     *cluster.Mailbox
 	doneChan    atomic.Pointer[chan struct{}] // made for who waits, closed when the endpoint has ended
@@ -41,6 +41,8 @@ type endpoint struct {
 	secret      secret                        // in its URL
 	resumeToken secret                        // zero: no session can be resumed
 	postedAck   uint64                        // the highest in this session that came to its URL
+
+	bye *bye // waits for earlier requests; nil: the client has not said it
 
 	client  connection
 	session deviceSession
@@ -177,6 +179,9 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.onGoingAway(m)
 	case *actor.Stopping:
 		e.end() // only after a panic: else it is over already
+	}
+	if e.bye != nil && !e.ended && !e.session.queue.busy && e.watches.changes == nil {
+		e.signOut()
 	}
 }
 

@@ -13,6 +13,10 @@ var errNewerConnection = messages.ErrMoved.With("the endpoint has a newer connec
 // client gets what it has not acknowledged and nothing else; otherwise its
 // durable list is read and every watched user registered anew.
 func (e *endpoint) onAttach(m *attach) {
+	if e.bye != nil {
+		e.signOut() // Attach goes on with a new endpoint
+		return
+	}
 	if e.leaving {
 		m.done <- attachResult{err: messages.ErrClosing}
 		return

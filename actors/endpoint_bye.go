@@ -10,12 +10,20 @@ import (
 	"rollcall/presence"
 )
 
-// onBye ends the endpoint at once, and has the owner clear its session and its durable list. A client
-// that wants an answer keeps its connection until both are stored.
+// onBye signs out once the client's earlier requests are answered. Later ones are ignored.
 func (e *endpoint) onBye(m bye) {
-	if !e.client.isCurrent(m.epoch) {
-		return
+	if e.takes(m.epoch) {
+		e.bye = &m
 	}
+}
+
+// takes reports whether the endpoint acts on a request of the connection with this epoch.
+func (e *endpoint) takes(epoch uint32) bool { return e.bye == nil && e.client.isCurrent(epoch) }
+
+// signOut ends the endpoint, and has the owner clear its session and its durable list. A client that
+// wants an answer keeps its connection until both are stored.
+func (e *endpoint) signOut() {
+	m := e.bye
 	e.signedOut.Store(true)
 	conn, gateway, openedAt := e.client.conn, e.sys.node.Name, e.client.openedAt
 	var writes []writeRequest

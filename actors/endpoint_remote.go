@@ -22,7 +22,7 @@ func (t *endpoints) watchRemote(ctx context.Context, u presence.UserID, a troute
 		return Answer{}, err
 	}
 	got, err := t.sys.node.RequestNode(ctx, a.Node, &messages.EndpointWatch{
-		User: messages.FromUser(u), Endpoint: a.Endpoint, Write: fromStamp(write.Stamp),
+		User: messages.FromUser(u), Endpoint: a.Endpoint, Write: fromStamp(write.Stamp), Dated: write.ByClient(),
 		Add: messages.FromUsers(c.Add), Remove: messages.FromUsers(c.Remove), Replace: c.Replace,
 	})
 	if err != nil && ctx.Err() != nil {
@@ -64,7 +64,7 @@ func (t *endpoints) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.
 	}
 	w := t.sys.ownWrite() // a gateway of an earlier release sends no stamp
 	if m.Write != nil {
-		w = order.NewWrite(toStamp(m.Write), time.Time{}, false)
+		w = order.NewWrite(toStamp(m.Write), time.Time{}, m.Dated)
 	}
 	err = e.mailbox.Post(&watch{write: w, WatchChange: c, waits: func() bool { return true }, done: func(a Answer) {
 		reply(&messages.EndpointWatched{

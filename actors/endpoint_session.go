@@ -36,7 +36,7 @@ const maxPublishes = 64
 
 func (d *deviceSession) onPublish(m *publish) {
 	e := d.endpoint
-	if !e.client.isCurrent(m.epoch) {
+	if !e.takes(m.epoch) {
 		return
 	}
 	key := presence.SessionKey(e.key.ID)
@@ -123,7 +123,7 @@ func (d *deviceSession) onOutcome(m publishDone) {
 
 func (d *deviceSession) onActivity(m activity) {
 	e := d.endpoint
-	if !e.client.isCurrent(m.epoch) {
+	if !e.takes(m.epoch) {
 		return
 	}
 	now := e.sys.now()
@@ -235,7 +235,7 @@ func (d *deviceSession) republish(now, until time.Time) {
 
 func (d *deviceSession) onEnded() {
 	e := d.endpoint
-	if now := e.sys.now(); e.client.conn != nil && !e.client.absent() {
+	if now := e.sys.now(); e.client.conn != nil && !e.client.absent() && e.bye == nil {
 		d.republish(now, now.Add(LeaseTime+PingEvery))
 	}
 }

@@ -71,7 +71,7 @@ func TestRepeatedAndOvertakenPublishes(t *testing.T) {
 		return a
 	}
 	first := send(5, "five")
-	if again := send(5, "five once more"); again.Error != nil || again.Version != first.Version {
+	if again := send(5, "five"); again.Error != nil || again.Version != first.Version {
 		t.Errorf("a publish that came twice: %v", again)
 	}
 	if late := send(4, "four, which came late"); !errors.Is(late.Error.Err(), messages.ErrMoved) {

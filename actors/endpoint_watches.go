@@ -30,7 +30,7 @@ const maxListChanges = 64
 // between nodes, and a list that is to replace the old one would replace what
 // was added after it.
 func (ws *endpointWatches) onWatch(m *watch) {
-	if !ws.endpoint.client.isCurrent(m.epoch) {
+	if !ws.endpoint.takes(m.epoch) {
 		return
 	}
 	if ws.changes == nil {

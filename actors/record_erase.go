@@ -71,7 +71,9 @@ func (s *System) eraseList(ctx context.Context, w order.Write, u presence.UserID
 func (r *record) onErase(ctx actor.Context, m *messages.Erase, sender *actor.PID) {
 	u := r.user
 	marker, erasedBefore := r.Get(presence.ErasedKey)
-	at, _, err := r.checkWrite(m.Write, marker.Stamp, max(r.clock.Last(), r.Newest()))
+	at, _, err := r.checkWrite(m.Write, storedElement{marker.Stamp, max(r.clock.Last(), r.Newest()), func() bool {
+		return r.Newest() == marker.Stamp.Version
+	}})
 	if err != nil {
 		u.answer(ctx, sender, &messages.Published{Error: writeStatus(err)})
 		return

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -133,10 +132,13 @@ func (v *Revocations) StampContext(ctx context.Context, r *messages.Revocation) 
 	case !r.Lifted && (old == nil || old.Lifted) && len(v.List()) >= MaxRevocations:
 		return messages.ErrBadRequest.With(fmt.Sprintf("there are %d revocations already: lift one first", MaxRevocations))
 	}
-	stored := presence.Stamp{Version: presence.Version(old.GetVersion()), Node: math.MaxUint64} // it is stored without a node
+	stored := storedElement{
+		stamp:      presence.Stamp{Version: presence.Version(old.GetVersion()), Node: w.Stamp.Node}, // it is stored without a node
+		holdsWrite: func() bool { return false },                                                    // it is never sent twice
+	}
 	for again := true; again; {
 		r.Version = uint64(w.Stamp.Version)
-		_, _, err = v.sys.checkWrite(fromStamp(w.Stamp), stored, 0)
+		_, _, err = v.sys.checkWrite(fromStamp(w.Stamp), stored)
 		w, again = v.sys.restamp(w, writeStatus(err))
 	}
 	return err

@@ -1,7 +1,6 @@
 package actors
 
 import (
-	"math"
 	"reflect"
 	"slices"
 
@@ -100,11 +99,10 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	}
 	old := t.sys.policies.of(t.id).Policy
 	p.Version = presence.Version(m.Write.GetVersion())
-	stored := presence.Stamp{Version: old.Version, Node: math.MaxUint64} // a policy is stored without the node of its stamp
-	if reflect.DeepEqual(p, old) {
-		stored.Node = m.Write.GetNode()
-	}
-	at, repeated, err := t.sys.checkWrite(m.Write, stored, 0)
+	at, repeated, err := t.sys.checkWrite(m.Write, storedElement{
+		stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a policy is stored without a node
+		holdsWrite: func() bool { return reflect.DeepEqual(p, old) },
+	})
 	if !repeated && len(m.IfMatch) > 0 && !slices.Contains(m.IfMatch, uint64(old.Version)) {
 		return p, ErrPolicyVersion
 	}

@@ -59,7 +59,7 @@ func (u *user) publish(m *messages.Publish, now time.Time) (*pendingCommit, erro
 		return nil, errNewerConnection // by any clock, so the publish was held up before it was stamped
 	}
 	ms = r.Resolve(ms, now)
-	at, repeated, err := r.publishStamp(m, ms)
+	at, repeated, err := r.publishStamp(m, ms, now)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (u *user) publish(m *messages.Publish, now time.Time) (*pendingCommit, erro
 
 // publishStamp returns the stamp of the elements that a publish changes, and reports whether the
 // publish has been applied before.
-func (r *record) publishStamp(m *messages.Publish, ms []presence.Mutation) (at presence.Stamp, repeated bool, err error) {
+func (r *record) publishStamp(m *messages.Publish, ms []presence.Mutation, now time.Time) (at presence.Stamp, repeated bool, err error) {
 	var stored presence.Stamp
 	var floor presence.Version
 	for i := range ms {
@@ -97,14 +97,35 @@ func (r *record) publishStamp(m *messages.Publish, ms []presence.Mutation) (at p
 	ownerIsBehind := known.Version != 0 && stored.Compare(known) < 0 // all nodes that stored the session may have died
 	switch {
 	case ownerIsBehind && m.Again:
-		r.advance(known.Version, r.user.sys.now())
+		r.advance(known.Version, now)
 		return known, false, nil
 	case ownerIsBehind:
 		return at, false, presence.ErrNoSession // the endpoint publishes the session again
 	case onlyLeases(m):
 		return order.Successor(stored), false, nil
 	}
-	return r.checkWrite(writeStampOf(m, stored, r.user.sys.seed), stored, floor)
+	return r.checkWrite(writeStampOf(m, stored, r.user.sys.seed), storedElement{stored, floor, func() bool {
+		return r.holds(ms, order.Successor(stored), now)
+	}})
+}
+
+// holds reports whether mutations would leave every value as it is. The time at which a session was
+// used does not count, since the owner fills it in.
+func (r *record) holds(ms []presence.Mutation, at presence.Stamp, now time.Time) bool {
+	trial := r.Clone()
+	changed, err := trial.Apply(ms, at, now)
+	if err != nil {
+		return ms[0].Op == presence.Clear && errors.Is(err, presence.ErrNoSession)
+	}
+	return !slices.ContainsFunc(changed, func(e presence.Element) bool {
+		old, _ := r.Get(e.Key)
+		s, isSession := e.Value.(presence.Session)
+		if o, wasSession := old.Value.(presence.Session); isSession && wasSession {
+			s.LastActive, s.Known = o.LastActive, o.Known
+			e.Value = s
+		}
+		return !sameContent(e, old)
+	})
 }
 
 // writeStampOf returns the stamp of a publish. A gateway of an earlier release sends only the time of

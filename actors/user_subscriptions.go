@@ -67,9 +67,9 @@ func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptio
 		l.answerSubscriptions(ctx, subscriptionsAfter(live, m.After))
 		return
 	case *messages.KeepSubscription:
-		changed, err = l.stamped(loaded.all, presence.Key(m.Element.GetKey()), m.Write, func() (presence.Element, error) { return newSubscription(live, m) })
+		changed, err = l.stamped(loaded.all, presence.Key(m.Element.GetKey()), m.Write, false, func() (presence.Element, error) { return newSubscription(live, m) })
 	case *messages.RenewSubscription:
-		changed, err = l.stamped(loaded.all, presence.SubscriptionKey(m.Id), m.Write, func() (presence.Element, error) { return renewed(live, m) })
+		changed, err = l.stamped(loaded.all, presence.SubscriptionKey(m.Id), m.Write, m.End, func() (presence.Element, error) { return renewed(live, m) })
 	}
 	if err != nil {
 		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: writeStatus(err)})
@@ -80,15 +80,17 @@ func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptio
 }
 
 // stamped returns the subscription that change makes, under the stamp of its write. A write that
-// has been applied before gets the stored element, also if it has deleted the subscription.
-func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, change func() (presence.Element, error)) (presence.Element, error) {
+// has been applied before gets the stored element, also if it ends the subscription and finds none.
+func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, ends bool, change func() (presence.Element, error)) (presence.Element, error) {
 	var stored presence.Element
 	if i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == key }); i >= 0 {
 		stored = all[i]
 	}
-	at, repeated, refused := l.user.record.checkWrite(w, stored.Stamp, 0)
 	e, err := change()
-	if repeated && err != nil {
+	at, repeated, refused := l.user.record.checkWrite(w, storedElement{stamp: stored.Stamp, holdsWrite: func() bool {
+		return err == nil && sameContent(e, stored) || ends && stored.Value == nil
+	}})
+	if repeated {
 		return stored, nil
 	}
 	e.Stamp = at

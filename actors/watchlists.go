@@ -138,7 +138,8 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 	case m.End && u.devices.movedOn(m.Endpoint, m.Gateway, m.Attached):
 		return e, nil // the list belongs to the newer connection
 	case m.Replace || m.End || len(m.Add)+len(m.Remove) > 0:
-		if e.Stamp, _, err = u.record.checkWrite(m.Write, stored.Stamp, 0); err != nil {
+		holdsWrite := func() bool { return slices.Equal(old, targets) && (!m.End || len(old) == 0) }
+		if e.Stamp, _, err = u.record.checkWrite(m.Write, storedElement{stamp: stored.Stamp, holdsWrite: holdsWrite}); err != nil {
 			return e, err
 		}
 	case stored.Key == "" || (len(targets) == 0 || fresh) && !l.maybeLost:

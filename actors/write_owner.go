@@ -3,6 +3,8 @@ package actors
 import (
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
 	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -20,17 +22,25 @@ type refusedStamp struct{ offered presence.Version }
 func (refusedStamp) Error() string { return errOvertaken.Error() }
 func (refusedStamp) Unwrap() error { return errOvertaken }
 
-// checkWrite returns the stamp under which a write replaces an element with the stamp stored, and
-// reports whether the write has been applied before. The write's version must also exceed floor.
-// A write without a stamp comes from a gateway of an earlier release, and counts as made now.
-func (s *System) checkWrite(m *messages.WriteStamp, stored presence.Stamp, floor presence.Version) (at presence.Stamp, repeated bool, err error) {
+// storedElement is what a write would replace.
+type storedElement struct {
+	stamp presence.Stamp
+	floor presence.Version // which the write's version must exceed too
+	// holdsWrite reports whether the element already is as the write would leave it.
+	holdsWrite func() bool
+}
+
+// checkWrite returns the stamp under which a write replaces an element, and reports whether the write
+// has been applied before. A write without a stamp comes from a gateway of an earlier release, and
+// counts as made now.
+func (s *System) checkWrite(m *messages.WriteStamp, e storedElement) (at presence.Stamp, repeated bool, err error) {
 	if m == nil {
 		at = s.ownWrite().Stamp
-		at.Version = max(at.Version, stored.Version+1, floor+1)
+		at.Version = max(at.Version, e.stamp.Version+1, e.floor+1)
 		return at, false, nil
 	}
 	at = toStamp(m)
-	verdict, offered := order.Check(at, stored, floor, s.now())
+	verdict, offered := order.Check(at, e.stamp, e.floor, e.holdsWrite, s.now())
 	if verdict == order.Refuse {
 		s.metrics.overtakenWrites.Inc()
 		return at, false, refusedStamp{offered}
@@ -40,8 +50,9 @@ func (s *System) checkWrite(m *messages.WriteStamp, stored presence.Stamp, floor
 
 // checkWrite is System.checkWrite for an element of a user. No write from before the user's erasure
 // is accepted.
-func (r *record) checkWrite(m *messages.WriteStamp, stored presence.Stamp, floor presence.Version) (at presence.Stamp, repeated bool, err error) {
-	at, repeated, err = r.user.sys.checkWrite(m, stored, max(floor, r.Erased()))
+func (r *record) checkWrite(m *messages.WriteStamp, e storedElement) (at presence.Stamp, repeated bool, err error) {
+	e.floor = max(e.floor, r.Erased())
+	at, repeated, err = r.user.sys.checkWrite(m, e)
 	if err == nil {
 		r.clock.Observe(at.Version)
 	}
@@ -63,4 +74,10 @@ func writeStatus(err error) *messages.Status {
 
 func toStamp(m *messages.WriteStamp) presence.Stamp {
 	return presence.Stamp{Version: presence.Version(m.GetVersion()), Node: m.GetNode()}
+}
+
+// sameContent reports whether two elements differ at most in their stamps.
+func sameContent(a, b presence.Element) bool {
+	a.Stamp = b.Stamp
+	return proto.Equal(messages.FromElement(a), messages.FromElement(b))
 }

@@ -374,3 +374,76 @@ func TestByeThatIsNotStoredFails(t *testing.T) {
 		}
 	})
 }
+
+// Of two different writes with the same time, as those of one batch, the second is not taken for a
+// repetition of the first.
+func TestWritesWithTheSameTime(t *testing.T) {
+	subscribe := func(ctx context.Context, s *failover) {
+		s.must(s.live.Subscribe(ctx, s.user, subscriptionTo("one", bob)))
+	}
+	publish := func(p Publish) func(context.Context, *failover) {
+		return func(ctx context.Context, s *failover) { s.must(s.live.Publish(ctx, s.user, p)) }
+	}
+	watch := func(u presence.UserID) func(context.Context, *failover) {
+		return func(ctx context.Context, s *failover) {
+			s.must(s.old.WatchAt(ctx, s.user, s.phone.welcome().Address, WatchChange{Add: []presence.UserID{u}}))
+		}
+	}
+	policy := func(on bool) func(context.Context, *failover) {
+		return func(ctx context.Context, s *failover) { s.must(s.live.SetPolicy(ctx, privacy(on))) }
+	}
+	for name, writes := range map[string][]func(context.Context, *failover){
+		"notes":    {publish(note("1")), publish(note("2")), publish(clearOf(presence.NoteKey)), publish(note("3"))},
+		"blocks":   {publish(put(presence.BlockKey(bob), presence.Block{}, time.Time{})), publish(clearOf(presence.BlockKey(bob)))},
+		"lists":    {watch(bob), watch(carol)},
+		"policies": {policy(true), policy(false)},
+		"subscriptions": {subscribe, func(ctx context.Context, s *failover) {
+			s.must(s.live.Renew(ctx, s.user, Renewal{ID: "one", Until: time.Now().Add(time.Minute)}))
+		}, func(ctx context.Context, s *failover) {
+			s.must(s.live.Renew(ctx, s.user, Renewal{ID: "one", End: true}))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFailover(t, func(s *failover) {
+				before := s.everything()
+				ctx := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})
+				for i, w := range writes {
+					w(ctx, s)
+					after := s.everything()
+					if after == before {
+						t.Errorf("write %d was acknowledged and changed nothing: %s", i, after)
+					}
+					before = after
+				}
+			})
+		})
+	}
+}
+
+// A second erasure with the time of the first is not acknowledged while it leaves what came between.
+func TestErasuresWithTheSameTime(t *testing.T) {
+	inFailover(t, func(s *failover) {
+		ctx := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})
+		erase := func() (writeAnswer, error) {
+			return write[writeAnswer](ctx, s.live.System, cluster.User(s.user), func(at *messages.WriteStamp) any { return &messages.Erase{Write: at} })
+		}
+		s.must(erase())
+		s.must(s.live.Publish(ctx, s.user, note("between")))
+		if _, err := erase(); err == nil && s.live.read(s.user, s.user).State.Note.Content != "" {
+			t.Error("the erasure was acknowledged, and the note is still there")
+		}
+	})
+}
+
+// A dated change of a list keeps its place when it is sent to another gateway than the endpoint's.
+func TestDatedWatchAtAnotherGateway(t *testing.T) {
+	inFailover(t, func(s *failover) {
+		held := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})
+		wait(10 * time.Millisecond)
+		s.phone.add(bob)
+		a, err := s.old.WatchAt(held, s.user, s.phone.welcome().Address, WatchChange{Remove: []presence.UserID{bob}})
+		if !errors.Is(err, messages.ErrMoved) {
+			t.Errorf("the stale change was answered with %+v, %v", a, err)
+		}
+	})
+}

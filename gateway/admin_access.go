@@ -16,7 +16,7 @@ import (
 
 // tokenFree are the routes that need no admin token: they hold no people's data and change nothing, or,
 // as the policies, want the token of a tenant's administrator. A route that is not named here needs it.
-var tokenFree = []string{"GET /metrics", "/livez", "/readyz", "GET /admin/v1/cluster", "/admin/v1/tenants/"}
+var tokenFree = []string{"GET /metrics", "/livez", "/readyz", "GET /v1/time", "GET /admin/v1/cluster", "/admin/v1/tenants/"}
 
 // openUntilConfigured are the routes that earlier releases serve to everybody. Backups and upgrades
 // depend on them, so they stay open on a node without admin tokens.

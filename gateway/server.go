@@ -104,6 +104,7 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("/livez", live)
 	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/admin/v1/tenants/", s.policies)
+	mux.HandleFunc("GET /v1/time", s.node.Front.ServeTime)
 	mux.HandleFunc("GET /admin/v1/cluster", s.cluster)
 	mux.HandleFunc("GET /admin/v1/explain", s.explainForOperator)
 	mux.HandleFunc("POST /admin/v1/erase", s.eraseForOperator)

@@ -2733,6 +2733,7 @@ type EndpointWatch struct {
 	Remove        []*UserRun             `protobuf:"bytes,4,rep,name=remove,proto3" json:"remove,omitempty"`
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 	Write         *WriteStamp            `protobuf:"bytes,6,opt,name=write,proto3" json:"write,omitempty"`
+	Dated         bool                   `protobuf:"varint,7,opt,name=dated,proto3" json:"dated,omitempty"` // the client has sent the time of the write
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2807,6 +2808,13 @@ func (x *EndpointWatch) GetWrite() *WriteStamp {
 		return x.Write
 	}
 	return nil
+}
+
+func (x *EndpointWatch) GetDated() bool {
+	if x != nil {
+		return x.Dated
+	}
+	return false
 }
 
 type EndpointWatched struct {
@@ -3139,14 +3147,15 @@ const file_node_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
 	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
-	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xf1\x01\n" +
+	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\x87\x02\n" +
 	"\rEndpointWatch\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
 	"\x06remove\x18\x04 \x03(\v2\x14.rollcall.v1.UserRunR\x06remove\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12-\n" +
-	"\x05write\x18\x06 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"r\n" +
+	"\x05write\x18\x06 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x14\n" +
+	"\x05dated\x18\a \x01(\bR\x05dated\"r\n" +
 	"\x0fEndpointWatched\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1a\n" +
 	"\bwatching\x18\x02 \x01(\rR\bwatching\x12\x18\n" +

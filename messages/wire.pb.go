@@ -998,7 +998,7 @@ type Done struct {
 	Version       uint64                 `protobuf:"fixed64,1,opt,name=version,proto3" json:"version,omitempty"`
 	Refused       []string               `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
 	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`
-	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // of a publish: nodes that had stored it, 0 if it changed nothing
+	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // of a publish: nodes that had stored it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

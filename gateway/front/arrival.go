@@ -17,7 +17,25 @@ const (
 	headerTime   = "Rollcall-Time"
 )
 
-var errSentAt = messages.ErrBadRequest.With(headerSentAt + " must be a positive number: the time of GET /v1/time in unix microseconds")
+var errSentAt = messages.ErrBadRequest.With(
+	"the time of sending must be a whole number of unix microseconds, 16 digits, as GET /v1/time gives it")
+
+// ParseSentAt returns the time at which a client has sent a write. It refuses a number that is more
+// likely in seconds, milliseconds or nanoseconds.
+func ParseSentAt(micros uint64) (time.Time, error) {
+	if micros < 1e14 || micros >= 1e17 {
+		return time.Time{}, errSentAt
+	}
+	return time.UnixMicro(int64(micros)), nil
+}
+
+// ServeTime tells the cluster's time, by which clients date their writes.
+func (f *Front) ServeTime(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	WriteJSON(w, http.StatusOK, struct {
+		Time int64 `json:"time"`
+	}{f.Actors.ClusterTime().UnixMicro()})
+}
 
 // ConnContext is for http.Server.ConnContext. It lets writes be stamped with the time of their arrival.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
@@ -32,11 +50,13 @@ func (f *Front) withSentAt(w http.ResponseWriter, r *http.Request) (*http.Reques
 		return r, nil
 	}
 	w.Header().Set(headerTime, strconv.FormatInt(f.Actors.ClusterTime().UnixMicro(), 10))
-	micros, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || micros <= 0 {
+	micros, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
 		return r, errSentAt
 	}
 	request := inbound.FromContext(r.Context())
-	request.SentAt = time.UnixMicro(micros)
+	if request.SentAt, err = ParseSentAt(micros); err != nil {
+		return r, err
+	}
 	return r.WithContext(inbound.NewContext(r.Context(), request)), nil
 }

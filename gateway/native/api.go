@@ -46,7 +46,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	}
 	a.mux.HandleFunc("GET /v1/stream", a.serveStream)
 	a.mux.HandleFunc("GET /v1/events", a.serveEvents)
-	a.mux.HandleFunc("GET /v1/time", a.serveTime)
+	a.mux.HandleFunc("GET /v1/time", f.ServeTime)
 	a.mux.HandleFunc("POST /v1/ticket", a.serveTicket)
 	a.mux.HandleFunc("POST /v1/publish", a.servePublish)
 	a.mux.HandleFunc("POST /v1/watch", a.serveWatch)

@@ -1,10 +1,7 @@
 package native
 
 import (
-	"math"
 	"math/rand/v2"
-	"net/http"
-	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
@@ -14,21 +11,16 @@ import (
 	"rollcall/messages"
 )
 
-// serveTime tells the cluster's time, by which clients date their writes.
-func (a *API) serveTime(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Cache-Control", "no-store")
-	front.WriteJSON(w, http.StatusOK, struct {
-		Time int64 `json:"time"`
-	}{a.front.Actors.ClusterTime().UnixMicro()})
-}
-
 // stamp stamps the write of a frame. A frame that waited while the node was paused ends the connection
 // unhandled. A client that is still there then repeats its unanswered requests in their order.
 func (s *stream) stamp(f *frame) (order.Write, error) {
 	r := inbound.Request{Remote: true, Socket: s.ws.Socket()}
 	if f.SentAt != 0 {
 		s.dated.Store(true)
-		r.SentAt = time.UnixMicro(int64(min(f.SentAt, math.MaxInt64)))
+		var err error
+		if r.SentAt, err = front.ParseSentAt(f.SentAt); err != nil {
+			return order.Write{}, err
+		}
 	}
 	w, err := s.api.front.Actors.NewWrite(r)
 	if err == actors.ErrStalled { //nolint:errorlint // errors.Is compares only the codes

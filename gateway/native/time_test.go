@@ -34,8 +34,11 @@ func TestDatedRequests(t *testing.T) {
 		{"first", micros(first), http.StatusOK, "first"},
 		{"later", micros(first + 1), http.StatusOK, "later"},
 		{"delayed", micros(first - 1), http.StatusServiceUnavailable, "later"},
-		{"ancient", "1", http.StatusServiceUnavailable, "later"},
-		{"malformed", "yesterday", http.StatusBadRequest, "later"},
+		{"same time", micros(first + 1), http.StatusOK, "same time"},
+		{"ancient", micros(first - time.Minute.Microseconds()), http.StatusServiceUnavailable, "same time"},
+		{"malformed", "yesterday", http.StatusBadRequest, "same time"},
+		{"milliseconds", micros(first / 1000), http.StatusBadRequest, "same time"},
+		{"nanoseconds", micros(first * 1000), http.StatusBadRequest, "same time"},
 		{"future", micros(first + time.Hour.Microseconds()), http.StatusOK, "future"},
 		{"undated", "", http.StatusOK, "undated"},
 	} {
@@ -79,5 +82,29 @@ func TestDatedFrames(t *testing.T) {
 		if again := c.do(id+1, frame); again.Time < m.Time {
 			t.Errorf("its repetition: %+v", again)
 		}
+	}
+}
+
+// Requests that precede a bye are carried out and answered, also if they all have the same time.
+func TestByeFollowsPipelinedRequests(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	c := connect(t, n, "alice", "desk")
+	for id, frame := range []map[string]any{
+		{"type": "publish", "source": "note", "note": "first"},
+		{"type": "publish", "source": "note", "note": "second"},
+		{"type": "publish", "source": "note", "note": "third"},
+		{"type": "bye"},
+	} {
+		frame["id"], frame["sentAt"] = id+1, c.welcome.Time
+		c.send(frame)
+	}
+	for id := uint64(1); id <= 4; id++ {
+		if m := c.answer(id); m.Type != "done" {
+			t.Errorf("request %d: %+v", id, m)
+		}
+	}
+	if r := call(t, http.MethodGet, n.URL+"/v1/presence?user="+gatewaytest.MRI(t, "alice"), n.User(t, "alice"), ""); !strings.Contains(r.body, `"third"`) {
+		t.Errorf("after the bye: %s", r.body)
 	}
 }

@@ -56,8 +56,11 @@ const (
 // Check decides about a write to an element with the stamp stored. The write's version must also
 // exceed floor, such as the version of the user's erasure. With Refuse, Check returns a version
 // that it would accept.
-func Check(write, stored presence.Stamp, floor presence.Version, now time.Time) (Verdict, presence.Version) {
-	if write == stored {
+//
+// Two writes can have the same stamp, for instance those of one batch. For equal stamps Check calls
+// isStored, which reports whether the element already is as the write would leave it.
+func Check(write, stored presence.Stamp, floor presence.Version, isStored func() bool, now time.Time) (Verdict, presence.Version) {
+	if write == stored && isStored() {
 		return Repeat, 0
 	}
 	lowest := max(stored.Version, floor) + 1
@@ -65,7 +68,7 @@ func Check(write, stored presence.Stamp, floor presence.Version, now time.Time) 
 	switch {
 	case age > MaxAge.Milliseconds(), -age > presence.MaxAhead.Milliseconds() && write.Version > lowest:
 		return Refuse, max(lowest, VersionAt(now))
-	case write.Compare(stored) < 0, write.Version <= floor:
+	case write.Compare(stored) <= 0, write.Version <= floor:
 		return Refuse, lowest
 	}
 	return Apply, 0

@@ -47,15 +47,29 @@ func TestCheck(t *testing.T) {
 		"too far ahead":       {write: stamp(time.Hour, 1), verdict: Refuse, offered: version(0)},
 		"below a future time": {stamp(0, 1), stamp(time.Hour, 1), 0, Refuse, version(time.Hour) + 1},
 	} {
-		verdict, offered := Check(c.write, c.stored, c.floor, now)
+		verdict, offered := Check(c.write, c.stored, c.floor, func() bool { return true }, now)
 		if verdict != c.verdict || offered != c.offered {
 			t.Errorf("%s: verdict %d with %v, want %d with %v", name, verdict, offered, c.verdict, c.offered)
 		}
 		if verdict == Refuse {
-			if again, _ := Check(presence.Stamp{Version: offered, Node: c.write.Node}, c.stored, c.floor, now); again != Apply {
+			if again, _ := Check(presence.Stamp{Version: offered, Node: c.write.Node}, c.stored, c.floor, func() bool { return true }, now); again != Apply {
 				t.Errorf("%s: the offered version gets verdict %d", name, again)
 			}
 		}
+	}
+}
+
+// A write with the stored stamp and another value is not a repetition. It follows the stored one, also
+// if its client has dated it.
+func TestOtherWriteWithTheSameStamp(t *testing.T) {
+	at := stamp(0, 1)
+	verdict, offered := Check(at, at, 0, func() bool { return false }, now)
+	w, ok := NewWrite(at, now, true).Restamp(offered, version(time.Second), now.Add(time.Second))
+	if verdict != Refuse || !ok || w.Stamp != Successor(at) {
+		t.Errorf("verdict %d, restamped %v to %v", verdict, ok, w.Stamp)
+	}
+	if _, ok := NewWrite(at, now, true).Restamp(version(time.Microsecond)+1, 0, now); ok {
+		t.Error("it was restamped above the client's next microsecond")
 	}
 }
 

@@ -9,6 +9,9 @@ import (
 // maxRestamps bounds the attempts of a write that other writes keep overtaking.
 const maxRestamps = 8
 
+// microsecond is the number of versions that one time of a client covers.
+const microsecond = 1 << fractionBits / 1000
+
 // Write is a gateway's record of one write.
 type Write struct {
 	Stamp presence.Stamp
@@ -26,6 +29,9 @@ func NewWrite(s presence.Stamp, made time.Time, byClient bool) Write {
 	return Write{Stamp: s, first: s.Version, made: made, byClient: byClient}
 }
 
+// ByClient reports whether the client has sent the time of the write.
+func (w Write) ByClient() bool { return w.byClient }
+
 // Next returns the write that directly follows w, for a request that consists of several.
 func (w Write) Next() Write {
 	w.Stamp = Successor(w.Stamp)
@@ -38,15 +44,19 @@ func (w Write) Next() Write {
 //
 // A prompt refusal proves that the stored element is not much newer than the write, whatever the
 // clocks say. A close version proves the same however late the refusal is. A client that dates its
-// writes needs no tolerance, so its write is restamped only to make up for a wrong clock.
+// writes needs no tolerance. Its write is restamped only above another one with the same time, or to
+// make up for a wrong clock.
 func (w Write) Restamp(offered, fresh presence.Version, now time.Time) (next Write, ok bool) {
 	prompt := !w.made.IsZero() && now.Sub(w.made) <= Tolerance
 	ahead := offered.Millis() - w.first.Millis()
 	near := ahead >= 0 && ahead <= Tolerance.Milliseconds()
-	if w.restamps == maxRestamps || !prompt && !near || w.byClient && near {
+	switch sameTime := offered > w.first && offered-w.first <= microsecond; {
+	case w.restamps == maxRestamps:
 		return w, false
-	}
-	if prompt && offered > w.Stamp.Version {
+	case sameTime && w.byClient:
+	case !prompt && !near, w.byClient && near:
+		return w, false
+	case prompt && offered > w.Stamp.Version:
 		offered = max(offered, fresh) // otherwise a stream of newer writes would overtake it again
 	}
 	w.Stamp.Version = offered

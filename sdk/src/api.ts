@@ -7,6 +7,7 @@ import type { Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import { Tokens } from './tokens.js';
 import { isId, parts, spelled } from './users.js';
+import { type Send, Writes } from './writes.js';
 
 const READ = 650; // users in one request
 const BODY = 64_000; // bytes of them
@@ -44,6 +45,8 @@ interface RequestOptions {
   signal?: AbortSignal;
   /** A POST that changes nothing. Any other request but a GET is a write, and carries the time at which it was sent. */
   readOnly?: boolean;
+  /** What a write changes, where its path does not tell. */
+  target?: string;
 }
 
 export class Api {
@@ -51,6 +54,7 @@ export class Api {
   #tokens: Tokens;
   #clock: Clock;
   #askTimeAt = 0;
+  #writes = new Writes<Response>();
 
   constructor({ server, token }: ApiOptions, tokens = new Tokens(token), clock = new Clock()) {
     this.#servers = new Servers(server);
@@ -78,7 +82,8 @@ export class Api {
 
   /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
   publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[] }> {
-    return this.#json('POST', '/v1/publish', { body: source });
+    const { user = '', key = source.source === 'location' ? 'manual' : '' } = source as { user?: string; key?: string };
+    return this.#json('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
   }
 
   /** The people whom the user has blocked: they see the user as offline. */
@@ -148,15 +153,20 @@ export class Api {
   }
 
   async #json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
-    return (await this.#request(method, path, options)).json() as Promise<T>;
+    return (await this.#request(method, path, options)).clone().json() as Promise<T>; // writes may share an answer
+  }
+
+  #request(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
+    if (method === 'GET' || options.readOnly) return this.#repeat(() => this.#once(method, path, options));
+    return this.#writes.run(options.target ?? path, (send) => this.#repeat(() => this.#once(method, path, options, send)));
   }
 
   // A token that has ended is replaced, and a fault that passes is waited for, once. A rate limit and `moved` are waited
   // for again: another request may have taken the turn, and timers can fire early.
-  async #request(method: string, path: string, options?: RequestOptions): Promise<Response> {
+  async #repeat(attempt: () => Promise<Response>): Promise<Response> {
     for (let repeated = false, waited = 0, tries = 0; ; ) {
       try {
-        return await this.#once(method, path, options);
+        return await attempt();
       } catch (err) {
         const { code, retryAfterMs = Infinity } = errorOf(err, 'no_answer');
         if (code !== 'rate_limited' && code !== 'moved') {
@@ -175,14 +185,19 @@ export class Api {
     }
   }
 
-  async #once(method: string, path: string, { body, signal, readOnly = method === 'GET' }: RequestOptions = {}): Promise<Response> {
+  // `send` is given for a write.
+  async #once(method: string, path: string, { body, signal }: RequestOptions = {}, send?: Send<Response>): Promise<Response> {
     const headers: Record<string, string> = { Authorization: `Bearer ${await this.#tokens.get()}` };
     const server = this.#servers.present;
-    if (!readOnly && (await this.#knowsTime(server, headers))) headers['Rollcall-Sent-At'] = String(this.#clock.next());
+    const dated = send && (await this.#knowsTime(server, headers));
     if (body) headers['Content-Type'] = 'application/json';
-    const answer = await this.#fetch(server + path, { method, headers, body: body && JSON.stringify(body), signal });
-    if (answer.ok) return answer;
-    throw await refusal(answer, `${method} ${path}`);
+    const request = async (): Promise<Response> => {
+      if (dated) headers['Rollcall-Sent-At'] = String(this.#clock.next());
+      const answer = await this.#fetch(server + path, { method, headers, body: body && JSON.stringify(body), signal });
+      if (answer.ok) return answer;
+      throw await refusal(answer, `${method} ${path}`);
+    };
+    return send ? send(request) : request();
   }
 
   // Asks the server for the time if the clock needs a sample. Older nodes do not tell it, and get writes without a timestamp.

@@ -115,3 +115,42 @@ test('a server without the time is not asked for a minute, but an unreachable no
   }
   assert.deepEqual(asked, ['GET /v1/time', 'GET /v1/time', 'POST /v1/publish', 'POST /v1/publish', 'GET /v1/time', 'POST /v1/publish']);
 });
+
+// Answers each write by the next of its statuses, and records the writes.
+function answering(statuses) {
+  const sent = [];
+  mock.method(globalThis, 'fetch', async (url, { method, body }) => {
+    if (url.endsWith('/v1/time')) return Response.json({ time: 1000 });
+    const name = body ? JSON.parse(body).note : method;
+    sent.push(name);
+    const status = statuses[name].shift();
+    const error = status === 503 ? moved : { code: 'bad_note', message: '' };
+    return Response.json(status === 200 ? { version: name } : { error }, { status });
+  });
+  return { sent, api: new Api({ server: 'http://node.test', token: () => tokenFor(3600) }) };
+}
+
+async function elapse() {
+  for (let i = 0; i < 5; i++) await pass(100);
+}
+
+test('a refused request is not repeated behind a later write of its target', async () => {
+  const { sent, api } = answering({ a: [503], b: [200], c: [503, 200], PUT: [503], DELETE: [200] });
+  const results = Promise.all([
+    api.publish({ source: 'note', note: 'a' }), api.publish({ source: 'note', note: 'b' }),
+    api.publish({ source: 'note', note: 'c', user: ids.bob }), api.block(ids.bob), api.unblock(ids.bob),
+  ]);
+  await elapse();
+  assert.deepEqual((await results).slice(0, 3).map(({ version }) => version), ['b', 'b', 'c']);
+  assert.deepEqual(sent, ['a', 'b', 'c', 'PUT', 'DELETE', 'c']);
+});
+
+test('a refused request is repeated if the later write of its target has failed', async () => {
+  const { sent, api } = answering({ a: [503, 200], b: [400] });
+  const first = api.publish({ source: 'note', note: 'a' });
+  const second = assert.rejects(api.publish({ source: 'note', note: 'b' }), { code: 'bad_note' });
+  await elapse();
+  await second;
+  assert.equal((await first).version, 'a');
+  assert.deepEqual(sent, ['a', 'b', 'a']);
+});
