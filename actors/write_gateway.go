@@ -56,7 +56,11 @@ func (s *System) NewWrite(r inbound.Request) (order.Write, error) {
 	if age == 0 {
 		version = s.versions.unique(version)
 	}
-	return order.NewWrite(presence.Stamp{Version: version, Node: s.seed}, made.Add(-age), !r.SentAt.IsZero()), nil
+	w := order.NewWrite(presence.Stamp{Version: version, Node: s.seed}, made.Add(-age), !r.SentAt.IsZero())
+	if r.Remote {
+		w.Client = r.Socket
+	}
+	return w, nil
 }
 
 // ownWrite stamps a write that this process makes now.

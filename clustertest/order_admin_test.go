@@ -89,7 +89,10 @@ func writePolicyIfMatch(ctx context.Context, w *orderWriter, value int) (err err
 		}
 		w.etag = p.Version
 	}
-	w.etag, err = w.putPolicy(ctx, w.at, value, w.etag)
+	etag, err := w.putPolicy(ctx, w.at, value, w.etag)
+	if statusOf(err) != http.StatusTooManyRequests { // or many writers would use up the rate with reads
+		w.etag = etag
+	}
 	return err
 }
 

@@ -44,8 +44,24 @@ func (s Socket) Age() (age time.Duration, ok bool) {
 	if s.raw == nil {
 		return 0, false
 	}
-	age, ok = sinceData(s.raw)
-	return max(age-resolution, 0), ok
+	state, ok := stateOf(s.raw)
+	return max(state.sinceData-resolution, 0), ok
+}
+
+// HungUp reports whether the connection is known to have ended. The kernel knows that before the
+// process has read up to the end.
+func (s Socket) HungUp() bool {
+	if s.raw == nil {
+		return false
+	}
+	state, _ := stateOf(s.raw)
+	return state.ended
+}
+
+// socketState is what the kernel reports about a socket.
+type socketState struct {
+	sinceData time.Duration
+	ended     bool
 }
 
 // Request describes how a request has reached the node. The zero Request is one that the process

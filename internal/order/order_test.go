@@ -107,6 +107,20 @@ func TestRestampOfUnknownAge(t *testing.T) {
 	}
 }
 
+type hungUp bool
+
+func (h hungUp) HungUp() bool { return bool(h) }
+
+func TestNoRestampAfterTheClientHasHungUp(t *testing.T) {
+	for _, gone := range []bool{false, true} {
+		w := NewWrite(stamp(0, 1), now, false)
+		w.Client = hungUp(gone)
+		if _, ok := w.Restamp(version(time.Millisecond), 0, now); ok == gone {
+			t.Errorf("hung up %v, restamped %v", gone, ok)
+		}
+	}
+}
+
 func TestRestampsAreBounded(t *testing.T) {
 	w, count := NewWrite(stamp(0, 1), now, false), 0
 	for ok := true; ok && count < 100; count++ {

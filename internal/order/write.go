@@ -15,6 +15,9 @@ const microsecond = 1 << fractionBits / 1000
 // Write is a gateway's record of one write.
 type Write struct {
 	Stamp presence.Stamp
+	// Client is the connection on which the write arrived, or nil. A client that has hung up may
+	// have sent its next write at once, so its write is never restamped.
+	Client interface{ HungUp() bool }
 
 	first    presence.Version // the version before any Restamp
 	made     time.Time        // the time of first on the gateway's monotonic clock; zero if unknown
@@ -51,7 +54,7 @@ func (w Write) Restamp(offered, fresh presence.Version, now time.Time) (next Wri
 	ahead := offered.Millis() - w.first.Millis()
 	near := ahead >= 0 && ahead <= Tolerance.Milliseconds()
 	switch sameTime := offered > w.first && offered-w.first <= microsecond; {
-	case w.restamps == maxRestamps:
+	case w.restamps == maxRestamps, w.Client != nil && w.Client.HungUp():
 		return w, false
 	case sameTime && w.byClient:
 	case !prompt && !near, w.byClient && near:

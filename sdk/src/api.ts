@@ -49,6 +49,9 @@ interface RequestOptions {
   target?: string;
 }
 
+// A write that a later one has replaced shares its answer, whose body can be read only once.
+const bodies = new WeakMap<Response, Promise<unknown>>();
+
 export class Api {
   #servers: Servers;
   #tokens: Tokens;
@@ -153,7 +156,9 @@ export class Api {
   }
 
   async #json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
-    return (await this.#request(method, path, options)).clone().json() as Promise<T>; // writes may share an answer
+    const answer = await this.#request(method, path, options);
+    if (!bodies.has(answer)) bodies.set(answer, answer.json());
+    return bodies.get(answer) as Promise<T>;
   }
 
   #request(method: string, path: string, options: RequestOptions = {}): Promise<Response> {

@@ -117,7 +117,7 @@ test('a server without the time is not asked for a minute, but an unreachable no
 });
 
 // Answers each write by the next of its statuses, and records the writes.
-function answering(statuses) {
+function apiAnswering(statuses) {
   const sent = [];
   mock.method(globalThis, 'fetch', async (url, { method, body }) => {
     if (url.endsWith('/v1/time')) return Response.json({ time: 1000 });
@@ -135,7 +135,7 @@ async function elapse() {
 }
 
 test('a refused request is not repeated behind a later write of its target', async () => {
-  const { sent, api } = answering({ a: [503], b: [200], c: [503, 200], PUT: [503], DELETE: [200] });
+  const { sent, api } = apiAnswering({ a: [503], b: [200], c: [503, 200], PUT: [503], DELETE: [200] });
   const results = Promise.all([
     api.publish({ source: 'note', note: 'a' }), api.publish({ source: 'note', note: 'b' }),
     api.publish({ source: 'note', note: 'c', user: ids.bob }), api.block(ids.bob), api.unblock(ids.bob),
@@ -146,7 +146,7 @@ test('a refused request is not repeated behind a later write of its target', asy
 });
 
 test('a refused request is repeated if the later write of its target has failed', async () => {
-  const { sent, api } = answering({ a: [503, 200], b: [400] });
+  const { sent, api } = apiAnswering({ a: [503, 200], b: [400] });
   const first = api.publish({ source: 'note', note: 'a' });
   const second = assert.rejects(api.publish({ source: 'note', note: 'b' }), { code: 'bad_note' });
   await elapse();

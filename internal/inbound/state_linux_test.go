@@ -44,3 +44,32 @@ func TestAgeWithoutASocket(t *testing.T) {
 		t.Error("a pipe has an age")
 	}
 }
+
+func TestHungUp(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := SocketOf(server)
+	if s.HungUp() {
+		t.Error("an open connection has hung up")
+	}
+	_ = client.Close()
+	for deadline := time.Now().Add(10 * time.Second); !s.HungUp(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the client's end is not noticed without a read")
+		}
+	}
+	if _ = server.Close(); !s.HungUp() {
+		t.Error("a closed socket has not hung up")
+	}
+}
