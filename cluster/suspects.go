@@ -16,6 +16,10 @@ import (
 // that its shards do not go to and fro.
 const holdDownTime = time.Minute
 
+// outageTime is how long a member must have been silent for that to be an outage and not a flap. Its
+// shards have stayed in one place for so long, so it is used again at once.
+const outageTime = 10 * time.Second
+
 // suspects are the members that this node does not use, because they do not answer or
 // are held down. Messages for their shards go to the next member of the replica set.
 type suspects struct {
@@ -30,7 +34,8 @@ type suspects struct {
 type suspect struct {
 	all      *suspects
 	id       string
-	silent   bool // it does not answer; false: it is held down, or is used again
+	silent   bool      // it does not answer; false: it is held down, or is used again
+	failedAt time.Time // when it fell silent
 	history  flapping.History
 	holdDown wheel.Timer
 }
@@ -85,8 +90,12 @@ func (n *Node) Suspect(id string, suspected bool) {
 		n.replicas.Suspect(id, false) // at once: the data of a member that is held down is of use
 	}
 	now := n.Now()
+	if !suspected && now.Sub(m.failedAt) >= outageTime {
+		m.history = flapping.History{}
+	}
 	switch {
 	case suspected:
+		m.failedAt = now
 		m.history.Fail(now)
 		n.Wheel.Stop(&m.holdDown)
 		s.add(id)

@@ -116,3 +116,20 @@ func TestReplicationUsesAMemberThatIsHeldDown(t *testing.T) {
 		}
 	})
 }
+
+// The third failure holds a member down only if it was short.
+func TestOutageIsNoFlap(t *testing.T) {
+	for silent, held := range map[time.Duration]bool{outageTime - time.Second: true, outageTime: false} {
+		inNetwork(t, func(t *testing.T, w *network) {
+			a, _, _ := three(w)
+			for _, d := range []time.Duration{time.Second, time.Second, silent} {
+				a.Suspect("c", true)
+				time.Sleep(d)
+				a.Suspect("c", false)
+			}
+			if a.Suspected("c") != held {
+				t.Errorf("silent for %v: held down %v, want %v", silent, !held, held)
+			}
+		})
+	}
+}
