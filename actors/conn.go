@@ -4,8 +4,8 @@ import "time"
 
 // Conn is a client's connection as its endpoint sees it; every framing (JSON,
 // protobuf, server-sent events) is one. The endpoint calls it from its own turns
-// only, and once after its end to answer a bye, so calls never overlap. No method may block: bytes go to the
-// connection's outbox, and what does not fit there closes it.
+// only, and once after its end to answer a bye, so calls never overlap. No method may
+// block: bytes go to the connection's outbox, and what does not fit there closes it.
 type Conn interface {
 	// Welcome is called once, before anything else.
 	Welcome(a Attached)

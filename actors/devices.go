@@ -63,9 +63,16 @@ func (d *devices) outdatedUpkeep(m *messages.Publish, now time.Time) bool {
 	return d.alive(m.Device, now) || endedByClient && known.Version != 0
 }
 
-// note keeps the gateway that an applied publish came from.
+// note keeps the gateway that an applied publish came from. A new session shows where the device is
+// even if its connection looks older, as it may at a gateway with a slow clock.
 func (d *devices) note(m *messages.Publish) {
-	if m.Gateway != "" && d.user.sys.member(m.Gateway) && !d.movedOn(m.Device, m.Gateway, m.Attached) {
+	if m.Gateway == "" || !d.user.sys.member(m.Gateway) {
+		return
+	}
+	putsSession := func(x *messages.Mutation) bool {
+		return presence.Op(x.GetOp()) == presence.Put && presence.Key(x.GetElement().GetKey()) == presence.SessionKey(m.Device)
+	}
+	if !d.movedOn(m.Device, m.Gateway, m.Attached) || slices.ContainsFunc(m.Mutations, putsSession) {
 		h := d.put(m.Device, m.Gateway)
 		h.attachedAt = max(h.attachedAt, m.Attached)
 	}

@@ -94,7 +94,10 @@ func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
 		return Snapshot{}, err
 	}
 	l.endpoint.sys.tracePublish(ctx, l.endpoint.key.User, &p)
-	err = l.endpoint.mailbox.Post(&publish{write: w, Publish: p, waits: func() bool { return ctx.Err() == nil }, done: func(m *messages.Published, err error) { got <- answer{m, err} }})
+	err = l.endpoint.mailbox.Post(&publish{
+		write: w, Publish: p, waits: func() bool { return ctx.Err() == nil },
+		done: func(m *messages.Published, err error) { got <- answer{m, err} },
+	})
 	if err != nil {
 		return Snapshot{}, err
 	}

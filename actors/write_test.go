@@ -447,3 +447,21 @@ func TestDatedWatchAtAnotherGateway(t *testing.T) {
 		}
 	})
 }
+
+// A gateway of an earlier release with a slow clock makes a new connection look older than the one
+// before. The device's own publish shows where it is, so its renewals count.
+func TestPublishMovesTheDeviceToAGatewayWithASlowClock(t *testing.T) {
+	inFailover(t, func(s *failover) {
+		s.phone.link.Closed()
+		d := s.old.device(s.user, "phone")
+		d.speak()
+		var err error
+		d.link, err = s.old.Attach(s.t.Context(), Attach{Key: d.key, Conn: d, Opened: time.Now().Add(-3 * time.Second)})
+		s.must(nil, err)
+		d.publishSession(1, presence.Busy, presence.ActInACall)
+		wait(3 * LeaseTime)
+		if got := s.live.read(s.user, s.user).State.Availability; got != presence.Busy {
+			t.Errorf("the connected device is %v", got)
+		}
+	})
+}
