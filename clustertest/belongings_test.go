@@ -204,6 +204,9 @@ func remember(ctx context.Context, c *cluster, n *node, number int, second bool)
 	return m, poll(maxWait, func() error {
 		var errs [3]error
 		m.said, errs[0] = b.found(ctx, n)
+		if errs[0] == nil && second && strings.Contains(fmt.Sprint(m.said), "lastActive:") {
+			return errors.New("the policy that turns lastSeen off has not reached every owner")
+		}
 		m.fed, errs[1] = b.told(ctx, n)
 		m.history, errs[2] = b.explained(ctx, n)
 		return errors.Join(errs[:]...)
