@@ -54,6 +54,9 @@ var unsent = map[string]string{
 }
 
 func init() {
+	for _, name := range []string{"GET /v1/time", "time", "sentAt", "rollcall.v1.ClientFrame.sent_at"} {
+		unsent[name] = "a plan is made without a clock: the SDKs date their writes in TestClusterOrder"
+	}
 	for _, name := range []string{
 		"resource", "changeType", "clientState", "notificationUrl", "lifecycleNotificationUrl", "expirationDateTime", "includeResourceData",
 		"encryptionCertificate", "encryptionCertificateId", "latestSupportedTlsVersion", "subscriptions/{id}", "subscriptions/{id}/reauthorize",
