@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -173,7 +176,8 @@ func (s *failover) bye() {
 // A write that was held up replaces no later one, whether it meets the owner of that one or its
 // successor, and the gateway that still waits for it does not stamp it again.
 func TestStaleWriteUndoesNothing(t *testing.T) {
-	for name, pair := range staleWrites {
+	for _, name := range norace.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
+		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
 			inFailover(t, func(s *failover) {
 				held, later := pair(s)
@@ -204,7 +208,8 @@ func TestStaleWriteUndoesNothing(t *testing.T) {
 
 // A write that reaches an owner twice is acknowledged twice, and counts once.
 func TestRepeatedWriteIsAcknowledged(t *testing.T) {
-	for name, pair := range staleWrites {
+	for _, name := range norace.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
+		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
 			inFailover(t, func(s *failover) {
 				request, _ := pair(s)
@@ -307,18 +312,23 @@ func TestWritesAreRefusedAfterAStall(t *testing.T) {
 	})
 }
 
+// helloOpenedEarlier attaches the phone on a connection that was opened three seconds ago.
+func (s *failover) helloOpenedEarlier(at *peerNode) (*device, error) {
+	d := at.device(s.user, "phone")
+	d.speak()
+	link, err := at.Attach(s.t.Context(), Attach{Key: d.key, Conn: d, Opened: time.Now().Add(-3 * time.Second)})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.link = link
+	return d, err
+}
+
 // What is left of an older connection does not end the newer one, nor its session and list.
 func TestOlderConnectionEndsNothing(t *testing.T) {
-	hello := func(at *peerNode, s *failover) (*device, error) {
-		d := at.device(s.user, "phone")
-		var err error
-		d.link, err = at.Attach(s.t.Context(), Attach{Key: d.key, Conn: d, Opened: time.Now().Add(-3 * time.Second)})
-		return d, err
-	}
 	for name, late := range map[string]func(s *failover){
-		"hello at another gateway": func(s *failover) { s.must(hello(s.old, s)) },
+		"hello at another gateway": func(s *failover) { s.must(s.helloOpenedEarlier(s.old)) },
 		"hello at the same gateway": func(s *failover) {
-			if _, err := hello(s.live, s); !errors.Is(err, messages.ErrMoved) {
+			if _, err := s.helloOpenedEarlier(s.live); !errors.Is(err, messages.ErrMoved) {
 				s.t.Errorf("the old hello: %v", err)
 			}
 		},
@@ -453,10 +463,7 @@ func TestDatedWatchAtAnotherGateway(t *testing.T) {
 func TestPublishMovesTheDeviceToAGatewayWithASlowClock(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		s.phone.link.Closed()
-		d := s.old.device(s.user, "phone")
-		d.speak()
-		var err error
-		d.link, err = s.old.Attach(s.t.Context(), Attach{Key: d.key, Conn: d, Opened: time.Now().Add(-3 * time.Second)})
+		d, err := s.helloOpenedEarlier(s.old)
 		s.must(nil, err)
 		d.publishSession(1, presence.Busy, presence.ActInACall)
 		wait(3 * LeaseTime)
