@@ -132,7 +132,7 @@ demo-check: ## the demo cluster starts, a publish through one node is read throu
 	@$(STEP) demo-check tools/democluster --check
 
 .PHONY: cluster-test
-cluster-test: ## every scenario of clustertest with real nodes: killed, wiped, paused, cut off, restarted, without power; 25 minutes
+cluster-test: ## every scenario of clustertest with real nodes: killed, wiped, paused, cut off, restarted, without power; half an hour
 	@$(STEP) cluster-test tools/clustertest full
 
 .PHONY: cluster-test-short

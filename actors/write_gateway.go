@@ -16,7 +16,7 @@ import (
 // through write or sendWrite. The owner's half is in write_owner.go.
 
 const (
-	// wakeMargin is how long after a stall arriving data still counts as having waited in it. The
+	// wakeMargin is the period after a stall in which arriving requests are still refused. The
 	// kernel reports only the newest data of a socket, and a large request arrives only as it is read.
 	wakeMargin = 250 * time.Millisecond
 	// blindWakeMargin replaces wakeMargin where the system does not report when data arrived.

@@ -22,7 +22,7 @@ type refusedStamp struct{ offered presence.Version }
 func (refusedStamp) Error() string { return errOvertaken.Error() }
 func (refusedStamp) Unwrap() error { return errOvertaken }
 
-// storedElement is what a write would replace.
+// storedElement describes the element that a write would replace.
 type storedElement struct {
 	stamp presence.Stamp
 	floor presence.Version // which the write's version must exceed too

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// healTime is how long after a partition every reader must have every change.
+	// healTime is the deadline, counted from the end of a partition, for every reader to have every change.
 	healTime = 10 * time.Second
-	// pageDelay is how much longer a page of a repair takes than a delta.
+	// pageDelay is the extra latency of a repair page compared with a delta.
 	pageDelay = 200 * time.Millisecond
 )
 

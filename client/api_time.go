@@ -15,7 +15,7 @@ const (
 
 	// maxSampleAge is the age of the clock's sample at which a write asks for the time first.
 	maxSampleAge = 10 * time.Minute
-	// noTimePause is how long writes go without a timestamp after a server did not tell its time.
+	// noTimePause is the period in which writes carry no timestamp after a server has sent no time.
 	noTimePause = time.Minute
 )
 

@@ -8,7 +8,7 @@ import (
 const (
 	// driftDivisor takes 0.02 % off the elapsed time, which is more than a local clock gains.
 	driftDivisor = 5000
-	// maxLead is how far the last timestamp may be ahead of a new sample and still count. A larger
+	// maxLead is the largest lead of the last timestamp over a new sample that is kept. A larger
 	// lead comes from a clock that was wrong.
 	maxLead = time.Minute
 )

@@ -16,8 +16,8 @@ import (
 // that its shards do not go to and fro.
 const holdDownTime = time.Minute
 
-// outageTime is how long a member must have been silent for that to be an outage and not a flap. Its
-// shards have stayed in one place for so long, so it is used again at once.
+// outageTime is the shortest silence that counts as an outage and not as a flap. A member's shards
+// do not move during an outage, so the member is used again as soon as it answers.
 const outageTime = 10 * time.Second
 
 // suspects are the members that this node does not use, because they do not answer or
