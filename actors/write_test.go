@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -471,4 +472,27 @@ func TestPublishMovesTheDeviceToAGatewayWithASlowClock(t *testing.T) {
 			t.Errorf("the connected device is %v", got)
 		}
 	})
+}
+
+func TestNoRestampAfterTheConnectionHasEnded(t *testing.T) {
+	w := start(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	write, err := w.NewWrite(inbound.Request{Remote: true, Socket: inbound.SocketOf(conn)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	overtaken := &messages.Status{Restamp: uint64(write.Stamp.Version + 1)}
+	_, whileOpen := w.restamp(write, overtaken)
+	_ = conn.Close()
+	if _, afterwards := w.restamp(write, overtaken); !whileOpen || afterwards {
+		t.Errorf("restamped while the connection is open: %v, after its end: %v", whileOpen, afterwards)
+	}
 }
