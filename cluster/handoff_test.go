@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -231,5 +232,46 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 		}
 		close(a.block)
 		w.settled("a", "b")
+	})
+}
+
+// The users of a shard go to the member that owns it when they are sent. The member that was told of the
+// handoff first may not know yet that it has lost the shard, and must not serve the shard without them.
+func TestHandoverToAFormerOwnerIsNotEnded(t *testing.T) {
+	inNetwork(t, func(t *testing.T, w *network) {
+		a, b, c := w.add("a", 1), w.add("b", 1), w.add("c", 1)
+		two := topology.NewTable(0, []topology.Member{a.self, b.self})
+		three := topology.NewTable(0, []topology.Member{a.self, b.self, c.self})
+		var u presence.UserID
+		for i := range uint16(handoffWorkers) { // the shards whose handoff begins first
+			first, _ := two.Owner(i)
+			if second, _ := three.Owner(i); first.ID == "b" && second.ID == "c" {
+				u = userOf(t, func(u presence.UserID) bool { return u.Shard() == i })
+				break
+			}
+		}
+		w.members("a", "a")
+		if _, _, err := a.publish(u, 1, time.Second); err != nil {
+			t.Fatal(err)
+		}
+		a.block = make(chan struct{})
+		w.members("a b", "a", "b")
+		time.Sleep(100 * time.Millisecond)
+		if state := b.shards.of(u.Shard()); state != stateImporting {
+			t.Fatalf("the shard has state %d at b", state)
+		}
+		w.members("a c", "a", "b", "c")
+		close(a.block)
+		time.Sleep(100 * time.Millisecond)
+		var both sync.WaitGroup
+		both.Go(func() {
+			if node, known, err := b.publish(u, 2, 5*time.Second); err != nil || known != 2 {
+				t.Errorf("%s knows %d of 2 publishes: %v", node, known, err)
+			}
+		})
+		time.Sleep(100 * time.Millisecond)
+		w.members("b", "a", "b", "c")
+		both.Wait()
+		w.settled("a", "b", "c")
 	})
 }

@@ -240,6 +240,11 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 			return err
 		}
 	}
+	if owner, _ := n.Table().Owner(shard); owner.ID != to {
+		// Users may have gone to the new owner, so the former one must not begin to serve.
+		// The new table has started another round, which ends the handoff.
+		return nil
+	}
 	_, err = r.ask(ctx, to, &messages.HandoffEnd{Shard: uint32(shard), Epoch: t.Epoch})
 	n.release(shard)
 	r.done.Add(1)
