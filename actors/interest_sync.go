@@ -21,7 +21,7 @@ const (
 )
 
 // interestSync finds registrations that were lost between gateways and owners. Both keep a sum
-// per shard, and every minute, and soon after a member has gone, a gateway asks the owners which
+// per shard, and every minute, and soon after a member has joined or gone, a gateway asks the owners which
 // sums differ. Registrations may be under way, so the gateway asks again, and registers anew
 // where the sums differ and neither has changed since.
 type interestSync struct {
@@ -70,12 +70,12 @@ func (d *interestSync) start() {
 	d.policyTicker.start(d.sys, policyEvery, d.sys.policySync.compare)
 }
 
-// compareSoon compares the sums as soon as the other nodes know of a death too.
-func (d *interestSync) compareSoon() {
+// compareAfter sets the time until the next comparison.
+func (d *interestSync) compareAfter(delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.closed {
-		d.sys.wheel.Schedule(&d.sumTicker.timer, d.sys.now().Add(registerAgainWithin))
+		d.sys.wheel.Schedule(&d.sumTicker.timer, d.sys.now().Add(delay))
 	}
 }
 
@@ -175,6 +175,10 @@ func (d *interestSync) askOwner(owner string, shards *shard.Set, then func(map[u
 		if err != nil || !ok {
 			return // the next one finds it
 		}
+		if diff.Unsettled {
+			d.compareAfter(recheckAfter)
+			return
+		}
 		set, err := shard.ParseSet(diff.Shards)
 		if err != nil || set.Len() != len(diff.Sums) {
 			return
@@ -196,6 +200,9 @@ func (d *interestSync) answer(m *messages.InterestDigest) proto.Message {
 	if err != nil || len(m.Sums) != set.Len() {
 		d.sys.metrics.dropped.Inc()
 		return &messages.InterestDiff{Shards: differ.Bytes()}
+	}
+	if st := d.sys.node.Status(); st.Waiting+st.Importing > 0 { // the old owners still have registrations
+		return &messages.InterestDiff{Shards: differ.Bytes(), Unsettled: true}
 	}
 	var sums []uint64
 	t, known, i := d.sys.node.Table(), d.sys.gateways.known(m.Gateway), 0

@@ -2,6 +2,8 @@ package actors
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -129,5 +131,54 @@ func TestEndOfACutForgetsNoRegistration(t *testing.T) {
 		nodes[0].publish(u, nodes[0].busy())
 		wait(3 * time.Second)
 		d.wants(u, presence.Busy, presence.ActInACall)
+	})
+}
+
+// A new owner drops the registrations of a gateway that it has not admitted yet. They reach it by way of
+// the old owner, and are made again soon after the two have met.
+func TestRegistrationsLostInAJoinAreMadeAgain(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		old := n.start(2)
+		joiner := n.add("n3", 1, nil)
+		n1, n2, n3 := old[0].self, old[1].self, joiner.self
+		all := []topology.Member{n1, n2, n3}
+		u := n.ownedBy([]string{"n2", "n1"}, []string{"n1", "n2", "n3"})
+		d := old[1].connect(bob, "desk")
+		d.add(u)
+		old[0].publish(u, old[0].away())
+		wait(5 * time.Second)
+		old[0].Cluster().SetMembers(all)
+		joiner.Cluster().SetMembers([]topology.Member{n1, n3})
+		wait(3 * time.Second)
+		n.members("n1", "n2", "n3")
+		n.settle()
+		old[0].publish(u, old[0].busy())
+		wait(5 * time.Second)
+		d.wants(u, presence.Busy, presence.ActInACall)
+	})
+}
+
+// The new owner of a shard has no registrations until the shard is handed over. That is no loss.
+func TestSlowHandoverCausesNoRepair(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		old := n.start(2)
+		n.add("n3", 1, nil)
+		u := n.ownedBy([]string{"n2", "n1"}, []string{"n1", "n2", "n3"})
+		d := old[1].connect(bob, "desk")
+		d.add(u)
+		old[0].publish(u, old[0].busy())
+		wait(5 * time.Second)
+		n.losing(func(_, _ string, e *messages.Envelope) bool {
+			return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return strings.HasSuffix(r.Type, ".HandoffBegin") })
+		})
+		n.members("n1", "n2", "n3")
+		wait(6 * time.Second)
+		n.losing(nil)
+		n.settle()
+		before := old[1].Interest().Digests
+		wait(5 * time.Second)
+		if now := old[1].Interest(); now.Differences != 0 || now.Digests == before {
+			t.Errorf("%d shards were registered again, %d digests followed the handover", now.Differences, now.Digests-before)
+		}
 	})
 }

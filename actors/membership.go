@@ -41,7 +41,10 @@ func (s *System) changed(c cluster.Change) {
 	if len(c.Gone) > 0 {
 		s.gateways.forget(c.Gone)
 		s.node.Each(cluster.UserKind, gatewaysLost{c.Gone, c.Lost})
-		s.interest.compareSoon()
+	}
+	if len(c.Gone) > 0 || len(c.New) > 0 {
+		// Registrations can be lost while the members' tables differ.
+		s.interest.compareAfter(registerAgainWithin)
 	}
 	s.ownerGrace.extend(c.Lost)
 	if met := len(c.New) > 0 && !slices.Contains(c.New, s.node.ID); met {

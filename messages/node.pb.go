@@ -2460,8 +2460,9 @@ func (x *InterestDigest) GetSums() []uint64 {
 // InterestDiff lists the shards for which the owner believes something else.
 type InterestDiff struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shards        []byte                 `protobuf:"bytes,1,opt,name=shards,proto3" json:"shards,omitempty"`      // bitmap of 4,096
-	Sums          []uint64               `protobuf:"fixed64,2,rep,packed,name=sums,proto3" json:"sums,omitempty"` // the owner's, of the shards in the bitmap, in order
+	Shards        []byte                 `protobuf:"bytes,1,opt,name=shards,proto3" json:"shards,omitempty"`        // bitmap of 4,096
+	Sums          []uint64               `protobuf:"fixed64,2,rep,packed,name=sums,proto3" json:"sums,omitempty"`   // the owner's, of the shards in the bitmap, in order
+	Unsettled     bool                   `protobuf:"varint,3,opt,name=unsettled,proto3" json:"unsettled,omitempty"` // shards are still being handed over to the owner: nothing was compared, ask again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2508,6 +2509,13 @@ func (x *InterestDiff) GetSums() []uint64 {
 		return x.Sums
 	}
 	return nil
+}
+
+func (x *InterestDiff) GetUnsettled() bool {
+	if x != nil {
+		return x.Unsettled
+	}
+	return false
 }
 
 // InterestReset makes an owner forget what a gateway has registered in some
@@ -3132,10 +3140,11 @@ const file_node_proto_rawDesc = "" +
 	"\x0eInterestDigest\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\x12\x16\n" +
-	"\x04sums\x18\x03 \x03(\x06B\x02\x10\x01R\x04sums\">\n" +
+	"\x04sums\x18\x03 \x03(\x06B\x02\x10\x01R\x04sums\"\\\n" +
 	"\fInterestDiff\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x16\n" +
-	"\x04sums\x18\x02 \x03(\x06B\x02\x10\x01R\x04sums\"A\n" +
+	"\x04sums\x18\x02 \x03(\x06B\x02\x10\x01R\x04sums\x12\x1c\n" +
+	"\tunsettled\x18\x03 \x01(\bR\tunsettled\"A\n" +
 	"\rInterestReset\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\"6\n" +
