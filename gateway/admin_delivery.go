@@ -55,6 +55,17 @@ func progressReport(p actors.Progress) ProgressReport {
 	return ProgressReport{p.Status, p.Why, p.Lag.Milliseconds()}
 }
 
+// withReceiver adds the last failure of a subscription's receiver to the reason for its lag.
+func (n *Node) withReceiver(key actors.EndpointKey, p actors.Progress) actors.Progress {
+	if p.Status != actors.Lagging {
+		return p
+	}
+	if failure := n.webhooks.Failure(key); failure != "" {
+		p.Why += "; " + failure
+	}
+	return p
+}
+
 func compareStatuses(a, b actors.DeliveryStatus) int {
 	order := []actors.DeliveryStatus{actors.Lagging, actors.Uncertain, actors.Untold, actors.Acknowledged}
 	return cmp.Compare(slices.Index(order, a), slices.Index(order, b))
@@ -109,6 +120,7 @@ func (n *Node) localDelivery(ctx context.Context, q deliveryQuestion) (r Deliver
 	r.Counts = map[actors.DeliveryStatus]int{}
 	for _, d := range list {
 		r.Counts[d.Status]++
+		d.Progress = n.withReceiver(d.Key, d.Progress)
 		r.Devices = append(r.Devices, DeviceDelivery{n.deviceName(d.Key, d.Device, names[d.Key.User]), progressReport(d.Progress)})
 	}
 	r.Devices = firstRows(r.Devices, q.Limit, compareDeliveries)

@@ -68,6 +68,9 @@ func (n *Node) localDevices(ctx context.Context, q devicesQuestion) (devices []D
 		watches = firstRows(watches, min(q.Limit, maxWatchRows/len(list)), func(a, b actors.WatchStatus) int {
 			return cmp.Or(compareStatuses(a.Status, b.Status), cmp.Compare(b.Version, a.Version), a.User.Compare(b.User))
 		})
+		for i := range watches {
+			watches[i].Progress = n.withReceiver(s.Key, watches[i].Progress)
+		}
 		devices = append(devices, DeviceReport{
 			DeviceName: n.deviceName(s.Key, s.Device, ""), Disconnected: s.Lost.UTC(),
 			Watching: s.Watching, Queue: s.Queue, LagMS: s.Lag.Milliseconds(), Watches: n.watchReports(ctx, q.User, watches),

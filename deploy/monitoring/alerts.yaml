@@ -163,6 +163,15 @@ groups:
           summary: '{{ $labels.instance }} refuses tokens because it cannot get the keys of their issuer.'
           runbook: Check the identity provider and the way to it; the log has the error. The node tries again by itself.
 
+      - alert: RollcallReceiverFailing
+        expr: sum by (job) (rollcall_notification_subscriptions_failing) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A webhook receiver of {{ $labels.job }} keeps failing, so its subscriptions get no notifications.
+          runbook: Search the logs for "a webhook receiver keeps failing", which names the host, its answer and the application. Tell the application's owner; the calls are repeated until the subscription ends.
+
       - alert: RollcallCertificateExpiresSoon
         expr: rollcall_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 15m

@@ -50,6 +50,10 @@ tests:
         values: 0+120x90
       - series: 'rollcall_token_refusals_total{job="IssuerUnavailable",instance="n1",reason="issuer_unavailable"}'
         values: 0+1x90
+      - series: 'rollcall_notification_subscriptions_failing{job="ReceiverFailing",instance="n1"}'
+        values: 1x65 0x25
+      - series: 'rollcall_notification_subscriptions_failing{job="ReceiverFailing",instance="n2"}'
+        values: 0x65 1x25
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpiresSoon",instance="n1",certificate="node"}'
         values: 1100000x90
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpires",instance="n1",certificate="node"}'
@@ -118,6 +122,9 @@ tests:
       - expr: count(ALERTS{alertname="RollcallIssuerUnavailable",job="IssuerUnavailable",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallReceiverFailing",job="ReceiverFailing",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallCertificateExpiresSoon",job="CertificateExpiresSoon",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
@@ -184,6 +191,8 @@ tests:
         values: 0+5x90
       - series: 'rollcall_token_refusals_total{job="presence",instance="n1",reason="issuer_unavailable"}'
         values: 0x30 4x60
+      - series: 'rollcall_notification_subscriptions_failing{job="presence",instance="n1"}'
+        values: 0x30 2x5 0x55
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="presence",instance="n1",certificate="node"}'
         values: 1300000x90
       - series: 'rollcall_clock_apart_seconds{job="presence",instance="n1"}'

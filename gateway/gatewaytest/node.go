@@ -11,6 +11,7 @@
 package gatewaytest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -33,6 +34,7 @@ type Options struct {
 	Graph   func(*front.Front) http.Handler
 	Cluster *gateway.ClusterConfig // nil: the node is alone
 	Now     func() time.Time
+	Log     *slog.Logger // nil: warnings go to the output of the test
 }
 
 // Node is a node under test.
@@ -67,7 +69,7 @@ func Start(t testing.TB, o Options) *Node {
 			Fatal: func(err error) { t.Error("storage failed:", err) },
 		},
 		Base: n.URL, Issuer: n.Issuer, Graph: o.Graph, Limits: o.Limits, Origins: o.Origins, Cluster: o.Cluster, Now: o.Now,
-		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Log: cmp.Or(o.Log, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -71,16 +71,20 @@ var reserved = func() (all []netip.Prefix) {
 	for _, text := range []string{
 		"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24",
 		"203.0.113.0/24", "240.0.0.0/4", "168.63.129.16/32", // the last is where Azure's machines ask for their metadata
-		"::/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20", "5f00::/16", "fec0::/10",
+		"2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20",
 	} {
 		all = append(all, netip.MustParsePrefix(text))
 	}
 	return all
 }()
 
+// globalIPv6 is the only IPv6 range from which IANA allocates global unicast addresses. The others
+// include ranges that translate to IPv4 addresses.
+var globalIPv6 = netip.MustParsePrefix("2000::/3")
+
 // public tells whether an address is one of the internet at large.
 func public(ip netip.Addr) bool {
-	return ip.Zone() == "" && ip.IsGlobalUnicast() && !ip.IsPrivate() &&
+	return ip.Zone() == "" && ip.IsGlobalUnicast() && !ip.IsPrivate() && (ip.Is4() || globalIPv6.Contains(ip)) &&
 		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 

@@ -17,6 +17,8 @@ func TestAddressesOfTheInternetAtLarge(t *testing.T) {
 		"169.254.169.254": false, "fe80::1": false, "100.100.100.200": false, "168.63.129.16": false, "192.0.0.192": false,
 		"0.0.0.0": false, "::": false, "224.0.0.1": false, "255.255.255.255": false, "::ffff:10.0.0.1": false, "::10.0.0.1": false,
 		"64:ff9b::a00:1": false, "2002:a00:1::": false, "fe80::1%eth0": false,
+		"::ffff:0:a00:1": false, "100:0:0:1::1": false, "4000::1": false, "1fff:ffff::1": false, "5f00::1": false, "fec0::1": false,
+		"64:ff9b:1::1": false, "2001::1": false, "2001:db8::1": false, "3fff::1": false, "2a00::1": true, "::ffff:8.8.8.8": true,
 	} {
 		if g := (addressPolicy{}); g.allowed("app.example.com", netip.MustParseAddr(text)) != want {
 			t.Errorf("%s: want allowed %v", text, want)

@@ -56,7 +56,7 @@ func (n *Notifier) call(ctx context.Context, to *url.URL, media string, body []b
 func (n *Notifier) post(ctx context.Context, to *url.URL, media string, body []byte) (a answered, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(body))
 	if err != nil {
-		return a, err
+		return a, reason(err)
 	}
 	req.Header.Set("Content-Type", media)
 	req.Header.Set("User-Agent", "rollcall")
@@ -71,20 +71,6 @@ func (n *Notifier) post(ctx context.Context, to *url.URL, media string, body []b
 	}
 	media, _, _ = mime.ParseMediaType(res.Header.Get("Content-Type")) // "" is none
 	return answered{res.StatusCode, media, string(text)}, nil
-}
-
-// reason says why there was no answer in words that tell whoever subscribes no more of
-// the node's network than that.
-func reason(err error) error {
-	switch {
-	case errors.Is(err, errPrivate):
-		return errPrivate
-	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("did not answer within %.0f s", callTime.Seconds())
-	case strings.Contains(err.Error(), "tls: ") || strings.Contains(err.Error(), "x509: "):
-		return fmt.Errorf("has no certificate that is trusted: %w", err)
-	}
-	return fmt.Errorf("was not reached: %w", err)
 }
 
 // ask posts the validation request, to a receiver that is just starting up to three times.
@@ -119,8 +105,10 @@ func (n *Notifier) Validate(ctx context.Context, address string) error {
 	switch {
 	case err != nil:
 		n.log.Info("a receiver was not validated", "host", to.Host, "reason", err)
-		text, _, _ := strings.Cut(err.Error(), ": ")
-		return errors.New(text)
+		if e, ok := errors.AsType[*callError](err); ok {
+			return errors.New(e.summary)
+		}
+		return err
 	case a.status != http.StatusOK:
 		return fmt.Errorf("answered the validation request with status %d, not 200", a.status)
 	case a.media != "text/plain":

@@ -3,6 +3,7 @@ package webhooks
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 const (
@@ -24,7 +25,8 @@ type receiver struct {
 	refs   int // subscriptions that have it
 	calls  chan struct{}
 	probe  chan struct{}
-	silent bool // the last call was not answered; guarded by callSlots.mu
+	silent bool      // the last call was not answered; guarded by callSlots.mu
+	warned time.Time // of the last warning in the log; guarded by callSlots.mu
 }
 
 func (p *callSlots) init() {
@@ -87,6 +89,18 @@ func (p *callSlots) silent(r *receiver) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return r.silent
+}
+
+// mayWarn reports whether a warning about an acquired receiver is due, and notes that it is given.
+func (p *callSlots) mayWarn(host string, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.receivers[host]
+	if now.Sub(r.warned).Abs() < warnInterval {
+		return false
+	}
+	r.warned = now
+	return true
 }
 
 func take(ctx context.Context, places chan struct{}) error {

@@ -55,6 +55,11 @@ var limitRows = map[string]func(*testing.T, *node, *receiver){
 		r.refuses.Store(true)
 		n.ask(n.App(t), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusBadRequest)
 	},
+	"receiver-body": func(t *testing.T, n *node, r *receiver) {
+		if burst(t, n, r, 64<<10); r.tooLarge.Load() != 0 {
+			t.Errorf("%d calls were larger than 64 KiB", r.tooLarge.Load())
+		}
+	},
 	"receiver-calls": neighbourOfTheDead,
 }
 

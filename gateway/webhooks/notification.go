@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/limit"
 	"rollcall/presence"
 )
 
-// collection is Graph's changeNotificationCollection.
+// collection is Graph's changeNotificationCollection. It has no validationTokens, because a node
+// has no key that receivers know, and Microsoft's sample receiver throws on an empty list.
 type collection struct {
-	Value  []notification `json:"value"`
-	Tokens []string       `json:"validationTokens,omitzero"` // empty where data goes along: nodes have no key that receivers know
+	Value []json.RawMessage `json:"value"`
 }
 
 // notification is Graph's changeNotification, of a change or of the subscription itself.
@@ -54,34 +55,43 @@ func subscriptionOf(h *actors.HostedSubscription) *presence.Subscription {
 	return h.Value.(presence.Watch).Subscription
 }
 
-// changes are the notifications of some updates.
-func changes(h *actors.HostedSubscription, updates []*actors.Update, names map[presence.UserID]string) ([]byte, error) {
-	var c collection
+// changes returns the body of one call, and how many of the updates it covers: as many as fit
+// into size bytes, and at least one.
+func changes(h *actors.HostedSubscription, updates []*actors.Update, names map[presence.UserID]string, size int) (body []byte, count int, err error) {
 	lock, err := newEncrypter(subscriptionOf(h))
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	if lock != nil {
-		c.Tokens = []string{}
-	}
+	var c collection
+	page := limit.Page{Room: size - len(`{"value":[]}`)}
 	for _, u := range updates {
-		id, ok := u.Publisher.GUID()
-		if !ok {
-			continue // nobody can subscribe to one
+		text, err := change(h, u, names[u.Publisher], lock)
+		if err != nil {
+			return nil, 0, err
 		}
-		n := head(h)
-		n.ID, n.Change, n.Resource, n.Organization = u.Version.String()+"_"+id, "updated", "communications/presences/"+id, n.Tenant
-		n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id, UserName: names[u.Publisher]}
-		if lock != nil {
-			full := *n.Data
-			full.Availability, full.Activity = u.State.Availability.String(), u.State.Activity.String()
-			if n.Content, err = lock.encrypt(full); err != nil {
-				return nil, err
-			}
+		if !page.Take(len(text) + len(",")) {
+			break
 		}
-		c.Value = append(c.Value, n)
+		c.Value = append(c.Value, text)
 	}
-	return json.Marshal(c)
+	body, err = json.Marshal(c)
+	return body, len(c.Value), err
+}
+
+// change encodes the notification of one update. A nil lock leaves the state out.
+func change(h *actors.HostedSubscription, u *actors.Update, name string, lock *encrypter) (_ []byte, err error) {
+	id, _ := u.Publisher.GUID() // every target of a subscription has one
+	n := head(h)
+	n.ID, n.Change, n.Resource, n.Organization = u.Version.String()+"_"+id, "updated", "communications/presences/"+id, n.Tenant
+	n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id, UserName: name}
+	if lock != nil {
+		full := *n.Data
+		full.Availability, full.Activity = u.State.Availability.String(), u.State.Activity.String()
+		if n.Content, err = lock.encrypt(full); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(n)
 }
 
 // Graph's lifecycle events that there are here.
@@ -93,5 +103,9 @@ const (
 func lifecycle(h *actors.HostedSubscription, event string) ([]byte, error) {
 	n := head(h)
 	n.Event = event
-	return json.Marshal(collection{Value: []notification{n}})
+	text, err := json.Marshal(n)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(collection{Value: []json.RawMessage{text}})
 }

@@ -168,6 +168,7 @@ func (n *Notifier) forget(k *subscription) {
 type metrics struct {
 	sent, failed          prometheus.Counter
 	waiting, subscription prometheus.Gauge
+	failing               prometheus.Gauge
 }
 
 func newMetrics(r prometheus.Registerer) *metrics {
@@ -186,5 +187,6 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		failed:       counter("notification_calls_failed_total", "Calls to receivers that were not answered with 2xx: they are repeated."),
 		waiting:      gauge("notifications_waiting", "Change notifications that are under way, or that wait for their next call."),
 		subscription: gauge("notification_subscriptions", "Subscriptions whose receivers this node calls."),
+		failing:      gauge("notification_subscriptions_failing", "Subscriptions whose receivers have failed three or more calls in a row."),
 	}
 }

@@ -52,6 +52,8 @@ type receiver struct {
 
 	elsewhere string // where redirects lead
 	refuses   atomic.Bool
+	maxBody   atomic.Int64 // larger bodies get 413; 0: no limit
+	tooLarge  atomic.Int32 // calls that got 413
 }
 
 func newReceiver(t *testing.T) *receiver {
@@ -79,6 +81,13 @@ func unstarted(t *testing.T) *receiver {
 		status := http.StatusAccepted
 		if answer != nil {
 			status = answer()
+		}
+		if limit := r.maxBody.Load(); limit > 0 && int64(len(body)) > limit {
+			r.tooLarge.Add(1)
+			status = http.StatusRequestEntityTooLarge
+		}
+		if bytes.Contains(body, []byte(`"validationTokens"`)) {
+			t.Errorf("a call has validationTokens, and Microsoft's sample throws on an empty list: %.200s", body)
 		}
 		if status == http.StatusTemporaryRedirect {
 			r.mu.Lock()

@@ -2,10 +2,7 @@ package webhooks
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"net/url"
-	"slices"
 	"time"
 
 	"rollcall/actors"
@@ -34,18 +31,22 @@ type subscription struct {
 	latest   actors.HostedSubscription // guarded by Notifier.mu
 	taken    bool                      // since the last check; guarded by Notifier.mu
 	released []func([]presence.Known)  // called at the end; guarded by Notifier.mu
+	failure  failure                   // written by run with Notifier.mu held, so run may read it without
 
-	ending  context.Context // over when another node takes the subscription, and when the Notifier closes
-	end     context.CancelFunc
-	fresh   bool   // no other node can have told of it
-	host    string // of the receiver
-	targets []presence.UserID
-	names   map[presence.UserID]string // nil before the first notification
-	known   map[presence.UserID]knownState
-	waiting int       // notifications that the receiver has not taken
-	expires int64     // unix ms, as it was seen last
-	warnAt  time.Time // before that
-	warned  int64     // the end that its maker was warned of
+	ending   context.Context // over when another node takes the subscription, and when the Notifier closes
+	end      context.CancelFunc
+	fresh    bool   // no other node can have told of it
+	url      string // of the receiver
+	host     string // of url
+	bodySize int    // the most bytes of a call to url
+	reported bool   // the log has a warning about failure
+	targets  []presence.UserID
+	names    map[presence.UserID]string // nil before the first notification
+	known    map[presence.UserID]knownState
+	waiting  int       // notifications that the receiver has not taken
+	expires  int64     // unix ms, as it was seen last
+	warnAt   time.Time // before that
+	warned   int64     // the end that its maker was warned of
 }
 
 // knownState is what the receiver has of a user.
@@ -62,9 +63,7 @@ func newSubscription(h *Notifier, s actors.HostedSubscription) *subscription {
 	for i, x := range w.Subscription.Known {
 		k.known[w.Targets[i]] = knownState{x, s.Fresh}
 	}
-	if to, err := url.Parse(w.Subscription.URL); err == nil {
-		k.host = to.Host
-	}
+	k.url, k.host, k.bodySize = w.Subscription.URL, hostOf(w.Subscription.URL), maxBody
 	maker := &auth.Identity{Tenant: s.Key.User.Tenant, App: w.Subscription.Application}
 	if !s.Key.User.Application() {
 		maker.User = s.Key.User
@@ -80,7 +79,8 @@ func (k *subscription) run() {
 	k.metrics.subscription.Inc()
 	defer k.metrics.subscription.Dec()
 	k.slots.acquire(k.host) // keeps in mind whether it answers
-	defer k.slots.release(k.host)
+	defer func() { k.slots.release(k.host) }()
+	defer k.clearFailure()
 	if k.usage != nil {
 		k.meter.Open()
 		defer k.meter.Close()
@@ -212,6 +212,7 @@ func (k *subscription) check() (again time.Duration, over bool) {
 	if k.revoked(s) {
 		return checkEvery, k.remove(s)
 	}
+	k.follow(s)
 	if s.Expires != k.expires { // it is new, or was renewed
 		k.expires = s.Expires
 		end := time.UnixMilli(s.Expires)
@@ -230,101 +231,4 @@ func (k *subscription) check() (again time.Duration, over bool) {
 		again = min(again, k.warnAt.Sub(now))
 	}
 	return max(again, time.Millisecond), false
-}
-
-// deliverBatch makes one call with what the receiver does not know yet. It is true when that has
-// taken it, or there was nothing to say.
-func (k *subscription) deliverBatch(b batch) bool {
-	news := slices.DeleteFunc(slices.Clone(b.updates), func(u *actors.Update) bool {
-		x := k.known[u.Publisher]
-		return x.certain && x.Availability == u.State.Availability && x.Activity == u.State.Activity
-	})
-	if len(news) > 0 {
-		s := k.current(k)
-		if s.Value == nil || k.ending.Err() != nil || k.revoked(s) {
-			return false // it is over, or another node's
-		}
-		k.count(len(news))
-		err := k.send(s, news)
-		if err != nil {
-			k.metrics.failed.Inc()
-			k.log.Debug("a receiver has not taken notifications", "subscription", s.ID, "reason", err)
-			k.markUncertain(news)
-			return false
-		}
-		k.metrics.sent.Add(float64(len(news)))
-		k.count(0)
-	}
-	for _, u := range b.updates {
-		k.known[u.Publisher] = knownState{presence.Known{Version: u.Version, Availability: u.State.Availability, Activity: u.State.Activity}, true}
-	}
-	return true
-}
-
-// markUncertain notes that the receiver may have taken what it has not answered: whatever comes
-// next of these users is news.
-func (k *subscription) markUncertain(sent []*actors.Update) {
-	for _, u := range sent {
-		x := k.known[u.Publisher]
-		x.certain = false
-		k.known[u.Publisher] = x
-	}
-}
-
-// count says how many notifications the receiver has not taken.
-func (k *subscription) count(waiting int) {
-	k.metrics.waiting.Add(float64(waiting - k.waiting))
-	k.waiting = waiting
-}
-
-func (k *subscription) send(s *actors.HostedSubscription, news []*actors.Update) error {
-	if k.names == nil && k.userNames != nil {
-		k.names = k.userNames(s.Key.User.Tenant, subscriptionOf(s).Resource)
-	}
-	body, err := changes(s, news, k.names)
-	if err != nil {
-		return err
-	}
-	k.meter.Add(usage.Deliveries, len(news))
-	k.meter.Add(usage.Bytes, len(body))
-	return k.notify(k.ending, subscriptionOf(s).URL, body)
-}
-
-// notify is nil when the receiver has taken it.
-func (n *Notifier) notify(ctx context.Context, address string, body []byte) error {
-	to, err := n.addresses.check(address)
-	if err != nil {
-		return err
-	}
-	a, err := n.call(ctx, to, "application/json", body)
-	if err == nil && a.status/100 != 2 {
-		err = fmt.Errorf("answered with status %d", a.status)
-	}
-	return err
-}
-
-// announceFor is how long a receiver is tried that is to be told of the subscription itself.
-const announceFor = 10 * time.Minute
-
-// announce tells the maker of a subscription of itself, beside its notifications.
-func (k *subscription) announce(s *actors.HostedSubscription, event string) {
-	address := subscriptionOf(s).Lifecycle
-	if address == "" {
-		return
-	}
-	body, err := lifecycle(s, event)
-	if err != nil {
-		return
-	}
-	k.wg.Go(func() {
-		defer k.panics.One("a subscription's receiver")
-		until := k.now().Add(announceFor)
-		for try := 1; k.running.Err() == nil && k.now().Before(until); try++ {
-			if k.notify(k.running, address, body) == nil {
-				return
-			}
-			k.metrics.failed.Inc()
-			wait(k.running, trouter.Backoff(try))
-		}
-	})
 }
