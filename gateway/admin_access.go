@@ -6,11 +6,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/sender"
 	"rollcall/messages"
 )
 
@@ -29,18 +31,23 @@ var (
 	errNoAdminTokens = messages.ErrForbidden.With("the node has no --admin-token-file, so it does this for callers on loopback only")
 	errAdminMissing  = &messages.Error{Code: "token_missing", Text: "this needs the node's admin token: give --admin-token-file, or send it as a bearer token"}
 	errAdminInvalid  = &messages.Error{Code: "token_invalid", Text: "the token is not in the node's --admin-token-file"}
+	errAdminWebhook  = messages.ErrForbidden.With("the admin listener is not a receiver of notifications")
+	errAdminPage     = messages.ErrForbidden.With("the admin listener takes no requests from web pages")
+	errAdminBrowser  = messages.ErrForbidden.With("a browser needs the admin token, or a loopback address such as http://127.0.0.1:8081")
+	errAdminHost     = messages.ErrForbidden.With("the Host header is not a name of this machine: use 127.0.0.1 or localhost, or send the admin token")
 )
 
 // guarded serves the admin listener's routes to the callers that may use them.
 func (s *server) guarded(mux *http.ServeMux) http.Handler {
 	refusals := ratelog.New(s.node.log, s.node.now)
+	machine, _ := os.Hostname() // without it, fewer names are accepted
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var tokens []string
 		if s.config.AdminTokens != nil {
 			tokens = s.config.AdminTokens()
 		}
 		_, route := mux.Handler(r)
-		if err := admitOperator(r, route, tokens); err != nil {
+		if err := admitOperator(r, route, tokens, machine); err != nil {
 			host, _, _ := net.SplitHostPort(r.RemoteAddr)
 			refusals.Warn(host, "a request to the admin listener was refused", "route", route, "reason", err)
 			front.WriteError(w, err)
@@ -50,14 +57,33 @@ func (s *server) guarded(mux *http.ServeMux) http.Handler {
 	})
 }
 
-// admitOperator lets a request without a route pass, to its 404 or 405.
-func admitOperator(r *http.Request, route string, tokens []string) error {
+// admitOperator lets a request without a route pass, to its 404 or 405. machine is the host's name.
+func admitOperator(r *http.Request, route string, tokens []string, machine string) error {
+	switch {
+	case sender.Webhook(r):
+		return errAdminWebhook
+	case route == "", slices.Contains(tokenFree, route):
+		return nil
+	case sender.CrossSite(r): // even with a token, which a proxy may have added
+		return errAdminPage
+	}
+	errToken := checkAdminToken(r, tokens)
+	switch local := overLoopback(r); {
+	case errToken == nil:
+		return nil
+	case sender.Browser(r):
+		return errAdminBrowser
+	case local && sender.ForeignHost(r, machine):
+		return errAdminHost
+	case local, len(tokens) == 0 && slices.Contains(openUntilConfigured, route):
+		return nil
+	}
+	return errToken
+}
+
+func checkAdminToken(r *http.Request, tokens []string) error {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
-	case route == "", slices.Contains(tokenFree, route), overLoopback(r):
-		return nil
-	case len(tokens) == 0 && slices.Contains(openUntilConfigured, route):
-		return nil
 	case len(tokens) == 0:
 		return errNoAdminTokens
 	case !strings.EqualFold(scheme, "Bearer"):
@@ -73,11 +99,10 @@ func admitOperator(r *http.Request, route string, tokens []string) error {
 }
 
 // overLoopback is false for a request that a proxy on this machine passes on, as far as that shows: by a
-// header, or because a sidecar connects from loopback to the machine's own address. It is false too
-// for a change that a browser on this machine sends for some site's page.
+// header, or because a sidecar connects from loopback to the machine's own address.
 func overLoopback(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	return ok && err == nil && local.IP.IsLoopback() && remote.Addr().IsLoopback() &&
-		r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == "" && http.NewCrossOriginProtection().Check(r) == nil
+		r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == ""
 }

@@ -1,0 +1,61 @@
+// Package sender tells from a request's headers whether a browser or a node's webhook caller has sent
+// it. Both act for strangers, yet connect from addresses that the admin listener trusts.
+//
+//	request ─▶ Webhook, CrossSite, Browser, ForeignHost ─▶ the admin listener's decision
+//
+// It owns the knowledge of these headers. It keeps no state, resolves no name and never answers a request.
+package sender
+
+import (
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// Webhook reports whether a node of any release has sent the request to a subscription's receiver. The
+// subscriber chooses the URL of such a request, but no header.
+func Webhook(r *http.Request) bool { return r.UserAgent() == "rollcall" }
+
+// CrossSite reports whether a browser says that a page has caused the request. The admin listener's own
+// pages have only links, which send no Origin. Unlike http.CrossOriginProtection it includes GET,
+// because a GET starts a backup or a profile.
+func CrossSite(r *http.Request) bool {
+	return r.Header.Get("Origin") != "" || !slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site"))
+}
+
+// Browser reports whether a browser has sent the request to an address other than loopback. Over plain
+// HTTP a browser sends no Sec-Fetch headers there, so CrossSite cannot tell whether a page caused a GET.
+//
+// A page can replace User-Agent in some browsers, but it cannot remove Accept-Language or add
+// Sec-Fetch-Mode. The fetch function of Node.js sends both of these.
+func Browser(r *http.Request) bool {
+	host := hostname(r)
+	if ip, err := netip.ParseAddr(host); host == "localhost" || err == nil && ip.IsLoopback() {
+		return false
+	}
+	_, language := r.Header["Accept-Language"]
+	return r.Header.Get("Sec-Fetch-Site") != "" || strings.Contains(r.UserAgent(), "Gecko") ||
+		language && r.Header.Get("Sec-Fetch-Mode") == ""
+}
+
+// ForeignHost reports whether Host is a name that another site could own and resolve to this machine
+// (DNS rebinding). The machine's name is accepted in every domain, because Debian resolves the fully
+// qualified name to a loopback address.
+func ForeignHost(r *http.Request, machine string) bool {
+	host := hostname(r)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return false
+	}
+	labels := strings.Split(host, ".")
+	machine, _, _ = strings.Cut(machine, ".")
+	return len(labels) > 1 && !strings.EqualFold(labels[0], machine) && !slices.Contains(privateDomains, labels[len(labels)-1])
+}
+
+// privateDomains are top-level domains in which nobody can register a name.
+var privateDomains = []string{"localhost", "localdomain", "internal"}
+
+func hostname(r *http.Request) string {
+	return strings.ToLower(strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), "."))
+}
