@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"internal/skip":        2,
 	"internal/inbound":     2,
 	"internal/order":       2,
+	"internal/parse":       2,
 	"presence":             1,
 	"trouter":              1,
 	"replication/protocol": 1,

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"net/netip"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -65,13 +67,22 @@ func readConnectionFilter(q *adminQuery) connectionsQuestion {
 		ID: q.text("id"), Application: q.text("application"), Device: q.text("device"),
 		Client: strings.ToLower(q.text("client")), Kind: strings.ToLower(q.text("kind")),
 		Tenant: parameter(q, "tenant", q.node.namedTenant), User: q.user("user"),
-		Networks: parameter(q, "address", func(text string) (front.Proxies, error) { return front.ParseProxies([]string{text}) }),
+		Networks: parameter(q, "address", parseNetworks),
 		MinAge:   q.duration("minAge"), MaxAge: q.duration("maxAge"), MinQueue: q.number("minQueue", math.MaxInt32), Limit: q.limit(),
 	}
 	if !slices.Contains([]string{"", native.KindWebSocket, native.KindEvents, native.KindFeed}, f.Kind) {
 		q.fail("kind", "want websocket, events or feed")
 	}
 	return f
+}
+
+// parseNetworks refuses an empty list, which would match every connection.
+func parseNetworks(text string) (front.Proxies, error) {
+	networks, err := front.ParseProxies(parse.List(text))
+	if err == nil && len(networks) == 0 {
+		err = errors.New("want an address or a network")
+	}
+	return networks, err
 }
 
 func (n *Node) listConnections(q *adminQuery) (*ConnectionsReport, error) {
@@ -84,7 +95,7 @@ func (n *Node) listConnections(q *adminQuery) (*ConnectionsReport, error) {
 
 func (n *Node) closeConnections(q *adminQuery) (*ConnectionsReport, error) {
 	f := readConnectionFilter(q)
-	f.Close, f.Reconnect = true, parameter(q, "reconnect", strconv.ParseBool)
+	f.Close, f.Reconnect = true, parameter(q, "reconnect", parse.Bool)
 	if err := q.check("id", "user", "application"); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -83,10 +84,10 @@ func (q *adminQuery) text(name string) string {
 }
 
 // parameter is zero where the request has none of that name.
-func parameter[T any](q *adminQuery, name string, parse func(string) (T, error)) (value T) {
+func parameter[T any](q *adminQuery, name string, read func(string) (T, error)) (value T) {
 	if text := q.text(name); text != "" {
 		var err error
-		if value, err = parse(text); err != nil {
+		if value, err = read(text); err != nil {
 			q.fail(name, front.Refusal(messages.ErrBadRequest.With(err.Error())).Text)
 		}
 	}
@@ -112,22 +113,20 @@ func (q *adminQuery) limit() int {
 
 func (q *adminQuery) duration(name string) time.Duration {
 	return parameter(q, name, func(text string) (time.Duration, error) {
-		if d, err := time.ParseDuration(text); err == nil && d > 0 {
+		if d, err := parse.PositiveDuration(text); err == nil {
 			return d, nil
 		}
 		return 0, fmt.Errorf("want a duration as 90s or 2h, not %.64q", text)
 	})
 }
 
-func (q *adminQuery) moment(name string, now time.Time) time.Time {
+// moment reads a time; past is that of parse.Reference.
+func (q *adminQuery) moment(name string, now time.Time, past bool) time.Time {
 	return parameter(q, name, func(text string) (time.Time, error) {
-		if strings.EqualFold(text, "now") {
-			return now, nil
-		}
-		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Unix() > 0 {
+		if t, err := (parse.Reference{Now: now, Past: past}).Time(text); err == nil && t.Unix() > 0 {
 			return t, nil
 		}
-		return time.Time{}, fmt.Errorf("want now, or a time as 2026-03-01T17:00:00+01:00, not %.64q", text)
+		return time.Time{}, fmt.Errorf("want now, or a time as 10m ago, in 2h or 2026-03-01T17:00:00+01:00, not %.64q", text)
 	})
 }
 

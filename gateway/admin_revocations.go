@@ -96,8 +96,8 @@ func readRevoked(q *adminQuery, now time.Time) *messages.Revocation {
 func (n *Node) revoke(q *adminQuery) (*RevokeReport, error) {
 	now := n.now()
 	r := readRevoked(q, now)
-	r.Reason, r.From = q.text("reason"), max(r.From, q.moment("from", now).UnixMilli())
-	if before := q.moment("issuedBefore", now); before.After(now) {
+	r.Reason, r.From = q.text("reason"), max(r.From, q.moment("from", now, false).UnixMilli())
+	if before := q.moment("issuedBefore", now, true); before.After(now) {
 		q.fail("issuedBefore", "must not be in the future")
 	} else if !before.IsZero() {
 		r.IssuedBefore = before.UnixMilli()

@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -141,11 +142,16 @@ func (n *Node) completeQuestion(q *explain.Question, query url.Values) (err erro
 	case len(q.If) > maxSuppositions:
 		return messages.ErrBadRequest.With("if: at most 16 in one question")
 	}
-	if err := front.Query(query, "user", "viewer", "at", "if", "tz"); err != nil {
+	if err := front.Query(query, "user", "viewer", "at", "if", "tz", "offsets"); err != nil {
 		return err
 	}
 	if q.Zone, err = explain.ParseZone(query.Get("tz")); err != nil {
 		return err
+	}
+	if query.Has("offsets") {
+		if q.Zone, err = parse.Offsets(query.Get("offsets")); err != nil {
+			return messages.ErrBadRequest.With("offsets: " + err.Error())
+		}
 	}
 	q.At, err = explain.ParseMoment(query.Get("at"), n.now().In(q.Zone))
 	return err
@@ -201,13 +207,11 @@ func settingsFields(settings string) map[string]any {
 	fields := map[string]any{}
 	for setting := range strings.SplitSeq(strings.TrimSpace(settingName.ReplaceAllString(settings, "\n$1=")), "\n") {
 		name, value, hasValue := strings.Cut(setting, "=")
-		switch lower := strings.ToLower(value); {
+		switch {
 		case strings.EqualFold(name, "tenants"):
-			fields[name] = append([]string{}, presence.SplitIDs([]string{value + ","})...)
-		case !hasValue, lower == "true", lower == "on":
+			fields[name] = parse.List(value)
+		case !hasValue:
 			fields[name] = true
-		case lower == "false", lower == "off":
-			fields[name] = false
 		default:
 			fields[name] = value
 		}

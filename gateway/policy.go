@@ -2,13 +2,13 @@ package gateway
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -65,9 +65,6 @@ func fromPolicy(p *presence.Policy) policyJSON {
 
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
-// zeroDuration is what presence.ParseDuration refuses and a policy may have.
-var zeroDuration = regexp.MustCompile(`(?i)^\s*(PT?)?0+[DHMS]?\s*$`)
-
 // policy reads the form back; the error names the field. Bounds are checked by
 // the tenant's actor.
 func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
@@ -76,7 +73,7 @@ func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 	if p.Federation, err = presence.ParseFederation(j.Federation); err != nil {
 		return p, messages.ErrBadRequest.With("federation must be open, allowList or blockList")
 	}
-	for _, name := range j.Tenants {
+	for _, name := range parse.List(j.Tenants...) {
 		other, err := presence.ParseTenant(name)
 		if err != nil {
 			return p, messages.ErrBadID.With("tenants must be a list of tenant UUIDs")
@@ -90,10 +87,7 @@ func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 		{"idleAfter", j.IdleAfter, &p.Rules.IdleAfter}, {"awayAfter", j.AwayAfter, &p.Rules.AwayAfter},
 		{"grace", j.Grace, &p.Grace}, {"changeInterval", j.ChangeInterval, &p.ChangeInterval}, {"history", j.History, &p.History},
 	} {
-		if zeroDuration.MatchString(d.value) {
-			continue
-		}
-		if *d.into, err = presence.ParseDuration(d.value); err != nil {
+		if *d.into, err = parse.Duration(d.value); err != nil {
 			return p, messages.ErrBadDuration.With(d.name + " must be an ISO 8601 duration, as PT5M")
 		}
 	}

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -62,7 +63,11 @@ func checkPair(legal []pair, a Availability, act Activity) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("availability %s with activity %s: %w", a, act, ErrPair)
+	names := make([]string, len(legal))
+	for i, p := range legal {
+		names[i] = p.availability.String() + "/" + p.activity.String()
+	}
+	return fmt.Errorf("availability %s with activity %s cannot be set here; the legal pairs are %s: %w", a, act, strings.Join(names, ", "), ErrPair)
 }
 
 // AppDuration is how long an app session lasts: 5 minutes when d is 0, else d,

@@ -38,16 +38,22 @@ func ParseNamed(s string, home TenantID) (u UserID, name string, err error) {
 	if u, err = ParseTarget(s, home); err == nil {
 		return u, "", nil
 	}
-	name = strings.TrimSpace(s)
+	name = strings.TrimSpace(strings.TrimLeftFunc(s, invisible))
 	if tenant, rest, ok := strings.Cut(name, "/"); ok {
 		if t, err := ParseTenant(tenant); err == nil {
 			home, name = t, rest
 		}
 	}
 	name, marked := strings.CutPrefix(name, "name:")
+	if !marked {
+		name = strings.TrimFunc(name, invisible)
+	}
 	if home == (TenantID{}) || !marked && strings.Contains(strings.ToLower(name), orgPrefix) { // a mistyped id
 		return UserID{}, "", err
 	}
 	u, err = NamedUser(home, name)
 	return u, name, err
 }
+
+// invisible reports whether c is white space or has no width, as the byte order mark that begins a saved list.
+func invisible(c rune) bool { return unicode.IsSpace(c) || unicode.Is(unicode.Cf, c) }

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/cmd/serve"
+	"rollcall/internal/parse"
 )
 
 // Certs are the flags of node certs.
@@ -40,13 +41,7 @@ func (c *Certs) run(out io.Writer, now time.Time) error {
 	r := devca.Request{Dir: c.Dir, Cluster: c.Cluster, Now: now, Valid: c.Valid}
 	for _, n := range c.Nodes {
 		name, hosts, _ := strings.Cut(n, "=")
-		node := devca.Node{Name: name}
-		for h := range strings.SplitSeq(hosts, ",") {
-			if h != "" {
-				node.Hosts = append(node.Hosts, h)
-			}
-		}
-		r.Nodes = append(r.Nodes, node)
+		r.Nodes = append(r.Nodes, devca.Node{Name: name, Hosts: parse.List(hosts)})
 	}
 	if err := devca.Write(r); err != nil {
 		return err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"rollcall/gateway/explain"
+	"rollcall/internal/parse"
+	"rollcall/presence"
 )
 
 // Explain are the flags of node explain.
@@ -39,6 +41,8 @@ func (e *Explain) run(ctx context.Context, out io.Writer, now time.Time) error {
 		return fmt.Errorf("--%w", err)
 	}
 	query := url.Values{"user": {e.User}, "viewer": {e.Viewer}, "if": e.If, "tz": {now.Format("Z07:00")}}
+	// Nodes of earlier releases read only tz. The range covers the history and the longest source.
+	query.Set("offsets", parse.FormatOffsets(now.Location(), now.Add(-presence.MaxPreferred), now.Add(presence.MaxPreferred)))
 	if !at.IsZero() {
 		query.Set("at", at.Format(time.RFC3339Nano))
 		query.Set("tz", at.In(now.Location()).Format("Z07:00"))

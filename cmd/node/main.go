@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"rollcall/cmd/internal/flagtypes"
 	"rollcall/cmd/serve"
 )
 
@@ -58,7 +59,7 @@ func main() {
 		return
 	}
 	var c commands
-	parser := kong.Must(&c, kong.Name(serve.Program()),
+	parser := kong.Must(&c, flagtypes.Option(), kong.Name(serve.Program()),
 		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
 	k, err := parser.Parse(os.Args[1:])
 	if err != nil && serve.LogUnparsed(os.Args[1:], err) {

@@ -11,6 +11,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/cmd/serve"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -101,11 +102,8 @@ func parseDuration(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if d, err := presence.ParseDuration(strings.ToUpper(text)); err == nil {
-		return d, nil
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
+	d, err := parse.PositiveDuration(text)
+	if err != nil {
 		return 0, fmt.Errorf("--duration %s: use a time such as 30m, 2h or PT30M", text)
 	}
 	return d, nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -17,7 +18,7 @@ import (
 // issuer "bob" is not the demo user. It returns them by what was typed.
 func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string, error) {
 	names := slices.DeleteFunc(slices.Clone(users), func(u string) bool {
-		_, name, err := presence.ParseNamed(u, presence.TenantID{1}) // the tenant does not matter
+		_, name, err := parse.User(u, presence.TenantID{1}, true) // the tenant does not matter
 		return err != nil || name == ""
 	})
 	ids := make(map[string]string)

@@ -17,6 +17,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"rollcall/cmd/internal/flagtypes"
 )
 
 // FileFlag is the flag that names the file.
@@ -64,7 +66,7 @@ type entry struct {
 
 // Load fills target, a pointer to a struct of flags. The error joins every mistake.
 func Load(target any, in Input) (Settings, error) {
-	k, err := kong.New(target, kong.NoDefaultHelp())
+	k, err := kong.New(target, kong.NoDefaultHelp(), flagtypes.Option())
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func TestMistakesHaveFileLineAndName(t *testing.T) {
 		"tls: 1\nmax-sockets: many":       "serve --help\nc.yaml:2: max-sockets: expected",
 		"log: xml":                        "c.yaml:1: log: use one of text, json",
 		"log:\n  level: debug":            "c.yaml:1: log: it takes a value",
-		"wait: 30":                        "missing unit",
+		"wait: 30":                        "has no unit",
 		"name: [a, b]":                    "not a list",
 		"origin:\n- a: b":                 "the item in line 2",
 		"cert: gone.pem":                  "c.yaml:1: cert: stat ",

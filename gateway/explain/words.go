@@ -93,13 +93,17 @@ func spanText(d time.Duration) string {
 
 func (b *builder) clock(t time.Time) string { return ClockText(t, b.present.at.In(b.Zone), "15:04") }
 
-// ClockText writes a time of day in the zone of now, with as much of the date as differs.
+// ClockText writes a time of day in the zone of now, with as much of the date as differs. If
+// the clocks have changed between the two times, it adds the offset.
 func ClockText(t, now time.Time, layout string) string {
 	switch t = t.In(now.Location()); {
 	case t.Year() != now.Year():
 		layout = "2 Jan 2006 " + layout
 	case t.YearDay() != now.YearDay():
 		layout = "2 Jan " + layout
+	}
+	if t.Format("-0700") != now.Format("-0700") {
+		layout += " -07:00"
 	}
 	return t.Format(layout)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
+	"rollcall/internal/parse"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -58,7 +59,7 @@ func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messa
 // ParseTargets reads the users that a caller names; more is the refusal of a
 // list longer than most.
 func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
-	names = presence.SplitIDs(names)
+	names = parse.List(names...)
 	if len(names) > most {
 		return nil, more.With(fmt.Sprintf("%d users in one request, at most %d", len(names), most))
 	}

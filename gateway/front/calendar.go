@@ -2,9 +2,11 @@ package front
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"time"
 
-	"rollcall/messages"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -28,46 +30,36 @@ func (w *Word) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Moment is a time, or why there is none. Its zero value is a time that is missing.
+// Moment is a time as it was written. Its zero value is a time that is missing.
 type Moment struct {
-	ms    int64 // unix
-	wrong string
+	ms   int64 // unix; 0: see text
+	text Word
 }
 
 // At is a moment in unix ms.
 func At(ms int64) Moment { return Moment{ms: ms} }
 
 // UnmarshalJSON never fails either.
-func (m *Moment) UnmarshalJSON(b []byte) error {
-	var text string
-	switch {
-	case string(b) == "null":
-		return nil
-	case json.Unmarshal(b, &text) != nil:
-		m.wrong = wantTime
-		return nil
-	}
-	t, err := ParseTime(text, nil)
-	if err != nil {
-		m.wrong = err.Error()
-		return nil
-	}
-	m.ms = t.UnixMilli()
-	return nil
-}
+func (m *Moment) UnmarshalJSON(b []byte) error { return m.text.UnmarshalJSON(b) }
 
-func (m Moment) problem() string {
-	if m.wrong == "" && m.ms == 0 {
-		return "is missing"
+// read returns the moment in unix ms.
+func (m Moment) read(now time.Time) (int64, error) {
+	switch {
+	case m.ms != 0:
+		return m.ms, nil
+	case m.text == "":
+		return 0, errors.New("is missing")
 	}
-	return m.wrong
+	t, err := parse.Reference{Now: now}.Time(string(m.text))
+	return t.UnixMilli(), err
 }
 
 // maxRefused bounds the entries that an answer names.
 const maxRefused = 20
 
 // calendar takes every entry that can be used and remembers the others for the
-// answer. One of which none can be used is refused: it would empty the stored one.
+// answer. The stored calendar is replaced even if no entry is left, because its
+// meetings may have been cancelled.
 func (r *reading) calendar() (presence.Mutation, error) {
 	m := presence.Mutation{Key: presence.CalendarKey}
 	if r.Clear {
@@ -81,7 +73,7 @@ func (r *reading) calendar() (presence.Mutation, error) {
 	c := presence.Calendar{Entries: []presence.Entry{}}
 	left := 0
 	for i := range r.Entries {
-		e, used, problem := r.Entries[i].read()
+		e, used, problem := r.Entries[i].read(r.now)
 		if used {
 			c.Entries = append(c.Entries, e)
 		}
@@ -92,9 +84,6 @@ func (r *reading) calendar() (presence.Mutation, error) {
 			r.Refused = append(r.Refused, fmt.Sprintf("entries[%d]%s", i, problem))
 		}
 	}
-	if len(c.Entries) == 0 && len(r.Entries) > 0 {
-		return m, messages.ErrBadRequest.With(r.Refused[0])
-	}
 	if left > maxRefused {
 		r.Refused = append(r.Refused, fmt.Sprintf("and %d more", left-maxRefused))
 	}
@@ -103,21 +92,23 @@ func (r *reading) calendar() (presence.Mutation, error) {
 }
 
 // read gives the entry, whether it can be used, and what of it cannot.
-func (e *Entry) read() (out presence.Entry, used bool, problem string) {
+func (e *Entry) read(now time.Time) (out presence.Entry, used bool, problem string) {
 	kind, err := presence.ParseEntryKind(string(e.Kind))
-	switch start, end := e.Start.problem(), e.End.problem(); {
+	start, startErr := e.Start.read(now)
+	end, endErr := e.End.read(now)
+	switch {
 	case err != nil:
 		return out, false, ".kind: must be meeting, focus or outOfOffice"
-	case start != "":
-		return out, false, ".start: " + start
-	case end != "":
-		return out, false, ".end: " + end
-	case e.Start.ms == e.End.ms:
+	case startErr != nil:
+		return out, false, ".start: " + startErr.Error()
+	case endErr != nil:
+		return out, false, ".end: " + endErr.Error()
+	case start == end:
 		return out, false, ": has no length"
-	case e.Start.ms > e.End.ms:
+	case start > end:
 		return out, false, ": ends before it begins"
 	}
-	out = presence.Entry{Kind: kind, Start: e.Start.ms, End: e.End.ms, Message: string(e.Message)}
+	out = presence.Entry{Kind: kind, Start: start, End: end, Message: string(e.Message)}
 	if err := presence.CheckReply(out.Message); err != nil {
 		out.Message, problem = "", ".message: left out, "+Refusal(err).Text
 	}

@@ -77,11 +77,11 @@ func calendarOf(t *testing.T, entries string) (*Source, presence.Calendar) {
 	return s, m.Value.(presence.Calendar)
 }
 
-// TestCalendarOfNothingUsable does not empty the stored one.
+// TestCalendarOfNothingUsable empties the stored one, and says why.
 func TestCalendarOfNothingUsable(t *testing.T) {
 	for e, want := range unusable {
-		if err := publication(`{"source":"calendar","entries":[` + e + `]}`); err == nil || !strings.HasPrefix(err.Error(), "entries[0]"+want) {
-			t.Errorf("%s: %v", e, err)
+		if s, c := calendarOf(t, "["+e+"]"); len(c.Entries) != 0 || len(s.Refused) != 1 || !strings.HasPrefix(s.Refused[0], "entries[0]"+want) {
+			t.Errorf("%s: %v, refused %q", e, c.Entries, s.Refused)
 		}
 	}
 	if _, c := calendarOf(t, "[]"); len(c.Entries) != 0 {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+
+	"rollcall/internal/parse"
 )
 
 // Many programs write every value as a text, or a text of digits as a number, and a
@@ -81,7 +83,7 @@ func coerce(said string, kind reflect.Kind) string {
 	case inner == "": // an empty cell
 		return "null"
 	case kind == reflect.Bool:
-		if b, err := strconv.ParseBool(strings.ToLower(inner)); err == nil {
+		if b, err := parse.Bool(inner); err == nil {
 			return strconv.FormatBool(b)
 		}
 	default:

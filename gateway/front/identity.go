@@ -8,6 +8,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/usage"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -58,10 +59,7 @@ func newTokenRefusals(r prometheus.Registerer) *prometheus.CounterVec {
 // ParseUser reads one user that a caller names. Where the caller's issuer has no
 // names for users, what is no id is a mistake.
 func ParseUser(id *auth.Identity, text string) (presence.UserID, error) {
-	if !id.ByName {
-		return presence.ParseTarget(text, id.Tenant)
-	}
-	u, _, err := presence.ParseNamed(text, id.Tenant)
+	u, _, err := parse.User(text, id.Tenant, id.ByName)
 	return u, err
 }
 
@@ -74,8 +72,8 @@ func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
 	if id.UserName != "" {
 		names[id.User] = id.UserName
 	}
-	for _, text := range presence.SplitIDs(list) {
-		if u, name, err := presence.ParseNamed(text, id.Tenant); err == nil && name != "" {
+	for _, text := range parse.List(list...) {
+		if u, name, err := parse.User(text, id.Tenant, true); err == nil && name != "" {
 			names[u] = name
 		}
 	}

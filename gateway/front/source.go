@@ -1,12 +1,14 @@
 package front
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -176,7 +178,7 @@ func (r *reading) lasting() (time.Duration, error) {
 	if r.Duration == "" {
 		return r.Lasting, nil
 	}
-	d, err := presence.ParseDuration(r.Duration)
+	d, err := parse.PositiveDuration(r.Duration)
 	if err != nil {
 		return 0, fmt.Errorf("duration: %w", err)
 	}
@@ -202,20 +204,18 @@ func (r *reading) until(usual, longest time.Duration) (int64, error) {
 	return r.now.Add(d).UnixMilli(), nil
 }
 
-// pair reads availability and activity; the activity may be left out where
-// there is a plain one of the availability's name.
-func (r *reading) pair() (presence.Availability, presence.Activity, error) {
+// pair reads availability and activity; the activity may be left out where there is a plain
+// one of the availability's name. If a name is unknown, legal words the pairs of the source.
+func (r *reading) pair(legal func(presence.Availability, presence.Activity) error) (presence.Availability, presence.Activity, error) {
+	field := "availability"
 	a, err := presence.ParseAvailability(r.Availability)
-	if err != nil {
-		return 0, 0, messages.ErrBadPair.With("availability: is missing or none of Available, Busy, DoNotDisturb, BeRightBack, Away, Offline")
+	var act presence.Activity
+	if err == nil {
+		field = "activity"
+		act, err = presence.ParseActivity(cmp.Or(r.Activity, a.String()))
 	}
-	name := r.Activity
-	if name == "" {
-		name = a.String()
-	}
-	act, err := presence.ParseActivity(name)
 	if err != nil {
-		return 0, 0, messages.ErrBadPair.With("activity: is missing or unknown; there are InACall, InAConferenceCall, Presenting and those of an availability's name")
+		return 0, 0, messages.ErrBadPair.With(field + ": is missing or unknown; " + parse.LegalPairs(legal))
 	}
 	return a, act, nil
 }
@@ -228,7 +228,7 @@ func (r *reading) client() (presence.Mutation, error) {
 	if r.Clear {
 		return m, nil
 	}
-	a, act, err := r.pair()
+	a, act, err := r.pair(presence.CheckClient)
 	m.Value = presence.Session{Availability: a, Activity: act, Device: r.origin.Device, Leased: true, LastActive: r.used()}
 	m.Expires = r.now.Add(actors.LeaseTime + actors.PingEvery).UnixMilli()
 	return m, err
@@ -252,7 +252,7 @@ func (r *reading) app() (presence.Mutation, error) {
 	if r.Clear {
 		return m, nil
 	}
-	a, act, err := r.pair()
+	a, act, err := r.pair(presence.CheckAppSession)
 	if err != nil {
 		return m, err
 	}
@@ -273,7 +273,7 @@ func (r *reading) preferred() (presence.Mutation, error) {
 	if r.Activity == "" && strings.EqualFold(presence.PlainID(r.Availability), "Offline") {
 		r.Activity = "OffWork" // to appear offline is the only way to prefer it
 	}
-	a, act, err := r.pair()
+	a, act, err := r.pair(presence.CheckPreferred)
 	if err != nil {
 		return m, err
 	}

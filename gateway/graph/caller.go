@@ -6,18 +6,17 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// user reads an id. One that is no GUID names nobody, unless the caller's issuer
-// has names for users: Graph's presence takes no user principal name.
+// user reads a user of the caller's tenant who has a GUID: Graph has no others. A name counts only
+// where the caller's issuer has names for users.
 func (c *call) user(id string) (presence.UserID, error) {
-	u, err := presence.OrgUser(c.caller.Tenant, id)
-	if err != nil && c.caller.ByName {
-		if named, name, err := presence.ParseNamed(id, c.caller.Tenant); err == nil && name != "" && named.Tenant == c.caller.Tenant {
-			return named, nil
-		}
+	u, _, err := parse.User(id, c.caller.Tenant, c.caller.ByName)
+	if _, hasGUID := u.GUID(); err == nil && (!hasGUID || u.Tenant != c.caller.Tenant) {
+		return presence.UserID{}, presence.ErrBadID
 	}
 	return u, err
 }

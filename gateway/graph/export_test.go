@@ -20,20 +20,6 @@ func (t *Throttle) Admit(tenant presence.TenantID, id string, now time.Time) err
 // Len is the number of applications that it remembers.
 func (t *Throttle) Len() int { return len(t.buckets) }
 
-// What tests outside the package look into.
-var (
-	ZoneOf   = zoneOf
-	ZoneText = zoneText
-)
-
-// WindowsZones are the names in the table.
-func WindowsZones() (names []string) {
-	for name := range windowsZones {
-		names = append(names, name)
-	}
-	return names
-}
-
 // Routes are the methods and names of all paths, as in "GET me/presence".
 func Routes() (all []string) {
 	for name, methods := range table() {

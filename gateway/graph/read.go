@@ -3,12 +3,14 @@ package graph
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -145,6 +147,9 @@ func (a *API) filterPresences(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+	if ids = slices.DeleteFunc(ids, parse.Empty); len(ids) == 0 {
+		return answer{}, bad("$filter", "the list of ids is empty")
+	}
 	return a.presences(c, ids, "communications/presences")
 }
 
@@ -199,8 +204,8 @@ func (c *call) users(ids []string) ([]presence.UserID, error) {
 	users := make([]presence.UserID, 0, len(ids))
 	for i, id := range ids {
 		u, err := c.user(id)
-		if err != nil && (id == "" || len(id) > presence.MaxSessionID) {
-			return nil, bad("ids", "entry %d is empty or longer than %d bytes", i, presence.MaxSessionID)
+		if err != nil && len(id) > presence.MaxSessionID {
+			return nil, bad("ids", "entry %d is longer than %d bytes", i, presence.MaxSessionID)
 		}
 		if err == nil && !seen[u] {
 			seen[u] = true

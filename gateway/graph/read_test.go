@@ -172,6 +172,12 @@ func TestIDsOfOneQuery(t *testing.T) {
 			t.Fatalf("inner code %q", e.Error.Inner["code"])
 		}
 	})
+	t.Run("empty entries", func(t *testing.T) {
+		got := decoded[struct{ Value []graphPresence }](t, bob.post(path, `{"ids":["",null," `+bob.user+`\r"]}`)).Value
+		if len(got) != 3 || got[0].pair() != "PresenceUnknown/PresenceUnknown" || got[2].pair() != "Offline/Offline" {
+			t.Fatalf("%+v", got)
+		}
+	})
 	t.Run("no ids at all", func(t *testing.T) {
 		r := bob.post(path, `{"ids":[]}`)
 		if r.status != http.StatusOK || !strings.Contains(string(r.body), `"value":[]`) {
@@ -179,7 +185,7 @@ func TestIDsOfOneQuery(t *testing.T) {
 		}
 	})
 	for name, body := range map[string]string{
-		"no body": "", "no list": "{}", "null": `{"ids":null}`, "an empty id": `{"ids":[""]}`,
+		"no body": "", "no list": "{}", "null": `{"ids":null}`,
 		"an id of 129 bytes": `{"ids":["` + strings.Repeat("x", 129) + `"]}`,
 		"a number":           `{"ids":[1]}`, "an object": `{"ids":{}}`,
 	} {

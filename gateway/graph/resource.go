@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -36,7 +37,7 @@ func UserNames(tenant presence.TenantID, resource string) map[presence.UserID]st
 	ids, _ := resourceIDs(resource) // me/presence names nobody
 	names := make(map[presence.UserID]string)
 	for _, id := range ids {
-		if u, name, err := presence.ParseNamed(id, tenant); err == nil && name != "" {
+		if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {
 			names[u] = name
 		}
 	}

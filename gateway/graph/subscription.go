@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/webhooks"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -182,10 +183,7 @@ func certificate(in *subscribing) (der, id string, err error) {
 
 // until reads the end of a subscription, in UTC if it does not say otherwise.
 func (c *call) until(text string) (time.Time, error) {
-	at, err := time.Parse(time.RFC3339, strings.ToUpper(text))
-	if err != nil {
-		at, err = time.Parse("2006-01-02T15:04:05", text)
-	}
+	at, err := parse.Reference{Now: c.now, Zone: time.UTC}.Time(text)
 	most := c.now.Add(maxSubscribed)
 	switch {
 	case err != nil:
@@ -212,6 +210,9 @@ func (c *call) watched(resource string) ([]presence.UserID, error) {
 	}
 	if len(ids) > front.MaxRead {
 		return nil, bad("resource", "%d users in one subscription, at most %d", len(ids), front.MaxRead)
+	}
+	if ids = slices.DeleteFunc(ids, parse.Empty); len(ids) == 0 {
+		return nil, bad("resource", "the list of ids is empty")
 	}
 	targets := make([]presence.UserID, len(ids))
 	for i, id := range ids {

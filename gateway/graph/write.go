@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -67,19 +68,19 @@ func (s state) check(
 ) error {
 	a, err := presence.ParseAvailability(s.Availability)
 	if err != nil {
-		return bad("availability", "is missing or none that Graph knows")
+		return bad("availability", "is missing or none that Graph knows; %s", parse.LegalPairs(legal))
 	}
 	act, err := presence.ParseActivity(s.Activity)
 	if err != nil {
-		return bad("activity", "is missing or none that Graph knows")
+		return bad("activity", "is missing or none that Graph knows; %s", parse.LegalPairs(legal))
 	}
 	if err := legal(a, act); err != nil {
 		return within("activity", messages.ErrBadPair.With(
-			fmt.Sprintf("%s cannot be set with availability %s here", act, a)))
+			fmt.Sprintf("%s cannot be set with availability %s here; %s", act, a, parse.LegalPairs(legal))))
 	}
 	d := time.Duration(0)
 	if s.Duration != "" {
-		d, err = presence.ParseDuration(s.Duration)
+		d, err = parse.PositiveDuration(s.Duration)
 	}
 	if err == nil {
 		_, err = lasts(a, d)
@@ -199,7 +200,7 @@ func (m *moment) until(now time.Time) (int64, error) {
 	if m == nil {
 		return 0, nil
 	}
-	at, err := m.parse()
+	at, err := m.parse(now)
 	if err != nil {
 		p := problemOf(err)
 		p.text = "statusMessage.expiryDateTime." + p.text

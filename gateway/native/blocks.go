@@ -51,6 +51,9 @@ func (a *API) block(r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if len(users) == 0 {
+		return messages.ErrBadID.With("name a user")
+	}
 	if users[0] == id.User {
 		return messages.ErrBadRequest.With("nobody can block themselves")
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -118,7 +118,7 @@ func (a *API) follow(r *http.Request) (id *auth.Identity, f changefeed.Follow, e
 
 func boolParameter(q url.Values, name string) (bool, error) {
 	text := q.Get(name)
-	on, err := strconv.ParseBool(text)
+	on, err := parse.Bool(text)
 	if err != nil && text != "" {
 		return false, messages.ErrBadRequest.With(name + ": must be true or false")
 	}

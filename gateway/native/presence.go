@@ -5,6 +5,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -66,6 +67,9 @@ func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (
 	}
 	if len(names) == 0 {
 		return nil, nil, messages.ErrBadRequest.With("name at least one user")
+	}
+	if names = parse.List(names...); len(names) == 0 {
+		return nil, nil, messages.ErrBadID.With("every entry of the list is empty: name at least one user")
 	}
 	users, err := a.front.Targets(id, names, front.MaxRead, front.ErrTooManyIDs)
 	if err != nil {

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -56,12 +58,14 @@ func (a *API) ids(w http.ResponseWriter, r *http.Request) ([]namedUser, error) {
 	}
 	items := make([]namedUser, len(body.Users))
 	for i, text := range body.Users {
-		u, name, err := presence.ParseNamed(text, id.Tenant)
-		if err != nil {
-			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
-		}
-		if name != "" && !id.ByName {
+		u, name, err := parse.User(text, id.Tenant, id.ByName)
+		switch {
+		case parse.Empty(text): // its item is empty too, so the others keep their places
+			continue
+		case errors.Is(err, parse.ErrNoNames):
 			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q names no user: those of this token's issuer have GUIDs, not names", text))
+		case err != nil:
+			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
 		}
 		items[i] = namedUser{front.Name(u, id.Tenant), name}
 	}

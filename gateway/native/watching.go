@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/order"
+	"rollcall/internal/parse"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -29,7 +30,10 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 	if len(named) == 0 {
 		return nil, nil
 	}
-	users, err := a.front.Targets(id, strings.Split(strings.Join(named, ","), ","), front.MaxRead, front.ErrTooManyIDs)
+	if named = parse.List(named...); len(named) == 0 {
+		return nil, messages.ErrBadID.With("watch: name at least one user")
+	}
+	users, err := a.front.Targets(id, named, front.MaxRead, front.ErrTooManyIDs)
 	return &watching{users: users, wrote: make(chan struct{}, 1)}, err
 }
 

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"rollcall/internal/parse"
 )
 
 // Objective is something that must hold, as `received.p99 <= 100ms`.
@@ -133,8 +134,8 @@ func ParseObjective(text string) (Objective, error) {
 func parseLimit(unit Unit, text string) (float64, error) {
 	switch unit {
 	case Time:
-		d, err := time.ParseDuration(text)
-		if err != nil || d < 0 {
+		d, err := parse.Duration(text)
+		if err != nil {
 			return 0, fmt.Errorf("%s is no time as 500us, 100ms or 2s", strconv.Quote(cut(text)))
 		}
 		return float64(d), nil

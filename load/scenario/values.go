@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -93,7 +94,7 @@ func (p *parser) duration(into *time.Duration, least, most time.Duration) func(s
 		if !ok {
 			return
 		}
-		v, err := time.ParseDuration(text)
+		v, err := parse.Duration(text)
 		switch {
 		case err != nil:
 			p.fail(n.Line, path, "%s is no time as 500ms, 10s or 2m", strconv.Quote(cut(text)))

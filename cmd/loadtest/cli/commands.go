@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"rollcall/cmd/internal/flagtypes"
 	"rollcall/cmd/serve"
 )
 
@@ -61,7 +62,7 @@ func self() ([]string, error) {
 
 // Parser reads the load tester's command line. name is what its help calls it.
 func Parser(name string) *kong.Kong {
-	return kong.Must(&commands{}, kong.Name(name), kong.UsageOnError(),
+	return kong.Must(&commands{}, kong.Name(name), kong.UsageOnError(), flagtypes.Option(),
 		kong.Description("Loads Rollcall with people who look real. Start with: "+name+" smoke"))
 }
 

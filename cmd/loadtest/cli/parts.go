@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
+	"rollcall/internal/parse"
 	"rollcall/load/population"
 	"rollcall/load/run"
 	"rollcall/load/scenario"
@@ -55,14 +55,8 @@ func (o *Options) readParts(s *scenario.Scenario, now time.Time) (err error) {
 
 // parseStart reads a time. One without a zone is local, one without a date is today's.
 func parseStart(text string, now time.Time) (time.Time, error) {
-	full := strings.Replace(strings.ToUpper(strings.TrimSpace(text)), " ", "T", 1)
-	if !strings.Contains(full, "T") {
-		full = now.Format(time.DateOnly) + "T" + full
-	}
-	for _, clock := range []string{"15:04:05Z07:00", "15:04Z07:00", "15:04:05", "15:04"} {
-		if t, err := time.ParseInLocation(time.DateOnly+"T"+clock, full, now.Location()); err == nil {
-			return t, nil
-		}
+	if t, err := (parse.Reference{Now: now, Zone: now.Location()}).Time(text); err == nil {
+		return t, nil
 	}
 	return time.Time{}, fmt.Errorf("--start-at %q is no time as 14:30 or %s", text, now.UTC().Format(time.RFC3339))
 }

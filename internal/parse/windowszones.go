@@ -1,4 +1,4 @@
-package graph
+package parse
 
 // windowsZones maps the time zone names of Windows, which Microsoft Graph
 // takes, to those of the IANA database: the mapping of Unicode CLDR

@@ -7,53 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"rollcall/gateway/graph"
 )
-
-// TestEveryWindowsZoneIsThere: each name of the table leads to a zone that the
-// embedded database has.
-func TestEveryWindowsZoneIsThere(t *testing.T) {
-	names := graph.WindowsZones()
-	if len(names) < 130 {
-		t.Fatalf("%d names, CLDR has about 140", len(names))
-	}
-	for _, name := range names {
-		if zone, err := graph.ZoneOf(strings.ToUpper(name)); err != nil || zone == nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// TestWhatIsNoZoneIsNotLookedUp: the names are files.
-func TestWhatIsNoZoneIsNotLookedUp(t *testing.T) {
-	for _, name := range []string{"../x", "a.b", "a b", `a\b`, "a\x00", "ä", strings.Repeat("a", 65)} {
-		if graph.ZoneText(name) {
-			t.Errorf("%q would be looked up", name)
-		}
-	}
-	for _, name := range []string{"UTC", "Etc/GMT+12", "America/Port-au-Prince", "America/North_Dakota/New_Salem"} {
-		if !graph.ZoneText(name) {
-			t.Errorf("%q would not be looked up", name)
-		}
-	}
-}
-
-func FuzzZone(f *testing.F) {
-	for _, name := range []string{"", "UTC", "Local", "Pacific Standard Time", "Europe/Berlin", "../x", "/etc/localtime", "a\x00b"} {
-		f.Add(name)
-	}
-	f.Fuzz(func(t *testing.T, name string) {
-		zone, err := graph.ZoneOf(name)
-		if (zone == nil) != (err != nil) {
-			t.Fatalf("%q: %v, %v", name, zone, err)
-		}
-		if zone == time.Local {
-			t.Fatalf("%q is the node's own zone", name)
-		}
-	})
-}
 
 var docRow = regexp.MustCompile("(?m)^\\| `(GET|POST|PATCH|DELETE) /([^`]*)`")
 

@@ -1,0 +1,161 @@
+package parse
+
+import (
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/presence"
+)
+
+const wantTime = "want a time with its offset, such as 2026-11-22T09:00:00Z or 2026-11-22T10:00:00+01:00"
+
+var (
+	errTime      = errors.New(wantTime)
+	errLocalTime = errors.New("want a time such as now, 10:02, yesterday 5:30pm, 10m ago, in 2h or 2026-03-01T10:02:00+01:00")
+	errNoOffset  = errors.New("has no offset: add Z for UTC, or one such as +01:00")
+	errNoSuchDay = errors.New("no such day or hour, " + wantTime)
+	errDayFirst  = errors.New(wantTime + "; what begins with a day or a month is read in two ways")
+)
+
+var (
+	// isoTime is ISO 8601 as programs and people write it: a blank for the T, no hyphens and
+	// colons, no seconds, a comma before their fraction.
+	isoTime = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)[Tt ]+(\d\d):?(\d\d)(?::?(\d\d)([.,]\d+)?)? ?([Zz]|(?i:UTC|GMT)|[+-]\d\d(?::?\d\d)?)?$`)
+	// lostPlus matches an offset whose plus sign became a blank in a URL.
+	lostPlus = regexp.MustCompile(`(T\d\d:\d\d[\d:.]*) (\d\d:?\d\d)$`)
+	// jsonDate is what Windows PowerShell and older .NET write for a time: unix ms.
+	jsonDate = regexp.MustCompile(`^/Date\((-?\d{1,15})(?:[+-]\d{4})?\)/$`)
+	// dayFirst begins with a day or a month, which countries do not agree about.
+	dayFirst = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}`)
+)
+
+// wordyLayouts are the forms of mail, HTTP and JavaScript. Their zone must be a number or GMT,
+// because abbreviations are ambiguous.
+var wordyLayouts = []string{
+	"Mon, 2 Jan 2006 15:04:05 GMT", "Mon, 2 Jan 2006 15:04:05 -0700", "2 Jan 2006 15:04:05 -0700", "Mon Jan 2 2006 15:04:05 GMT-0700",
+}
+
+// Reference supplies what a written time leaves out. The zero value accepts only complete times.
+type Reference struct {
+	// Now is the present. If it is zero, relative times and times without a date are refused.
+	Now time.Time
+	// Zone is the zone of times without an offset. If it is nil, they are refused.
+	Zone *time.Location
+	// Past says that the time is expected before Now. A time of day, a date without a year, or a
+	// time in the hour that a clock change repeats is then the most recent one, and a bare duration
+	// counts backwards. Otherwise a time of day is today's, and the others are the next ones.
+	Past bool
+}
+
+// Time reads a time in the years 1 to 9999.
+func (r Reference) Time(text string) (time.Time, error) {
+	t, _, err := r.Period(text)
+	return t, err
+}
+
+// Period is Time that also returns the length of the period that a clock reading names: a minute
+// for 10:02, a second for 10:02:07. The length is 0 for timestamps and relative times.
+func (r Reference) Period(text string) (start time.Time, length time.Duration, err error) {
+	text = strings.Join(strings.Fields(presence.PlainID(text)), " ")
+	lower := strings.ToLower(text)
+	if t, length, ok := r.clockReading(lower); ok {
+		start, err = inYears(t)
+		return start, length, err
+	}
+	if t, ok := r.relative(lower); ok {
+		return t, 0, nil
+	}
+	start, err = r.timestamp(text)
+	if r.Zone != nil && !r.Now.IsZero() && errors.Is(err, errTime) {
+		err = errLocalTime
+	}
+	return start, 0, err
+}
+
+// relative reads now, 10m ago, -10m, in 2h, +2h and a bare duration.
+func (r Reference) relative(text string) (time.Time, bool) {
+	if r.Now.IsZero() || strings.Contains(text, ":") { // 01:30:00 is a time of day here
+		return time.Time{}, false
+	}
+	if text == "now" {
+		return r.Now, true
+	}
+	past := r.Past
+	if rest := strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago"); rest != text {
+		text, past = rest, true
+	} else if rest := strings.TrimPrefix(strings.TrimPrefix(text, "+"), "in "); rest != text {
+		text, past = rest, false
+	}
+	d, err := PositiveDuration(text)
+	if past {
+		d = -d
+	}
+	return r.Now.Add(d), err == nil
+}
+
+// timestamp reads the forms that programs write.
+func (r Reference) timestamp(text string) (time.Time, error) {
+	if m := jsonDate.FindStringSubmatch(text); m != nil {
+		ms, _ := strconv.ParseInt(m[1], 10, 64) // 15 digits
+		return inYears(time.UnixMilli(ms).UTC())
+	}
+	m := isoTime.FindStringSubmatch(lostPlus.ReplaceAllString(text, "$1+$2"))
+	if m == nil {
+		return wordyTime(text)
+	}
+	year, month, day, hour, minute, second, fraction, offset := m[1], m[2], m[3], m[4], m[5], m[6], m[7], m[8]
+	if second == "" {
+		second = "00"
+	}
+	zone := r.zoneOf(offset)
+	if zone == nil && offset == "" {
+		return time.Time{}, errNoOffset
+	}
+	wall, err := time.Parse("20060102150405", year+month+day+hour+minute+second+fraction)
+	if err != nil || zone == nil {
+		return time.Time{}, errNoSuchDay
+	}
+	return inYears(r.choose(instants(wall, zone)))
+}
+
+// zoneOf returns the zone of an offset, or the reference's zone for an empty one. It returns nil
+// for an invalid offset.
+func (r Reference) zoneOf(offset string) *time.Location {
+	switch offset = strings.ToUpper(offset); offset {
+	case "":
+		return r.Zone
+	case "Z", "UTC", "GMT":
+		return time.UTC
+	}
+	for _, layout := range []string{"-07:00", "-0700", "-07"} {
+		if t, err := time.Parse(layout, offset); err == nil {
+			_, seconds := t.Zone()
+			return time.FixedZone(offset, seconds)
+		}
+	}
+	return nil
+}
+
+func wordyTime(text string) (time.Time, error) {
+	plain, _, _ := strings.Cut(text, " (") // JavaScript adds the zone's name
+	for _, layout := range wordyLayouts {
+		if t, err := time.Parse(layout, plain); err == nil {
+			return inYears(t)
+		}
+	}
+	if dayFirst.MatchString(text) {
+		return time.Time{}, errDayFirst
+	}
+	return time.Time{}, errTime
+}
+
+// inYears refuses times that RFC 3339 cannot write.
+func inYears(t time.Time) (time.Time, error) {
+	if y := t.Year(); y < 1 || y > 9999 {
+		return time.Time{}, errTime
+	}
+	return t, nil
+}

@@ -1,0 +1,36 @@
+package parse
+
+import (
+	"fmt"
+	"strings"
+
+	"rollcall/presence"
+)
+
+// ErrNoNames is the error for a user's name where the identity provider has only GUIDs.
+var ErrNoNames = fmt.Errorf("the issuer's tokens have GUIDs, not names: give the user's GUID: %w", presence.ErrBadID)
+
+// User reads a GUID, an MRI or, if names is true, the name in a user's tokens. Each may follow a
+// tenant's GUID and a slash; otherwise the user belongs to home. name is empty unless the id was
+// derived from it. Errors wrap presence.ErrBadID.
+func User(text string, home presence.TenantID, names bool) (u presence.UserID, name string, err error) {
+	u, name, err = presence.ParseNamed(text, home)
+	if err == nil && name != "" && !names {
+		return presence.UserID{}, "", ErrNoNames
+	}
+	return u, name, err
+}
+
+// LowerCaseAddress returns the user whose name is the given e-mail address in lower case. It
+// reports false if name is not an address or is in lower case already.
+//
+// Ids are derived from exact names, but people treat addresses as case-insensitive. All spellings
+// of an address share this id.
+func LowerCaseAddress(tenant presence.TenantID, name string) (presence.UserID, bool) {
+	lower := strings.ToLower(name)
+	if lower == name || !strings.Contains(name, "@") {
+		return presence.UserID{}, false
+	}
+	u, err := presence.NamedUser(tenant, lower)
+	return u, err == nil
+}
