@@ -66,6 +66,9 @@ func (s *server) admitExplain(r *http.Request) (id *auth.Identity, q explain.Que
 // requireAdministrator wants a right to people's presence too: the right to set a policy has never given that.
 func requireAdministrator(id *auth.Identity, u presence.UserID, also auth.Scope) error {
 	switch want := auth.PolicyWrite | also; {
+	case !id.Application:
+		return messages.ErrForbidden.With("this token is a user's, and this is for the tenant's administrators: an application's token with " +
+			strings.Join(want.Names(), " and "))
 	case !id.Scopes.Has(want):
 		return messages.ErrForbidden.With("this is for the tenant's administrators: an application's token with " + strings.Join(want.Names(), " and "))
 	case u.Tenant != id.Tenant:

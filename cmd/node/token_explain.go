@@ -42,11 +42,26 @@ func (t *Token) explain(ctx context.Context, in io.Reader, out io.Writer) error 
 			return err
 		}
 	}
+	for _, p := range e.Proposals {
+		if _, err := fmt.Fprintf(out, "%-8s --%s=%s\n%-8s %s\n", "try", plain(p.Flag), shellWord(plain(p.Value)), "", plain(p.Note)); err != nil {
+			return err
+		}
+	}
 	if !e.Accepted {
 		return errors.New("the node refuses this token")
 	}
 	_, err = fmt.Fprintln(out, "the node accepts this token")
 	return err
+}
+
+var safeInShell = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord quotes a text for a POSIX shell. Proposals have values from the token, and are meant to be pasted.
+func shellWord(text string) string {
+	if safeInShell.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s+`)

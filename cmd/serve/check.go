@@ -82,7 +82,7 @@ func (s *Flags) checkCluster(ctx context.Context) error {
 
 // Warnings are about settings that work and are hardly meant.
 func (s *Flags) Warnings() []string {
-	warnings := s.settings.Typos(s.input.Environ)
+	warnings := append(s.settings.Typos(s.input.Environ), s.issuerWarnings()...)
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}

@@ -1,9 +1,10 @@
 package serve
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,13 @@ type IssuerFlags struct {
 	Tenant      []string `placeholder:"[ISSUER=]NAME" help:"The one tenant of an issuer whose tokens name none: a GUID or a name. Users are stored under it. With several issuers, ISSUER= says which."`
 	TenantClaim []string `name:"tenant-claim" placeholder:"[ISSUER=]CLAIM" help:"Claim that names the tenant. Default: tid."`
 	UserClaim   []string `name:"user-claim" placeholder:"[ISSUER=]CLAIM" help:"Claim that names the user. Default: oid; with --tenant or --tenant-claim, sub where that is missing."`
+
+	UserPermissions []string `name:"user-permissions" sep:"none" placeholder:"[ISSUER=]PERMISSIONS" help:"Permissions of everybody who can sign in at an issuer, whatever scopes the token has. ID tokens are then accepted too."`
+	Grant           []string `sep:"none" placeholder:"[ISSUER=]RULE" help:"Permissions of the users or applications with a group, a role or another claim, as 'Presence.Read.All Presence.ReadWrite if groups=staff'. Repeatable."`
+	ServiceAccount  []string `name:"service-account" sep:"none" placeholder:"[ISSUER=]CLAIM=VALUE" help:"Tokens with this claim are an application's, though they look like a user's. Repeatable."`
+	ScopePrefix     []string `name:"scope-prefix" placeholder:"[ISSUER=]PREFIX" help:"Text that an issuer's scopes have before the names of the permissions, as rollcall/."`
+	AudienceClaim   []string `name:"audience-claim" placeholder:"[ISSUER=]CLAIM" help:"Claim that must hold an --audience. Default: aud."`
+	IssuerAlias     []string `name:"issuer-alias" placeholder:"[ISSUER=]NAME" help:"Another value of iss in an issuer's tokens. Repeatable."`
 }
 
 // audiences takes a value with commas as a list, and as it is: an audience may have some.
@@ -35,45 +43,93 @@ func (s *Flags) audiences() (all []string) {
 	return all
 }
 
-// trust is the verifier's configuration outside development mode. It does no I/O.
+// trust is the verifier's configuration outside development mode. It does no I/O, and its error joins every mistake.
 func (s *Flags) trust() (auth.Config, error) {
 	c := auth.Config{
-		Issuers: s.Issuer, Audiences: s.audiences(), Mappings: make(map[string]auth.Mapping),
+		Issuers: s.Issuer, Audiences: s.audiences(), Mappings: make(map[string]auth.Mapping), Access: make(map[string]auth.Access),
 		KeyFile: filepath.Join(s.Data, "issuer-keys"),
 	}
-	tenants, errTenant := s.byIssuer("tenant", s.Tenant)
-	tenantClaims, errTenantClaim := s.byIssuer("tenant-claim", s.TenantClaim)
-	userClaims, errUserClaim := s.byIssuer("user-claim", s.UserClaim)
-	if err := cmp.Or(errTenant, errTenantClaim, errUserClaim); err != nil {
-		return c, err
-	}
+	r := issuerValues{issuers: s.Issuer}
+	tenants, tenantClaims, userClaims := r.one("tenant", s.Tenant), r.one("tenant-claim", s.TenantClaim), r.one("user-claim", s.UserClaim)
+	prefixes, audienceClaims := r.one("scope-prefix", s.ScopePrefix), r.one("audience-claim", s.AudienceClaim)
+	permissions, aliases := r.many("user-permissions", s.UserPermissions, plainValue), r.many("issuer-alias", s.IssuerAlias, plainValue)
+	grants, accounts := r.many("grant", s.Grant, withCondition), r.many("service-account", s.ServiceAccount, withCondition)
 	for _, iss := range s.Issuer {
 		c.Mappings[iss] = auth.Mapping{Tenant: tenants[iss], TenantClaim: tenantClaims[iss], UserClaim: userClaims[iss]}
+		c.Access[iss] = auth.Access{
+			UserPermissions: permissions[iss], Grants: grants[iss], ServiceAccounts: accounts[iss],
+			ScopePrefix: prefixes[iss], AudienceClaim: audienceClaims[iss], Aliases: aliases[iss],
+		}
 	}
-	return c, c.Check()
+	return c, errors.Join(append(r.mistakes, c.Check())...)
 }
 
-// byIssuer reads the values of a flag, [ISSUER=]VALUE. A bare one never holds for several
-// issuers: it would give the users of an issuer that is added later the first one's tenant.
-func (s *Flags) byIssuer(flag string, typed []string) (map[string]string, error) {
+// issuerValues reads the values of flags that are written [ISSUER=]VALUE. A bare value never holds for several
+// issuers: it would give the users of an issuer that is added later the first one's tenant or permissions.
+type issuerValues struct {
+	issuers  []string
+	mistakes []error
+}
+
+// valueForm says whether a VALUE has an equals sign of its own.
+type valueForm bool
+
+const (
+	plainValue    valueForm = false
+	withCondition valueForm = true
+)
+
+func (r *issuerValues) one(flag string, typed []string) map[string]string {
 	values := make(map[string]string)
-	for _, text := range typed {
-		iss, value, named := strings.Cut(text, "=")
-		if !named && len(s.Issuer) == 1 {
-			iss, value = s.Issuer[0], text
+	all := r.many(flag, typed, plainValue)
+	for _, iss := range slices.Sorted(maps.Keys(all)) {
+		if values[iss] = all[iss][0]; len(all[iss]) > 1 {
+			r.mistakes = append(r.mistakes, fmt.Errorf("--%s is given twice for %s", flag, iss))
 		}
-		iss, value = strings.TrimSpace(iss), strings.TrimSpace(value)
-		switch {
-		case !slices.Contains(s.Issuer, iss):
-			return nil, fmt.Errorf("--%s %q: write ISSUER=VALUE, with one of the issuers %q", flag, text, s.Issuer)
-		case value == "":
-			return nil, fmt.Errorf("--%s %q: the value is empty", flag, text)
-		case values[iss] != "":
-			return nil, fmt.Errorf("--%s is given twice for %s", flag, iss)
-		}
-		values[iss] = value
 	}
-	return values, nil
+	return values
+}
+
+func (r *issuerValues) many(flag string, typed []string, form valueForm) map[string][]string {
+	values := make(map[string][]string)
+	for _, text := range typed {
+		switch iss, value := r.split(text, form); {
+		case !slices.Contains(r.issuers, iss):
+			r.mistakes = append(r.mistakes, fmt.Errorf("--%s %q: write ISSUER=VALUE, with one of the issuers %q", flag, text, r.issuers))
+		case value == "":
+			r.mistakes = append(r.mistakes, fmt.Errorf("--%s %q: the value is empty", flag, text))
+		default:
+			values[iss] = append(values[iss], value)
+		}
+	}
+	return values
+}
+
+// split takes a URL before a whole condition for an issuer, so that a misspelled issuer is not read as a claim.
+func (r *issuerValues) split(text string, form valueForm) (iss, value string) {
+	iss, value, named := strings.Cut(text, "=")
+	iss = strings.TrimSpace(iss)
+	if form == withCondition && !slices.Contains(r.issuers, iss) {
+		named = strings.HasPrefix(iss, "http") && strings.Contains(value, "=")
+	}
+	if !named && len(r.issuers) == 1 {
+		iss, value = r.issuers[0], text
+	}
+	return iss, strings.TrimSpace(value)
+}
+
+// publicIssuers give an account to anybody.
+var publicIssuers = []string{"https://accounts.google.com", "https://gitlab.com"}
+
+// issuerWarnings names the issuers through which anybody would get permissions.
+func (s *Flags) issuerWarnings() (warnings []string) {
+	c, _ := s.trust() // Verify has the error
+	for _, iss := range publicIssuers {
+		if len(c.Access[iss].UserPermissions) > 0 && c.Mappings[iss].TenantClaim == "" {
+			warnings = append(warnings, "anybody can get an account at "+iss+", and then has --user-permissions: use --grant with a condition")
+		}
+	}
+	return warnings
 }
 
 // tokens sets who is believed: the operator's issuers, or in development mode

@@ -33,76 +33,49 @@ func (t *token) scopeClaim() string {
 	return "scope"
 }
 
-// checkPermissions decides whether a user or an application calls. A user's roles give
-// nothing: they are roles within the client, not permissions of the client.
+// scopes are the permissions among the token's scopes, of users and of applications.
+func (t *token) scopes() Scope {
+	names := t.claims.words(t.scopeClaim())
+	for i, name := range names {
+		names[i] = strings.TrimPrefix(name, t.from.access.scopePrefix)
+	}
+	return scopesOf(names)
+}
+
+// checkPermissions decides whether a user or an application calls, and with which permissions. A user's
+// roles give nothing without a grant: they are roles within the client, not permissions of the client.
 func (t *token) checkPermissions() error {
 	c := t.claims
-	scopes, roles := c.words(t.scopeClaim()), scopesOf(c.words("roles"))&applicationScopes
-	entra := t.entraApplication()
-	switch {
-	case c.has("scp") && c.text("idtyp") == "app":
+	if c.has("scp") && c.text("idtyp") == "app" {
 		return errors.New(`idtyp is "app" beside scp, want an application's permissions in roles`)
-	case entra && roles != 0:
-		return t.application(roles)
-	case t.serviceAccount(): // its scopes are those that the client has for its users
-		return t.application(t.roles())
-	case t.clientCredentials():
-		return t.application(t.roles() | scopesOf(scopes))
-	case entra && (scopesOf(scopes)&delegatedScopes == 0 || !c.has(t.userClaim())):
-		return t.application(0)
-	case scopes == nil:
-		return fmt.Errorf("%s and %s, want a user's scopes in one of them, or an application's token with roles and its id: "+
-			"is it an ID token?", c.show("scp"), c.show("scope"))
 	}
-	t.id.Scopes = scopesOf(scopes) & delegatedScopes
-	return nil
-}
-
-func (t *token) application(granted Scope) error {
-	t.id.Application, t.id.Scopes = true, granted&applicationScopes
-	if t.id.App == "" {
-		return fmt.Errorf("an application's token needs appid, azp, client_id or cid of at most %d bytes", maxName)
+	granted := t.from.access.granted(c)
+	if t.id.Application = t.isApplication(); t.id.Application {
+		t.id.Scopes = (t.applicationPermissions() | granted) & applicationScopes
+		if t.id.App == "" {
+			return fmt.Errorf("an application's token needs appid, azp, client_id or cid of at most %d bytes", maxName)
+		}
+		return nil
+	}
+	t.id.Scopes = (t.scopes() | granted | t.from.access.everyUser) & delegatedScopes
+	if t.id.Scopes == 0 && c.words(t.scopeClaim()) == nil {
+		return fmt.Errorf("%s and %s, want a user's scopes in one of them, or an application's token with roles and its id. "+
+			"An ID token needs --user-permissions, or a --grant that matches it", c.show("scp"), c.show("scope"))
 	}
 	return nil
 }
 
-// entraApplication is Entra's form: roles without scp. Users of other issuers have
-// that too, so with a Mapping it also takes no scope, and Entra's sub that repeats oid.
-func (t *token) entraApplication() bool {
+// applicationPermissions are those that the issuer has given to an application.
+func (t *token) applicationPermissions() Scope {
 	c := t.claims
-	roles, _ := as[[]string](c.find("roles"))
-	if c.has("scp") || len(roles) == 0 || t.saysUser() {
-		return false
+	roles := scopesOf(c.words("roles")) & applicationScopes
+	switch {
+	case roles != 0 && !c.has("scp") && (!t.from.mapped() || !c.has("scope") && c.id("sub") == c.id("oid")): // Entra's form
+		return roles
+	case t.keycloakServiceAccount(): // its scopes are those that the client has for its users
+		return t.roles()
 	}
-	if t.from.mapped() {
-		return !c.has("scope") && c.id("sub") == c.id("oid")
-	}
-	return t.entraApp() != "" || !c.has("scope") && !c.has("sub")
-}
-
-// saysUser is true for the marks of a user that outweigh those of an application.
-func (t *token) saysUser() bool {
-	_, scpIsText := asText(t.claims.find("scp"))
-	kind := t.claims.text("idtyp")
-	return kind != "" && kind != "app" || scpIsText && t.claims.has("oid")
-}
-
-// serviceAccount is Keycloak's form. A user could choose such a name, but not the claim beside it.
-func (t *token) serviceAccount() bool {
-	c := t.claims
-	name, ok := strings.CutPrefix(c.text("preferred_username"), "service-account-")
-	client := cmp.Or(c.text("client_id"), c.text("clientId"))
-	return ok && !t.saysUser() && (c.has("clientHost") || client != "" && strings.EqualFold(name, client))
-}
-
-// clientCredentials is the form of RFC 9068 section 2.2, Okta and Auth0: the subject is
-// the client. Okta's sub is a login, which could equal a client's id; its users have uid.
-func (t *token) clientCredentials() bool {
-	c := t.claims
-	if t.saysUser() || c.has("uid") {
-		return false
-	}
-	return c.text("idtyp") == "app" || t.id.App != "" && strings.TrimSuffix(c.text("sub"), "@clients") == t.id.App
+	return t.roles() | t.scopes()
 }
 
 // roles are an application's, wherever issuers put them.
@@ -136,7 +109,7 @@ func (t *token) checkUser() error {
 	if !t.from.mapped() {
 		return fmt.Errorf("%s, want a GUID: --user-claim names another claim, such as sub", t.claims.show(claim))
 	}
-	if claim == "email" && strings.Trim(string(t.claims.find("email_verified")), `"`) == "false" {
+	if t.claims.unverifiedEmail(claim) {
 		return errors.New("email_verified is false, want an address that is known to be the user's")
 	}
 	user, err := presence.NamedUser(t.id.Tenant, value)

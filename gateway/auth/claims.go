@@ -3,6 +3,8 @@ package auth
 import (
 	"bytes"
 	"encoding/base64"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -35,6 +37,38 @@ func (c claims) find(name string) json.RawMessage {
 }
 
 func (c claims) has(name string) bool { return c.find(name) != nil }
+
+func (c claims) hasAny(names ...string) bool { return slices.ContainsFunc(names, c.has) }
+
+// first returns the first of the names that has a claim, or "".
+func (c claims) first(names ...string) string {
+	if i := slices.IndexFunc(names, c.has); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// values reads the texts of a list, the names of an object's members, or one text, number or boolean.
+func (c claims) values(name string) []string {
+	raw := c.find(name)
+	switch {
+	case raw == nil:
+		return nil
+	case name == "scope" || name == "scp":
+		return c.words(name)
+	case raw[0] == '"' || raw[0] == '[':
+		return c.list(name)
+	case raw[0] == '{':
+		members, _ := as[claims](raw)
+		return slices.Sorted(maps.Keys(members))
+	}
+	return []string{string(raw)}
+}
+
+// unverifiedEmail reports whether the claim is an address that the issuer does not vouch for.
+func (c claims) unverifiedEmail(name string) bool {
+	return name == "email" && strings.Trim(string(c.find("email_verified")), `"`) == "false"
+}
 
 // as reads a claim; false when it is missing or of another type.
 func as[T any](raw json.RawMessage) (T, bool) {

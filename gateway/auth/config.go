@@ -1,9 +1,11 @@
 package auth
 
 import (
+	"cmp"
 	"crypto"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -24,6 +26,8 @@ type Config struct {
 	Audiences []string
 	// Mappings are for the issuers whose tokens do not have GUIDs in tid and oid.
 	Mappings map[string]Mapping
+	// Access is for the issuers whose tokens lack the permissions, or have them in another form.
+	Access map[string]Access
 	// KeyFile keeps the issuers' last keys: New reads it and Refresh writes it.
 	// With it, an issuer that is away is no error.
 	KeyFile string
@@ -34,8 +38,7 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Mapping says where an issuer's tokens have tenant and user. An issuer with a
-// Mapping shares no tenant with another one.
+// Mapping says where an issuer's tokens have tenant and user.
 type Mapping struct {
 	Tenant      string // of all its tokens: a GUID or a name
 	TenantClaim string // empty: tid
@@ -45,6 +48,7 @@ type Mapping struct {
 type issuer struct {
 	Mapping
 	url    string
+	access access
 	keys   keySource
 	pinned presence.TenantID // the only tenant that it may name by GUID; zero for any
 }
@@ -57,15 +61,18 @@ func (c *Config) Check() error {
 	return err
 }
 
-// trusted leaves the keys of c.Issuers to its caller.
+// trusted leaves the keys of c.Issuers to its caller. Its error joins the mistakes of all issuers.
 func (c *Config) trusted() (*trusted, error) {
-	t := &trusted{issuers: make(map[string]*issuer), remote: make(map[string]*remoteKeys), keyFile: c.KeyFile}
+	t := &trusted{
+		issuers: make(map[string]*issuer), aliases: make(map[string]*issuer), remote: make(map[string]*remoteKeys), keyFile: c.KeyFile,
+	}
+	var mistakes []error
 	t.audiences = slices.DeleteFunc(append([]string{c.Audience}, c.Audiences...), func(a string) bool { return a == "" })
 	if len(t.audiences) == 0 {
-		return nil, errors.New("no audience is configured")
+		mistakes = append(mistakes, errors.New("no audience is configured"))
 	}
 	if len(c.Issuers)+len(c.Keys) == 0 {
-		return nil, errors.New("no issuer is configured")
+		mistakes = append(mistakes, errors.New("no issuer is configured"))
 	}
 	for iss, keys := range c.Keys {
 		set, err := staticKeys(keys)
@@ -73,7 +80,7 @@ func (c *Config) trusted() (*trusted, error) {
 			err = t.add(&issuer{Mapping: c.Mappings[iss], url: iss, keys: set})
 		}
 		if err != nil {
-			return nil, fmt.Errorf("issuer %s: %w", iss, err)
+			mistakes = append(mistakes, fmt.Errorf("issuer %s: %w", iss, err))
 		}
 	}
 	for _, iss := range c.Issuers {
@@ -82,10 +89,18 @@ func (c *Config) trusted() (*trusted, error) {
 			err = t.add(&issuer{Mapping: c.Mappings[iss], url: iss})
 		}
 		if err != nil {
-			return nil, fmt.Errorf("--issuer %s: %w", iss, err)
+			mistakes = append(mistakes, fmt.Errorf("--issuer %s: %w", iss, err))
 		}
 	}
-	return t, nil
+	for _, iss := range slices.Sorted(maps.Keys(c.Access)) {
+		parsed, errs := c.Access[iss].parse()
+		mistakes = append(mistakes, errs...)
+		if i := t.issuers[iss]; i != nil {
+			i.access = parsed
+			mistakes = append(mistakes, t.addAliases(i, c.Access[iss].Aliases))
+		}
+	}
+	return t, errors.Join(mistakes...)
 }
 
 func (t *trusted) add(i *issuer) (err error) {
@@ -101,10 +116,24 @@ func (t *trusted) add(i *issuer) (err error) {
 		return err
 	}
 	for _, other := range t.issuers {
-		if i.pinned != noTenant && i.pinned == other.pinned && i.apartFrom(other) {
+		switch {
+		case i.pinned != noTenant && i.pinned == other.pinned && i.apartFrom(other):
 			return fmt.Errorf("its tenant is that of %s too, so each could sign in as the other's users: give each its own --tenant", other.url)
+		case i.namesAnyTenant() && other.namesAnyTenant():
+			return fmt.Errorf("it may name any tenant, and so may %s, so each could sign in as the other's users: "+
+				"give one of them --tenant ISSUER=GUID, with the tid of its tokens", other.url)
 		}
 	}
 	t.issuers[i.url] = i
+	return nil
+}
+
+func (t *trusted) addAliases(i *issuer, aliases []string) error {
+	for _, alias := range aliases {
+		if owner := cmp.Or(t.issuers[alias], t.aliases[alias], i); owner != i || alias == "" {
+			return fmt.Errorf("--issuer-alias %q: want a name that no other issuer has", alias)
+		}
+		t.aliases[alias] = i
+	}
 	return nil
 }

@@ -20,8 +20,8 @@
 //	                Identity <-- remember <-- audience, times, tenant, caller
 //
 // A remembered token is honoured until it expires, one hour at most; keys are
-// fetched anew within an hour. So a key that an issuer withdraws stops working
-// within two hours. While an issuer cannot be reached its last keys go on
+// fetched anew within an hour by [Verifier.Refresh]. So a key that an issuer withdraws stops working
+// within two hours. A token that fits a key at hand never waits for its issuer. While an issuer cannot be reached its last keys go on
 // working, with [Config.KeyFile] also after a restart, and a token that would need
 // newer ones gets [ErrUnavailable], which is no verdict about the token.
 //

@@ -12,6 +12,8 @@ import (
 type Explanation struct {
 	Accepted bool      `json:"accepted"`
 	Findings []Finding `json:"findings"`
+	// Proposals are settings with which the token would be accepted, or would have permissions.
+	Proposals []Proposal `json:"proposals,omitempty"`
 }
 
 // Finding is the outcome of one check.
@@ -41,6 +43,7 @@ func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
 			break
 		}
 	}
+	e.Proposals = t.propose(e.Findings)
 	v.noteIssued(t)
 	if err := v.Revoked(&t.id); err != nil {
 		e.Accepted = false
@@ -61,7 +64,7 @@ func (t *token) describe(check Reason) string {
 	case ReasonSignature:
 		return t.header.show("kid") + ": signed by the issuer"
 	case ReasonAudience:
-		return t.claims.show("aud")
+		return t.claims.show(t.audienceClaim())
 	case ReasonTime:
 		return "exp is " + stamp(t.id.Expires.Add(-leeway))
 	case ReasonTenant:
@@ -70,7 +73,7 @@ func (t *token) describe(check Reason) string {
 		}
 		return t.claims.show(t.tenantClaim()) + ": " + t.id.Tenant.String()
 	case ReasonApplication:
-		return t.showPresent("appid", "azp", "client_id", "cid")
+		return t.showPresent(clientClaims...)
 	case ReasonPermissions:
 		return t.describePermissions()
 	default:
@@ -83,7 +86,14 @@ func (t *token) describePermissions() string {
 	if t.id.Application {
 		read, possible = append(read, "roles", "permissions", "realm_access.roles", "resource_access"), applicationScopes
 	}
-	return t.showPresent(read...) + ": " + cmp.Or(t.id.Scopes.String(), "NONE, so requests get 403; want some of "+possible.String())
+	shown := t.showPresent(read...)
+	if configured := t.id.Scopes & t.from.access.granted(t.claims); configured != 0 {
+		shown += "; --grant gives " + configured.String()
+	}
+	if everyUser := t.from.access.everyUser; everyUser != 0 && !t.id.Application {
+		shown += "; --user-permissions gives " + everyUser.String()
+	}
+	return shown + ": " + cmp.Or(t.id.Scopes.String(), "NONE, so requests get 403; want some of "+possible.String())
 }
 
 func (t *token) describeUser() string {

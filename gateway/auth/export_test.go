@@ -36,6 +36,11 @@ func CountSignatures(v *Verifier, iss string) *atomic.Int64 {
 	return calls
 }
 
+// AwaitFetch waits for the fetch of an issuer's keys that is under way.
+func AwaitFetch(ctx context.Context, v *Verifier, iss string) {
+	_ = v.trusted.Load().remote[iss].await(ctx)
+}
+
 // Cache is the token cache by itself.
 type Cache struct{ c cache }
 

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -34,17 +35,52 @@ type keySource interface {
 type keySet []jose.JSONWebKey
 
 func (s keySet) verify(_ context.Context, token *jose.JSONWebSignature) error {
-	kid := token.Signatures[0].Header.KeyID
+	header := token.Signatures[0].Header
 	var ids []string
+	var unusable error
 	for _, key := range s {
-		if kid == "" || key.KeyID == "" || key.KeyID == kid {
-			if _, err := token.Verify(key.Key); err == nil {
-				return nil
-			}
-		}
 		ids = append(ids, key.KeyID)
+		if header.KeyID != "" && key.KeyID != "" && key.KeyID != header.KeyID {
+			continue
+		}
+		if _, err := token.Verify(key.Key); err != nil {
+			continue
+		}
+		if unusable = cmp.Or(checkStrength(key.Key), checkKeyAlgorithm(key.Algorithm, header.Algorithm)); unusable == nil {
+			return nil
+		}
 	}
-	return fmt.Errorf("the signature, with kid %.64q, fits none of the issuer's keys %q", kid, ids)
+	if unusable != nil {
+		return fmt.Errorf("the issuer's key %.64q cannot be used: %w", header.KeyID, unusable)
+	}
+	return fmt.Errorf("the signature, with kid %.64q, fits none of the issuer's keys %q", header.KeyID, ids)
+}
+
+// checkKeyAlgorithm limits a key to the algorithm that it is published for (RFC 8725 section 3.1).
+// Ed25519 is the newer name of EdDSA on that curve.
+func checkKeyAlgorithm(published, used string) error {
+	if published == "" || published == used || published == "Ed25519" && used == string(jose.EdDSA) {
+		return nil
+	}
+	return fmt.Errorf("it is published for %.32q, and the token is signed with %s", published, used)
+}
+
+// checkStrength applies to configured and to fetched keys (RFC 7518 section 3.3).
+func checkStrength(key crypto.PublicKey) error {
+	switch k := key.(type) {
+	case ed25519.PublicKey:
+	case *ecdsa.PublicKey:
+		if k.Params().BitSize < 256 {
+			return errors.New("an ECDSA key is not on P-256, P-384 or P-521")
+		}
+	case *rsa.PublicKey:
+		if k.N.BitLen() < 2048 {
+			return errors.New("an RSA key is shorter than 2,048 bits")
+		}
+	default:
+		return fmt.Errorf("a key is of type %T", key)
+	}
+	return nil
 }
 
 func staticKeys(keys []crypto.PublicKey) (set keySet, err error) {
@@ -52,18 +88,8 @@ func staticKeys(keys []crypto.PublicKey) (set keySet, err error) {
 		return nil, errors.New("no key")
 	}
 	for _, key := range keys {
-		switch k := key.(type) {
-		case ed25519.PublicKey:
-		case *ecdsa.PublicKey:
-			if k.Params().BitSize < 256 {
-				return nil, errors.New("an ECDSA key is not on P-256, P-384 or P-521")
-			}
-		case *rsa.PublicKey:
-			if k.N.BitLen() < 2048 {
-				return nil, errors.New("an RSA key is shorter than 2,048 bits")
-			}
-		default:
-			return nil, fmt.Errorf("a key is of type %T", key)
+		if err := checkStrength(key); err != nil {
+			return nil, err
 		}
 		set = append(set, jose.JSONWebKey{Key: key})
 	}
@@ -92,9 +118,8 @@ type remoteKeys struct {
 	client *http.Client
 	now    func() time.Time
 
-	renewing sync.Mutex // held by the one caller that waits for aged keys to be replaced
-	flight   singleflight.Group
-	asked    time.Time // when a token last caused a fetch; used inside flight
+	flight singleflight.Group
+	asked  time.Time // when a token last caused a fetch; used inside flight
 
 	mu    sync.Mutex
 	state keyState
@@ -113,12 +138,12 @@ func (k *remoteKeys) current() keyState {
 	return k.state
 }
 
+// verify waits for the issuer only if no key at hand fits the token. Old keys are replaced in the background.
 func (k *remoteKeys) verify(ctx context.Context, token *jose.JSONWebSignature) error {
-	if s := k.current(); len(s.keys) > 0 && k.now().Sub(s.since) >= keyLife && k.renewing.TryLock() {
-		_ = k.await(ctx) // aged keys are better than none
-		k.renewing.Unlock()
-	}
-	if k.current().keys.verify(ctx, token) == nil {
+	if s := k.current(); s.keys.verify(ctx, token) == nil {
+		if k.now().Sub(s.since) >= keyLife {
+			k.startFetch(ctx)
+		}
 		return nil
 	}
 	if err := k.await(ctx); errors.Is(err, ErrUnavailable) {
@@ -129,18 +154,21 @@ func (k *remoteKeys) verify(ctx context.Context, token *jose.JSONWebSignature) e
 	return k.current().keys.verify(ctx, token)
 }
 
-// await fetches the keys, or within keyInterval repeats the last outcome. The fetch
-// outlives a caller that gives up, since others wait for it too.
-func (k *remoteKeys) await(ctx context.Context) error {
-	done := k.flight.DoChan("", func() (any, error) {
+// startFetch fetches the keys, or within keyInterval repeats the last outcome. The fetch
+// outlives its caller, since others may wait for it too. The result need not be read.
+func (k *remoteKeys) startFetch(ctx context.Context) <-chan singleflight.Result {
+	return k.flight.DoChan("", func() (any, error) {
 		if now := k.now(); now.Sub(k.asked).Abs() >= keyInterval {
 			k.asked = now
 			k.fetch(context.WithoutCancel(ctx))
 		}
 		return nil, k.current().err
 	})
+}
+
+func (k *remoteKeys) await(ctx context.Context) error {
 	select {
-	case r := <-done:
+	case r := <-k.startFetch(ctx):
 		return r.Err
 	case <-ctx.Done():
 		return ctx.Err()

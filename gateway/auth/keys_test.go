@@ -2,12 +2,17 @@ package auth_test
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/rsa"
 	"fmt"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/golang-jwt/jwt/v5"
 
 	"rollcall/gateway/auth"
 )
@@ -38,6 +43,13 @@ func TestWithdrawnKeyStopsWorking(t *testing.T) {
 	p.rotate(second.public())
 
 	c.advance(auth.KeyLife)
+	accept(t, v, first.sign(t, with(claims, fields{"name": "starts the fetch"}), nil))
+	for deadline := time.Now().Add(time.Minute); p.fetched() < 2; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("old keys are not fetched again")
+		}
+	}
+	auth.AwaitFetch(t.Context(), v, p.URL)
 	raw := first.sign(t, with(claims, map[string]any{"name": "fresh"}), nil)
 	_, err := v.Verify(context.Background(), raw)
 	wantErr(t, err, auth.ErrInvalid, raw)
@@ -113,31 +125,64 @@ func TestIssuerAway(t *testing.T) {
 	}
 }
 
-func TestHangingIssuerDelaysOneCallerAtMost(t *testing.T) {
-	known := es256(t, "one")
-	p := newProvider(t, known.public())
-	c := &clock{at: start}
-	v := newVerifier(t, p, c)
-	accept(t, v, known.sign(t, userClaims(p.URL, start), nil))
-	c.advance(auth.KeyLife)
-	entered, release := make(chan struct{}), make(chan struct{})
-	p.failWith(func(w http.ResponseWriter, _ *http.Request) {
-		close(entered)
-		<-release
-		w.WriteHeader(http.StatusServiceUnavailable)
+// Time is virtual, and passes only while every goroutine waits.
+func TestHangingIssuerDelaysNoGoodToken(t *testing.T) {
+	known, unknown := es256(t, "one"), es256(t, "two")
+	r := &route{to: newProvider(t, known.public())}
+	synctest.Test(t, func(t *testing.T) {
+		c := r.config(t)
+		v, err := auth.New(t.Context(), c)
+		refreshFor(t, must(t, v, err), time.Second) // saves the keys
+		atOnce := func(when string) {
+			began := time.Now()
+			accept(t, v, known.sign(t, userClaims(r.to.URL, began), nil))
+			if waited := time.Since(began); waited != 0 {
+				t.Errorf("%s: a good token waited for %s", when, waited)
+			}
+		}
+		r.status.Store(keysHang)
+		time.Sleep(auth.KeyLife)
+		atOnce("with old keys")
+		time.Sleep(time.Minute)
+
+		var other sync.WaitGroup
+		raw := unknown.sign(t, userClaims(r.to.URL, time.Now()), nil)
+		other.Go(func() { _, _ = v.Verify(t.Context(), raw) })
+		synctest.Wait()
+		atOnce("while a token with an unknown key waits")
+		other.Wait()
+
+		for _, fault := range []int64{keysHang, hangs} {
+			r.status.Store(fault)
+			v, err = auth.New(t.Context(), c)
+			must(t, v, err)
+			atOnce("after a restart")
+			time.Sleep(time.Minute) // the fetch ends
+		}
 	})
-	var first sync.WaitGroup
-	var firstErr error
-	raw := known.sign(t, with(userClaims(p.URL, c.now()), map[string]any{"name": "first"}), nil)
-	first.Go(func() { _, firstErr = v.Verify(context.Background(), raw) })
-	<-entered
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	_, err := v.Verify(ctx, known.sign(t, userClaims(p.URL, c.now()), nil))
-	close(release)
-	first.Wait()
-	if err != nil || ctx.Err() != nil || firstErr != nil {
-		t.Fatalf("while the issuer hung: %v; the caller that asked it: %v", err, firstErr)
+}
+
+func TestFetchedKeysAreStrongAndHaveOneAlgorithm(t *testing.T) {
+	short, err := rsa.GenerateKey(rand.Reader, 1024)
+	weak, strong, ed := signer{jwt.SigningMethodRS256, must(t, short, err), "weak"}, rs256(t, "strong"), edDSA(t, "ed")
+	unmarked, renamed := strong.public(), ed.public()
+	unmarked.KeyID, unmarked.Algorithm, renamed.Algorithm = "unmarked", "", "Ed25519"
+	p := newProvider(t, weak.public(), strong.public(), unmarked, renamed)
+	v := newVerifier(t, p, &clock{at: start})
+	for _, c := range []struct {
+		by   signer
+		want string
+	}{
+		{strong, "<nil>"},
+		{ed, "<nil>"},
+		{signer{jwt.SigningMethodRS512, strong.key, "unmarked"}, "<nil>"},
+		{signer{jwt.SigningMethodRS512, strong.key, "strong"}, `published for "RS256"`},
+		{signer{jwt.SigningMethodPS256, strong.key, "strong"}, `published for "RS256"`},
+		{weak, "shorter than 2,048 bits"},
+	} {
+		if _, err := v.Verify(t.Context(), c.by.sign(t, userClaims(p.URL, start), nil)); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s with %s: %v, want %s", c.by.method.Alg(), c.by.kid, err, c.want)
+		}
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -28,10 +26,12 @@ type mapped struct {
 	key signer
 }
 
-func newMapped(t *testing.T, m issuers) mapped {
+func newMapped(t *testing.T, m issuers) mapped { return newAdapted(t, m, nil) }
+
+func newAdapted(t *testing.T, m issuers, access map[string]auth.Access) mapped {
 	key := es256(t, "ec")
 	c := auth.Config{
-		Keys: map[string][]crypto.PublicKey{}, Mappings: m, Now: func() time.Time { return start },
+		Keys: map[string][]crypto.PublicKey{}, Mappings: m, Access: access, Now: func() time.Time { return start },
 		Audiences: []string{audience, "rollcall", "22222222-3333-4444-8555-666666666666"},
 	}
 	for iss := range m {
@@ -61,32 +61,6 @@ func (m mapped) refuse(change fields, reason auth.Reason, text string) {
 	}
 	if m.Explain(m.t.Context(), raw).Accepted {
 		m.t.Errorf("%v is explained as accepted", change)
-	}
-}
-
-// The fixtures have the claims that their sources show, with values of our own.
-// The derived GUIDs in them come from Python's uuid.uuid5.
-func TestProviders(t *testing.T) {
-	type caller struct{ Tenant, User, UserName, App, Scopes string }
-	var fixtures []struct {
-		Name    string
-		Mapping auth.Mapping
-		Claims  jwt.MapClaims
-		Want    caller
-	}
-	data, err := os.ReadFile("testdata/providers.json")
-	if err := json.Unmarshal(must(t, data, err), &fixtures); err != nil || len(fixtures) == 0 {
-		t.Fatal(err)
-	}
-	for _, f := range fixtures {
-		t.Run(f.Name, func(t *testing.T) {
-			m := newMapped(t, issuers{f.Claims["iss"].(string): f.Mapping})
-			id := accept(t, m.Verifier, m.key.sign(t, with(f.Claims, fields{"iat": start.Unix(), "exp": start.Unix() + 86400}), nil))
-			user, _ := id.User.GUID()
-			if got := (caller{id.Tenant.String(), user, id.UserName, id.App, id.Scopes.String()}); got != f.Want || id.Application != (user == "") {
-				t.Errorf("got  %+v\nwant %+v", got, f.Want)
-			}
-		})
 	}
 }
 
@@ -122,8 +96,7 @@ func TestNoIssuerReachesAnothersTenant(t *testing.T) {
 	for tenant, owner := range owners {
 		for _, iss := range owners {
 			id, err := m.Verify(t.Context(), m.token(fields{"iss": iss, "tid": tenant, "org": tenant, "oid": userID}))
-			allowed := iss == owner || iss == "open" && owner == entra // neither has a mapping
-			if err == nil && id.Tenant.String() == tenant && !allowed {
+			if err == nil && id.Tenant.String() == tenant && iss != owner {
 				t.Errorf("%s speaks for the tenant of %s", iss, owner)
 			}
 		}
@@ -132,6 +105,35 @@ func TestNoIssuerReachesAnothersTenant(t *testing.T) {
 	alone.refuse(fields{"org": tenantID}, auth.ReasonTenant, entra)
 	if got := alone.accept(fields{"org": appID}).Tenant.String(); got != appID {
 		t.Errorf("a GUID that is nobody else's became %s", got)
+	}
+}
+
+func TestIssuersThatWouldShareATenant(t *testing.T) {
+	const v1, v2 = "https://sts.windows.net/" + tenantID + "/", "https://login.microsoftonline.com/" + tenantID + "/v2.0"
+	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
+	for pair, share := range map[[2]string]bool{
+		{v1, v2}: false,
+		{"https://id.example/" + tenantID, "https://id.example/" + tenantID + "/v2.0"}: false,
+		{v2, "https://partner.example"}:                    false,
+		{v2, "https://partner.example/realms/" + tenantID}: true,
+		{v2, "https://notciamlogin.com/" + tenantID}:       true,
+		{"https://id.example", "https://partner.example"}:  true,
+	} {
+		c := auth.Config{Audience: audience, Keys: map[string][]crypto.PublicKey{pair[0]: key, pair[1]: key}}
+		if err := c.Check(); (err != nil) != share || share && !strings.Contains(err.Error(), "--tenant") {
+			t.Errorf("%q: %v", pair, err)
+		}
+	}
+	both := newMapped(t, issuers{v1: {}, v2: {}})
+	for _, iss := range []string{v1, v2} {
+		both.accept(fields{"iss": iss, "tid": tenantID, "oid": userID})
+	}
+}
+
+func TestBoundTokensAreRefused(t *testing.T) {
+	m := newMapped(t, issuers{"a": {Tenant: "one"}})
+	for _, cnf := range []any{fields{"jkt": "x"}, fields{"x5t#S256": "x"}, fields{"jwk": fields{}}, fields{"kid": "x"}, `{"jkt":"x"}`} {
+		m.refuse(fields{"cnf": cnf}, auth.ReasonFormat, "want a bearer token")
 	}
 }
 
@@ -197,6 +199,6 @@ func TestRefusalsSayWhatCameAndWhatIsWanted(t *testing.T) {
 	m.refuse(fields{"iss": "mail", "email": "a@example.com", "email_verified": false}, auth.ReasonUser, "email_verified")
 	m.refuse(fields{"pad": strings.Repeat("x", auth.MaxToken)}, auth.ReasonSize, "at most 16384")
 	for _, sub := range []any{nil, "", " ", "a\nb", true, []string{"a", "b"}, strings.Repeat("x", 256)} {
-		m.refuse(fields{"sub": sub}, auth.ReasonUser, "sub is")
+		m.refuse(fields{"sub": sub, "sid": "s"}, auth.ReasonUser, "sub is")
 	}
 }

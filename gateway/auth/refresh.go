@@ -28,12 +28,15 @@ func connect(ctx context.Context, iss string, c *Config) (*remoteKeys, error) {
 	defer cancel()
 	s.keys = readKeys(c.KeyFile)[iss]
 	if s.url, s.err = discover(brief, k.client, iss); s.err == nil {
+		if len(s.keys) > 0 {
+			k.fetch(brief) // a saved key may have been withdrawn, and no token waits to find that out
+		}
 		return k, nil
 	}
 	if len(s.keys) == 0 && !errors.Is(s.err, errAway) {
 		return nil, s.err
 	}
-	s.since = c.Now() // no token waits for an issuer that is known to be away
+	s.since = c.Now() // Refresh retries, so tokens need not
 	return k, ctx.Err()
 }
 

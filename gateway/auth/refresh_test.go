@@ -22,12 +22,16 @@ type route struct {
 	status atomic.Int64 // of all answers; 0: the provider's
 }
 
-const hangs, unreachable = -1, -2
+const hangs, unreachable, keysHang = -1, -2, -3
 
 func (r *route) RoundTrip(req *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	switch status := r.status.Load(); status {
-	case 0:
+	status := r.status.Load()
+	if status == keysHang && req.URL.Path == "/jwks" {
+		status = hangs
+	}
+	switch status {
+	case 0, keysHang:
 		r.to.Config.Handler.ServeHTTP(w, req)
 	case hangs:
 		<-req.Context().Done()

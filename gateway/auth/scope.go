@@ -1,6 +1,9 @@
 package auth
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Scope is a set of permissions.
 type Scope uint16
@@ -54,6 +57,20 @@ func (s Scope) Names() []string {
 		}
 	}
 	return names
+}
+
+// Missing says, for the caller, why an identity that has none of the wanted permissions is refused. A token may
+// carry the name of a permission without effect, so the text has the kind of the token and what is in effect.
+func (id *Identity) Missing(want Scope) string {
+	kind, other, possible := "a user's", "an application's", delegatedScopes
+	if id.Application {
+		kind, other, possible = other, kind, applicationScopes
+	}
+	if !want.Any(possible) {
+		return "this token is " + kind + ", and the request takes " + other + " token with one of these scopes: " + want.String()
+	}
+	return "this token is " + kind + " and needs one of these scopes: " + (want & possible).String() +
+		"; in effect it has " + cmp.Or(id.Scopes.String(), "none") + " (an operator sees why with rollcall token explain)"
 }
 
 // scopesOf reads permission names. Case counts, as it does for OAuth scopes

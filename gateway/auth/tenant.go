@@ -3,6 +3,8 @@ package auth
 import (
 	"cmp"
 	"fmt"
+	"net/url"
+	"slices"
 	"strings"
 
 	"rollcall/presence"
@@ -35,14 +37,38 @@ func tenantOf(iss string) presence.TenantID {
 	return noTenant
 }
 
-// apartFrom tells whether two issuers must not share a tenant. Two with the same
-// tenant in their URLs are one directory, as Entra's v1.0 and v2.0 are.
+// namesAnyTenant reports whether nothing limits the tid of the issuer's tokens.
+func (i *issuer) namesAnyTenant() bool { return i.pinned == noTenant && !i.mapped() }
+
+// apartFrom reports whether two issuers must not share a tenant. Two with the same tenant in their
+// URLs are one directory if one party runs both, as with Entra's v1.0 and v2.0. The tenant alone
+// proves nothing: a partner can put any GUID into the path of its own server.
 func (i *issuer) apartFrom(other *issuer) bool {
-	if i == other || !i.mapped() && !other.mapped() {
-		return false
-	}
 	own := tenantOf(i.url)
-	return own == noTenant || own != tenantOf(other.url)
+	return i != other && (own == noTenant || own != tenantOf(other.url) || providerOf(i.url) != providerOf(other.url))
+}
+
+// entraDomains are those of Entra's issuers, in all of its clouds.
+var entraDomains = []string{
+	"sts.windows.net", "login.microsoftonline.com", "login.microsoftonline.us", "ciamlogin.com", "b2clogin.com",
+	"sts.chinacloudapi.cn", "login.chinacloudapi.cn", "login.partner.microsoftonline.cn",
+}
+
+// providerOf returns the host of an issuer, and one name for all hosts of Entra.
+func providerOf(iss string) string {
+	host := hostOf(iss)
+	if slices.ContainsFunc(entraDomains, func(domain string) bool { return strings.HasSuffix("."+host, "."+domain) }) {
+		return entraDomains[0]
+	}
+	return host
+}
+
+// hostOf returns the host of an issuer's URL, or the whole name if it is no URL.
+func hostOf(iss string) string {
+	if u, err := url.Parse(iss); err == nil && u.Host != "" {
+		return strings.ToLower(u.Hostname())
+	}
+	return iss
 }
 
 // exactGUID reads a GUID as issuers write it; people have many more forms.

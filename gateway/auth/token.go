@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,9 +15,9 @@ import (
 const (
 	// leeway covers clocks that differ, both ways.
 	leeway = 60 * time.Second
-	// maxLife is the longest exp - iat. Entra's access tokens live 60 to 90
-	// minutes; a day leaves room for other issuers and still ends a stolen token.
-	maxLife = 24 * time.Hour
+	// maxLife is the longest exp - iat, which limits the use of a stolen token. Tokens for a day
+	// need a margin: Entra dates iat five minutes back, so a managed identity's has 24 h 5 min.
+	maxLife = 25 * time.Hour
 )
 
 // algorithms lack "none" and the HMAC family: with them a public key becomes a password.
@@ -76,7 +77,19 @@ func (t *token) checkFormat() (err error) {
 	if t.header.has("typ") && !isText || !slices.Contains([]string{"", "jwt", "at+jwt"}, typ) {
 		return fmt.Errorf("%s, want JWT, at+jwt or none", t.header.show("typ"))
 	}
+	if t.boundToKey() {
+		return fmt.Errorf("%s, want a bearer token: the node cannot check the proof of DPoP or of a client certificate", t.claims.show("cnf"))
+	}
 	return nil
+}
+
+// boundToKey reports whether the token is valid only with proof of a key (RFC 7800, 8705 and 9449).
+func (t *token) boundToKey() bool {
+	if !t.claims.has("cnf") {
+		return false
+	}
+	methods := t.claims.object("cnf")
+	return methods == nil || methods.hasAny("jkt", "x5t#S256", "jwk", "jwe", "jku", "kid")
 }
 
 func (t *token) checkAlgorithm() error {
@@ -87,7 +100,8 @@ func (t *token) checkAlgorithm() error {
 }
 
 func (t *token) checkIssuer() error {
-	if t.from = t.trusted.issuers[t.claims.text("iss")]; t.from == nil {
+	iss := t.claims.text("iss")
+	if t.from = cmp.Or(t.trusted.issuers[iss], t.trusted.aliases[iss]); t.from == nil {
 		return fmt.Errorf("%s, want an --issuer: %q", t.claims.show("iss"), slices.Sorted(maps.Keys(t.trusted.issuers)))
 	}
 	t.id.ByName = t.from.mapped()
@@ -102,14 +116,21 @@ func (t *token) checkSignature() error {
 	return t.from.keys.verify(t.ctx, signed)
 }
 
+func (t *token) audienceClaim() string {
+	if t.from == nil { // Explain goes on without an issuer
+		return "aud"
+	}
+	return cmp.Or(t.from.access.audienceClaim, "aud")
+}
+
 // audiences are the token's that are configured.
 func (t *token) audiences() []string {
-	return slices.DeleteFunc(t.claims.list("aud"), func(a string) bool { return !slices.Contains(t.trusted.audiences, a) })
+	return slices.DeleteFunc(t.claims.list(t.audienceClaim()), func(a string) bool { return !slices.Contains(t.trusted.audiences, a) })
 }
 
 func (t *token) checkAudience() error {
 	if len(t.audiences()) == 0 {
-		return fmt.Errorf("%s, want an --audience: %q", t.claims.show("aud"), t.trusted.audiences)
+		return fmt.Errorf("%s, want an --audience: %q", t.claims.show(t.audienceClaim()), t.trusted.audiences)
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ type Verifier struct {
 // trusted is one configuration, with the tokens that were accepted under it.
 type trusted struct {
 	issuers   map[string]*issuer
+	aliases   map[string]*issuer     // by other values of iss
 	remote    map[string]*remoteKeys // of the issuers whose keys are fetched
 	audiences []string
 	keyFile   string

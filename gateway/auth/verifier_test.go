@@ -146,7 +146,7 @@ func TestForgedClaims(t *testing.T) {
 		"exp is text":             {change("exp", "tomorrow"), auth.ErrInvalid},
 		"exp beyond all dates":    {change("exp", 1e300), auth.ErrInvalid},
 		"exp negative":            {change("exp", -1), auth.ErrInvalid},
-		"lives more than 24 h":    {change("exp", start.Add(24*time.Hour+time.Second).Unix()), auth.ErrInvalid},
+		"lives more than 25 h":    {change("exp", start.Add(25*time.Hour+time.Second).Unix()), auth.ErrInvalid},
 		"iat missing":             {change("iat", nil), auth.ErrInvalid},
 		"iat in the future":       {change("iat", start.Add(61*time.Second).Unix()), auth.ErrInvalid},
 		"nbf in the future":       {change("nbf", start.Add(61*time.Second).Unix()), auth.ErrInvalid},

@@ -2,7 +2,6 @@ package front
 
 import (
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"log/slog"
 	"sync/atomic"
@@ -108,7 +107,7 @@ func Require(id *auth.Identity, any auth.Scope) error {
 	if id.Scopes.Any(any) {
 		return nil
 	}
-	return messages.ErrForbidden.With(fmt.Sprintf("the token needs one of these scopes: %s", any))
+	return messages.ErrForbidden.With(id.Missing(any))
 }
 
 // Viewer is who reads on behalf of an identity. An application reads as itself:

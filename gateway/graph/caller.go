@@ -82,5 +82,5 @@ func (c *call) allowed(any auth.Scope) error {
 	if c.caller.Scopes.Any(any) {
 		return nil
 	}
-	return messages.ErrForbidden.With("The token has none of the permissions that this takes: " + any.String() + ".")
+	return messages.ErrForbidden.With("A permission is missing: " + c.caller.Missing(any) + ".")
 }
