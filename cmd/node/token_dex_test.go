@@ -1,0 +1,115 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// dexConfig has two people with the password "secret". The first argument is the address, the second the password's hash.
+const dexConfig = `
+issuer: http://%[1]s/dex
+web: {http: "%[1]s"}
+storage: {type: memory}
+logger: {level: warn}
+oauth2: {passwordConnector: local}
+enablePasswordDB: true
+staticClients: [{id: rollcall, name: Rollcall, secret: secret}]
+staticPasswords:
+  - {email: alice@example.com, userID: "1", username: alice, groups: ["Alice's team"], hash: "%[2]s"}
+  - {email: bob@example.com, userID: "2", username: bob, hash: "%[2]s"}
+`
+
+const dexHash = "$2b$10$UN0z82b3zbQHLAnpS80lpehV1zUgKWJKMLw2U0E7W7KOMAj/3qfTG"
+
+// dexServer runs Dex on loopback, and returns its issuer.
+func dexServer(t *testing.T) string {
+	t.Helper()
+	if out, err := exec.Command("../../tools/dex/build").CombinedOutput(); err != nil {
+		t.Fatalf("building Dex: %v\n%s", err, out)
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address, config := free.Addr().String(), filepath.Join(t.TempDir(), "dex.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, dexConfig, address, dexHash), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("../../bin/dex", "serve", config)
+	cmd.Stderr = t.Output()
+	_ = free.Close() // Dex must know its port before it listens
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	issuer := "http://" + address + "/dex"
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		if res, err := http.Get(issuer + "/keys"); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
+			return issuer
+		}
+	}
+	t.Fatal("Dex did not start")
+	return ""
+}
+
+func dexToken(t *testing.T, issuer, user string) string {
+	t.Helper()
+	answer := wantStatus(t, 200, issuer+"/token", "",
+		"grant_type=password&client_id=rollcall&client_secret=secret&scope=openid+email+profile+groups&password=secret&username="+user+"@example.com",
+		"Content-Type", "application/x-www-form-urlencoded")
+	token, err := readToken(strings.NewReader(answer))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return token
+}
+
+// proposedFlags returns the settings that token explain proposes, as a shell reads them.
+func proposedFlags(t *testing.T, admin, token string) []string {
+	t.Helper()
+	var out bytes.Buffer
+	explainer := Token{AdminClient: AdminClient{Admin: admin}}
+	if explainer.explain(t.Context(), strings.NewReader(token), &out) == nil {
+		t.Fatalf("accepted: %s", &out)
+	}
+	script := `printf '%s\n'`
+	for line := range strings.Lines(out.String()) {
+		if flag, ok := strings.CutPrefix(line, "try "); ok {
+			script += " " + strings.TrimSpace(flag)
+		}
+	}
+	words, err := exec.Command("sh", "-c", script).Output()
+	if err != nil {
+		t.Fatalf("%s: %v", script, err)
+	}
+	return strings.Split(strings.TrimSpace(string(words)), "\n")
+}
+
+func TestTokensOfDex(t *testing.T) {
+	issuer := dexServer(t)
+	alice, bob := dexToken(t, issuer, "alice"), dexToken(t, issuer, "bob")
+	m, _ := loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=other")
+	wantStatus(t, 401, m.URL+"/v1.0/me/presence", alice, "")
+
+	// What is proposed for alice lets in her group and nobody else.
+	m, _ = loggingNode(t, t.TempDir(), append(proposedFlags(t, m.Admin, alice), "--issuer="+issuer)...)
+	wantStatus(t, 200, m.URL+"/v1/publish", alice, `{"source":"note","note":"by group"}`)
+	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", alice, ""), "by group")
+	wantStatus(t, 401, m.URL+"/v1.0/me/presence", bob, "")
+
+	// The recipe lets in everybody, as a user.
+	m, _ = loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=rollcall", "--tenant=example", "--user-claim=email",
+		"--user-permissions=Presence.Read.All Presence.ReadWrite")
+	wantStatus(t, 200, m.URL+"/v1/publish", bob, `{"source":"note","note":"by recipe"}`)
+	wantParts(t, wantStatus(t, 200, m.URL+"/v1/presence?user=bob@example.com", alice, ""), "by recipe")
+	wantStatus(t, 403, m.URL+"/v1/publish", alice, `{"source":"note","note":"not mine","user":"bob@example.com"}`)
+	wantParts(t, wantStatus(t, 403, m.URL+"/v1/changes", alice, ""), "this token is a user's")
+}
