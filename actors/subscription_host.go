@@ -175,14 +175,18 @@ type Renewal struct {
 	Until         time.Time // zero: as it was
 	Certificate   string    // with its id; empty: as it was
 	CertificateID string
+	URL           string // of the receiver; empty: as it was
 	End           bool
 }
 
 // Renew changes a subscription of u that lives; else it is messages.ErrNotSubscribed.
 func (s *System) Renew(ctx context.Context, u presence.UserID, r Renewal) (presence.Element, error) {
+	if r.URL != "" && s.besideProtocolBefore(cluster.StampedWrites) { // such an owner would answer and keep the old URL
+		return presence.Element{}, messages.ErrOldMember.With("a node of the cluster is of a release that cannot change notificationUrl: upgrade all nodes first")
+	}
 	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {
 		m := &messages.RenewSubscription{
-			Id: r.ID, Application: r.Application, Certificate: []byte(r.Certificate), CertificateId: r.CertificateID, End: r.End, Write: at,
+			Id: r.ID, Application: r.Application, Certificate: []byte(r.Certificate), CertificateId: r.CertificateID, End: r.End, Url: r.URL, Write: at,
 		}
 		if !r.Until.IsZero() {
 			m.Expires = r.Until.UnixMilli()

@@ -160,6 +160,7 @@ func renewed(live []presence.Element, m *messages.RenewSubscription) (presence.E
 	if len(m.Certificate) > 0 {
 		s.Certificate, s.CertificateID = string(m.Certificate), m.CertificateId
 	}
+	s.URL = cmp.Or(m.Url, s.URL)
 	w.Subscription = &s
 	e.Value = w
 	return e, e.Check()

@@ -90,6 +90,9 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 		if x, _ = at[next].newest(); x.Expires != until.UnixMilli() {
 			t.Errorf("the host does not know of the renewal: %+v", x)
 		}
+		if _, err := nodes[0].Renew(t.Context(), u, Renewal{ID: "one", URL: "https://new.example.com/"}); !errors.Is(err, messages.ErrOldMember) {
+			t.Errorf("a new URL beside a member that would drop it: %v", err)
+		}
 		if _, err := nodes[0].Renew(t.Context(), u, Renewal{ID: "one", End: true}); err != nil {
 			t.Error(err)
 		}

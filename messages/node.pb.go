@@ -718,6 +718,7 @@ type RenewSubscription struct {
 	CertificateId string                 `protobuf:"bytes,5,opt,name=certificate_id,json=certificateId,proto3" json:"certificate_id,omitempty"`
 	End           bool                   `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
 	Write         *WriteStamp            `protobuf:"bytes,7,opt,name=write,proto3" json:"write,omitempty"`
+	Url           string                 `protobuf:"bytes,8,opt,name=url,proto3" json:"url,omitempty"` // of the receiver; empty: as it was. Members before protocol 5 ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -799,6 +800,13 @@ func (x *RenewSubscription) GetWrite() *WriteStamp {
 		return x.Write
 	}
 	return nil
+}
+
+func (x *RenewSubscription) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
 }
 
 type ListSubscriptions struct {
@@ -3009,7 +3017,7 @@ const file_node_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\bR\asession\"q\n" +
 	"\x10KeepSubscription\x12.\n" +
 	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12-\n" +
-	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xe9\x01\n" +
+	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xfb\x01\n" +
 	"\x11RenewSubscription\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x18\n" +
@@ -3017,7 +3025,8 @@ const file_node_proto_rawDesc = "" +
 	"\vcertificate\x18\x04 \x01(\fR\vcertificate\x12%\n" +
 	"\x0ecertificate_id\x18\x05 \x01(\tR\rcertificateId\x12\x10\n" +
 	"\x03end\x18\x06 \x01(\bR\x03end\x12-\n" +
-	"\x05write\x18\a \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\")\n" +
+	"\x05write\x18\a \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x10\n" +
+	"\x03url\x18\b \x01(\tR\x03url\")\n" +
 	"\x11ListSubscriptions\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"\x80\x01\n" +
 	"\rSubscriptions\x12)\n" +

@@ -39,6 +39,7 @@ var unsent = map[string]string{
 	"rollcall.v1.Note.expiry":      "nodes set it",
 	"rollcall.v1.Call.application": "nodes set it",
 	"version":                      "of a policy: nodes set it",
+	"expirationDutaion":            "one library's name for expirationDuration, which is sent",
 
 	"GET /admin/v1/top":            "for operators",
 	"GET /admin/v1/diagnose":       "for operators",
@@ -60,6 +61,7 @@ func init() {
 	for _, name := range []string{
 		"resource", "changeType", "clientState", "notificationUrl", "lifecycleNotificationUrl", "expirationDateTime", "includeResourceData",
 		"encryptionCertificate", "encryptionCertificateId", "latestSupportedTlsVersion", "subscriptions/{id}", "subscriptions/{id}/reauthorize",
+		"notificationQueryOptions", "notificationUrlAppId", "notificationContentType",
 	} {
 		unsent[name] = "a subscription: its receiver would have to answer"
 	}

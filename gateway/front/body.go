@@ -14,11 +14,16 @@ import (
 // MaxBody bounds a request's body, in bytes, packed and unpacked.
 const MaxBody = 64 << 10
 
+// HeaderIgnored names in an answer of Graph's API the parts of the request that had no effect.
+const HeaderIgnored = "Rollcall-Ignored"
+
 // Bounds are what the body of one kind of request may hold. More is asked once
 // before more than MaxBody bytes are read; its error refuses the request.
 type Bounds struct {
 	Bytes, Values int
 	More          func() error
+	// Unknown, if set, is called with the path of each field that is not read, and no such field is refused.
+	Unknown func(path string)
 }
 
 // Usual are the bounds of all requests for which no others are documented.
@@ -42,7 +47,7 @@ func (most Bounds) DecodeOptional(w http.ResponseWriter, r *http.Request, v any)
 	if err != nil || len(b) == 0 {
 		return err
 	}
-	return most.decode(b, v)
+	return most.Decode(b, v)
 }
 
 // ReadBody reads a request's body within the bounds of DecodeJSON.

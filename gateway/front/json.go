@@ -25,9 +25,10 @@ const (
 // ErrBadJSON with the place; the answer never repeats content. Unknown names are
 // ignored, but for those that stand for a field: ErrBadRequest, when into has been
 // read.
-func Decode(b []byte, into any) error { return Usual.decode(b, into) }
+func Decode(b []byte, into any) error { return Usual.Decode(b, into) }
 
-func (most Bounds) decode(b []byte, into any) error {
+// Decode is the function Decode within these bounds.
+func (most Bounds) Decode(b []byte, into any) error {
 	b, unknown, err := most.check(b, schemaOf(reflect.TypeOf(into)))
 	if err != nil {
 		return err
@@ -36,6 +37,10 @@ func (most Bounds) decode(b []byte, into any) error {
 		return badForm(err)
 	}
 	if len(unknown) == 0 {
+		return nil
+	}
+	if most.Unknown != nil {
+		listUnknown(unknown, most.Unknown)
 		return nil
 	}
 	if named, ok := into.(interface{ hear([]unknownNames) }); ok {

@@ -44,6 +44,17 @@ func (n *Names) Lost(path string) error {
 	return nil
 }
 
+// listUnknown calls yield with the path of each name that is neither a field nor an annotation.
+func listUnknown(unknown []unknownNames, yield func(path string)) {
+	for _, o := range unknown {
+		for _, name := range o.names {
+			if !has(o.schema.fields, name) && !annotation(name) {
+				yield(o.path + name)
+			}
+		}
+	}
+}
+
 // misspelled looks for a name that stands for a field that is missing. into may
 // say which of its fields count.
 func misspelled(unknown []unknownNames, into any) error {
@@ -93,16 +104,11 @@ var otherWords = map[string][]string{
 	"content":            {"note"},
 	"events":             {"entries"},
 	"expirationduration": {"duration"},
-	"duration":           {"expirationDuration"},
 	"ids":                {"users", "add"},
-	"key":                {"sessionId"},
-	"locationtype":       {"workLocationType"},
-	"note":               {"content", "statusMessage"},
 	"sessionid":          {"key", "session"},
 	"seq":                {"ack"},
 	"since":              {"after"},
 	"statusmessage":      {"note"},
-	"text":               {"content"},
 	"token":              {"after"},
 	"userids":            {"ids", "users"},
 	"users":              {"ids", "add"},

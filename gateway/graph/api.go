@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/graph/internal/odata"
 )
 
 // Config of an API.
@@ -58,10 +58,12 @@ type call struct {
 	version string
 	base    string // the public address with the version
 	method  string
-	name    string // the route's
-	id      string // the one in the path, "" where it has none
-	query   url.Values
-	prefer  string // the header of that name
+	name    string        // the route's
+	id      string        // the one in the path, "" where it has none
+	query   string        // as it was sent
+	options odata.Options // of query, once the route is known
+	ignored []string      // parts of the request that have no effect
+	prefer  string        // the header of that name
 	batched bool
 	bounds  front.Bounds         // of the body
 	large   bool                 // it has a place among the large ones
@@ -70,9 +72,9 @@ type call struct {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := &call{Context: r.Context(), trace: traceOf(w, r), now: a.front.Now(), method: r.Method, query: r.URL.Query(), bounds: front.Usual}
+	c := &call{Context: r.Context(), trace: traceOf(w, r), now: a.front.Now(), method: r.Method, query: r.URL.RawQuery, bounds: front.Usual}
 	c.prefer = strings.Join(r.Header.Values("Prefer"), ",")
-	c.decode = func(into any) error { return c.bounds.DecodeOptional(w, r, into) }
+	c.decode = func(into any) error { return c.lenient(c.bounds).DecodeOptional(w, r, into) }
 	defer func() {
 		if c.large {
 			a.large.leave(front.Viewer(c.caller))
@@ -89,7 +91,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // admit finds the version, the route's name and the caller.
 func (a *API) admit(c *call, r *http.Request) error {
-	version, path, ok := splitVersion(r.URL.Path)
+	version, path, ok := splitVersion(r.URL.EscapedPath())
 	if !ok {
 		return noSegment(r.URL.Path)
 	}
@@ -110,9 +112,9 @@ func (a *API) admit(c *call, r *http.Request) error {
 func (a *API) serve(c *call) answer {
 	ans, err := a.route(c)
 	if err != nil {
-		return a.fail(c, err)
+		ans = a.fail(c, err)
 	}
-	return ans
+	return c.withIgnored(ans)
 }
 
 func (a *API) route(c *call) (answer, error) {
@@ -128,6 +130,9 @@ func (a *API) route(c *call) (answer, error) {
 		if err := a.apps.admit(app{c.caller.Tenant, c.caller.App}, c.now); err != nil {
 			return answer{}, err
 		}
+	}
+	if err := c.readOptions(); err != nil {
+		return answer{}, err
 	}
 	return h(a, c)
 }

@@ -153,8 +153,9 @@ func (a *API) serveItem(c *call, it *item, blocked bool) itemAnswer {
 	sub := &call{
 		Context: c.Context, caller: c.caller, trace: c.trace, now: a.front.Now(),
 		version: c.version, base: c.base, method: strings.ToUpper(it.Method), batched: true,
-		decode: func(into any) error { return it.decode(into) }, prefer: c.prefer,
+		prefer: c.prefer,
 	}
+	sub.decode = func(into any) error { return it.decode(sub.lenient(front.Usual), into) }
 	for name, value := range it.Headers {
 		if strings.EqualFold(name, "Prefer") {
 			sub.prefer = value
@@ -195,12 +196,12 @@ func (it *item) prepare(sub *call, blocked bool) error {
 	if err != nil || u.IsAbs() || u.Host != "" || it.URL == "" {
 		return bad("url", "want an address relative to the version, such as /me/presence")
 	}
-	sub.query = u.Query()
-	sub.name, sub.id = resolve(u.Path)
+	sub.query = u.RawQuery
+	sub.name, sub.id = resolve(u.EscapedPath())
 	return nil
 }
 
-func (it *item) decode(into any) error {
+func (it *item) decode(bounds front.Bounds, into any) error {
 	for name, value := range it.Headers {
 		if strings.EqualFold(name, "Content-Type") && !isJSON(value) {
 			return front.ErrEncoding
@@ -212,7 +213,7 @@ func (it *item) decode(into any) error {
 	if len(it.Body) > front.MaxBody {
 		return front.ErrTooLarge
 	}
-	return front.Decode(it.Body, into)
+	return bounds.Decode(it.Body, into)
 }
 
 func isJSON(contentType string) bool {

@@ -66,11 +66,15 @@ func (a *API) person(c *call, id string) (answer, error) {
 	if err := a.directory(c); err != nil {
 		return answer{}, err
 	}
+	selected, err := c.selection(userProperties)
+	if err != nil {
+		return answer{}, err
+	}
 	for _, p := range devissuer.Demo {
 		if p.Tenant == c.caller.Tenant && (strings.EqualFold(p.ID, id) || strings.EqualFold(p.Mail, id)) {
 			found := personOf(p)
 			found.Context = c.base + "/$metadata#users/$entity"
-			return answer{status: http.StatusOK, body: found}, nil
+			return answer{status: http.StatusOK, body: selected.of(found)}, nil
 		}
 	}
 	return answer{}, noUser(id)
@@ -80,20 +84,17 @@ func (a *API) listUsers(c *call) (answer, error) {
 	if err := a.directory(c); err != nil {
 		return answer{}, err
 	}
-	for _, option := range []string{"$filter", "$search"} {
-		if c.query.Has(option) {
-			return answer{}, bad(option, "is not supported here")
-		}
+	selected, err := c.selection(userProperties)
+	if err != nil {
+		return answer{}, err
 	}
-	people := []person{}
+	people := []any{}
 	for _, p := range devissuer.Demo {
 		if p.Tenant == c.caller.Tenant {
-			people = append(people, personOf(p))
+			people = append(people, selected.of(personOf(p)))
 		}
 	}
-	return answer{status: http.StatusOK, body: collection[person]{
-		Context: c.base + "/$metadata#users", Value: people,
-	}}, nil
+	return c.list("users", people)
 }
 
 // getPhoto is about people who have none, whoever they are.

@@ -24,6 +24,8 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
+	"rollcall/gateway/webhooks"
+	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication"
@@ -67,6 +69,8 @@ type world struct {
 	http   http.Handler
 	bare   http.Handler // without what is around every surface
 	key    ed25519.PrivateKey
+
+	verifier *auth.Verifier
 
 	mu  sync.Mutex
 	now time.Time
@@ -137,8 +141,15 @@ func startWith(t testing.TB, demo bool) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
+	w.verifier = verifier
+	notifier := webhooks.New(webhooks.Config{
+		Actors: w.actors, Near: true, Log: log, Now: w.time, Registerer: reg, UserNames: graph.UserNames,
+		Panics: panics.New(log, func() { t.Error("the notifier panicked") }, func(err error) { t.Error(err) }),
+	})
+	t.Cleanup(notifier.Close)
 	f := front.New(front.Config{
-		Actors: w.actors, Verifier: verifier, Base: base, Now: w.time, Wheel: w.wheel, Log: log, Registerer: reg,
+		Webhooks: notifier,
+		Actors:   w.actors, Verifier: verifier, Base: base, Now: w.time, Wheel: w.wheel, Log: log, Registerer: reg,
 	})
 	w.bare = graph.New(graph.Config{Front: f, Demo: demo})
 	w.http = f.Wrap(w.bare)

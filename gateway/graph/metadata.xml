@@ -43,6 +43,8 @@
         <Property Name="encryptionCertificate" Type="Edm.String"/>
         <Property Name="encryptionCertificateId" Type="Edm.String"/>
         <Property Name="latestSupportedTlsVersion" Type="Edm.String"/>
+        <Property Name="notificationQueryOptions" Type="Edm.String"/>
+        <Property Name="notificationUrlAppId" Type="Edm.String"/>
         <Property Name="applicationId" Type="Edm.String"/>
         <Property Name="creatorId" Type="Edm.String"/>
       </EntityType>

@@ -1,13 +1,18 @@
 package graph
 
 import (
+	"cmp"
 	_ "embed" // the service's description
 	"maps"
 	"net/http"
 	"reflect"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"rollcall/gateway/graph/internal/odata"
+	"rollcall/internal/parse"
+	"rollcall/presence"
 )
 
 const metadataRoute = "$metadata"
@@ -25,80 +30,167 @@ func (a *API) getMetadata(c *call) (answer, error) {
 	return ans, nil
 }
 
-// option is a query option of OData, which may lack its $.
-func (c *call) option(name string) string {
-	if v := c.query.Get("$" + name); v != "" {
-		return v
+// readOptions parses the query, and refuses an option that the request would not honour.
+func (c *call) readOptions() error {
+	options, others, err := odata.ParseQuery(c.query)
+	if err != nil {
+		return bad("query", "%s", err)
 	}
-	return c.query.Get(name)
+	c.options = options
+	c.ignore(others...)
+	if len(options) == 0 {
+		return nil
+	}
+	format := "json"
+	if c.name == metadataRoute {
+		format = "xml"
+	}
+	if asked, _, _ := strings.Cut(strings.ToLower(options["$format"]), ";"); asked != "" && strings.TrimPrefix(asked, "application/") != format {
+		return bad("$format", "only %s is supported here", format)
+	}
+	method := c.method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	supported := append([]string{"$format"}, supportedOptions[method+" "+c.name]...)
+	if name := options.Unsupported(supported...); name != "" {
+		return bad(clip(name), "is not supported here, only %s", strings.Join(supported, ", "))
+	}
+	return nil
 }
 
-// properties are the places of a presence's properties in resource.
-var properties = func() map[string]int {
-	names := make(map[string]int)
-	t := reflect.TypeFor[resource]()
-	for i := range t.NumField() {
-		if name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); !strings.HasPrefix(name, "@") {
-			names[name] = i
+// properties are those of one kind of entity.
+type properties struct {
+	noun    string
+	fields  map[string][]int // the index of each property's field
+	partial bool             // Graph's entity has more, and clients select them: those are ignored
+}
+
+var (
+	presenceProperties     = properties{noun: "a presence", fields: fieldsOf[resource]()}
+	subscriptionProperties = properties{noun: "a subscription", fields: fieldsOf[subscription]()}
+	userProperties         = properties{noun: "a user", fields: fieldsOf[person](), partial: true}
+)
+
+func fieldsOf[T any]() map[string][]int {
+	fields := make(map[string][]int)
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && !strings.HasPrefix(name, "@") {
+			fields[name] = f.Index
 		}
 	}
-	return names
-}()
+	return fields
+}
 
-// selection are the properties that $select names; nil is all.
-type selection []string
+// selection are the fields of the properties that $select names; nil is all.
+type selection map[string][]int
 
-func (c *call) selection() (selection, error) {
+func (c *call) selection(of properties) (selection, error) {
 	var s selection
-	for name := range strings.SplitSeq(c.option("select"), ",") {
+	for name := range strings.SplitSeq(c.options["$select"], ",") {
 		switch name = strings.TrimSpace(name); {
 		case name == "*":
 			return nil, nil
 		case name == "":
 			continue
+		case s == nil:
+			s = selection{}
 		}
-		known := slices.Sorted(maps.Keys(properties))
-		i := slices.IndexFunc(known, func(p string) bool { return strings.EqualFold(p, name) })
-		if i < 0 {
-			return nil, bad("$select", "a presence has no property %q, but %s", clip(name), strings.Join(known, ", "))
+		known := slices.Sorted(maps.Keys(of.fields))
+		switch i := slices.IndexFunc(known, func(p string) bool { return strings.EqualFold(p, name) }); {
+		case i >= 0:
+			s[known[i]] = of.fields[known[i]]
+		case of.partial:
+			c.ignore("$select." + name)
+		default:
+			return nil, bad("$select", "%s has no property %q, but %s", of.noun, clip(name), strings.Join(known, ", "))
 		}
-		s = append(s, known[i])
 	}
 	return s, nil
 }
 
-func (s selection) of(r resource) any {
+// of returns the selected properties of an entity, whose first field is its @odata.context.
+func (s selection) of(entity any) any {
 	if s == nil {
-		return r
+		return entity
 	}
-	v := reflect.ValueOf(r)
+	v := reflect.ValueOf(entity)
 	out := make(map[string]any, len(s)+1)
-	if r.Context != "" {
-		out["@odata.context"] = r.Context
+	if context := v.Field(0).String(); context != "" {
+		out["@odata.context"] = context
 	}
-	for _, name := range s {
-		out[name] = v.Field(properties[name]).Interface()
+	for name, index := range s {
+		out[name] = v.FieldByIndex(index).Interface()
 	}
 	return out
 }
 
-// filterTerm is what $filter may say of presences, any number of times with or
-// between: id eq 'a', or id in ('a','b'). The quotation marks may be missing.
-var filterTerm = regexp.MustCompile(`(?i)^\s*id\s+(?:eq\s+([^\s(),]+)|in\s*\(([^()]*)\))\s*$`)
+type collection struct {
+	Context string `json:"@odata.context"`
+	Count   *int   `json:"@odata.count,omitempty"`
+	Next    string `json:"@odata.nextLink,omitempty"`
+	Value   []any  `json:"value"`
+}
 
-var filterOr = regexp.MustCompile(`(?i)\s+or\s+`)
+// list answers with the entities that $skip and $top ask for. kind is their name in the metadata.
+func (c *call) list(kind string, all []any) (answer, error) {
+	skip, err := c.number("$skip", 0)
+	if err != nil {
+		return answer{}, err
+	}
+	top, err := c.number("$top", len(all))
+	if err != nil {
+		return answer{}, err
+	}
+	count, err := parse.Bool(cmp.Or(c.options["$count"], "false"))
+	if err != nil {
+		return answer{}, bad("$count", "want true or false")
+	}
+	rest := all[min(skip, len(all)):]
+	out := collection{Context: c.base + "/$metadata#" + kind, Value: rest[:min(top, len(rest))]}
+	if count {
+		out.Count = new(len(all))
+	}
+	if top > 0 && top < len(rest) {
+		next := maps.Clone(c.options)
+		next["$skip"] = strconv.Itoa(skip + top)
+		out.Next = c.base + "/" + c.name + "?" + next.Encode()
+	}
+	return answer{status: http.StatusOK, body: out}, nil
+}
 
-// filteredIDs are the ids that $filter names.
-func (c *call) filteredIDs() ([]string, error) {
-	var ids []string
-	for _, term := range filterOr.Split(c.option("filter"), -1) {
-		m := filterTerm.FindStringSubmatch(term)
-		if m == nil {
-			return nil, bad("$filter", "want the ids of the presences, as in id in ('...','...')")
+func (c *call) number(option string, absent int) (int, error) {
+	text, ok := c.options[option]
+	if !ok {
+		return absent, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 0 {
+		return 0, bad(option, "want a whole number, 0 or more")
+	}
+	return n, nil
+}
+
+// filteredIDs are the ids that $filter names. One literal may hold several GUIDs with commas
+// between them. Any other comma is part of a name.
+func filteredIDs(tenant presence.TenantID, options odata.Options) (ids []string, err error) {
+	literals, err := odata.FilterIDs(options["$filter"])
+	if err != nil {
+		return nil, bad("$filter", "%s", err)
+	}
+	isName := func(id string) bool {
+		_, _, err := parse.User(id, tenant, false)
+		return err != nil
+	}
+	for _, literal := range literals {
+		if parts := parse.List(literal); strings.Contains(literal, ",") && !slices.ContainsFunc(parts, isName) {
+			ids = append(ids, parts...)
+		} else {
+			ids = append(ids, strings.TrimSpace(literal))
 		}
-		for id := range strings.SplitSeq(m[1]+m[2], ",") {
-			ids = append(ids, strings.Trim(strings.TrimSpace(id), `'"`))
-		}
+	}
+	if len(ids) == 0 {
+		return nil, bad("$filter", "names no id")
 	}
 	return ids, nil
 }

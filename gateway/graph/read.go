@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/graph/internal/odata"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )
@@ -97,7 +98,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if err := c.mayRead(u); err != nil {
 		return answer{}, err
 	}
-	selected, err := c.selection()
+	selected, err := c.selection(presenceProperties)
 	if err != nil {
 		return answer{}, err
 	}
@@ -113,7 +114,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 		id, _ = u.GUID()
 	}
 	r := resourceOf(id, s)
-	r.Context = c.base + "/$metadata#users('" + id + "')/presence/$entity"
+	r.Context = c.base + "/$metadata#users" + odata.Key(id) + "/presence/$entity"
 	if strings.HasPrefix(c.name, "communications/") {
 		r.Context = c.base + "/$metadata#communications/presences/$entity"
 	}
@@ -143,7 +144,7 @@ func (a *API) filterPresences(c *call) (answer, error) {
 	if err := c.allowed(auth.PresenceReadAll); err != nil {
 		return answer{}, err
 	}
-	ids, err := c.filteredIDs()
+	ids, err := filteredIDs(c.caller.Tenant, c.options)
 	if err != nil {
 		return answer{}, err
 	}
@@ -155,7 +156,7 @@ func (a *API) filterPresences(c *call) (answer, error) {
 
 // presences reads many; kind is their name in the metadata.
 func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
-	selected, err := c.selection()
+	selected, err := c.selection(presenceProperties)
 	if err != nil {
 		return answer{}, err
 	}
@@ -182,12 +183,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 		}
 		value[i] = selected.of(resourceOf(id, s))
 	}
-	return answer{status: http.StatusOK, body: collection[any]{Context: c.base + "/$metadata#" + kind, Value: value}}, nil
-}
-
-type collection[T any] struct {
-	Context string `json:"@odata.context"`
-	Value   []T    `json:"value"`
+	return c.list(kind, value)
 }
 
 // users are those among the ids that can exist, each once.

@@ -1,29 +1,56 @@
 package graph
 
 import (
-	"net/url"
+	"slices"
 	"strings"
 
+	"rollcall/gateway/graph/internal/odata"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
-// resourceIDs are the users in the resource of a subscription, as the subscriber wrote them.
-func resourceIDs(resource string) ([]string, error) {
+// parseResource splits the resource of a subscription. It is not part of a URL, so a + is not a blank.
+func parseResource(resource string) (name, id string, options odata.Options, err error) {
 	path, query, _ := strings.Cut(resource, "?")
-	switch name, id := resolve(path); name {
-	case "communications/presences/{id}", "users/{id}/presence":
-		if plain, err := url.PathUnescape(id); err == nil {
-			id = plain
+	name, id = resolve(path)
+	if options, _, err = odata.ParseQuery(strings.ReplaceAll(query, "+", "%2B")); err != nil {
+		err = bad("resource", "its query %s", err)
+	}
+	return name, id, options, err
+}
+
+// checkResourceOptions refuses query options of a resource that notifications would not honour.
+func checkResourceOptions(resource string) error {
+	name, _, options, err := parseResource(resource)
+	if err != nil {
+		return err
+	}
+	supported := []string{"$select"}
+	if name == "communications/presences" {
+		supported = append(supported, "$filter")
+	}
+	if option := options.Unsupported(supported...); option != "" {
+		return bad("resource", "%s is not supported here", clip(option))
+	}
+	for property := range strings.SplitSeq(options["$select"], ",") {
+		if !slices.Contains([]string{"", "id", "availability", "activity"}, strings.ToLower(strings.TrimSpace(property))) {
+			return bad("resource", "$select: notifications have id, availability and activity, not %q", clip(property))
 		}
+	}
+	return nil
+}
+
+// resourceIDs are the users in the resource of a subscription, as the subscriber wrote them.
+func resourceIDs(tenant presence.TenantID, resource string) ([]string, error) {
+	name, id, options, err := parseResource(resource)
+	if err != nil {
+		return nil, err
+	}
+	switch name {
+	case "communications/presences/{id}", "users/{id}/presence":
 		return []string{id}, nil
 	case "communications/presences":
-		var c call
-		var err error
-		if c.query, err = url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")); err != nil {
-			return nil, bad("resource", "its query cannot be read")
-		}
-		ids, err := c.filteredIDs()
+		ids, err := filteredIDs(tenant, options)
 		if err != nil {
 			return nil, within("resource", err)
 		}
@@ -34,7 +61,7 @@ func resourceIDs(resource string) ([]string, error) {
 
 // UserNames are the names by which the resource of a tenant's subscription calls users.
 func UserNames(tenant presence.TenantID, resource string) map[presence.UserID]string {
-	ids, _ := resourceIDs(resource) // me/presence names nobody
+	ids, _ := resourceIDs(tenant, resource) // me/presence names nobody
 	names := make(map[presence.UserID]string)
 	for _, id := range ids {
 		if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {

@@ -3,6 +3,8 @@ package graph
 import (
 	"net/http"
 	"strings"
+
+	"rollcall/gateway/graph/internal/odata"
 )
 
 // handler answers one kind of request.
@@ -62,6 +64,29 @@ func table() map[string]route {
 	return t
 }
 
+// The query options of one entity and of a collection.
+var (
+	entityOptions     = []string{"$select"}
+	collectionOptions = []string{"$select", "$top", "$skip", "$count"}
+)
+
+// supportedOptions are the query options that each request honours, beside $format. A request with
+// any other is refused.
+var supportedOptions = map[string][]string{
+	"GET me/presence":                          entityOptions,
+	"GET users/{id}/presence":                  entityOptions,
+	"GET communications/presences/{id}":        entityOptions,
+	"GET communications/presences":             append([]string{"$filter"}, collectionOptions...),
+	"POST communications/getpresencesbyuserid": {"$select", "$count"},
+	"GET me":                   entityOptions,
+	"GET users/{id}":           entityOptions,
+	"GET users":                collectionOptions,
+	"GET subscriptions":        collectionOptions,
+	"POST subscriptions":       entityOptions,
+	"GET subscriptions/{id}":   entityOptions,
+	"PATCH subscriptions/{id}": entityOptions,
+}
+
 // versions of the API; all of them are the same here.
 var versions = []string{"v1.0", "beta"}
 
@@ -83,26 +108,26 @@ const maxSegments = 6
 // SDKs write it.
 const qualifier = "microsoft.graph."
 
-// resolve finds the route's name of a path below the version, and the id in it.
+// resolve finds the route's name of a percent-encoded path below the version, and the id in it.
 // Graph compares names without regard to case and takes an id in brackets too,
 // users('id') for users/id.
 func resolve(path string) (name, id string) {
-	parts := strings.SplitN(strings.Trim(path, "/"), "/", maxSegments)
 	var key []string
-	for _, part := range parts {
+	for rest, more := strings.Trim(path, "/"), true; more && len(key) < maxSegments; {
 		if isID(key) {
-			key, id = append(key, "{id}"), part
+			id, rest, more = strings.Cut(rest, "/")
+			key, id = append(key, "{id}"), odata.Unescape(id)
 			continue
 		}
-		collection, quoted, ok := strings.Cut(part, "('")
-		if inner, closed := strings.CutSuffix(quoted, "')"); ok && closed {
-			if key = append(key, strings.ToLower(collection)); isID(key) {
-				key, id = append(key, "{id}"), inner
-				continue
-			}
+		var s odata.Segment
+		s, rest, more = odata.CutSegment(rest)
+		if key = append(key, strings.ToLower(s.Name)); !s.Keyed {
+			continue
+		}
+		if !isID(key) {
 			return "", ""
 		}
-		key = append(key, strings.ToLower(part))
+		key, id = append(key, "{id}"), s.Key
 	}
 	if last := len(key) - 1; last > 0 {
 		key[last] = strings.TrimPrefix(key[last], qualifier)

@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/webhooks"
@@ -38,6 +38,10 @@ type subscribing struct {
 	Certificate   *string `json:"encryptionCertificate"`
 	CertificateID *string `json:"encryptionCertificateId"`
 	TLS           string  `json:"latestSupportedTlsVersion"`
+	// A node cannot honour these. They are read in order to be refused.
+	QueryOptions *string `json:"notificationQueryOptions"`
+	URLAppID     *string `json:"notificationUrlAppId"`
+	ContentType  *string `json:"notificationContentType,omitempty"`
 }
 
 // subscription is Graph's.
@@ -82,6 +86,10 @@ func (a *API) subscribe(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+	selected, err := c.selection(subscriptionProperties)
+	if err != nil {
+		return answer{}, err
+	}
 	var in subscribing
 	if err := c.decode(&in); err != nil {
 		return answer{}, err
@@ -111,13 +119,13 @@ func (a *API) subscribe(c *call) (answer, error) {
 	if e, err = a.front.Actors.Subscribe(c, u, e); err != nil {
 		return answer{}, a.front.Actor(err)
 	}
-	return c.subscribed(u, e, http.StatusCreated), nil
+	return c.subscribed(u, e, http.StatusCreated, selected), nil
 }
 
-func (c *call) subscribed(u presence.UserID, e presence.Element, status int) answer {
+func (c *call) subscribed(u presence.UserID, e presence.Element, status int, selected selection) answer {
 	out := subscriptionOf(u, e, c.method != http.MethodGet && c.method != http.MethodHead)
 	out.Context = c.base + "/$metadata#subscriptions/$entity"
-	return answer{status: status, body: out}
+	return answer{status: status, body: selected.of(out)}
 }
 
 // wanted checks a new subscription.
@@ -129,10 +137,8 @@ func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 			return e, bad(f.name, "is required")
 		}
 	}
-	for kind := range strings.SplitSeq(in.ChangeType, ",") {
-		if !strings.EqualFold(strings.TrimSpace(kind), "updated") {
-			return e, bad("changeType", "a presence can only be updated, not %q", clip(kind))
-		}
+	if err := cmp.Or(checkChangeType(in.ChangeType), c.checkDelivery(in), checkResourceOptions(in.Resource)); err != nil {
+		return e, err
 	}
 	s := &presence.Subscription{
 		Resource: in.Resource, URL: in.URL, Lifecycle: value(in.Lifecycle), ClientState: value(in.ClientState), Application: c.caller.App,
@@ -140,16 +146,12 @@ func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 	if utf8.RuneCountInString(s.ClientState) > maxClientState {
 		return e, bad("clientState", "is longer than %d characters", maxClientState)
 	}
-	if !slices.Contains([]string{"", "v1_2", "v1_3"}, strings.ToLower(in.TLS)) {
-		return e, bad("latestSupportedTlsVersion", "want v1_2 or v1_3")
-	}
 	if in.Data != nil && *in.Data || value(in.Certificate) != "" {
-		if s.Certificate, s.CertificateID, err = certificate(in); err != nil {
+		if s.Certificate, s.CertificateID, err = c.encryption(in); err != nil {
 			return e, err
 		}
-	}
-	if in.Data != nil && !*in.Data {
-		s.Certificate, s.CertificateID = "", ""
+	} else if value(in.CertificateID) != "" {
+		c.ignore("encryptionCertificateId")
 	}
 	w := presence.Watch{Subscription: s}
 	if w.Targets, err = c.watched(in.Resource); err != nil {
@@ -157,6 +159,42 @@ func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 	}
 	until, err := c.until(in.Expires)
 	return presence.Element{Key: presence.SubscriptionKey(newID()), Expires: until.UnixMilli(), Value: w}, err
+}
+
+func checkChangeType(kinds string) error {
+	for kind := range strings.SplitSeq(kinds, ",") {
+		if !strings.EqualFold(strings.TrimSpace(kind), "updated") {
+			return bad("changeType", "a presence can only be updated, not %q", clip(kind))
+		}
+	}
+	return nil
+}
+
+// checkDelivery refuses ways of delivery that a node does not have.
+func (c *call) checkDelivery(in *subscribing) error {
+	switch tls := strings.ToLower(in.TLS); {
+	case value(in.QueryOptions) != "":
+		return bad("notificationQueryOptions", "is not supported for presence")
+	case value(in.URLAppID) != "":
+		return bad("notificationUrlAppId", "is for validationTokens, which a node does not send: leave it out, and compare clientState")
+	case value(in.ContentType) != "" && !isJSON(*in.ContentType):
+		return bad("notificationContentType", "only application/json is supported")
+	case tls == "v1_3":
+		c.ignore("latestSupportedTlsVersion") // it is not stored: every call offers TLS 1.2 and 1.3
+	case tls != "" && tls != "v1_2":
+		return bad("latestSupportedTlsVersion", "want v1_2 or v1_3")
+	}
+	return nil
+}
+
+// encryption returns the certificate for which data is to be encrypted, or none if the
+// subscriber wants no data.
+func (c *call) encryption(in *subscribing) (der, id string, err error) {
+	if der, id, err = certificate(in); err == nil && in.Data != nil && !*in.Data {
+		c.ignore("encryptionCertificate", "encryptionCertificateId")
+		return "", "", nil
+	}
+	return der, id, err
 }
 
 func value(s *string) string {
@@ -204,7 +242,7 @@ func (c *call) watched(resource string) ([]presence.UserID, error) {
 	if name, _ := resolve(path); name == "me/presence" && !c.caller.Application {
 		return []presence.UserID{c.caller.User}, nil
 	}
-	ids, err := resourceIDs(resource)
+	ids, err := resourceIDs(c.caller.Tenant, resource)
 	if err != nil {
 		return nil, err
 	}
@@ -260,92 +298,57 @@ var errAsked = &messages.Error{
 
 // mine are the caller's subscriptions: an application sees its own, also those that it has
 // made for the user who has signed in.
-func (a *API) mine(ctx context.Context, c *call, u presence.UserID) ([]presence.Element, error) {
-	all, err := a.front.Actors.Subscriptions(ctx, u)
+func (a *API) mine(c *call) (presence.UserID, []presence.Element, error) {
+	u, err := a.subscriber(c)
 	if err != nil {
-		return nil, a.front.Actor(err)
+		return u, nil, err
 	}
-	return slices.DeleteFunc(all, func(e presence.Element) bool {
+	all, err := a.front.Actors.Subscriptions(c, u)
+	if err != nil {
+		return u, nil, a.front.Actor(err)
+	}
+	return u, slices.DeleteFunc(all, func(e presence.Element) bool {
 		return e.Value.(presence.Watch).Subscription.Application != c.caller.App
 	}), nil
 }
 
-func (a *API) listSubscriptions(c *call) (answer, error) {
-	u, err := a.subscriber(c)
-	if err != nil {
-		return answer{}, err
-	}
-	all, err := a.mine(c, c, u)
-	if err != nil {
-		return answer{}, err
-	}
-	value := make([]subscription, len(all))
-	for i, e := range all {
-		value[i] = subscriptionOf(u, e, false)
-	}
-	return answer{status: http.StatusOK, body: collection[subscription]{Context: c.base + "/$metadata#subscriptions", Value: value}}, nil
-}
-
-func (a *API) getSubscription(c *call) (answer, error) {
-	u, err := a.subscriber(c)
-	if err != nil {
-		return answer{}, err
-	}
-	all, err := a.mine(c, c, u)
-	if err != nil {
-		return answer{}, err
-	}
-	i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == presence.SubscriptionKey(strings.ToLower(c.id)) })
-	if i < 0 {
-		return answer{}, messages.ErrNotSubscribed
-	}
-	return c.subscribed(u, all[i], http.StatusOK), nil
-}
-
-func (a *API) renewSubscription(c *call) (answer, error) {
-	var in subscribing
-	if err := c.decode(&in); err != nil {
-		return answer{}, err
-	}
-	var r actors.Renewal
-	var err error
-	if in.Expires == "" && value(in.Certificate) == "" {
-		return answer{}, bad("expirationDateTime", "is required")
-	}
-	if in.Expires != "" {
-		if r.Until, err = c.until(in.Expires); err != nil {
-			return answer{}, err
-		}
-	}
-	if value(in.Certificate) != "" {
-		if r.Certificate, r.CertificateID, err = certificate(&in); err != nil {
-			return answer{}, err
-		}
-	}
-	u, e, err := a.renew(c, r)
-	if err != nil {
-		return answer{}, err
-	}
-	return c.subscribed(u, e, http.StatusOK), nil
-}
-
-func (a *API) renew(c *call, r actors.Renewal) (presence.UserID, presence.Element, error) {
-	u, err := a.subscriber(c)
+// own returns the subscription that the path names, if it is the caller's.
+func (a *API) own(c *call) (presence.UserID, presence.Element, error) {
+	u, all, err := a.mine(c)
 	if err != nil {
 		return u, presence.Element{}, err
 	}
-	r.ID, r.Application = strings.ToLower(c.id), c.caller.App
-	e, err := a.front.Actors.Renew(c, u, r)
-	return u, e, a.front.Actor(err)
+	i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == presence.SubscriptionKey(strings.ToLower(c.id)) })
+	if i < 0 {
+		return u, presence.Element{}, messages.ErrNotSubscribed
+	}
+	return u, all[i], nil
 }
 
-// reauthorize has nothing to change: the permissions of each moment count.
-func (a *API) reauthorize(c *call) (answer, error) {
-	_, _, err := a.renew(c, actors.Renewal{})
-	return answer{status: http.StatusNoContent}, err
+func (a *API) listSubscriptions(c *call) (answer, error) {
+	selected, err := c.selection(subscriptionProperties)
+	if err != nil {
+		return answer{}, err
+	}
+	u, all, err := a.mine(c)
+	if err != nil {
+		return answer{}, err
+	}
+	value := make([]any, len(all))
+	for i, e := range all {
+		value[i] = selected.of(subscriptionOf(u, e, false))
+	}
+	return c.list("subscriptions", value)
 }
 
-func (a *API) unsubscribe(c *call) (answer, error) {
-	_, _, err := a.renew(c, actors.Renewal{End: true})
-	return answer{status: http.StatusNoContent}, err
+func (a *API) getSubscription(c *call) (answer, error) {
+	selected, err := c.selection(subscriptionProperties)
+	if err != nil {
+		return answer{}, err
+	}
+	u, e, err := a.own(c)
+	if err != nil {
+		return answer{}, err
+	}
+	return c.subscribed(u, e, http.StatusOK, selected), nil
 }

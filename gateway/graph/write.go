@@ -54,6 +54,17 @@ type state struct {
 	Availability string `json:"availability"`
 	Activity     string `json:"activity"`
 	Duration     string `json:"expirationDuration"`
+	// Misspelled is the name under which Python's O365 library (2.1.9) sends the duration.
+	Misspelled string `json:"expirationDutaion"`
+}
+
+// correct reads the misspelled duration, unless the request has the real field too.
+func (s *state) correct(c *call) {
+	if s.Duration == "" {
+		s.Duration = s.Misspelled
+	} else if s.Misspelled != "" {
+		c.ignore("expirationDutaion")
+	}
 }
 
 func (s state) source(kind, key string) front.Source {
@@ -106,6 +117,7 @@ func (a *API) setPresence(c *call) (answer, error) {
 	if presence.PlainID(in.Session) == "" {
 		return answer{}, bad("sessionId", "is required: the application's client id")
 	}
+	in.correct(c)
 	if err := in.check(presence.CheckAppSession, appLasts); err != nil {
 		return answer{}, err
 	}
@@ -139,6 +151,7 @@ func (a *API) setPreferred(c *call) (answer, error) {
 	if err := c.params(&in); err != nil {
 		return answer{}, err
 	}
+	in.correct(c)
 	if err := in.check(presence.CheckPreferred, presence.PreferredDuration); err != nil {
 		return answer{}, err
 	}
@@ -154,12 +167,10 @@ func (a *API) clearPreferred(c *call) (answer, error) {
 
 func (a *API) setStatusMessage(c *call) (answer, error) {
 	type status struct {
-		Message   *itemBody `json:"message"`
-		Expiry    *moment   `json:"expiryDateTime"`
-		Published any       `json:"publishedDateTime"` // is ours to say
+		Message *itemBody `json:"message"`
+		Expiry  *moment   `json:"expiryDateTime"`
 	}
 	in := struct {
-		front.Names
 		Status *status `json:"statusMessage"`
 	}{Status: &status{}}
 	if err := c.params(&in); err != nil {
@@ -171,11 +182,6 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 	m := in.Status.Message
 	if m == nil {
 		return answer{}, bad("statusMessage", "needs a message; null or an empty content clears it")
-	}
-	if m.Content == "" {
-		if err := in.Lost("statusMessage.message.content"); err != nil {
-			return answer{}, err
-		}
 	}
 	if m.Type != "" && !strings.EqualFold(m.Type, "text") {
 		return answer{}, bad("statusMessage.message.contentType", "only text is supported")
@@ -226,7 +232,6 @@ func (a *API) setAutomaticLocation(c *call) (answer, error) {
 // setLocation is for the day: Graph clears locations "for the current date".
 func (a *API) setLocation(c *call, layer presence.Layer) (answer, error) {
 	var in struct {
-		front.Names
 		Type  string `json:"workLocationType"`
 		Place string `json:"placeId"`
 	}
@@ -237,7 +242,7 @@ func (a *API) setLocation(c *call, layer presence.Layer) (answer, error) {
 		return answer{}, bad("workLocationType", "want unspecified, office, remote or timeOff")
 	}
 	return a.publish(c, http.StatusNoContent, front.Source{
-		Names: in.Names, Source: "location", Key: layer.String(), LocationType: in.Type, PlaceID: in.Place,
+		Source: "location", Key: layer.String(), LocationType: in.Type, PlaceID: in.Place,
 	}, func(p *actors.Publish) {
 		if m := &p.Mutations[0]; m.Op == presence.Put {
 			m.Expires = c.dayEnds().UnixMilli()

@@ -44,6 +44,7 @@ func (c *call) dayEnds() time.Time {
 			year, month, day := c.now.In(zone).Date()
 			return time.Date(year, month, day+1, 0, 0, 0, 0, zone)
 		}
+		c.ignore("Prefer")
 	}
 	return c.now.Add(24 * time.Hour)
 }

@@ -1,0 +1,43 @@
+package graph
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"rollcall/gateway/front"
+)
+
+// maxIgnored bounds the names in the header front.HeaderIgnored.
+const maxIgnored = 16
+
+// ignore notes parts of the request that have no effect and are no reason to refuse it. Programs
+// written for Graph send unknown fields, because Graph does not refuse them.
+func (c *call) ignore(names ...string) {
+	for _, name := range names {
+		if len(c.ignored) == maxIgnored {
+			return
+		}
+		if name = url.PathEscape(clip(name)); name != "" && !slices.Contains(c.ignored, name) {
+			c.ignored = append(c.ignored, name)
+		}
+	}
+}
+
+// withIgnored names in the answer what was ignored.
+func (c *call) withIgnored(ans answer) answer {
+	if len(c.ignored) == 0 {
+		return ans
+	}
+	if ans.header == nil {
+		ans.header = map[string]string{}
+	}
+	ans.header[front.HeaderIgnored] = strings.Join(c.ignored, ", ")
+	return ans
+}
+
+// lenient returns bounds under which a body's unknown fields are noted and never refused.
+func (c *call) lenient(b front.Bounds) front.Bounds {
+	b.Unknown = func(path string) { c.ignore(path) }
+	return b
+}

@@ -1,0 +1,87 @@
+package odata
+
+import (
+	"net/url"
+	"strings"
+)
+
+const blanks = " \t\r\n"
+
+// cutLiteral reads the string literal at the start of text, in single or double quotation marks.
+// A doubled mark stands for one. So does a single mark inside a word, as in 'o'neil', which
+// clients write when they paste a name into a template.
+func cutLiteral(text string) (value, rest string, ok bool) {
+	if text == "" || text[0] != '\'' && text[0] != '"' {
+		return "", text, false
+	}
+	mark := text[0]
+	var b strings.Builder
+	for i := 1; i < len(text); i++ {
+		switch {
+		case text[i] != mark:
+		case i+1 == len(text) || strings.IndexByte(",)"+blanks, text[i+1]) >= 0:
+			return b.String(), text[i+1:], true
+		case text[i+1] == mark:
+			i++
+		}
+		b.WriteByte(text[i])
+	}
+	return "", text, false
+}
+
+// Key returns an id as the key of a collection in a URL, with its brackets.
+func Key(id string) string {
+	return "('" + strings.ReplaceAll(url.PathEscape(id), "%27", "''") + "')"
+}
+
+// Segment is one step of a path: a name, and the key in brackets that may follow it.
+type Segment struct {
+	Name  string
+	Key   string
+	Keyed bool
+}
+
+// CutSegment reads the first segment of a path that is still percent-encoded. Its key may be written
+// as users('id') or users(id='id'), and may contain a slash. Text that is not valid
+// percent-encoding is taken as it stands.
+func CutSegment(path string) (s Segment, rest string, more bool) {
+	first, rest, more := strings.Cut(path, "/")
+	name, _, bracket := strings.Cut(Unescape(first), "(")
+	if !bracket {
+		return Segment{Name: name}, rest, more
+	}
+	// The key ends at the first slash that is outside its literal.
+	text, after, further := Unescape(first)[len(name):], rest, more
+	for range maxKeyParts {
+		if key, ok := parseKey(text); ok {
+			return Segment{Name: name, Key: key, Keyed: true}, after, further
+		}
+		if !further {
+			break
+		}
+		var part string
+		part, after, further = strings.Cut(after, "/")
+		text += "/" + Unescape(part)
+	}
+	return Segment{Name: Unescape(first)}, rest, more
+}
+
+// maxKeyParts bounds the search for the end of a key that has slashes.
+const maxKeyParts = 16
+
+func parseKey(text string) (string, bool) {
+	text = strings.TrimPrefix(text, "(")
+	if name, value, ok := strings.Cut(text, "="); ok && strings.EqualFold(name, "id") {
+		text = value
+	}
+	key, rest, ok := cutLiteral(text)
+	return key, ok && rest == ")"
+}
+
+// Unescape decodes a segment of a path. Text that is not valid percent-encoding is returned as it is.
+func Unescape(segment string) string {
+	if plain, err := url.PathUnescape(segment); err == nil {
+		return plain
+	}
+	return segment
+}

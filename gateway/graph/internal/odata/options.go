@@ -1,0 +1,68 @@
+package odata
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// systemOptions are the query options of OData 4.01 that may be written without their $.
+var systemOptions = []string{
+	"apply", "compute", "count", "expand", "filter", "format", "index", "orderby", "schemaversion", "search", "select", "skip", "top",
+}
+
+// Options are the system query options of a request, by their names in lower case with the $.
+type Options map[string]string
+
+// ParseQuery splits a query into its system options and the sorted names of its other parameters.
+// An option without a value counts as absent.
+func ParseQuery(query string) (options Options, others []string, err error) {
+	if query == "" {
+		return nil, nil, nil
+	}
+	values, err := url.ParseQuery(strings.ReplaceAll(query, ";", "%3B"))
+	if err != nil {
+		return nil, nil, errors.New("is not valid percent-encoding: write a % as %25")
+	}
+	options = Options{}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		bare, marked := strings.CutPrefix(strings.ToLower(strings.TrimSpace(name)), "$")
+		if !marked && !slices.Contains(systemOptions, bare) {
+			others = append(others, name)
+			continue
+		}
+		for _, value := range values[name] {
+			before := options["$"+bare]
+			if value = strings.TrimSpace(value); value == "" {
+				continue
+			}
+			if before != "" && before != value {
+				return nil, nil, fmt.Errorf("has the option %.64q twice", "$"+bare)
+			}
+			options["$"+bare] = value
+		}
+	}
+	return options, others, nil
+}
+
+// Unsupported returns the first option that is not among the supported ones, or "".
+func (o Options) Unsupported(supported ...string) string {
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		if !slices.Contains(supported, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// Encode returns the options as a query.
+func (o Options) Encode() string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		pairs = append(pairs, name+"="+url.QueryEscape(o[name]))
+	}
+	return strings.Join(pairs, "&")
+}

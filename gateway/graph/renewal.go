@@ -1,0 +1,124 @@
+package graph
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"rollcall/actors"
+	"rollcall/presence"
+)
+
+// renewSubscription changes the end, the notificationUrl or the certificate of a subscription.
+func (a *API) renewSubscription(c *call) (answer, error) {
+	selected, err := c.selection(subscriptionProperties)
+	if err != nil {
+		return answer{}, err
+	}
+	var in subscribing
+	if err := c.decode(&in); err != nil {
+		return answer{}, err
+	}
+	r, err := c.renewal(&in)
+	if err != nil {
+		return answer{}, err
+	}
+	u, e, err := a.own(c)
+	if err != nil {
+		return answer{}, err
+	}
+	stored := e.Value.(presence.Watch).Subscription
+	if err := c.checkUnchanged(&in, stored); err != nil {
+		return answer{}, err
+	}
+	if in.URL != "" && in.URL != stored.URL {
+		// A receiver may take longer than a request that is being read.
+		c.Context, r.URL = context.WithoutCancel(c.Context), in.URL
+		if err := a.validate(c, u, &presence.Subscription{URL: r.URL}); err != nil {
+			return answer{}, err
+		}
+	}
+	if e, err = a.renew(c, u, e, r); err != nil {
+		return answer{}, err
+	}
+	return c.subscribed(u, e, http.StatusOK, selected), nil
+}
+
+// renewal checks the new end and the new certificate.
+func (c *call) renewal(in *subscribing) (r actors.Renewal, err error) {
+	if in.Expires == "" && in.URL == "" && value(in.Certificate) == "" {
+		return r, bad("expirationDateTime", "is required, unless notificationUrl or encryptionCertificate is given")
+	}
+	if err := c.checkDelivery(in); err != nil {
+		return r, err
+	}
+	if in.Expires != "" {
+		if r.Until, err = c.until(in.Expires); err != nil {
+			return r, err
+		}
+	}
+	if value(in.Certificate) != "" {
+		r.Certificate, r.CertificateID, err = c.encryption(in)
+	}
+	return r, err
+}
+
+// checkUnchanged refuses a new value in a field that cannot be changed. Clients often send the whole
+// subscription back, so the present value is accepted, and an empty one counts as absent.
+func (c *call) checkUnchanged(in *subscribing, s *presence.Subscription) error {
+	differs := func(given *string, stored string) bool { return value(given) != "" && *given != stored }
+	newCertificate := value(in.Certificate) != ""
+	for _, f := range []struct {
+		name    string
+		changed bool
+	}{
+		{"resource", differs(&in.Resource, s.Resource) && !c.sameUsers(in.Resource, s.Resource)},
+		{"changeType", in.ChangeType != "" && checkChangeType(in.ChangeType) != nil},
+		{"clientState", differs(in.ClientState, s.ClientState)},
+		{"lifecycleNotificationUrl", differs(in.Lifecycle, s.Lifecycle)},
+		{"includeResourceData", in.Data != nil && !*in.Data && s.Certificate != ""},
+	} {
+		if f.changed {
+			return bad(f.name, "cannot be changed: delete the subscription and create a new one")
+		}
+	}
+	switch {
+	case newCertificate:
+	case s.Certificate == "" && in.Data != nil && *in.Data:
+		return bad("encryptionCertificate", "is required with includeResourceData")
+	case s.Certificate == "" && value(in.CertificateID) != "":
+		c.ignore("encryptionCertificateId")
+	case differs(in.CertificateID, s.CertificateID):
+		return bad("encryptionCertificateId", "can be changed only together with encryptionCertificate")
+	}
+	return nil
+}
+
+// sameUsers reports whether two resources name the same users.
+func (c *call) sameUsers(a, b string) bool {
+	first, errA := c.watched(a)
+	second, errB := c.watched(b)
+	return errA == nil && errB == nil && slices.Equal(first, second)
+}
+
+// renew changes a subscription that own has returned. The user's actor cannot check the client by
+// itself: it takes an empty application for any, and some tokens name no client.
+func (a *API) renew(c *call, u presence.UserID, own presence.Element, r actors.Renewal) (presence.Element, error) {
+	r.ID, _ = own.Key.SubscriptionID()
+	r.Application = c.caller.App
+	e, err := a.front.Actors.Renew(c, u, r)
+	return e, a.front.Actor(err)
+}
+
+// reauthorize has nothing to change: the permissions of each moment count.
+func (a *API) reauthorize(c *call) (answer, error) { return a.changeOwn(c, actors.Renewal{}) }
+
+func (a *API) unsubscribe(c *call) (answer, error) { return a.changeOwn(c, actors.Renewal{End: true}) }
+
+func (a *API) changeOwn(c *call, r actors.Renewal) (answer, error) {
+	u, e, err := a.own(c)
+	if err == nil {
+		_, err = a.renew(c, u, e, r)
+	}
+	return answer{status: http.StatusNoContent}, err
+}
