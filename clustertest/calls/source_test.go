@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"errors"
 	"go/ast"
 	"go/build"
 	"go/constant"
@@ -51,6 +52,9 @@ func readSurface(t *testing.T) *surface {
 			return fs.SkipDir
 		}
 		_, err = r.Import(module + strings.TrimPrefix(filepath.ToSlash(name), root))
+		if _, empty := errors.AsType[*build.NoGoError](err); empty { // a folder of packages, such as internal
+			return nil
+		}
 		return err
 	})
 	if err != nil {
