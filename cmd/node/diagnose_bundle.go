@@ -138,7 +138,7 @@ func (b *bundle) writeNode(n *gateway.Diagnosis) error {
 // replace is for settings and the cluster's report.
 func (b *bundle) replace(field, s string) string {
 	switch field {
-	case "tenant":
+	case "tenant", "grant", "service-account": // a condition may name a person
 		return b.aliases.Of(field, s)
 	case "handles": // a bitmap, which may look like an id
 		return s
