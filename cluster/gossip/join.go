@@ -94,6 +94,9 @@ func (g *Gossip) search(stood bool, failures int) int {
 		return failures
 	case reached > 0, err == nil && len(addrs) == 0: // the only seed is this node itself
 		g.lastJoin.Store(nil)
+		if reached == 0 && g.config.Expect == 0 && !g.joined.Load() {
+			g.config.Log.Warn("the only seed is this node itself, so it serves alone: set --expect 2 to wait for another, or 1 if that is meant")
+		}
 		if !g.joined.Swap(true) {
 			g.touch()
 		}

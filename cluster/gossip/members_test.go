@@ -71,6 +71,26 @@ func TestAloneWithoutSeeds(t *testing.T) {
 	}
 }
 
+func TestAFileWithoutSeedsMakesNoCluster(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "seeds")
+	if err := os.WriteFile(file, []byte("# not filled yet\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := startReal(t, 1, func(c *Config, _ *tuning) { c.Join = []string{"file:" + file} })
+	eventually(t, "a search", func() bool { return r.Status().LastJoin != "" || r.Status().Joined })
+	if err := r.Ready(); err == nil || !strings.Contains(err.Error(), "names no seed") {
+		t.Fatalf("ready: %v", err)
+	}
+	if err := os.WriteFile(file, []byte("# old line ends\r"+r.Addr()+"\r"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a node that is its own seed", func() bool { return r.Ready() == nil })
+	if r.log.count("the only seed is this node itself") != 1 {
+		t.Error("the node serves alone without a warning")
+	}
+}
+
 func TestSeedsThatNeverAnswer(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "seeds")

@@ -90,8 +90,18 @@ func (r resolver) ips(ctx context.Context, host string) ([]netip.Addr, error) {
 	return r(ctx, host)
 }
 
+// ReadSeeds returns the seeds of a file as host:port. The result counts even if there is an error.
+func ReadSeeds(path string) (addresses []string, err error) {
+	list, err := readSeeds(path)
+	for _, s := range list {
+		addresses = append(addresses, net.JoinHostPort(s.host, strconv.Itoa(int(s.port))))
+	}
+	return addresses, err
+}
+
 // readSeeds reads a file with a seed on each line; # begins a comment. Lines
-// that are no seeds are told by the error and the others count.
+// that are no seeds are told by the error and the others count. A file without
+// a seed is an error too: a node must not take it for a cluster without members.
 func readSeeds(path string) (list []seed, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -109,7 +119,7 @@ func readSeeds(path string) (list []seed, err error) {
 		return nil, fmt.Errorf("gossip: the file of seeds %s %w", path, err)
 	}
 	var errs []error
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(strings.ReplaceAll(string(b), "\r", "\n")) {
 		line, _, _ = strings.Cut(line, "#")
 		if line = strings.TrimSpace(line); line == "" || len(list) >= maxSeeds {
 			continue
@@ -123,6 +133,9 @@ func readSeeds(path string) (list []seed, err error) {
 			continue
 		}
 		list = append(list, s)
+	}
+	if len(list)+len(errs) == 0 {
+		return nil, fmt.Errorf("gossip: the file of seeds %s names no seed", path)
 	}
 	return list, errors.Join(errs[:min(len(errs), 3)]...)
 }
