@@ -54,5 +54,11 @@ func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	}
 }
 
+// HasUsers reports whether the node's store holds any user. It is false if the store cannot be read.
+func (n *Node) HasUsers() bool {
+	shards, err := n.store.Shards()
+	return err == nil && len(shards) > 0
+}
+
 // Registerer takes metrics of the program around the node.
 func (n *Node) Registerer() prometheus.Registerer { return n.registry }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 
+	"rollcall/cmd/internal/mangled"
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
@@ -38,7 +39,7 @@ func (n *NodeSettings) read() error {
 		return n.ReadFile(n.File)
 	}
 	if _, err := os.Stat(packageFile); n.ConfigFile != "" || errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return n.Err()
 	}
 	return n.ReadFile(packageFile)
 }
@@ -50,9 +51,7 @@ type ConfigCheck struct {
 
 // Run fails with every mistake that it finds.
 func (c *ConfigCheck) Run(ctx context.Context) error {
-	if err := c.read(); err != nil {
-		return err
-	}
+	_ = c.read() // Verify reports these mistakes with the others
 	for _, text := range c.Warnings() {
 		fmt.Fprintln(os.Stderr, "warning:", text)
 	}
@@ -96,12 +95,32 @@ func showSettings(out io.Writer, all []gateway.SettingReport) error {
 		if s.Name == settings.FileFlag { // the sources name it
 			continue
 		}
-		value, err := json.Marshal(s.Value) // which is YAML
+		value, err := asYAML(s.Value)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(&b, "%-44s # %s\n", plain(s.Name+": "+string(value)), plain(s.Source))
+		fmt.Fprintf(&b, "%-44s # %s\n", plain(s.Name+": "+value), plain(s.Source))
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// asYAML writes a value as JSON, which is YAML. A text that would be refused as mangled gets the tag
+// with which it was accepted.
+func asYAML(value any) (string, error) {
+	if list, ok := value.([]any); ok {
+		items := make([]string, len(list))
+		for i, item := range list {
+			var err error
+			if items[i], err = asYAML(item); err != nil {
+				return "", err
+			}
+		}
+		return "[" + strings.Join(items, ",") + "]", nil
+	}
+	encoded, err := json.Marshal(value)
+	if text, ok := value.(string); ok && mangled.Check(text) != nil {
+		return "!!str " + string(encoded), err
+	}
+	return string(encoded), err
 }

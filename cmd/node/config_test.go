@@ -54,6 +54,12 @@ func TestConfigCheckAndShow(t *testing.T) {
 		"config", "show", "--config", file, "--ack=all")
 	exits(t, 0, "shown.yaml: nothing is wrong", "config", "check", saveIn(t, dir, "shown.yaml", shown))
 	exits(t, 1, "opens nothing.*\n.*bad.yaml:2: --min-copies 7", "config", "check", "--origin=*", saveIn(t, dir, "bad.yaml", "\nmin-copies: 7"))
+	exits(t, 1, `(?s)many.yaml:1: "lisen".*many.yaml:2: name: .*many.yaml:3: --min-copies 7`,
+		"config", "check", "--config", saveIn(t, dir, "many.yaml", "lisen: x\nname: ${NAME}\nmin-copies: 7"))
+	exits(t, 1, "many.yaml:2: name: ", "config", "show", "--config", filepath.Join(dir, "many.yaml"))
+	exact := saveIn(t, dir, "exact.yaml", "issuer: https://id.example\naudience: a\ndata: !!str ~/data\ntenant: !!str '\"example\"'")
+	shown = exits(t, 0, `tenant: \[!!str "\\"example\\""\]`, "config", "show", exact)
+	exits(t, 0, `\A\S+: nothing is wrong`, "config", "check", saveIn(t, dir, "shown.yaml", shown))
 	exits(t, 80, `\A.*did you mean "--listen".*\n\z`, "serve", "--lisen=x")
 }
 

@@ -12,7 +12,10 @@ import (
 // advertise sets the addresses that other nodes are told, where those are not the ones listened on.
 func (f *ClusterFlags) advertise(c *gateway.ClusterConfig) (err error) {
 	if c.GossipAdvertise, err = advertised("--gossip", f.GossipAdvertise, &c.Gossip); err != nil {
-		return err
+		if f.PeerAdvertise == "" { // the peer's address follows the wrong one
+			return err
+		}
+		return errors.Join(err, errorOf(advertised("--peer", f.PeerAdvertise, &c.Peer)))
 	}
 	peer := f.PeerAdvertise
 	if peer == "" && (hostOf(c.Peer) == hostOf(c.Gossip) || everyAddress(c.Peer)) {

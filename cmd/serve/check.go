@@ -1,53 +1,89 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
+	"rollcall/gateway"
 )
 
 // Verify joins all that is wrong with the settings and the files that they name, each with its line or
 // variable. It opens no port and no store, and asks no issuer.
 func (s *Flags) Verify(ctx context.Context) error {
-	dev, err := s.mode()
-	all := []error{
-		err, s.checkName(), s.checkLimits(), checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen),
+	found := errors.Join(
+		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(),
+		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
-		errorOf(readCertificate(s.TLSCert, s.TLSKey)), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()),
-	}
-	if err == nil && !dev {
-		all = append(all, errorOf(s.trust()))
-	}
-	for i, err := range all {
-		all[i] = s.settings.Locate(err)
+		s.checkTLS(), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
+	)
+	all := []error{s.mistakes}
+	for _, err := range unjoin(found) {
+		if !s.settings.Explained(err) {
+			all = append(all, s.settings.Locate(err))
+		}
 	}
 	return errors.Join(all...)
+}
+
+// unjoin lists the errors that errors.Join has put on lines of their own, at any depth.
+func unjoin(err error) (all []error) {
+	if err == nil {
+		return nil
+	}
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok || errors.Join(joined.Unwrap()...).Error() != err.Error() { // fmt.Errorf with several %w
+		return []error{err}
+	}
+	for _, one := range joined.Unwrap() {
+		all = append(all, unjoin(one)...)
+	}
+	return all
 }
 
 func errorOf[T any](_ T, err error) error { return err }
 
 func (s *Flags) checkLimits() error {
-	flag := ""
-	switch {
-	case s.MaxSockets < 1:
-		flag = "--max-sockets"
-	case s.PerAddress < 1:
-		flag = "--max-sockets-per-address"
-	case s.Handshakes < 1:
-		flag = "--max-handshakes"
-	default:
+	atLeastOne := func(flag string, n int) error {
+		if n < 1 {
+			return fmt.Errorf("%s is at least 1", flag)
+		}
 		return nil
 	}
-	return fmt.Errorf("%s is at least 1", flag)
+	var copies error
+	if s.MinCopies < 1 || s.MinCopies > topology.Replicas {
+		copies = fmt.Errorf("--min-copies %d: a user is held by up to %d nodes, use a number from 1 to %[2]d", s.MinCopies, topology.Replicas)
+	}
+	return errors.Join(atLeastOne("--max-sockets", s.MaxSockets), atLeastOne("--max-sockets-per-address", s.PerAddress),
+		atLeastOne("--max-handshakes", s.Handshakes), copies)
+}
+
+func (s *Flags) checkTLS() error {
+	if (s.TLSCert == "") != (s.TLSKey == "") {
+		return errors.New("--tls-cert and --tls-key belong together")
+	}
+	return errorOf(readCertificate(s.TLSCert, s.TLSKey))
+}
+
+// checkIssuers finds the mistakes of the issuers' settings also where the audience is missing.
+func (s *Flags) checkIssuers() error {
+	if len(s.Issuer) == 0 {
+		return nil
+	}
+	complete := *s
+	complete.Audience = cmp.Or(s.Audience, gateway.Audience)
+	return errorOf(complete.trust())
 }
 
 func checkListener(flag, address string) error {
@@ -62,27 +98,51 @@ func checkListener(flag, address string) error {
 }
 
 func (s *Flags) checkCluster(ctx context.Context) error {
-	c, err := s.ClusterFlags.Config(ctx)
-	switch {
-	case err != nil || c == nil:
-		return err
-	case c.Roles&topology.Gateway != 0 && s.PublicURL == "" && everyAddress(s.Listen):
-		return s.errPublicURL()
-	case c.Secrets == "":
-		return nil
+	all := []error{errorOf(s.ClusterFlags.Config(ctx))}
+	if s.wanted() && s.hasRole(topology.Gateway) && s.PublicURL == "" && everyAddress(s.Listen) {
+		all = append(all, s.errPublicURL())
 	}
-	if _, err = peers.LoadCredentials(c.Secrets, c.Name, slog.New(slog.DiscardHandler), time.Now); err == nil {
-		err = gossip.CheckKeys(filepath.Join(c.Secrets, "gossip.keys"))
+	if s.wanted() && s.Secrets != "" && s.checkSecretFiles() == nil {
+		_, err := peers.LoadCredentials(s.Secrets, s.Cluster, slog.New(slog.DiscardHandler), time.Now)
+		if err != nil {
+			all = append(all, fmt.Errorf("--secrets for --cluster %s: %w", s.Cluster, err))
+		}
+		if err := gossip.CheckKeys(filepath.Join(s.Secrets, "gossip.keys")); err != nil {
+			all = append(all, fmt.Errorf("--secrets: %w", err))
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("--secrets: %w", err)
-	}
-	return nil
+	return errors.Join(all...)
 }
+
+// hasRole is true for roles that cannot be read, so that no check is left out.
+func (s *Flags) hasRole(role topology.Role) bool {
+	roles, err := gateway.ParseRoles(s.Roles)
+	return err != nil || roles&role != 0
+}
+
+// clusterWarnings are about files of seeds, which may be filled after the start, and about a member
+// whose settings for the cluster are all missing.
+func (s *Flags) clusterWarnings() (warnings []string) {
+	for _, seed := range s.Join {
+		if path, ok := strings.CutPrefix(seed, "file:"); ok {
+			for _, err := range unjoin(errorOf(gossip.ReadSeeds(path))) {
+				warnings = append(warnings, fmt.Sprintf("--join %s: %v; a node is not ready until it has reached a member", seed, err))
+			}
+		}
+	}
+	if !s.wanted() && s.wasMember() {
+		warnings = append(warnings, fmt.Sprintf("--data %s belongs to a member of a cluster, but without --gossip-listen or --join the node "+
+			"serves alone: restore these settings, or delete %s", s.Data, gateway.MetFile(s.Data)))
+	}
+	return warnings
+}
+
+func (s *Flags) wasMember() bool { return len(gossip.Met(gateway.MetFile(s.Data))) > 0 }
 
 // Warnings are about settings that work and are hardly meant.
 func (s *Flags) Warnings() []string {
-	warnings := append(s.settings.Typos(s.input.Environ), s.issuerWarnings()...)
+	warnings := slices.Concat(s.settings.Typos(s.input.Environ), s.blankWarnings(), s.modeWarnings(), s.clusterWarnings(),
+		s.notifyWarnings(), s.issuerWarnings(), s.userIDWarnings())
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}

@@ -23,6 +23,7 @@ func TestVerifyNamesTheLine(t *testing.T) {
 	t.Chdir(t.TempDir())
 	save(t, "short", "# tokens\nhunter2\n")
 	save(t, "empty", "\n")
+	save(t, "template", "${ROLLCALL_ADMIN_TOKEN}\n")
 	for file, want := range map[string]string{
 		"max-sockets: 1\nmax-handshakes: 0":                   "c:2: --max-handshakes is at least 1",
 		"name: my node\nmin-copies: 4":                        "0-9 . - _\nc:2: --min-copies 4",
@@ -34,6 +35,12 @@ func TestVerifyNamesTheLine(t *testing.T) {
 		"tls-cert: short\ntls-key: short":                     "c:1: --tls-cert and --tls-key want PEM",
 		"admin-token-file: short":                             "c:1: --admin-token-file: line 2 of short",
 		"admin-token-file: empty":                             "has 0 tokens",
+		"admin-token-file: template":                          "line 1 of template is a placeholder",
+		"tls-cert: short":                                     "c:1: --tls-cert and --tls-key belong together",
+		"gossip-listen: 127.0.0.1:0\njoin:":                   "c:2: join is empty, so the node would serve alone",
+		"gossip-listen: 127.0.0.1:0\njoin: [' ', ~]":          "c:2: join is empty",
+		"gossip-listen:":                                      "c:1: gossip-listen is empty",
+		"admin-listen: :0\nadmin-token-file:":                 "c:2: admin-token-file is empty",
 		"gossip-advertise: 127.0.0.1":                         "belongs to a cluster",
 		"gossip-listen: :1":                                   "or with --gossip-advertise",
 		"gossip-listen: :1\ngossip-advertise: 127.0.0.1":      "c:2: --peer-listen needs a port",

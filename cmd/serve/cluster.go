@@ -8,10 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"rollcall/cluster/gossip"
 	"rollcall/gateway"
 )
 
@@ -46,79 +48,76 @@ func (f *ClusterFlags) wanted() bool {
 	return f.GossipListen != "" || f.PeerListen != "" || len(f.Join) > 0
 }
 
-// Config checks the flags; nil without an error is a node that is alone.
+// Config checks the flags and joins their mistakes; nil without an error is a node that is alone.
 func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, error) {
-	if f.DrainTimeout < 0 || f.DrainTimeout > maxDrain {
-		return nil, fmt.Errorf("--drain-timeout %s: use a time from 0s to %s", f.DrainTimeout, maxDrain)
-	}
-	if f.DrainDelay < 0 || f.DrainDelay > maxDrain {
-		return nil, fmt.Errorf("--drain-delay %s: use a time from 0s to %s", f.DrainDelay, maxDrain)
-	}
-	if f.DrainDelay > 0 && f.DrainTimeout == 0 {
-		return nil, errors.New("--drain-delay comes before a drain, and --drain-timeout 0s turns that off: leave one of them out")
-	}
 	roles, err := gateway.ParseRoles(f.Roles)
 	if err != nil {
-		return nil, fmt.Errorf("--roles: %w", err)
+		err = fmt.Errorf("--roles: %w", err)
 	}
+	err = errors.Join(f.checkDrain(), err)
 	if !f.wanted() {
-		return nil, f.alone()
+		return nil, errors.Join(err, f.alone())
 	}
 	c := &gateway.ClusterConfig{
 		Name: f.Cluster, Gossip: f.GossipListen, Peer: f.PeerListen, Secrets: f.Secrets, Join: f.Join,
 		Expect: f.Expect, Roles: roles, Zone: f.Zone,
 	}
-	if err := f.Check(); err != nil {
+	if err = errors.Join(err, f.Check(), f.addresses(ctx, c), f.checkSecretFiles()); err != nil {
 		return nil, err
 	}
-	if err := f.addresses(ctx, c); err != nil {
-		return nil, err
+	return c, nil
+}
+
+func (f *ClusterFlags) checkDrain() error {
+	var all []error
+	if f.DrainTimeout < 0 || f.DrainTimeout > maxDrain {
+		all = append(all, fmt.Errorf("--drain-timeout %s: use a time from 0s to %s", f.DrainTimeout, maxDrain))
 	}
-	return c, f.checkSecrets(c)
+	if f.DrainDelay < 0 || f.DrainDelay > maxDrain {
+		all = append(all, fmt.Errorf("--drain-delay %s: use a time from 0s to %s", f.DrainDelay, maxDrain))
+	}
+	if f.DrainDelay > 0 && f.DrainTimeout == 0 {
+		all = append(all, errors.New("--drain-delay comes before a drain, and --drain-timeout 0s turns that off: leave one of them out"))
+	}
+	return errors.Join(all...)
 }
 
 // alone refuses what means nothing without a cluster.
 func (f *ClusterFlags) alone() error {
-	flag := ""
-	switch {
-	case f.Zone != "":
-		flag = "--zone"
-	case f.Secrets != "":
-		flag = "--secrets"
-	case f.GossipAdvertise != "":
-		flag = "--gossip-advertise"
-	case f.PeerAdvertise != "":
-		flag = "--peer-advertise"
-	case f.Expect != 0:
-		flag = "--expect"
-	case len(f.Roles) == 1:
-		flag = "--roles"
-	default:
-		return nil
+	var all []error
+	for _, flag := range []struct {
+		name string
+		set  bool
+	}{
+		{"--zone", f.Zone != ""}, {"--secrets", f.Secrets != ""}, {"--gossip-advertise", f.GossipAdvertise != ""},
+		{"--peer-advertise", f.PeerAdvertise != ""}, {"--expect", f.Expect != 0}, {"--roles", len(f.Roles) == 1},
+	} {
+		if flag.set {
+			all = append(all, fmt.Errorf("%s belongs to a cluster: give --gossip-listen or --join as well", flag.name))
+		}
 	}
-	return fmt.Errorf("%s belongs to a cluster: give --gossip-listen or --join as well", flag)
+	return errors.Join(all...)
 }
 
 // Check refuses what needs no look at the machine: names, numbers and seeds.
 func (f *ClusterFlags) Check() error {
+	var all []error
 	if f.Cluster == "" || len(f.Cluster) > 64 || strings.Trim(f.Cluster, nameBytes) != "" {
-		return fmt.Errorf("--cluster %q: use 1 to 64 of a-z 0-9 . - _", f.Cluster)
+		all = append(all, fmt.Errorf("--cluster %q: use 1 to 64 of a-z 0-9 . - _", f.Cluster))
 	}
 	if f.Expect < 0 || f.Expect > maxExpect {
-		return fmt.Errorf("--expect %d: use a number of members from 0 to %d", f.Expect, maxExpect)
+		all = append(all, fmt.Errorf("--expect %d: use a number of members from 0 to %d", f.Expect, maxExpect))
 	}
 	if len(f.Zone) > maxZone || strings.Trim(strings.ToLower(f.Zone), nameBytes) != "" {
-		return fmt.Errorf("--zone %q: use up to %d of a-z A-Z 0-9 . - _", f.Zone, maxZone)
+		all = append(all, fmt.Errorf("--zone %q: use up to %d of a-z A-Z 0-9 . - _", f.Zone, maxZone))
 	}
 	if len(f.Join) > maxSeeds {
-		return fmt.Errorf("--join: %d seeds are more than %d: name some, or use dns: or file: instead", len(f.Join), maxSeeds)
+		return errors.Join(append(all, fmt.Errorf("--join: %d seeds are more than %d: name some, or use dns: or file: instead", len(f.Join), maxSeeds))...)
 	}
 	for _, seed := range f.Join {
-		if err := checkSeed(seed); err != nil {
-			return err
-		}
+		all = append(all, checkSeed(seed))
 	}
-	return nil
+	return errors.Join(all...)
 }
 
 // checkSeed checks the form of a seed; whether anybody is there, joining finds
@@ -159,7 +158,13 @@ func checkAddress(flag, address string, leastPort int) error {
 // addresses sets where the node listens. A missing address is a free port on
 // the other's host, or on the one that routes to the first seed.
 func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) error {
+	if err := errors.Join(checkListenAddress("--gossip-listen", c.Gossip), checkListenAddress("--peer-listen", c.Peer)); err != nil {
+		return err
+	}
 	if c.Gossip == "" && c.Peer == "" {
+		if slices.ContainsFunc(f.Join, func(seed string) bool { return checkSeed(seed) != nil }) {
+			return nil // Check reports the seed
+		}
 		host, err := localHost(ctx, f.Join)
 		if err != nil {
 			return err
@@ -168,7 +173,19 @@ func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) 
 	}
 	c.Gossip = cmp.Or(c.Gossip, net.JoinHostPort(hostOf(c.Peer), "0"))
 	c.Peer = cmp.Or(c.Peer, net.JoinHostPort(hostOf(c.Gossip), "0"))
-	return f.advertise(c)
+	if err := f.advertise(c); err != nil {
+		return err
+	}
+	return requireSecrets(c)
+}
+
+// checkListenAddress checks an address that is given. One that stands for every address is checked
+// later, together with the advertised address.
+func checkListenAddress(flag, address string) error {
+	if address == "" || everyAddress(address) {
+		return nil
+	}
+	return checkAddress(flag, address, 0)
 }
 
 const lookupTime = 5 * time.Second
@@ -194,48 +211,42 @@ func localHost(ctx context.Context, seeds []string) (string, error) {
 	return "", fmt.Errorf("no seed shows which address of this machine others reach: give --gossip-listen (%w)", failed)
 }
 
-// maxSeedFile bounds a file of seeds.
-const maxSeedFile = 64 << 10
-
 // seedAddress is a host:port that a seed stands for.
 func seedAddress(seed string) (string, error) {
 	path, ok := strings.CutPrefix(seed, "file:")
 	if !ok {
 		return strings.TrimPrefix(seed, "dns:"), nil
 	}
-	if info, err := os.Stat(path); err != nil || info.Size() > maxSeedFile {
-		return "", errors.Join(err, fmt.Errorf("--join file:%s: it must be a file of up to 64 KiB", path))
+	addresses, err := gossip.ReadSeeds(path)
+	if len(addresses) == 0 {
+		return "", fmt.Errorf("--join %s: %w", seed, err)
 	}
-	text, err := readText(path)
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			return strings.TrimPrefix(line, "dns:"), nil
-		}
-	}
-	return "", fmt.Errorf("--join file:%s names no seed", path)
+	return addresses[0], nil
 }
 
 // SecretFiles are the names that a directory of secrets must have.
 var SecretFiles = []string{"ca.pem", "node.pem", "node-key.pem", "gossip.keys"}
 
-// checkSecrets demands encryption beyond this machine.
-func (f *ClusterFlags) checkSecrets(c *gateway.ClusterConfig) error {
-	if c.Secrets == "" {
-		for _, a := range [][2]string{
-			{"--gossip-listen", c.Gossip}, {"--peer-listen", c.Peer}, {"--gossip-advertise", c.GossipAdvertise}, {"--peer-advertise", c.PeerAdvertise},
-		} {
-			if flag, address := a[0], a[1]; address != "" && !loopback(address) {
-				return fmt.Errorf("%s %s is not a loopback address, so the cluster needs --secrets: make them with %s certs", flag, address, Program())
-			}
+// requireSecrets demands encryption beyond this machine.
+func requireSecrets(c *gateway.ClusterConfig) error {
+	for _, a := range [][2]string{
+		{"--gossip-listen", c.Gossip}, {"--peer-listen", c.Peer}, {"--gossip-advertise", c.GossipAdvertise}, {"--peer-advertise", c.PeerAdvertise},
+	} {
+		if flag, address := a[0], a[1]; c.Secrets == "" && address != "" && !loopback(address) {
+			return fmt.Errorf("%s %s is not a loopback address, so the cluster needs --secrets: make them with %s certs", flag, address, Program())
 		}
+	}
+	return nil
+}
+
+// checkSecretFiles reports the first file of the secrets that cannot be read: one command makes them all.
+func (f *ClusterFlags) checkSecretFiles() error {
+	if f.Secrets == "" {
 		return nil
 	}
 	for _, name := range SecretFiles {
-		if _, err := readText(filepath.Join(c.Secrets, name)); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("--secrets %s has no %s, make it with %s certs: %w", c.Secrets, name, Program(), err)
+		if _, err := readText(filepath.Join(f.Secrets, name)); errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("--secrets %s has no %s, make it with %s certs: %w", f.Secrets, name, Program(), err)
 		} else if err != nil {
 			return fmt.Errorf("--secrets: %w", err)
 		}

@@ -17,26 +17,27 @@ type Flags struct {
 	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
 	AdminTokenFile string `placeholder:"FILE" help:"Tokens, one a line, of which callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and health need none."`
 
-	Listen      string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
-	AdminListen string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
-	Data        string   `default:"./data" help:"Directory of the store."`
-	Dev         bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer."`
-	Issuer      []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are believed."`
-	Audience    string   `kong:"-"` // one more of Audiences, for programs that fill Flags themselves
-	PublicURL   string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
-	Origin      []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
-	NotifyHost  []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
-	MaxSockets  int      `default:"15000" help:"Sockets and event streams in total."`
-	PerAddress  int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
-	Handshakes  int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
-	TLSCert     string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
-	TLSKey      string   `type:"existingfile" help:"Private key in PEM."`
-	DevKey      string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: beside the data directory, one for all of a cluster there."`
-	Log         string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
-	Fsync       bool     `default:"true" negatable:"" help:"Force every group of commits to the disk before it is answered. Without, they survive a crash of the process, not of the machine."`
-	Ack         string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer where fewer are there."`
-	MinCopies   int      `default:"1" help:"Nodes, of those that hold a user, below which changes are refused (503 min_copies): 1 to 3."`
-	ResetData   bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
+	Listen        string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
+	AdminListen   string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
+	Data          string   `default:"./data" help:"Directory of the store."`
+	Dev           bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer and without settings for tokens or proxies."`
+	Issuer        []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are believed."`
+	Audience      string   `kong:"-"` // one more of Audiences, for programs that fill Flags themselves
+	PublicURL     string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
+	Origin        []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
+	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
+	MaxSockets    int      `default:"15000" help:"Sockets and event streams in total."`
+	PerAddress    int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
+	Handshakes    int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
+	TLSCert       string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
+	TLSKey        string   `type:"existingfile" help:"Private key in PEM."`
+	DevKey        string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: beside the data directory, one for all of a cluster there."`
+	Log           string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
+	Fsync         bool     `default:"true" negatable:"" help:"Force every group of commits to the disk before it is answered. Without, they survive a crash of the process, not of the machine."`
+	Ack           string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer where fewer are there."`
+	MinCopies     int      `default:"1" help:"Nodes, of those that hold a user, below which changes are refused (503 min_copies): 1 to 3."`
+	ResetData     bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
+	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The refusal of such a change has the code."`
 
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`
@@ -46,6 +47,7 @@ type Flags struct {
 
 	input    settings.Input    // to read again
 	settings settings.Settings // the fields above, with their sources
+	mistakes error             // of reading them
 	hangups  <-chan os.Signal  // nil: no signal reloads
 }
 

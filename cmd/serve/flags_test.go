@@ -50,7 +50,13 @@ func TestModes(t *testing.T) {
 		"--issuer=https://i --audience=a": "served",
 		"--issuer=https://i --audience=a --listen=0.0.0.0:8443": "served",
 		"--issuer=https://i --audience=a --dev":                 "leave out",
-		"--tls-cert=flags_test.go":                              "belong together",
+		"--issuer=":                                             "issuer is empty",
+		"--issuer= --dev":                                       "dev",
+		"--config=":                                             "config is empty",
+		"--trusted-proxy=127.0.0.1":                             "--trusted-proxy is set",
+		"--trusted-proxy=127.0.0.1 --dev":                       "dev",
+		"--public-url=https://presence.example":                 "dev",
+		"--audience=a --roles=presence --join=127.0.0.1:1":      "dev", // it serves no client
 	} {
 		s, err := flags(t, strings.Fields(args)...)
 		if err != nil {

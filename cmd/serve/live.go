@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
 	"rollcall/panics"
@@ -30,6 +31,7 @@ type live struct {
 	settings                     settings.Settings // in force
 	certFile, keyFile, tokenFile string
 	fileError                    string // about the files, as logged last
+	userIDs                      pendingIDs
 
 	stop     context.CancelFunc
 	watching sync.WaitGroup
@@ -64,6 +66,8 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	}
 	l.observe(m.node.Registerer())
 	m.warn(s)
+	l.userIDs = pendingIDs{dir: s.Data, schemes: s.schemes(), storesUsers: s.hasRole(topology.Presence)}
+	m.rememberUserIDs()
 	background, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.watching.Go(func() {
@@ -128,6 +132,7 @@ func (m *Main) reread() {
 	l := &m.live
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	m.rememberUserIDs()
 	certificate, errCert := renewed(l.certificate.Load(), l.certFile, l.keyFile)
 	m.useCertificate(certificate)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)

@@ -23,7 +23,7 @@ type proxied struct {
 
 func startProxied(t *testing.T, args ...string) proxied {
 	t.Helper()
-	s, err := flags(t, append(args, "--listen=127.0.0.1:0", "--admin-listen=", "--data="+t.TempDir()+"/store", "--no-fsync", "--max-sockets-per-address=1")...)
+	s, err := flags(t, append(args, "--dev", "--listen=127.0.0.1:0", "--admin-listen=", "--data="+t.TempDir()+"/store", "--no-fsync", "--max-sockets-per-address=1")...)
 	if err != nil {
 		t.Fatal(err)
 	}

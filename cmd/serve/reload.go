@@ -41,11 +41,8 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	if l.settings == nil {
 		return r, errors.New("the node's settings were filled by a program, and cannot be read again")
 	}
-	next, err := load(l.input)
-	if err == nil {
-		err = next.Verify(ctx)
-	}
-	if err != nil {
+	next := load(l.input)
+	if err := next.Verify(ctx); err != nil {
 		return r, err
 	}
 	certFile, keyFile := l.certFile, l.keyFile
@@ -64,6 +61,10 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	m.node.Reconfigure(next.limits(), next.Origin)
 	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
 	m.warn(next)
+	if !m.dev && len(next.Issuer) > 0 {
+		l.userIDs.schemes = next.schemes()
+		m.rememberUserIDs()
+	}
 	return m.record(next, map[string]bool{"tls-cert": m.useCertificate(certificate), "admin-token-file": m.useAdminTokens(tokens)}), nil
 }
 
@@ -105,7 +106,7 @@ func (m *Main) reloadable(s settings.Setting, next *Flags) bool {
 		return m.live.keepsTLS(next)
 	}
 	return slices.Contains([]string{
-		"log-level", "log-requests", "max-sockets", "max-sockets-per-address", "max-handshakes", "origin", "admin-token-file",
+		"log-level", "log-requests", "max-sockets", "max-sockets-per-address", "max-handshakes", "origin", "admin-token-file", "accept-user-ids",
 	}, s.Name)
 }
 

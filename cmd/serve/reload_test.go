@@ -140,6 +140,7 @@ func TestReloadReplacesIssuers(t *testing.T) {
 	believes(ofFirst, ofSecond)
 	reloaded(t, m, second, "{[issuer] []}")
 	believes(ofSecond, ofFirst)
+	reloaded(t, m, "issuer:", "an --issuer is needed")
 	reloaded(t, m, "", "{[] [issuer audience]}") // an emptied file never opens the development mode
 	believes(ofSecond, ofFirst)
 }

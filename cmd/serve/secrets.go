@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"rollcall/cmd/internal/mangled"
 )
 
 // readCertificate is nil without both files.
@@ -70,6 +72,9 @@ func ReadAdminTokens(path string) (tokens []string, err error) {
 		if len(line) < minAdminToken || len(line) > maxAdminToken || strings.ContainsFunc(line, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return nil, fmt.Errorf("--admin-token-file: line %d of %s is no token of %d to %d ASCII characters without spaces; %s",
 				i+1, path, minAdminToken, maxAdminToken, cure)
+		}
+		if mangled.Placeholder(line) {
+			return nil, fmt.Errorf("--admin-token-file: line %d of %s is a placeholder that nothing has replaced, which anybody can guess; %s", i+1, path, cure)
 		}
 		tokens = append(tokens, line)
 	}

@@ -68,7 +68,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	failed, fatal := firstFailure()
 	c := gateway.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
-		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.NotifyHost, Build: Build(), LogRequests: logs.requests.Load,
+		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }
@@ -116,9 +116,6 @@ func (s *Flags) limits() front.Limits {
 
 // ack is how many nodes must have a change; 0: all that hold the user.
 func (s *Flags) ack() (int, error) {
-	if s.MinCopies < 1 || s.MinCopies > topology.Replicas {
-		return 0, fmt.Errorf("--min-copies %d: a user is held by up to %d nodes, use a number from 1 to %[2]d", s.MinCopies, topology.Replicas)
-	}
 	if s.Ack == "all" {
 		return 0, nil
 	}
@@ -132,27 +129,10 @@ func (s *Flags) ack() (int, error) {
 // Close ends the node gracefully.
 func (m *Main) Close() error {
 	m.live.close()
+	m.live.mu.Lock()
+	m.rememberUserIDs()
+	m.live.mu.Unlock()
 	return m.node.Close()
-}
-
-// mode decides whether this is a node for development.
-func (s *Flags) mode() (dev bool, err error) {
-	near := loopback(s.Listen)
-	dev = s.Dev || len(s.Issuer) == 0 && near
-	switch {
-	case dev && !near:
-		return dev, fmt.Errorf("development mode gives tokens to everybody and serves loopback addresses only, not %s: "+
-			"name an --issuer, or listen on 127.0.0.1", s.Listen)
-	case dev && len(s.Issuer) > 0:
-		return dev, errors.New("--dev brings its own issuer: leave out --issuer, or --dev")
-	case !dev && len(s.Issuer) == 0:
-		return dev, fmt.Errorf("an --issuer is needed with --listen %s: without one the node cannot tell who calls", s.Listen)
-	case !dev && len(s.audiences()) == 0:
-		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
-	case (s.TLSCert == "") != (s.TLSKey == ""):
-		return dev, errors.New("--tls-cert and --tls-key belong together")
-	}
-	return dev, nil
 }
 
 func loopback(address string) bool {

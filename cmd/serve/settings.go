@@ -2,6 +2,7 @@ package serve
 
 import (
 	"os"
+	"reflect"
 
 	"github.com/alecthomas/kong"
 
@@ -10,28 +11,29 @@ import (
 )
 
 // AfterApply is kong's hook: it adds the configuration file and the environment to the command line.
+// A command that embeds the flags gets their mistakes from Err or Verify instead.
 func (s *Flags) AfterApply(k *kong.Context) error {
-	return s.fill(settings.Input{Flags: settings.Given(k), Environ: os.Environ()})
-}
-
-func (s *Flags) fill(in settings.Input) error {
-	loaded, err := load(in)
-	if err == nil {
-		*s = *loaded
+	*s = *load(settings.Input{Flags: settings.Given(k), Environ: os.Environ()})
+	if command := k.Selected(); command != nil && command.Target.Type() != reflect.TypeFor[Flags]() {
+		return nil
 	}
-	return err
+	return s.mistakes
 }
 
-func load(in settings.Input) (s *Flags, err error) {
-	s = &Flags{input: in}
-	s.settings, err = settings.Load(s, in)
-	return s, err
+func load(in settings.Input) *Flags {
+	s := &Flags{input: in}
+	s.settings, s.mistakes = settings.Load(s, in)
+	return s
 }
+
+// Err joins the mistakes that kept settings from being read. Verify includes them.
+func (s *Flags) Err() error { return s.mistakes }
 
 // ReadFile fills the flags anew, as if --config had named the file.
 func (s *Flags) ReadFile(path string) error {
 	s.input.Flags[settings.FileFlag] = path
-	return s.fill(s.input)
+	*s = *load(s.input)
+	return s.mistakes
 }
 
 // Settings lists the values with their sources, without secrets.

@@ -25,9 +25,14 @@ type TraceFlags struct {
 
 // collector is the URL that spans are posted to; empty: none.
 func (f TraceFlags) collector() (string, error) {
+	to, err := f.endpoint()
 	if !(f.TraceRatio >= 0 && f.TraceRatio <= 1) { // also NaN
-		return "", fmt.Errorf("--trace-ratio %v: use a number from 0 to 1, as 0.01 for one publish in a hundred", f.TraceRatio)
+		return "", errors.Join(err, fmt.Errorf("--trace-ratio %v: use a number from 0 to 1, as 0.01 for one publish in a hundred", f.TraceRatio))
 	}
+	return to, err
+}
+
+func (f TraceFlags) endpoint() (string, error) {
 	text := strings.TrimSpace(f.OTLPEndpoint)
 	if text == "" {
 		return "", nil

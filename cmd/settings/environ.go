@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,13 +25,16 @@ func readEnviron(environ []string, flags []*kong.Flag) map[string]entry {
 	for _, f := range flags {
 		name := variable(f.Name)
 		for _, line := range environ {
-			if text, ok := strings.CutPrefix(line, name+"="); ok && strings.TrimSpace(text) != "" {
-				entries[f.Name] = entry{source: name, texts: items(f, strings.TrimSpace(text))}
+			if text, ok := strings.CutPrefix(line, name+"="); ok {
+				texts := items(f, strings.TrimSpace(text))
+				entries[f.Name] = entry{source: name, texts: texts, blank: blank(texts)}
 			}
 		}
 	}
 	return entries
 }
+
+func blank(texts []string) bool { return strings.TrimSpace(strings.Join(texts, "")) == "" }
 
 // Typos has a sentence for each variable whose name is nearly a setting's. Unknown variables are
 // never an error: Kubernetes sets ROLLCALL_PORT and others for a service of that name.
@@ -41,11 +45,11 @@ func (all Settings) Typos(environ []string) (warnings []string) {
 	}
 	for _, line := range environ {
 		name, _, _ := strings.Cut(line, "=")
-		rest, ours := strings.CutPrefix(strings.ToUpper(name), prefix)
+		rest, ours := strings.CutPrefix(strings.ToUpper(strings.TrimPrefix(strings.Trim(name, " \t\ufeff"), "export ")), prefix)
 		if !ours || slices.Contains(ofCommands, name) {
 			continue
 		}
-		if meant := nearest(normal(rest), known); meant != "" && variable(meant) != name {
+		if meant := cmp.Or(nearest(normal(rest), known), respelled(normal(rest), known)); meant != "" && variable(meant) != name {
 			warnings = append(warnings, fmt.Sprintf("%s is no setting and is ignored: did you mean %s?", name, variable(meant)))
 		}
 	}

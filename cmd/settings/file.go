@@ -18,10 +18,11 @@ import (
 
 const (
 	maxFile     = 256 << 10
-	maxMistakes = 20
+	maxMistakes = 200 // more than there are settings
 )
 
-// readFile returns the entries that are in order, also beside an error.
+// readFile returns the entries that are in order, also beside an error. They are nil if the file
+// cannot be read as YAML.
 func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if path == "" {
 		return nil, nil
@@ -66,8 +67,12 @@ func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, erro
 		seen[f.Name] = key.Line
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", source, f.Name, err))
-		} else if !null(value) {
-			entries[f.Name] = entry{source: source, texts: texts}
+			entries[f.Name] = entry{source: source, failed: true}
+			continue
+		}
+		entries[f.Name] = entry{
+			source: source, texts: texts, exact: exact(value),
+			blank: null(value) || f.IsCumulative() && blank(texts) && (value.Kind == yaml.ScalarNode || len(value.Content) > 0),
 		}
 	}
 	return entries, errors.Join(mistakes...)
@@ -168,6 +173,11 @@ func resolved(n *yaml.Node) *yaml.Node {
 		return n.Alias
 	}
 	return n
+}
+
+// exact reports whether a value, or an item of it, has the tag !!str.
+func exact(n *yaml.Node) bool {
+	return n.Style&yaml.TaggedStyle != 0 && n.ShortTag() == "!!str" || slices.ContainsFunc(n.Content, exact)
 }
 
 func null(n *yaml.Node) bool { return n.ShortTag() == "!!null" }

@@ -19,6 +19,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/internal/flagtypes"
+	"rollcall/cmd/internal/mangled"
 )
 
 // FileFlag is the flag that names the file.
@@ -36,6 +37,9 @@ type Setting struct {
 	Group  string // of the flag in the help
 	Value  any
 	Source string // Default, CommandLine, FILE:LINE, or a variable's name
+	Blank  string // the source that names the setting and leaves it empty, if no other gives it a value
+
+	failed bool // its source has a mistake, so Value is the default
 }
 
 // Settings are all flags of a struct, in its order.
@@ -62,9 +66,13 @@ func Given(k *kong.Context) map[string]any {
 type entry struct {
 	source string
 	texts  []string // one, unless the flag is a list
+	blank  bool     // no value was written, which differs from the empty text "" and the empty list []
+	exact  bool     // tagged !!str: the text is meant as it is, however it looks
+	failed bool     // the mistake is reported already
 }
 
-// Load fills target, a pointer to a struct of flags. The error joins every mistake.
+// Load fills target, a pointer to a struct of flags. The error joins every mistake; a setting with a
+// mistake has its default.
 func Load(target any, in Input) (Settings, error) {
 	k, err := kong.New(target, kong.NoDefaultHelp(), flagtypes.Option())
 	if err != nil {
@@ -73,41 +81,92 @@ func Load(target any, in Input) (Settings, error) {
 	flags := k.Model.Flags
 	variables := readEnviron(in.Environ, flags)
 	path, given := in.Flags[FileFlag].(string)
-	if e, ok := variables[FileFlag]; ok && !given {
+	if e := variables[FileFlag]; len(e.texts) > 0 && !given {
 		path = e.texts[0]
 	}
 	lines, err := readFile(path, flags)
+	unread := err != nil && lines == nil
 	mistakes := []error{err}
 	var all Settings
 	for _, f := range flags {
 		f.Active = true // or kong does not look for files
-		source := Default
-		e, written := variables[f.Name]
-		if !written {
-			e, written = lines[f.Name]
+		s := Setting{Name: f.Name, Group: f.Tag.Group, Source: Default}
+		if err := s.fill(f, in.Flags[f.Name], variables[f.Name], lines[f.Name]); err != nil {
+			mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", s.Source, f.Name, err))
+			s.failed = true
 		}
-		switch value, given := in.Flags[f.Name]; {
-		case given:
-			source = CommandLine
-			f.Apply(reflect.ValueOf(value))
-		case written:
-			source = e.source
-			if err := set(f, e.texts); err != nil {
-				mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", source, f.Name, err))
-			}
-		default:
+		if s.failed = s.failed || unread && s.Source == Default; s.failed || s.Source == Default {
 			mistakes = append(mistakes, f.Reset())
 		}
-		all = append(all, Setting{Name: f.Name, Group: f.Tag.Group, Value: f.Target.Interface(), Source: source})
+		s.Value = f.Target.Interface()
+		all = append(all, s)
 	}
 	return all, errors.Join(mistakes...)
 }
 
-// set reads texts as kong reads the command line.
-func set(f *kong.Flag, texts []string) error {
-	value := reflect.New(f.Target.Type()).Elem()
+// fill applies the command line's value, or else the first entry that has one.
+func (s *Setting) fill(f *kong.Flag, given any, entries ...entry) error {
+	if given != nil {
+		s.Source = CommandLine
+		return s.apply(f, given)
+	}
+	blank := ""
+	for _, e := range entries {
+		if e.blank {
+			blank = e.source
+		} else if e.source != "" {
+			s.Source, s.failed = e.source, e.failed
+			return set(f, e)
+		}
+	}
+	s.Blank = blank
+	return nil
+}
+
+// apply takes a value that kong has read from the command line.
+func (s *Setting) apply(f *kong.Flag, given any) error {
+	var texts []string
+	switch v := given.(type) {
+	case string:
+		texts = []string{v}
+	case []string:
+		for _, item := range v {
+			if item = strings.TrimSpace(item); item != "" {
+				texts = append(texts, item)
+			}
+		}
+		if given = texts; len(texts) == 0 {
+			s.Blank = CommandLine
+		}
+	}
+	if given == "" && !f.HasDefault { // an empty text is the way to turn a default off
+		s.Blank = CommandLine
+	}
+	f.Apply(reflect.ValueOf(given))
+	return checkTexts(f, texts)
+}
+
+// checkTexts refuses a value that has not arrived as it was meant.
+func checkTexts(f *kong.Flag, texts []string) error {
 	for _, text := range texts {
+		if f.Tag.Type == "existingfile" { // kong expands it
+			text = strings.TrimPrefix(text, "~")
+		}
+		if err := mangled.Check(text); err != nil {
+			return fmt.Errorf("the value %.80q %w", shown(text), err)
+		}
+	}
+	return nil
+}
+
+// set reads an entry as kong reads the command line.
+func set(f *kong.Flag, e entry) error {
+	value := reflect.New(f.Target.Type()).Elem()
+	for _, text := range e.texts {
 		text = strings.TrimSpace(text)
+		if err := checkTexts(f, []string{text}); err != nil && !e.exact {
+			return err
+		}
 		if f.Enum != "" {
 			allowed := f.EnumSlice()
 			i := slices.IndexFunc(allowed, func(s string) bool { return strings.EqualFold(s, text) })
@@ -140,6 +199,13 @@ func items(f *kong.Flag, text string) []string {
 }
 
 var flagName = regexp.MustCompile(`--[a-z][a-z0-9-]*`)
+
+// Explained reports whether an error names a flag whose value Load could not read. Such an error is
+// about the default that took the value's place, and would mislead.
+func (all Settings) Explained(err error) bool {
+	flags := flagName.FindAllString(err.Error(), -1)
+	return slices.ContainsFunc(all, func(s Setting) bool { return s.failed && slices.Contains(flags, "--"+s.Name) })
+}
 
 // Locate puts before an error that names flags the line or variable that has set the first of them.
 func (all Settings) Locate(err error) error {

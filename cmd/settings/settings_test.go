@@ -80,6 +80,8 @@ func TestMistakesHaveFileLineAndName(t *testing.T) {
 		"name: [a, b]":                    "not a list",
 		"origin:\n- a: b":                 "the item in line 2",
 		"cert: gone.pem":                  "c.yaml:1: cert: stat ",
+		"name: ~/x":                       "c.yaml:1: name: the value \"~/x\" begins with ~",
+		"cert: ~/gone.pem":                "c.yaml:1: cert: stat /",
 		"config: other":                   "cannot name another",
 		"listen=x":                        "c.yaml:1: write one setting a line",
 		"name: a\n\nlisten: [::]:80\n#\n": "c.yaml:3: this is not YAML",
@@ -99,6 +101,17 @@ func TestOnlyTyposAmongUnknownVariablesAreNamed(t *testing.T) {
 	want := []string{"ROLLCALL_ORIGINS is no setting and is ignored: did you mean ROLLCALL_ORIGIN?"}
 	if diff := cmp.Diff(want, all.Typos(strings.Fields(environ))); err != nil || diff != "" {
 		t.Error(err, diff)
+	}
+}
+
+func TestOtherSpellingsOfVariablesAreNamed(t *testing.T) {
+	_, all, err := load(t, "", "", "")
+	for name, meant := range map[string]string{
+		"ROLLCALL_CERT_FILE": "CERT", "ROLLCALL_NO_FSYNC": "FSYNC", "\ufeffROLLCALL_NAME": "NAME", "ROLLCALL_NAME ": "NAME", "export ROLLCALL_NAME": "NAME",
+	} {
+		if got := all.Typos([]string{name + "=x"}); err != nil || len(got) != 1 || !strings.HasSuffix(got[0], "ROLLCALL_"+meant+"?") {
+			t.Errorf("%q: %q, %v", name, got, err)
+		}
 	}
 }
 

@@ -1,6 +1,9 @@
 package settings
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // normal is a name as flags spell it.
 func normal(name string) string {
@@ -19,6 +22,17 @@ func nearest(name string, known []string) (best string) {
 		}
 	}
 	return best
+}
+
+// respelled is the known name that other servers would spell as this one, or "".
+func respelled(name string, known []string) string {
+	name = strings.TrimPrefix(name, "no-")
+	for _, ending := range [][2]string{{"", ""}, {"-dir", ""}, {"-file", ""}, {"-path", ""}, {"-url", ""}, {"-name", ""}, {"-id", ""}, {"ies", "y"}} {
+		if stem, ok := strings.CutSuffix(name, ending[0]); ok && slices.Contains(known, stem+ending[1]) {
+			return stem + ending[1]
+		}
+	}
+	return ""
 }
 
 // distance is Levenshtein's, in bytes.

@@ -1,0 +1,65 @@
+// Package mangled recognizes values that a shell, a template or an env file has passed on unfinished:
+// with their quotation marks, with a comment, or with a variable that nothing has replaced.
+//
+//	text ─▶ Check ─▶ nil, or the cause and the remedy
+//
+// It owns the list of these forms. It never repairs a value, because a node may have stored its users
+// under the unrepaired one, and its errors never repeat a value, which may hold a secret.
+package mangled
+
+import (
+	"errors"
+	"net/netip"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// placeholder matches a variable or a placeholder of the common shells and template languages.
+const placeholder = `\$\{.*|\$\(.*|\$[A-Za-z_]\w*|%[A-Z_]{3,}%|\{\{.*|<[^<>]+>|%!\w\(.*`
+
+var wholePlaceholder = regexp.MustCompile(`^["']?(` + placeholder + `)["']?$`)
+
+var forms = []struct {
+	pattern *regexp.Regexp
+	cause   string
+}{
+	{regexp.MustCompile(placeholder), "has a variable or placeholder that nothing has replaced: write the value itself"},
+	{regexp.MustCompile(`(^|=)(null|undefined|None|nil)$`), "is what a template prints for a missing value: write the value, or remove the setting"},
+	{regexp.MustCompile(`(^|\s)#`), "has a comment in it: put the comment on a line of its own"},
+	{regexp.MustCompile("(^|=)\\\\?[\"'`“”„‘’]|[\"'`“”‘’]$"), "includes quotation marks, as docker run --env-file leaves them: remove them"},
+	{regexp.MustCompile(`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\x{A0}\x{202F}\x{FFFD}]`), "has a line break or an invisible character: type it again"},
+	{regexp.MustCompile(`^\s|\s$`), "begins or ends with a space: remove it"},
+	{regexp.MustCompile(`^(file:)?~`), "begins with ~, which only a shell expands: write the full path"},
+}
+
+// Check returns an error that completes the sentence "the value ...", or nil for an ordinary value.
+func Check(text string) error {
+	if !utf8.ValidString(text) {
+		return errors.New("is not UTF-8: save it as UTF-8")
+	}
+	for _, f := range forms {
+		if f.pattern.MatchString(text) {
+			return errors.New(f.cause)
+		}
+	}
+	if bracketed(text) {
+		return errors.New("includes the brackets of a list: outside a file, write a list as a,b")
+	}
+	return nil
+}
+
+// Placeholder reports whether the whole text is a variable or a placeholder. It is the check for
+// secrets, in which any character may occur by chance.
+func Placeholder(text string) bool { return wholePlaceholder.MatchString(text) }
+
+// bracketed is true for a list in brackets and for the first item of one, but not for an IPv6 address.
+func bracketed(text string) bool {
+	inner, ok := strings.CutPrefix(text, "[")
+	inner, rest, closed := strings.Cut(inner, "]")
+	if !ok || closed && strings.HasPrefix(rest, ":") { // [host]:port
+		return false
+	}
+	_, err := netip.ParseAddr(inner)
+	return err != nil || !closed
+}

@@ -1,0 +1,134 @@
+// Package userids remembers the settings that decide users' ids, so that a node notices when a change
+// would turn its stored users into strangers.
+//
+//	settings ─▶ Schemes ─▶ Write ─▶ DATA/user-ids ─▶ Read ─▶ Compare
+//
+// It owns that file, which earlier releases ignore. It never reads a token or the store. Write replaces
+// the file in one step and syncs its content first.
+package userids
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"rollcall/presence"
+)
+
+const fileName = "user-ids"
+
+// Scheme is how the tokens of one issuer become users' ids.
+type Scheme struct {
+	Issuer      string `json:"issuer"`
+	Tenant      string `json:"tenant,omitempty"`
+	TenantClaim string `json:"tenant-claim,omitempty"`
+	UserClaim   string `json:"user-claim,omitempty"`
+}
+
+// key is equal for two schemes that give the same claims the same id.
+func (s Scheme) key() string {
+	if s.TenantClaim != "" { // the ids of named tenants are derived from the issuer's URL
+		return fmt.Sprintf("%q", []string{s.Issuer, s.TenantClaim, s.UserClaim})
+	}
+	tenant := strings.ToLower(s.Tenant)
+	for text := range strings.SplitSeq(cmp.Or(s.Tenant, s.Issuer), "/") { // Entra has the tenant in its URL
+		if id, err := presence.ParseTenant(text); err == nil {
+			tenant = id.String()
+			break
+		}
+	}
+	return fmt.Sprintf("%q", []string{tenant, s.UserClaim})
+}
+
+// String lists the settings as flags.
+func (s Scheme) String() string {
+	text := "--issuer " + s.Issuer
+	for _, flag := range [][2]string{{"tenant", s.Tenant}, {"tenant-claim", s.TenantClaim}, {"user-claim", s.UserClaim}} {
+		if flag[1] != "" {
+			text += fmt.Sprintf(" --%s %q", flag[0], flag[1])
+		}
+	}
+	return text
+}
+
+// Schemes are those of all issuers of a node.
+type Schemes []Scheme
+
+// Compare finds the stored schemes whose users cannot sign in with next. The users of a changed scheme
+// get new ids, because its issuer has other settings or a new issuer may have replaced it. The users of
+// a removed scheme only have their tokens refused.
+func (stored Schemes) Compare(next Schemes) (changed, removed Schemes) {
+	added := slices.ContainsFunc(next, func(n Scheme) bool { return stored.index(n.Issuer) < 0 && !stored.has(n.key()) })
+	for _, s := range stored {
+		switch i := next.index(s.Issuer); {
+		case i >= 0 && next[i].key() == s.key(), i < 0 && next.has(s.key()):
+		case i >= 0 || added:
+			changed = append(changed, s)
+		default:
+			removed = append(removed, s)
+		}
+	}
+	return changed, removed
+}
+
+func (all Schemes) index(issuer string) int {
+	return slices.IndexFunc(all, func(s Scheme) bool { return s.Issuer == issuer })
+}
+
+func (all Schemes) has(key string) bool {
+	return slices.ContainsFunc(all, func(s Scheme) bool { return s.key() == key })
+}
+
+// Fingerprint is the code by which an operator accepts these schemes and no others. It begins with
+// letters, so that YAML does not read it as a number.
+func (all Schemes) Fingerprint() string {
+	var lines []string
+	for _, s := range all {
+		lines = append(lines, s.Issuer+s.key())
+	}
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(lines, "\n")))
+	return "ids-" + hex.EncodeToString(sum[:4])
+}
+
+// Read returns the schemes that a data directory remembers, or nil if it remembers none.
+func Read(dir string) (all Schemes, err error) {
+	path := filepath.Join(dir, fileName)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(text, &all) != nil || len(all) == 0 {
+		return nil, fmt.Errorf("%s is damaged", path)
+	}
+	return all, nil
+}
+
+// Write stores the schemes. The store must be open: it refuses to create itself beside other files.
+func (all Schemes) Write(dir string) error {
+	text, err := json.MarshalIndent(all, "", "  ")
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, fileName)
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(append(text, '\n'))
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}

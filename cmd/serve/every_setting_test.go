@@ -1,0 +1,295 @@
+package serve
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"rollcall/cluster/devca"
+	"rollcall/cmd/settings"
+	"rollcall/norace"
+)
+
+// The tests of this file take the settings from Flags, so a new one needs no line here.
+
+// production is a member of a cluster behind a proxy, whose data directory has users.
+func production(t *testing.T) map[string]string {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	certificate(t, ".")
+	save(t, "tokens", "0123456789abcdef")
+	r := devca.Request{Dir: "secrets", Cluster: "berlin", Now: time.Now(), Valid: time.Hour, Nodes: []devca.Node{{Name: "n1"}}}
+	if err := devca.Write(r); err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]string{
+		"issuer": "https://id.example", "audience": "api://rollcall", "tenant": "example", "user-claim": "email",
+		"data": "store", "public-url": "https://presence.example", "trusted-proxy": "127.0.0.0/8", "tls-cert": "cert.pem", "tls-key": "key.pem",
+		"admin-listen": "192.0.2.1:8081", "admin-token-file": "tokens",
+		"gossip-listen": "192.0.2.1:7946", "peer-listen": "192.0.2.1:7947", "join": "192.0.2.2:7946", "expect": "2", "cluster": "berlin", "secrets": "secrets/n1",
+	}
+	s, err := sources["file"](t, values, "name", "n1")
+	if err == nil {
+		err = s.Verify(t.Context())
+	}
+	if err != nil || len(s.Warnings()) > 0 {
+		t.Fatal(err, s.Warnings())
+	}
+	if err := os.Mkdir("store", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.schemes().Write("store"); err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+// everySetting maps each name to a value: the one in use, or else the default, or else a word.
+func everySetting(inUse map[string]string) map[string]string {
+	all := map[string]string{}
+	for _, f := range kong.Must(new(Flags), kong.NoDefaultHelp()).Model.Flags {
+		switch {
+		case f.HasDefault:
+			all[f.Name] = f.Default
+		case f.Target.Kind() == reflect.String || f.IsSlice():
+			all[f.Name] = "example"
+		default:
+			all[f.Name] = "0" // a number, a duration and false
+		}
+	}
+	delete(all, settings.FileFlag)
+	maps.Copy(all, inUse)
+	return all
+}
+
+// withFile reads the other settings and a last line from a file.
+func withFile(t *testing.T, others map[string]string, name, line string, in settings.Input) (*Flags, error) {
+	t.Helper()
+	var text strings.Builder
+	for other, value := range others {
+		if other != name {
+			fmt.Fprintf(&text, "%s: %q\n", other, value)
+		}
+	}
+	if err := os.WriteFile("c", []byte(text.String()+line), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	in.Environ = append(in.Environ, "ROLLCALL_CONFIG=c")
+	s := load(in)
+	return s, s.Err()
+}
+
+func variable(name string) string {
+	return "ROLLCALL_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
+
+// sources give one setting its value in each of the ways. The error is that of reading the settings.
+var sources = map[string]func(t *testing.T, others map[string]string, name, value string) (*Flags, error){
+	"file": func(t *testing.T, others map[string]string, name, value string) (*Flags, error) {
+		return withFile(t, others, name, name+": "+strconv.QuoteToASCII(value), settings.Input{})
+	},
+	"environment": func(t *testing.T, others map[string]string, name, value string) (*Flags, error) {
+		return withFile(t, others, name, "", settings.Input{Environ: []string{variable(name) + "=" + value}})
+	},
+	"command line": func(t *testing.T, others map[string]string, name, value string) (*Flags, error) {
+		k, err := kong.Trace(kong.Must(new(Flags)), []string{"--" + name + "=" + value})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if k.Error != nil {
+			return nil, k.Error
+		}
+		return withFile(t, others, name, "", settings.Input{Flags: settings.Given(k)})
+	},
+}
+
+// manglings have VALUE where the value is.
+var manglings = []string{
+	`"VALUE"`, `'VALUE'`, `VALUE"`, "“VALUE”", "VALUE # production", "[VALUE]", "[]", "\ufeffVALUE", "VALUE\u200b", "VALUE\nVALUE", "file:~/VALUE",
+	"${NAME}", "${NAME}/VALUE", "$NAME", "$(NAME)", "%NAME%", "{{ .Values.name }}", "<no value>", "null", "undefined", "None",
+}
+
+func TestEveryMangledSettingIsRefused(t *testing.T) {
+	values := everySetting(production(t))
+	defaults := load(settings.Input{}).settings
+	for _, mangling := range manglings {
+		file, flags, environ := map[string]string{}, map[string]any{}, []string{}
+		for _, one := range defaults {
+			if one.Name == settings.FileFlag {
+				continue
+			}
+			text := strings.ReplaceAll(mangling, "VALUE", values[one.Name])
+			file[one.Name], environ = text, append(environ, variable(one.Name)+"="+text)
+			switch one.Value.(type) { // kong itself refuses such a text for the other types
+			case string:
+				flags[one.Name] = text
+			case []string:
+				flags[one.Name] = []string{text}
+			}
+		}
+		_, ofFile := withFile(t, file, "", "", settings.Input{})
+		ofEnviron, ofFlags := load(settings.Input{Environ: environ}).Err(), load(settings.Input{Flags: flags}).Err()
+		for name := range values {
+			refused := func(err error) bool { return strings.Contains(fmt.Sprint(err), ": "+name+": the value ") }
+			if !refused(ofFile) || !refused(ofEnviron) || flags[name] != nil && !refused(ofFlags) {
+				t.Errorf("%s as %q is refused in the file: %v, the environment: %v, a flag: %v", name, mangling, refused(ofFile), refused(ofEnviron), refused(ofFlags))
+			}
+		}
+	}
+}
+
+func TestSpaceAroundASettingIsDroppedOrRefused(t *testing.T) {
+	norace.Only(t)
+	for name, value := range everySetting(production(t)) {
+		for source, read := range sources {
+			clean, err := read(t, nil, name, value)
+			if err != nil {
+				t.Fatalf("%s: %s %q: %v", source, name, value, err)
+			}
+			if s, err := read(t, nil, name, " "+value+"\r"); err == nil && !slices.EqualFunc(s.settings, clean.settings, settings.Setting.Same) {
+				t.Errorf("%s: %s keeps the space", source, name)
+			}
+		}
+	}
+}
+
+// nature is what a node is.
+func nature(s *Flags) string {
+	dev, _ := s.mode()
+	return fmt.Sprintf("development %v, ids %v, store %s, TLS %v, cluster %q %v, waits for others %v, open administration %v",
+		dev, s.schemes(), s.Data, s.TLSCert != "", s.Cluster, s.wanted(), len(s.Join) > 0 || s.Expect > 1, s.AdminTokenFile == "" && !loopback(s.AdminListen) && s.AdminListen != "")
+}
+
+func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
+	norace.Only(t)
+	inUse := production(t)
+	before, _ := withFile(t, inUse, "", "", settings.Input{})
+	for name := range everySetting(inUse) {
+		judge := func(how string, warningSuffices bool) func(*Flags, error) {
+			return func(s *Flags, err error) {
+				if err != nil || s.Verify(t.Context()) != nil || nature(s) == nature(before) {
+					return
+				}
+				if !warningSuffices || !strings.Contains(fmt.Sprint(s.Warnings()), "--"+name) {
+					t.Errorf("%s %s is accepted:\n was %s\n is  %s", name, how, nature(before), nature(s))
+				}
+			}
+		}
+		if name != "data" { // the image uses its default, and nothing tells that choice from a lost line
+			judge("left out", name == "admin-token-file")(withFile(t, inUse, name, "", settings.Input{}))
+		}
+		judge("without a value", false)(withFile(t, inUse, name, name+":", settings.Input{}))
+		for source, read := range sources {
+			judge("empty in the "+source, source == "file" && name == "admin-token-file")(read(t, inUse, name, ""))
+		}
+	}
+}
+
+func TestEveryEmptySettingIsReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name := range everySetting(nil) {
+		s, _ := sources["environment"](t, nil, name, "")
+		if said := fmt.Sprint(s.Verify(t.Context()), s.Warnings()); !strings.Contains(said, name+" is empty") {
+			t.Errorf("%s: %s", name, said)
+		}
+	}
+}
+
+func TestNoSettingForTokensStartsDevelopmentMode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, one := range load(settings.Input{}).settings {
+		if one.Group != tokensGroup || one.Name == "issuer" {
+			continue
+		}
+		value := map[reflect.Kind]string{reflect.String: "example", reflect.Slice: "example", reflect.Int64: "1s"}[reflect.TypeOf(one.Value).Kind()]
+		s, _ := sources["file"](t, nil, one.Name, cmp.Or(value, "1"))
+		if err := s.Verify(t.Context()); !strings.Contains(fmt.Sprint(err), "c:1: an --issuer is needed because --"+one.Name) {
+			t.Errorf("%s: %v", one.Name, err)
+		}
+	}
+}
+
+func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
+	inUse := production(t)
+	unreadable := everySetting(inUse)
+	for name := range unreadable {
+		unreadable[name] = "${NAME}"
+	}
+	// These can be read, and are wrong.
+	wrong := map[string]string{
+		"name": "a b", "listen": "8080", "admin-listen": "8081", "admin-token-file": "gone", "public-url": "presence", "tls-cert": "tokens",
+		"max-sockets": "0", "max-sockets-per-address": "0", "max-handshakes": "0", "min-copies": "9", "log-level": "loud",
+		"otlp-endpoint": "collector", "trace-ratio": "2", "tenant": "b=x", "trusted-proxy": "proxy",
+		"gossip-listen": "7946", "peer-listen": "7947", "join": "n2", "cluster": "Berlin", "roles": "owner", "zone": "a/b", "secrets": "gone",
+		"expect": "-1", "drain-timeout": "2h", "drain-delay": "2h",
+	}
+	mixed := maps.Clone(wrong)
+	mixed["fsync"], mixed["no-such-setting"] = "perhaps", "x"
+	for _, mistakes := range []map[string]string{unreadable, wrong, mixed} {
+		values := maps.Clone(inUse)
+		maps.Copy(values, mistakes)
+		s, _ := withFile(t, values, "", "", settings.Input{})
+		said := fmt.Sprint(s.Verify(t.Context()))
+		for name := range mistakes {
+			if !regexp.MustCompile(`(?m)^c:\d+: ("|.*--)?` + name + `[ :"]`).MatchString(said) {
+				t.Errorf("%s is not named with its line in:\n%s", name, said)
+			}
+		}
+	}
+}
+
+func TestAnUnreadableSettingIsOneMistake(t *testing.T) {
+	inUse := production(t)
+	for name := range everySetting(inUse) {
+		s, _ := sources["file"](t, inUse, name, "${NAME}")
+		if all := unjoin(s.Verify(t.Context())); len(all) != 1 {
+			t.Errorf("%s: %q", name, all)
+		}
+	}
+}
+
+func TestNotifyHostAllowsTheHostOrIsReported(t *testing.T) {
+	for value, allows := range map[string]bool{
+		"hooks.internal": true, "a.internal, hooks.internal": true, "hooks.internal,[fd00::1],fd00::2,10.0.0.7": true,
+		"hooks.internal:8443": false, "https://me:secret@hooks.internal": false, "10.0.0.0/8": false, "*.internal": false, ".internal": false,
+	} {
+		s, err := flags(t, "--notify-host="+value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		said := fmt.Sprint(s.Warnings())
+		if slices.Contains(s.notifyHosts(), "hooks.internal") != allows || strings.Contains(said, "--notify-host") == allows || strings.Contains(said, "secret") {
+			t.Errorf("%q allows %q, with the warnings %s", value, s.notifyHosts(), said)
+		}
+	}
+}
+
+func TestWarningsAboutSeedsAndDevelopmentMode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	save(t, "seeds", "# none\n")
+	save(t, "members", "127.0.0.1:7946\n")
+	for args, want := range map[string]string{
+		"--join=file:seeds":                           "names no seed",
+		"--join=file:gone":                            "no such file",
+		"--data=.":                                    "belongs to a member of a cluster",
+		"--config=seeds":                              "development mode",
+		"--public-url=https://presence.example":       "development mode",
+		"--public-url=https://presence.example --dev": "[]",
+		"--public-url=http://localhost:1":             "[]",
+	} {
+		s, err := flags(t, strings.Fields(args)...)
+		if got := fmt.Sprint(s.Warnings()); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%s: %s, %v, want %q", args, got, err, want)
+		}
+	}
+}

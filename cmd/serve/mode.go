@@ -1,0 +1,72 @@
+package serve
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"reflect"
+
+	"rollcall/cluster/topology"
+	"rollcall/cmd/settings"
+)
+
+// proxiesGroup is the group of the flags about reverse proxies.
+const proxiesGroup = "Proxies"
+
+// mode decides whether this is a node for development.
+func (s *Flags) mode() (dev bool, err error) {
+	near := loopback(s.Listen)
+	dev = s.Dev || len(s.Issuer) == 0 && near
+	switch {
+	case dev && !near:
+		return dev, fmt.Errorf("development mode gives tokens to everybody and serves loopback addresses only, not %s: "+
+			"name an --issuer, or listen on 127.0.0.1", s.Listen)
+	case dev && len(s.Issuer) > 0:
+		return dev, errors.New("--dev brings its own issuer: leave out --issuer, or --dev")
+	case !dev && len(s.Issuer) == 0:
+		return dev, fmt.Errorf("an --issuer is needed with --listen %s: without one the node cannot tell who calls", s.Listen)
+	case !dev && len(s.audiences()) == 0:
+		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
+	}
+	if sign := s.signOfProduction(); s.devByDefault() && sign != "" {
+		return false, fmt.Errorf("an --issuer is needed because %s: without one the node gives tokens to everybody, which only --dev allows here", sign)
+	}
+	return dev, nil
+}
+
+// devByDefault reports whether the node would give out tokens although nobody has asked for --dev.
+func (s *Flags) devByDefault() bool {
+	return !s.Dev && len(s.Issuer) == 0 && loopback(s.Listen) && s.hasRole(topology.Gateway)
+}
+
+// signOfProduction says why the issuer is more likely lost than left out, or is empty.
+func (s *Flags) signOfProduction() string {
+	for _, one := range s.settings {
+		value := reflect.ValueOf(one.Value)
+		empty := value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0
+		switch {
+		case one.Blank != "" && (one.Name == "issuer" || one.Name == settings.FileFlag):
+			return fmt.Sprintf("%s is empty (%s)", one.Name, one.Blank)
+		case (one.Group == tokensGroup || one.Group == proxiesGroup) && one.Source != settings.Default && !empty:
+			return fmt.Sprintf("--%s is set", one.Name)
+		}
+	}
+	if stored, err := s.storedSchemes(); len(stored) > 0 || err != nil {
+		return "--data " + s.Data + " has served the users of an issuer"
+	}
+	return ""
+}
+
+// modeWarnings are about development mode where it is the default and may be reachable by others.
+func (s *Flags) modeWarnings() []string {
+	if !s.devByDefault() || s.signOfProduction() != "" || s.mistakes != nil {
+		return nil
+	}
+	u, err := url.Parse(cmp.Or(s.PublicURL, "http://localhost"))
+	if s.ConfigFile == "" && err == nil && loopback(net.JoinHostPort(u.Hostname(), "0")) {
+		return nil
+	}
+	return []string{"no --issuer is set, so the node runs in development mode and gives tokens to everybody who reaches it: set --issuer, or --dev"}
+}

@@ -1,0 +1,104 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"rollcall/cluster/topology"
+	"rollcall/cmd/internal/userids"
+)
+
+// schemes are the settings that decide users' ids. They are nil for a node that reads no issuer's
+// tokens, and for settings with a mistake.
+func (s *Flags) schemes() (all userids.Schemes) {
+	if len(s.Issuer) == 0 || !s.hasRole(topology.Gateway) {
+		return nil
+	}
+	trust, err := s.trust()
+	if err != nil {
+		return nil
+	}
+	for _, issuer := range trust.Issuers {
+		m := trust.Mappings[issuer]
+		all = append(all, userids.Scheme{Issuer: issuer, Tenant: m.Tenant, TenantClaim: m.TenantClaim, UserClaim: m.UserClaim})
+	}
+	return all
+}
+
+// storedSchemes are those that the data directory remembers. A directory that is about to be reset, or
+// that this user may not read, remembers none.
+func (s *Flags) storedSchemes() (userids.Schemes, error) {
+	stored, err := userids.Read(s.Data)
+	if s.ResetData || errors.Is(err, os.ErrPermission) {
+		return nil, nil
+	}
+	return stored, err
+}
+
+// checkUserIDs refuses settings that give the stored users new ids, unless the operator has accepted them.
+func (s *Flags) checkUserIDs() error {
+	next := s.schemes()
+	if next == nil || s.AcceptUserIDs == next.Fingerprint() {
+		return nil
+	}
+	stored, err := s.storedSchemes()
+	if err != nil {
+		return fmt.Errorf("--data: %w, so a change of users' ids would go unnoticed: if the settings are right, add --accept-user-ids %s", err, next.Fingerprint())
+	}
+	changed, _ := stored.Compare(next)
+	if len(changed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the settings %v would turn stored users into strangers, who lose their notes and blocks: --data %s was used with %v. "+
+		"Restore its --tenant, --tenant-claim and --user-claim, or confirm the change with --accept-user-ids %s", next, s.Data, changed, next.Fingerprint())
+}
+
+// userIDWarnings are about changes that are not refused. Removing an issuer must never wait for a
+// confirmation, because its keys may have been stolen.
+func (s *Flags) userIDWarnings() (warnings []string) {
+	next := s.schemes()
+	stored, err := userids.Read(s.Data)
+	if errors.Is(err, os.ErrPermission) {
+		return []string{fmt.Sprintf("users' ids were not compared with those of --data: run this as the node's user (%v)", err)}
+	}
+	if next == nil || s.ResetData {
+		return nil
+	}
+	changed, removed := stored.Compare(next)
+	if len(changed) > 0 && s.AcceptUserIDs == next.Fingerprint() {
+		warnings = append(warnings, fmt.Sprintf("the users who were stored with %v get new ids, as --accept-user-ids allows", changed))
+	}
+	if len(removed) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the users who were stored with %v can no longer sign in", removed))
+	}
+	return warnings
+}
+
+// pendingIDs are the schemes in force, until the data directory has them.
+type pendingIDs struct {
+	dir         string
+	schemes     userids.Schemes // nil: nothing is to be written
+	storesUsers bool
+	failed      bool // the last write, which is logged already
+}
+
+// rememberUserIDs writes the schemes in force. A new node waits for its first user, so that an operator
+// can try settings until a token is accepted. The caller holds m.live.mu.
+func (m *Main) rememberUserIDs() {
+	p := &m.live.userIDs
+	if p.schemes == nil {
+		return
+	}
+	stored, err := userids.Read(p.dir)
+	if stored == nil && err == nil && p.storesUsers && !m.node.HasUsers() {
+		return
+	}
+	err = p.schemes.Write(p.dir)
+	if err == nil {
+		p.schemes = nil
+	} else if !p.failed {
+		m.log.Warn("the settings that decide users' ids could not be saved; the node tries again", "error", err)
+	}
+	p.failed = err != nil
+}

@@ -1,0 +1,83 @@
+package serve
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// ran starts a node with a file, gives it to use, and closes it. It returns the error of the start.
+func ran(t *testing.T, file string, use func(*Main)) error {
+	t.Helper()
+	save(t, "c", file)
+	s, err := flags(t, "--config=c", "--listen=127.0.0.1:0", "--admin-listen=", "--data=store", "--no-fsync")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := Start(t.Context(), s, t.Output())
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err := m.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	use(m)
+	return nil
+}
+
+func TestANodeRemembersWhatDecidesUsersIDs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, token := issuerWithToken(t)
+	other := file + "\nuser-claim: name"
+	starts := func(file string, use func(*Main)) {
+		t.Helper()
+		if err := ran(t, file, use); err != nil {
+			t.Fatalf("%q: %v", file, err)
+		}
+	}
+	// refused returns the line that accepts the change.
+	refused := func(file, want string) string {
+		t.Helper()
+		said := fmt.Sprint(ran(t, file, func(*Main) {}))
+		if !strings.Contains(said, want) {
+			t.Fatalf("%q: %s, want %q", file, said, want)
+		}
+		return "\naccept-user-ids: " + regexp.MustCompile(`ids-\w+$`).FindString(said)
+	}
+	hasNote := func(want bool) func(*Main) {
+		return func(m *Main) {
+			if answer, ok := succeeds(t, http.MethodGet, m.URL+"/v1.0/me/presence", token, ""); !ok || strings.Contains(answer, "back at 3") != want {
+				t.Errorf("want the note %v: %s", want, answer)
+			}
+		}
+	}
+
+	starts(other, func(*Main) {}) // without users the operator may try settings
+	starts(file, func(m *Main) {
+		if answer, ok := succeeds(t, http.MethodPost, m.URL+"/v1/publish", token, `{"source":"note","note":"back at 3"}`); !ok {
+			t.Fatal(answer)
+		}
+	})
+	accepted := refused(other, "strangers")
+	refused("", "has served the users of an issuer")
+	refused(file+"\nuser-claim: sub"+accepted, "strangers")
+	starts("dev: true", func(*Main) {})
+	starts(file, func(m *Main) {
+		reloaded(t, m, other, "strangers")
+		hasNote(true)(m)
+		reloaded(t, m, other+accepted, "{[accept-user-ids user-claim] []}")
+		hasNote(false)(m)
+	})
+	starts(other, hasNote(false))
+	back := refused(file, "strangers")
+	starts(file+back, hasNote(true))
+
+	save(t, "store/user-ids", "")
+	starts(file+refused(file, "damaged"), hasNote(true))
+	starts(file, hasNote(true))
+	starts(other+"\nreset-data: true", hasNote(false))
+}
