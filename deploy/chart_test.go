@@ -78,6 +78,9 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"config.listen=:80":          "set by the chart",
 		"config.expect=3":            "less than replicas",
 		"config.expect=2,replicas=1": "less than replicas",
+		"config.Admin_Listen=:80":    "set by the chart",
+		"config.Audience=b":          "two spellings",
+		"config.tenant=false":        "quote it",
 		"replicaCount=5":             "replicaCount",
 	} {
 		fails(t, says, template(t, values)...)

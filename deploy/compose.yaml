@@ -12,8 +12,9 @@ x-node: &node
   environment:
     ROLLCALL_ISSUER: ${ROLLCALL_ISSUER:?name the URL of your OpenID Connect issuer}
     ROLLCALL_AUDIENCE: ${ROLLCALL_AUDIENCE:?name the audience of its tokens}
-    ROLLCALL_TENANT: ${ROLLCALL_TENANT:-}
-    ROLLCALL_USER_CLAIM: ${ROLLCALL_USER_CLAIM:-}
+    ROLLCALL_TENANT: # without a value: passed on where it is set
+    ROLLCALL_USER_CLAIM:
+    ROLLCALL_ACCEPT_USER_IDS:
     ROLLCALL_JOIN: n1:7946,n2:7946,n3:7946
     ROLLCALL_EXPECT: "2"
     ROLLCALL_SECRETS: /etc/rollcall/secrets

@@ -23,7 +23,9 @@ func TestComposeMakesACluster(t *testing.T) {
 		c := n.container()
 		c.trustIssuer()
 		for name, value := range service.at("environment").fields() {
-			c.env = append(c.env, fmt.Sprint(name, "=", value))
+			if value != nil { // not set
+				c.env = append(c.env, fmt.Sprint(name, "=", value))
+			}
 		}
 		for _, v := range service.at("volumes").list() {
 			dir := filepath.Join(volumes, v.text("source"))

@@ -8,6 +8,7 @@ image:
 
 # The nodes' configuration file: any flag of "rollcall serve" but addresses, paths and the drain, which the chart sets.
 # issuer, audience and public-url are required, and tenant with every provider but Entra.
+# Quote a text that looks like a number or a boolean, such as a numeric audience.
 # With three replicas or more, expect is 2 unless it is set here.
 config:
   log: json

@@ -10,16 +10,32 @@
   "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
   "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
 }}
-{{- range concat (keys $own) (list "data" "name" "gossip-listen" "peer-listen" "tls-cert" "tls-key") }}
-  {{- if hasKey $.Values.config . }}{{ fail (printf "config.%s is set by the chart: see values.yaml" .) }}{{ end }}
+{{- $reserved := concat (keys $own) (list "data" "name" "gossip-listen" "peer-listen" "tls-cert" "tls-key") }}
+{{- $numbers := list "ack" "expect" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
+{{- $switches := list "dev" "fsync" "log-requests" "proxy-protocol" "reset-data" }}
+{{- $config := dict }}
+{{- range $key, $value := .Values.config }}
+  {{- $name := $key | trim | lower | replace "_" "-" }}
+  {{- if has $name $reserved }}{{ fail (printf "config.%s is set by the chart: see values.yaml" $key) }}{{ end }}
+  {{- if hasKey $config $name }}{{ fail (printf "config.%s is given in two spellings: keep one" $name) }}{{ end }}
+  {{- /* Helm has turned 0123 into 83 and no into false, and has rounded long numbers. */}}
+  {{- range kindIs "slice" $value | ternary $value (list $value) }}
+    {{- if and (has (kindOf .) (list "float64" "bool")) (not (has $name (concat $numbers $switches))) }}
+      {{- fail (printf "config.%s is a text, but Helm has read it as %v: quote it, or use --set-string" $key .) }}
+    {{- end }}
+  {{- end }}
+  {{- /* An empty expect must not turn the chart's default off. */}}
+  {{- if or (ne $name "expect") (not (has (toJson $value) (list "null" "\"\""))) }}{{ $config = set $config $name $value }}{{ end }}
 {{- end }}
 {{- if .Values.tlsSecret }}
   {{- $own = merge $own (dict "tls-cert" "/etc/rollcall/tls/tls.crt" "tls-key" "/etc/rollcall/tls/tls.key") }}
 {{- end }}
 {{- $replicas := int .Values.replicas }}
-{{- if and (ge $replicas 3) (not (hasKey .Values.config "expect")) }}
+{{- if and (ge $replicas 3) (not (hasKey $config "expect")) }}
   {{- $own = set $own "expect" 2 }}
-{{- else if and $replicas (gt (int .Values.config.expect) (max 1 (sub $replicas 1))) }}
+{{- else if not (hasKey $config "expect") }}
+  {{- $own = set $own "expect" 1 }}
+{{- else if and $replicas (gt (int $config.expect) (max 1 (sub $replicas 1))) }}
   {{- fail "config.expect must be less than replicas: else no pod is ready while one restarts" }}
 {{- end }}
 apiVersion: v1
@@ -29,4 +45,4 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 data:
-  rollcall.yaml: | {{- merge $own .Values.config | toYaml | nindent 4 }}
+  rollcall.yaml: | {{- merge $own $config | toYaml | nindent 4 }}
