@@ -3,9 +3,13 @@ package serve
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
+
+	"rollcall/cmd/internal/userids"
+	"rollcall/gateway/auth"
 )
 
 // ran starts a node with a file, gives it to use, and closes it. It returns the error of the start.
@@ -27,6 +31,15 @@ func ran(t *testing.T, file string, use func(*Main)) error {
 	}()
 	use(m)
 	return nil
+}
+
+// auth.Mapping has the settings that decide users' ids. A new one must be remembered too.
+func TestEveryFieldOfAMappingIsRemembered(t *testing.T) {
+	for field := range reflect.TypeFor[auth.Mapping]().Fields() {
+		if _, ok := reflect.TypeFor[userids.Scheme]().FieldByName(field.Name); !ok {
+			t.Errorf("userids.Scheme lacks %s", field.Name)
+		}
+	}
 }
 
 func TestANodeRemembersWhatDecidesUsersIDs(t *testing.T) {
