@@ -110,11 +110,8 @@ func TestRecipesOfProviders(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
-		if err == nil {
-			err = s.Verify(t.Context())
-		}
-		if err != nil || len(s.Warnings()) > 0 {
+		s := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
+		if err := s.Verify(t.Context()); err != nil || len(s.Warnings()) > 0 {
 			t.Errorf("%s%v %q", text, err, s.Warnings())
 		}
 	}
