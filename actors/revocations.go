@@ -13,6 +13,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
+	"rollcall/internal/parse"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -49,6 +50,20 @@ func subjectOf(r *messages.Revocation) subject {
 type revocationTable struct {
 	of  map[subject]*messages.Revocation
 	sum uint64
+	// byAddress has the revocations that name an e-mail address with capitals, under the user
+	// whose name is that address in lower case.
+	byAddress map[presence.UserID][]*messages.Revocation
+}
+
+// install indexes a table and puts it in use.
+func (v *Revocations) install(t *revocationTable) {
+	t.byAddress = map[presence.UserID][]*messages.Revocation{}
+	for s, r := range t.of {
+		if u, ok := parse.LowerCaseAddress(s.tenant, r.Name); ok {
+			t.byAddress[u] = append(t.byAddress[u], r)
+		}
+	}
+	v.table.Store(t)
 }
 
 func revocationHash(r *messages.Revocation) uint64 {
@@ -92,12 +107,13 @@ func (v *Revocations) EndsSubscription(u presence.UserID, application string, at
 
 // find asks covers about the revocations that are not for all tokens.
 func (v *Revocations) find(u presence.UserID, application string, covers func(*messages.Revocation) bool) *messages.Revocation {
-	of := v.table.Load().of
-	if len(of) == 0 {
+	t := v.table.Load()
+	if len(t.of) == 0 {
 		return nil
 	}
-	for _, s := range [...]subject{{u.Tenant, u.MRI, ""}, {u.Tenant, "", strings.ToLower(application)}} {
-		if r := of[s]; r != nil && r.InForce(v.sys.now()) && (r.IssuedBefore == 0 || covers(r)) {
+	exact := []*messages.Revocation{t.of[subject{u.Tenant, u.MRI, ""}], t.of[subject{u.Tenant, "", strings.ToLower(application)}]}
+	for _, r := range append(exact, t.byAddress[u]...) {
+		if r != nil && r.InForce(v.sys.now()) && (r.IssuedBefore == 0 || covers(r)) {
 			return r
 		}
 	}
@@ -180,7 +196,7 @@ func (v *Revocations) merge(list ...*messages.Revocation) (news []*messages.Revo
 		}
 	}
 	if len(news) > 0 {
-		v.table.Store(&t)
+		v.install(&t)
 		select {
 		case v.changed <- struct{}{}:
 		default: // it is signalled already
@@ -222,7 +238,7 @@ func (v *Revocations) tidy() {
 	if len(write) > 0 {
 		t.of = maps.Clone(t.of)
 		maps.DeleteFunc(t.of, func(_ subject, r *messages.Revocation) bool { return r.Spent(now) })
-		v.table.Store(&t)
+		v.install(&t)
 	}
 	clear(v.unsaved)
 	v.mu.Unlock()

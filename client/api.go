@@ -56,13 +56,24 @@ func Post(ctx context.Context, cfg Config, s Source) (presence.Version, error) {
 // Publish returns when the source is stored. An application names the user with For. A Device
 // lives with its connection and cannot be published here.
 func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
-	var done struct{ Version string }
+	var done struct {
+		Version string
+		Refused []string
+	}
 	body := sourceJSON(s.frame())
 	if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/publish", body: body}, &done); err != nil {
 		return 0, fmt.Errorf("publish %s: %w", body.Source, err)
 	}
+	a.cfg.warnOfRefused(done.Refused)
 	v, err := version(done.Version)
 	return presence.Version(v), err
+}
+
+// warnOfRefused logs the entries of a calendar that the node has left out.
+func (cfg *Config) warnOfRefused(entries []string) {
+	if len(entries) > 0 {
+		cfg.Log.Warn("the node has left out parts of a calendar", "refused", entries)
+	}
 }
 
 // One request has 64 KiB, into which maxNamed of the longest ids fit. Names can be longer.

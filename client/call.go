@@ -155,6 +155,7 @@ func (c *Client) settleAnswered(now time.Time) {
 func (c *Client) settle(k *call, a *answer) {
 	switch f := k.frame.Frame.(type) {
 	case *messages.ClientFrame_Publish:
+		c.cfg.warnOfRefused(a.done.GetRefused())
 		if k.tellsDevice() && perhapsDone(a.err) {
 			c.device = f.Publish
 			if f.Publish.Clear {

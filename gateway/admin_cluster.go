@@ -115,13 +115,13 @@ type UserReport struct {
 	Replicas []string `json:"replicas"` // the owner first
 }
 
-// cluster serves GET /admin/v1/cluster?of=<tenant>/<mri>.
+// cluster serves GET /admin/v1/cluster?of=<user>&tenant=<tenant>.
 func (s *server) cluster(w http.ResponseWriter, r *http.Request) {
 	report := s.node.Report()
 	if of := r.URL.Query().Get("of"); of != "" {
-		u, err := presence.ParseTarget(of, presence.TenantID{})
+		u, err := s.node.namedUser(of, r.URL.Query().Get("tenant"))
 		if err != nil {
-			front.WriteError(w, messages.ErrBadID.With("of must be a user as <tenant>/8:orgid:<guid>"))
+			front.WriteError(w, messages.ErrBadID.With("of: "+front.Refusal(err).Text))
 			return
 		}
 		report.User = holders(s.node.actors.Table(), u)

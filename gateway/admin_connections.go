@@ -23,6 +23,7 @@ type ConnectionsReport struct {
 	Total       int                `json:"total"`       // that match, or were closed
 	Connections []ConnectionReport `json:"connections"` // up to the limit: the furthest behind first, then the newest
 	Missing     []MissingNode      `json:"missing"`
+	Warnings    []string           `json:"warnings,omitempty"`
 }
 
 // DeviceName says whose device a row is about, and where it is connected.
@@ -90,7 +91,7 @@ func (n *Node) listConnections(q *adminQuery) (*ConnectionsReport, error) {
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	return n.surveyConnections(q.request.Context(), &f), nil
+	return n.filteredConnections(q, &f), nil
 }
 
 func (n *Node) closeConnections(q *adminQuery) (*ConnectionsReport, error) {
@@ -99,9 +100,17 @@ func (n *Node) closeConnections(q *adminQuery) (*ConnectionsReport, error) {
 	if err := q.check("id", "user", "application"); err != nil {
 		return nil, err
 	}
-	r := n.surveyConnections(q.request.Context(), &f)
+	r := n.filteredConnections(q, &f)
 	q.audit("connections closed", "closed", r.Total)
 	return r, nil
+}
+
+func (n *Node) filteredConnections(q *adminQuery, f *connectionsQuestion) *ConnectionsReport {
+	r := n.surveyConnections(q.request.Context(), f)
+	if r.Total == 0 {
+		r.Warnings = q.unseenWarnings()
+	}
+	return r
 }
 
 func (n *Node) surveyConnections(ctx context.Context, f *connectionsQuestion) *ConnectionsReport {
@@ -159,7 +168,8 @@ func (f *connectionsQuestion) matches(c *native.Connection, now time.Time) bool 
 
 // isDevice matches an endpoint's id or a kind of device; empty matches all.
 func isDevice(wanted string, k actors.EndpointKey, kind presence.Device) bool {
-	return wanted == "" || wanted == k.ID || strings.EqualFold(wanted, kind.String())
+	named, err := presence.ParseDevice(wanted)
+	return wanted == "" || wanted == k.ID || err == nil && named == kind
 }
 
 func (n *Node) statusesOf(ctx context.Context, list []native.Connection) (map[actors.EndpointKey]actors.EndpointStatus, error) {

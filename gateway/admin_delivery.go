@@ -15,9 +15,10 @@ import (
 type DeliveryReport struct {
 	User string `json:"user"`
 	ChangeReport
-	Counts  map[actors.DeliveryStatus]int `json:"counts"`
-	Devices []DeviceDelivery              `json:"devices"` // up to the limit; those that lag come first
-	Missing []MissingNode                 `json:"missing"`
+	Counts   map[actors.DeliveryStatus]int `json:"counts"`
+	Devices  []DeviceDelivery              `json:"devices"` // up to the limit; those that lag come first
+	Missing  []MissingNode                 `json:"missing"`
+	Warnings []string                      `json:"warnings,omitempty"`
 }
 
 // ChangeReport is one version of a user's presence.
@@ -99,7 +100,7 @@ func (n *Node) delivery(q *adminQuery) (*DeliveryReport, error) {
 		state = nil
 	}
 	answers, missing := survey[DeliveryReport](q.request.Context(), n, "delivery", d)
-	r := &DeliveryReport{User: d.User.String(), ChangeReport: changeReport(d.Version, state), Missing: missing}
+	r := &DeliveryReport{User: d.User.String(), ChangeReport: changeReport(d.Version, state), Missing: missing, Warnings: q.unseenWarnings()}
 	r.Counts = map[actors.DeliveryStatus]int{actors.Acknowledged: 0, actors.Lagging: 0, actors.Untold: 0, actors.Uncertain: 0}
 	for _, a := range answers {
 		for status, count := range a.Answer.Counts {

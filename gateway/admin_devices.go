@@ -12,9 +12,10 @@ import (
 
 // DevicesReport is the answer of GET /admin/v1/devices: what one user's devices were told.
 type DevicesReport struct {
-	User    string         `json:"user"`
-	Devices []DeviceReport `json:"devices"`
-	Missing []MissingNode  `json:"missing"`
+	User     string         `json:"user"`
+	Devices  []DeviceReport `json:"devices"`
+	Missing  []MissingNode  `json:"missing"`
+	Warnings []string       `json:"warnings,omitempty"`
 }
 
 // DeviceReport is one of them.
@@ -50,7 +51,7 @@ func (n *Node) devices(q *adminQuery) (*DevicesReport, error) {
 	}
 	q.audit("devices asked for")
 	answers, missing := survey[[]DeviceReport](q.request.Context(), n, "devices", d)
-	r := &DevicesReport{User: d.User.String(), Devices: []DeviceReport{}, Missing: missing}
+	r := &DevicesReport{User: d.User.String(), Devices: []DeviceReport{}, Missing: missing, Warnings: q.unseenWarnings()}
 	for _, a := range answers {
 		r.Devices = append(r.Devices, a.Answer...)
 	}

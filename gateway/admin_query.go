@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -12,6 +15,8 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -30,7 +35,14 @@ type adminQuery struct {
 	request *http.Request
 	values  url.Values
 	known   map[string]bool
+	users   []typedUser // that the parameters name
 	err     error
+}
+
+// typedUser is a user with the text by which an operator has named it.
+type typedUser struct {
+	id   presence.UserID
+	text string
 }
 
 // withQuery serves a route whose answer is JSON.
@@ -41,12 +53,39 @@ func withQuery[A any](n *Node, answer func(*adminQuery) (A, error)) http.Handler
 		if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 			q.fail("query", err.Error())
 		}
+		if unread.HasFields(r) {
+			q.fail(unread.Body, bodyNotRead)
+		}
 		a, err := answer(q)
 		if err != nil {
 			front.WriteError(w, n.Front.Actor(err))
 			return
 		}
 		front.WriteJSON(w, http.StatusOK, a)
+	}
+}
+
+const bodyNotRead = "this route reads no body: put its parameters into the query"
+
+// accepts refuses an operator's request with any part but those named, in the form of unread.Parts.
+// A parameter that is ignored could make the request do something else than was meant.
+func accepts(next http.HandlerFunc, parts ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		names, err := unread.Parts(r, parts...)
+		switch {
+		case err != nil:
+			err = fmt.Errorf("query: %w", err)
+		case len(names) == 0:
+			next(w, r)
+			return
+		case names[0] == unread.Body:
+			err = errors.New(bodyNotRead)
+		case slices.Contains(parts, names[0]):
+			err = errors.New(names[0] + ": want one value")
+		default:
+			err = fmt.Errorf("%q: no such parameter, want %s", names[0], cmp.Or(strings.Join(parts, ", "), "none"))
+		}
+		front.WriteError(w, messages.ErrBadRequest.With(err.Error()))
 	}
 }
 
@@ -132,12 +171,30 @@ func (q *adminQuery) moment(name string, now time.Time, past bool) time.Time {
 
 func (q *adminQuery) user(name string) presence.UserID {
 	tenant := q.text("tenant")
-	return parameter(q, name, func(text string) (presence.UserID, error) { return q.node.namedUser(text, tenant) })
+	return parameter(q, name, func(text string) (presence.UserID, error) {
+		u, err := q.node.namedUser(text, tenant)
+		q.users = append(q.users, typedUser{u, text})
+		return u, err
+	})
+}
+
+// unseenWarnings has a sentence for each user in the parameters whom the cluster has never seen.
+func (q *adminQuery) unseenWarnings() []string {
+	return q.node.unseenWarnings(q.request.Context(), q.users...)
+}
+
+func (n *Node) unseenWarnings(ctx context.Context, users ...typedUser) (warnings []string) {
+	for _, u := range users {
+		if u.id.Tracked() && len(unseen.Among(ctx, n.actors, u.id.Tenant, u.id)) > 0 {
+			warnings = append(warnings, unseen.Warning(u.text))
+		}
+	}
+	return warnings
 }
 
 // namedTenant reads a tenant's GUID or name; empty is the only one there is.
 func (n *Node) namedTenant(name string) (presence.TenantID, error) {
-	t, ok := n.Front.Verifier.FindTenant(name)
+	t, ok := n.Front.Verifier.FindTenant(strings.TrimSpace(name))
 	switch {
 	case ok:
 		return t, nil
@@ -156,10 +213,10 @@ func (n *Node) namedUser(user, tenant string) (presence.UserID, error) {
 	if noTenant != nil && tenant != "" {
 		return presence.UserID{}, noTenant
 	}
-	if p, ok := devissuer.Find(user); ok && n.demo && (tenant == "" || p.Tenant == home) {
+	if p, ok := devissuer.Find(presence.PlainID(user)); ok && n.demo && (tenant == "" || p.Tenant == home) {
 		return presence.OrgUser(p.Tenant, p.ID)
 	}
-	u, name, err := presence.ParseNamed(user, home)
+	u, name, err := parse.User(user, home, true)
 	switch {
 	case err != nil && noTenant != nil:
 		return u, noTenant

@@ -3,10 +3,13 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -35,6 +38,10 @@ type RevokeReport struct {
 	Nodes      int              `json:"nodes"`  // that have stored it
 	Closed     int              `json:"closed"` // connections
 	Missing    []MissingNode    `json:"missing"`
+	Warnings   []string         `json:"warnings,omitempty"`
+	// UnknownName says that the user was called by a name that the cluster has never seen. The
+	// revocation is stored all the same.
+	UnknownName bool `json:"unknownName,omitempty"`
 }
 
 func revocationReport(r *messages.Revocation) RevocationReport {
@@ -78,10 +85,13 @@ func (n *Node) localRevocationSum(context.Context, struct{}) (uint64, error) {
 // readRevoked reads whose tokens a request is about.
 func readRevoked(q *adminQuery, now time.Time) *messages.Revocation {
 	u := q.user("user")
-	r := &messages.Revocation{Mri: u.MRI, Application: q.text("application"), From: now.UnixMilli()}
-	_, r.Name, _ = presence.ParseNamed(q.text("user"), u.Tenant) // its mistakes are noted
+	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(q.text("application")), From: now.UnixMilli()}
+	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // its mistakes are noted
 	if u.Application() {
 		q.fail("user", "that is an application: give its id as application")
+	}
+	if r.Application != "" && r.Mri != "" {
+		q.fail("application", "name either a user or an application")
 	}
 	if r.Application != "" {
 		var err error
@@ -102,17 +112,89 @@ func (n *Node) revoke(q *adminQuery) (*RevokeReport, error) {
 	} else if !before.IsZero() {
 		r.IssuedBefore = before.UnixMilli()
 	}
-	return n.spreadRevocation(q, r, "tokens revoked")
+	replace := parameter(q, "replace", parse.Bool)
+	if err := q.check("user", "application"); err != nil {
+		return nil, err
+	}
+	if old := n.currentRevocation(r); old != nil {
+		if !replace && weakens(r, old, now) {
+			return nil, errWeaker(old)
+		}
+		r.Name = cmp.Or(r.Name, old.Name) // by which it covers other letter cases
+	}
+	report, err := n.spreadRevocation(q, r, "tokens revoked")
+	if err != nil || report.Closed > 0 {
+		return report, err
+	}
+	report.Warnings = q.unseenWarnings()
+	named, name, _ := parse.User(q.text("user"), presence.TenantID(r.Tenant), true) // a demo user's id is not derived from the name
+	report.UnknownName = len(report.Warnings) > 0 && name != "" && named.MRI == r.Mri
+	return report, nil
 }
 
-func (n *Node) liftRevocation(q *adminQuery) (*RevokeReport, error) {
+// currentRevocation returns the revocation that r would replace, or nil.
+func (n *Node) currentRevocation(r *messages.Revocation) *messages.Revocation {
+	key := r.Key()
+	for _, old := range n.actors.Revocations().List() {
+		if old.Key() == key {
+			return old
+		}
+	}
+	return nil
+}
+
+// weakens reports whether r would accept a token that old refuses, now or later.
+func weakens(r, old *messages.Revocation, now time.Time) bool {
+	later := r.From > max(old.From, now.UnixMilli())
+	fewer := r.IssuedBefore != 0 && (old.IssuedBefore == 0 || r.IssuedBefore < old.IssuedBefore)
+	return later || fewer
+}
+
+func errWeaker(old *messages.Revocation) error {
+	report, tokens := revocationReport(old), "all tokens"
+	if old.IssuedBefore != 0 {
+		tokens = "the tokens issued before " + report.IssuedBefore.Format(time.RFC3339)
+	}
+	return messages.ErrBadRequest.With(fmt.Sprintf(
+		"nothing was changed: an earlier revocation refuses %s from %s on (reason %q), and this one would accept some of them again. "+
+			"To replace it all the same, add --replace (replace=true)", tokens, report.From.Format(time.RFC3339), old.Reason))
+}
+
+// liftRevocation also lifts the revocations of other letter cases of an e-mail address, since each
+// of them refuses the user's tokens.
+func (n *Node) liftRevocation(q *adminQuery) (report *RevokeReport, err error) {
 	r := readRevoked(q, n.now())
-	r.Lifted = true
-	return n.spreadRevocation(q, r, "revocation lifted")
+	if err := q.check("user", "application"); err != nil {
+		return nil, err
+	}
+	key := addressKey(cmp.Or(n.currentRevocation(r), r))
+	lifts := slices.DeleteFunc(n.actors.Revocations().List(), func(old *messages.Revocation) bool { return addressKey(old) != key })
+	if len(lifts) == 0 {
+		lifts = append(lifts, r) // a repeated lift is stored too, which orders it among the writes
+	}
+	for _, old := range lifts {
+		lift := &messages.Revocation{Tenant: r.Tenant, Mri: old.Mri, Application: old.Application, Name: old.Name, From: r.From, Lifted: true}
+		one, err := n.spreadRevocation(q, lift, "revocation lifted")
+		if err != nil {
+			return nil, err
+		}
+		if report == nil || one.Nodes < report.Nodes {
+			report = one
+		}
+	}
+	return report, nil
+}
+
+// addressKey is the key of a revocation, and the same for all letter cases of an e-mail address.
+func addressKey(r *messages.Revocation) string {
+	if u, ok := parse.LowerCaseAddress(presence.TenantID(r.Tenant), r.Name); ok {
+		return (&messages.Revocation{Tenant: r.Tenant, Mri: u.MRI}).Key()
+	}
+	return r.Key()
 }
 
 func (n *Node) spreadRevocation(q *adminQuery, r *messages.Revocation, what string) (*RevokeReport, error) {
-	if err := cmp.Or(q.check("user", "application"), n.actors.Revocations().StampContext(q.request.Context(), r)); err != nil {
+	if err := n.actors.Revocations().StampContext(q.request.Context(), r); err != nil {
 		return nil, err
 	}
 	answers, missing := survey[int](q.request.Context(), n, "revoke", r.Encode())

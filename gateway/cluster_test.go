@@ -42,7 +42,7 @@ func TestNodeAloneShowsItselfAsTheCluster(t *testing.T) {
 func TestClusterReportRefusesInvalidUsers(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	for _, of := range []string{
-		"alice", "8:orgid:a11ce000-6c1f-4f0e-a9be-000000000001", "/", "x/8:y", "\x00", strings.Repeat("a", 9000),
+		"nobody", "8:orgid:a11ce000", "/", "x/8:y", "\x00", strings.Repeat("a", 9000),
 		"00000000-0000-0000-0000-000000000000/8:y", "5c0a7a10-9d3e-4b61-8f21-000000000001/8:" + strings.Repeat("y", 200),
 	} {
 		if r := call(t, http.MethodGet, n.Admin+"/admin/v1/cluster?of="+url.QueryEscape(of), "", ""); r.status != http.StatusBadRequest || r.code() != "bad_id" {

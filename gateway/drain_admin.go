@@ -1,11 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"time"
 
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
+	"rollcall/messages"
 )
 
 // drainWrite bounds how long the reader of a drain's progress may take nothing.
@@ -16,7 +19,12 @@ const drainWrite = 5 * time.Second
 // of them. The drain goes on when the caller is gone.
 func (s *server) drain(w http.ResponseWriter, r *http.Request) {
 	n := s.node
-	if !r.URL.Query().Has("wait") {
+	wait, err := parse.Bool(cmp.Or(r.URL.Query().Get("wait"), "true"))
+	if err != nil {
+		front.WriteError(w, messages.ErrBadRequest.With("wait: "+err.Error()))
+		return
+	}
+	if !wait || !r.URL.Query().Has("wait") {
 		n.BeginDrain()
 		front.WriteJSON(w, http.StatusAccepted, n.drainStatus())
 		return

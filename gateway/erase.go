@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
@@ -45,6 +46,9 @@ func (s *server) eraseForOperator(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		report, err = s.node.erase(r.Context(), u)
 	}
+	if err == nil {
+		report.Warnings = append(report.Warnings, s.node.stillConnected(r.Context(), u)...)
+	}
 	s.auditUser(w, r, "erase", "operator", u, err)
 	s.writeReport(w, report, err)
 }
@@ -59,4 +63,14 @@ func (n *Node) erase(ctx context.Context, u presence.UserID) (EraseReport, error
 		report.Warnings = append(report.Warnings, n.nameOrID(id)+" was not reached: its disk keeps what it has until it is back.")
 	}
 	return report, err
+}
+
+// stillConnected warns if an erased user has connections, which store new data at once.
+func (n *Node) stillConnected(ctx context.Context, u presence.UserID) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has named the silent nodes already
+	defer cancel()
+	if n.surveyConnections(ctx, &connectionsQuestion{User: u}).Total > 0 {
+		warnings = append(warnings, "The user is still connected, and a device may publish again: revoke or disconnect the user, then erase again.")
+	}
+	return warnings
 }

@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -29,11 +30,30 @@ func (s *server) explainForClient(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		report.UserName = front.UserNames(id, r.URL.Query()["user"])[q.User]
+		ignored, _ := unread.Parts(r, "user", "viewer", "at", "if...", "tz", "offsets") // explain has refused a malformed query
+		unread.Report(w, ignored...)
+		report.Warnings = append(report.Warnings, s.node.unseenInQuestion(r, id, q)...)
 	}
 	if id != nil {
 		s.auditUser(w, r, "explain", front.Viewer(id).String(), q.User, err)
 	}
 	s.writeReport(w, report, err)
+}
+
+// unseenInQuestion warns a client of users that were never seen. An administrator learns this of
+// all users of the tenant, a user only of a viewer whom they name and may read.
+func (n *Node) unseenInQuestion(r *http.Request, id *auth.Identity, q explain.Question) []string {
+	query := r.URL.Query()
+	var users []typedUser
+	if id.Application {
+		users = append(users, typedUser{q.User, query.Get("user")})
+	}
+	named := q.Viewer != id.User && front.UserNames(id, query["viewer"])[q.Viewer] != ""
+	if q.Viewer.Tenant == id.Tenant && (id.Application ||
+		named && id.Scopes.Has(auth.PresenceReadAll) && n.Front.TakeTargets(id, []presence.UserID{q.Viewer}) == nil) {
+		users = append(users, typedUser{q.Viewer, query.Get("viewer")})
+	}
+	return n.unseenWarnings(r.Context(), users...)
 }
 
 // admitExplain lets people ask about themselves, and administrators about their tenant. A
@@ -58,6 +78,7 @@ func (s *server) admitExplain(r *http.Request) (id *auth.Identity, q explain.Que
 	case q.User == presence.UserID{}:
 		return id, q, messages.ErrBadRequest.With("name a user: an application has no presence")
 	case q.User == id.User:
+		q.HidePolicy = true
 		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll)
 	}
 	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
@@ -95,6 +116,10 @@ func (s *server) explainForOperator(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		report, err = s.node.explain(r, q)
 	}
+	if err == nil {
+		users := []typedUser{{q.User, query.Get("user")}, {q.Viewer, query.Get("viewer")}}
+		report.Warnings = append(report.Warnings, s.node.unseenWarnings(r.Context(), users...)...)
+	}
 	s.auditUser(w, r, "explain", "operator", q.User, err)
 	s.writeReport(w, report, err)
 }
@@ -118,7 +143,11 @@ func (s *server) writeReport(w http.ResponseWriter, report any, err error) {
 
 // explain answers a question whose user and viewer are admitted.
 func (n *Node) explain(r *http.Request, q explain.Question) (*explain.Report, error) {
-	if err := n.completeQuestion(&q, r.URL.Query()); err != nil {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, messages.ErrBadRequest.With("query: " + err.Error())
+	}
+	if err := n.completeQuestion(&q, query); err != nil {
 		return nil, err
 	}
 	evidence, err := n.actors.Evidence(r.Context(), q.User, q.Viewer)

@@ -8,6 +8,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
 	"rollcall/internal/parse"
 	"rollcall/limit"
 	"rollcall/messages"
@@ -130,6 +131,8 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 	if err != nil {
 		return none, err
 	}
+	ignored, _ := unread.Parts(r, unread.Body) // no parameter is read, malformed or not
+	unread.Report(w, ignored...)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		return a.front.Actors.KnownPolicy(tenant)
@@ -146,6 +149,9 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 	j := fromPolicy(&p)
 	if err := front.DecodeStrict(body, &j); err != nil {
 		return none, err
+	}
+	if j.Version != p.Version.String() { // only If-Match makes a write conditional
+		unread.Report(w, "version")
 	}
 	if p, err = j.policy(tenant); err != nil {
 		return none, err

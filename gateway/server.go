@@ -17,6 +17,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
 	"rollcall/gateway/wsconn"
 )
 
@@ -79,7 +80,7 @@ func (s *server) publicRoutes(c *Config) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", s.node.native)
 	mux.HandleFunc("GET /v1/explain", s.explainForClient)
-	mux.HandleFunc("DELETE /v1/users/{user}", s.eraseForClient)
+	mux.HandleFunc("DELETE /v1/users/{user}", accepts(s.eraseForClient))
 	mux.Handle("/trouter/", s.node.native)
 	mux.HandleFunc("/livez", live)
 	mux.HandleFunc("/readyz", s.ready)
@@ -105,16 +106,16 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/admin/v1/tenants/", s.policies)
 	mux.HandleFunc("GET /v1/time", s.node.Front.ServeTime)
-	mux.HandleFunc("GET /admin/v1/cluster", s.cluster)
-	mux.HandleFunc("GET /admin/v1/explain", s.explainForOperator)
-	mux.HandleFunc("POST /admin/v1/erase", s.eraseForOperator)
-	mux.HandleFunc("POST /admin/v1/drain", s.drain)
-	mux.HandleFunc("POST /admin/v1/forget", s.forget)
-	mux.HandleFunc("GET /admin/v1/config", s.settings)
-	mux.HandleFunc("POST /admin/v1/reload", s.reload)
-	mux.HandleFunc("POST /admin/v1/token", s.explainToken)
-	mux.HandleFunc("GET /admin/v1/top", s.top)
-	mux.HandleFunc("GET /admin/v1/diagnose", s.diagnose)
+	mux.HandleFunc("GET /admin/v1/cluster", accepts(s.cluster, "of", "tenant"))
+	mux.HandleFunc("GET /admin/v1/explain", accepts(s.explainForOperator, "user", "tenant", "viewer", "at", "if...", "tz", "offsets"))
+	mux.HandleFunc("POST /admin/v1/erase", accepts(s.eraseForOperator, "user", "tenant"))
+	mux.HandleFunc("POST /admin/v1/drain", accepts(s.drain, "wait"))
+	mux.HandleFunc("POST /admin/v1/forget", accepts(s.forget, "member"))
+	mux.HandleFunc("GET /admin/v1/config", accepts(s.settings))
+	mux.HandleFunc("POST /admin/v1/reload", accepts(s.reload))
+	mux.HandleFunc("POST /admin/v1/token", accepts(s.explainToken, unread.Body))
+	mux.HandleFunc("GET /admin/v1/top", accepts(s.top, "by", "minutes", "limit"))
+	mux.HandleFunc("GET /admin/v1/diagnose", accepts(s.diagnose, "seconds"))
 	mux.HandleFunc("GET /admin/v1/delivery", withQuery(s.node, s.node.delivery))
 	mux.HandleFunc("GET /admin/v1/devices", withQuery(s.node, s.node.devices))
 	mux.HandleFunc("GET /admin/v1/connections", withQuery(s.node, s.node.listConnections))
@@ -123,9 +124,9 @@ func (s *server) adminRoutes() http.Handler {
 	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(s.node, s.node.revoke))
 	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(s.node, s.node.liftRevocation))
 	store := &reading{node: s.node}
-	mux.HandleFunc("GET /admin/v1/backup", store.backup)
-	mux.HandleFunc("GET /admin/v1/check", store.check)
-	mux.HandleFunc("GET /admin/v1/digests", store.digests)
+	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
+	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))
+	mux.HandleFunc("GET /admin/v1/digests", accepts(store.digests))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)

@@ -39,6 +39,8 @@ var unsent = map[string]string{
 	"rollcall.v1.Note.expiry":      "nodes set it",
 	"rollcall.v1.Call.application": "nodes set it",
 	"version":                      "of a policy: nodes set it",
+	"ignored":                      "of an answer: nodes set it",
+	"unknown":                      "the same",
 	"expirationDutaion":            "one library's name for expirationDuration, which is sent",
 
 	"GET /admin/v1/top":            "for operators",

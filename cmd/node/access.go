@@ -107,7 +107,7 @@ func demo(name string) (devissuer.Person, bool) {
 
 // resolve reads a demo user's name; a GUID or an MRI is for the client to read.
 func resolve(name string) person {
-	p, ok := devissuer.Find(name)
+	p, ok := devissuer.Find(presence.PlainID(name))
 	if !ok {
 		return person{name, name}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -52,17 +51,13 @@ func refused(admin, path string, status int, body []byte) error {
 		path, _, _ = strings.Cut(path, "?")
 		return fmt.Errorf("%s has no %s (status %d): is it a node's --admin-listen, not its public address, and the node of this version?", admin, path, status)
 	}
-	lines := strings.Split(answer.Error.Message, "\n")
-	for i := range lines {
-		lines[i] = plain(lines[i])
-	}
-	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.Join(lines, "\n  "))
+	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.ReplaceAll(plainLines(answer.Error.Message), "\n", "\n  "))
 }
 
 // ClusterView are the flags of what shows the cluster.
 type ClusterView struct {
 	AdminClient `embed:""`
-	JSON        bool `name:"json" help:"The node's answer as it is, one line each time."`
+	JSON        bool `name:"json" help:"Print the result as JSON, one value a line."`
 	Watch       bool `help:"Again every second: redrawn in a terminal, elsewhere lines when they change."`
 
 	every time.Duration // with Watch; 0: a second
@@ -117,7 +112,7 @@ func (e *ClusterView) render(ctx context.Context, query string, draw drawing, no
 		return "", err
 	}
 	if e.JSON {
-		return string(bytes.TrimSpace(body)) + "\n", nil
+		return jsonLine(body)
 	}
 	var r gateway.ClusterReport
 	if err := json.Unmarshal(body, &r); err != nil || r.Self == "" {

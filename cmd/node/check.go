@@ -20,7 +20,7 @@ type Check struct {
 	Admin []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's administration (--admin-listen). Repeat it for every node of a cluster: what they have is then compared."`
 	Quick bool     `help:"With --admin: compare digests only, do not have the nodes read their stores."`
 	Data  string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
-	JSON  bool     `name:"json" help:"The findings in JSON."`
+	JSON  bool     `name:"json" help:"Print the result as JSON, one value a line."`
 
 	AdminToken `embed:""`
 
@@ -48,6 +48,9 @@ type StoreFindings struct {
 func (c *Check) Run(ctx context.Context) error { return c.run(ctx, os.Stdout, os.Stderr) }
 
 func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
+	if c.Data != "" && c.Quick {
+		return errors.New("--quick is for running nodes: leave it out with --data")
+	}
 	m := newProgressLine(stderr)
 	var f Findings
 	var err error
@@ -73,15 +76,10 @@ func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
 }
 
 func (c *Check) show(out io.Writer, f *Findings) error {
-	text := f.text()
 	if c.JSON {
-		b, err := json.Marshal(f)
-		if err != nil {
-			return err
-		}
-		text = string(b) + "\n"
+		return writeJSON(out, f)
 	}
-	_, err := io.WriteString(out, text)
+	_, err := io.WriteString(out, f.text())
 	return err
 }
 

@@ -24,7 +24,7 @@ type Connections struct {
 	MinAge      *string `placeholder:"DURATION" help:"Only those open for at least so long, as 2h."`
 	MaxAge      *string `placeholder:"DURATION" help:"Only those open for at most so long."`
 	MinQueue    *string `placeholder:"N" help:"Only those with at least so many states not acknowledged."`
-	Limit       *string `placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
+	Limit       *string `short:"n" placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
 }
 
 func (c *Connections) filter() parameters {
@@ -73,6 +73,7 @@ func drawConnections(state string) func(io.Writer, *gateway.ConnectionsReport) {
 				strconv.Itoa(c.Watching), strconv.Itoa(c.Queue), lagCell(c.LagMS), c.Client)
 		}
 		writeLeftOut(w, len(r.Connections), r.Total)
+		writeWarnings(w, r.Warnings)
 		printMissing(w, r.Missing)
 	}
 }

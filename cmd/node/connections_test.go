@@ -212,6 +212,7 @@ func listsAndCloses(one, edge operated) {
 	edge.run("disconnect bob --reconnect")
 	one.has(desk(), "4503")
 	one.run("disconnect carol")
+	one.has(one.run("connections carol"), "^0 ")
 	one.has(events(), `"code":4403`)
 	edge.run("disconnect --application " + devissuer.DemoApp)
 	one.has(feed(), "an operator has closed")
@@ -243,7 +244,7 @@ func revokes(one, edge operated) {
 	one.says("revoke --lift bob", "lifted on 2 nodes")
 	edge.has(edge.answer("GET", "/v1/me/blocks", bob, ""), "^200")
 	for line, want := range map[string]string{
-		"": "is required", "--lift carol": "no such revocation", "bob --application a": "either", "bob --from soon": "want now, or a time",
+		"": "is required", "--lift carol": "no such revocation", "bob --application a": "either", "bob --from soon": "--from: want a time",
 		"bob --issued-before 2999-01-01T00:00:00Z": "future", "bob --reason " + strings.Repeat("x", 257): "at most 256",
 	} {
 		one.has(one.run("revoke "+line), "failed.*"+want)

@@ -17,7 +17,7 @@ type Delivery struct {
 	Inquiry `embed:""`
 	Viewer  *string `placeholder:"USER" help:"Only this user's devices, also those that do not watch."`
 	Change  *string `placeholder:"VERSION" help:"The version of an earlier change. Default: the last."`
-	Limit   *string `placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
+	Limit   *string `short:"n" placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
 }
 
 // Run says how far the change has got.
@@ -56,6 +56,7 @@ func (d *Delivery) draw(w io.Writer, r *gateway.DeliveryReport) {
 		writeRow(w, string(x.Status), lagCell(x.LagMS), shortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node, x.Why)
 	}
 	writeLeftOut(w, len(r.Devices), total)
+	writeWarnings(w, r.Warnings)
 	printMissing(w, r.Missing)
 }
 
@@ -72,7 +73,7 @@ type Devices struct {
 	Inquiry `embed:""`
 	Device  *string `help:"Only this endpoint id, or Desktop, Web or Mobile."`
 	About   *string `placeholder:"USER" help:"Only what they were told about this user."`
-	Limit   string  `default:"20" placeholder:"N" help:"Rows to show for each device, up to 1000. Default: 20."`
+	Limit   string  `short:"n" default:"20" placeholder:"N" help:"Rows to show for each device, up to 1000. Default: 20."`
 }
 
 // Run says what each device was told last, and what waits for it.
@@ -104,5 +105,6 @@ func (d *Devices) draw(w io.Writer, r *gateway.DevicesReport) {
 			writeLine(w, "It does not watch %s.", *d.About)
 		}
 	}
+	writeWarnings(w, r.Warnings)
 	printMissing(w, r.Missing)
 }

@@ -17,7 +17,7 @@ import (
 // Drain are the flags of node drain.
 type Drain struct {
 	AdminClient `embed:""`
-	JSON        bool `name:"json" help:"The node's reports as they are, one a line."`
+	JSON        bool `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run drains the node and shows how far it is. It fails when the node has run out
@@ -69,7 +69,7 @@ func (d *Drain) show(out io.Writer, s gateway.DrainStatus, raw string) error {
 	var text string
 	switch {
 	case d.JSON:
-		text = raw + "\n"
+		return writeJSON(out, json.RawMessage(raw))
 	case screen && over(s):
 		text = again + outcome(s) + toEndOfLine + "\n"
 	case screen:

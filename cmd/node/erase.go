@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 
 	"rollcall/gateway"
+	"rollcall/internal/parse"
 )
 
 // Erase are the flags of node erase.
@@ -17,25 +19,30 @@ type Erase struct {
 	AdminClient `embed:""`
 	Users       []string `arg:"" name:"user" help:"GUID or name of a user."`
 	Tenant      string   `help:"GUID or name of the users' tenant, where the node has several."`
+	JSON        bool     `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run fails for a user of whom nothing is stored, since the name may be mistyped.
 func (e *Erase) Run(ctx context.Context) error { return e.run(ctx, os.Stdout) }
 
 func (e *Erase) run(ctx context.Context, out io.Writer) (failed error) {
-	for _, user := range e.Users {
+	users := slices.DeleteFunc(slices.Clone(e.Users), parse.Empty) // not parse.List: a name may have a comma
+	if len(users) == 0 {
+		return errors.New("name at least one user")
+	}
+	for _, user := range users {
 		var r gateway.EraseReport
 		if err := e.askJSON(ctx, http.MethodPost, "/admin/v1/erase?"+url.Values{"user": {user}, "tenant": {e.Tenant}}.Encode(), &r); err != nil {
 			return errors.Join(failed, fmt.Errorf("stopped at %s: %w", plain(user), err))
 		}
-		if !r.Found {
+		lines := r.Warnings
+		if r.Found {
+			lines = append([]string{"erased: " + user}, lines...)
+		} else {
 			failed = errors.Join(failed, fmt.Errorf("nothing is stored of %s (%s)", plain(user), plain(r.User)))
-			continue
 		}
-		for _, line := range append([]string{"erased: " + user}, r.Warnings...) {
-			if _, err := fmt.Fprintln(out, plain(line)); err != nil {
-				return err
-			}
+		if err := writeResult(out, e.JSON, r, lines...); err != nil {
+			return err
 		}
 	}
 	return failed

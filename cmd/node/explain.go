@@ -27,7 +27,7 @@ type Explain struct {
 	At          string   `placeholder:"TIME" help:"A past moment, in this machine's time zone: 10:02, 'yesterday 5pm', '10m ago', 2026-03-01T10:02:00Z."`
 	If          []string `sep:"none" placeholder:"CHANGE" help:"Suppose a change without making it: 'policy awayAfter=20m', 'without calendar', blocked, unblocked. May be repeated."`
 	All         bool     `help:"The whole timeline, not only the changes nearest to the moment."`
-	JSON        bool     `name:"json" help:"The node's answer as it is."`
+	JSON        bool     `name:"json" help:"Print the result as JSON, one value a line."`
 	Server      string   `placeholder:"URL" help:"Ask at a node's public address, as a user or a tenant's administrator, and not at --admin."`
 	Token       string   `help:"Access token for --server. Default: ROLLCALL_TOKEN."`
 }
@@ -55,16 +55,17 @@ func (e *Explain) run(ctx context.Context, out io.Writer, now time.Time) error {
 	if err := json.Unmarshal(body, &r); err != nil || r.Summary == "" {
 		return errors.Join(errors.New("the answer is no explanation: is that a node of this version?"), err)
 	}
-	text := string(body) + "\n"
-	if !e.JSON {
-		text = drawExplanation(&r, now.Location(), e.All)
+	if e.JSON {
+		return writeJSON(out, json.RawMessage(body))
 	}
-	_, err = io.WriteString(out, text)
+	_, err = io.WriteString(out, drawExplanation(&r, now.Location(), e.All))
 	return err
 }
 
 func (e *Explain) fetch(ctx context.Context, query url.Values) ([]byte, error) {
 	switch {
+	case (e.Server != "" || e.Token != "") && e.Tenant != "":
+		return nil, errors.New("--tenant is for --admin: with --server the token decides the tenant")
 	case e.Server != "" || e.Token != "":
 		return e.fetchAsClient(ctx, query)
 	case e.User == "":

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 
 	"rollcall/gateway"
 )
@@ -14,6 +15,7 @@ import (
 type Forget struct {
 	AdminClient `embed:""`
 	Member      string `arg:"" help:"Name or id of a member that is dead or has left."`
+	JSON        bool   `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run fails if a live member could not be told.
@@ -22,10 +24,11 @@ func (f *Forget) Run(ctx context.Context) error {
 	if err := f.askJSON(ctx, http.MethodPost, "/admin/v1/forget?member="+url.QueryEscape(f.Member), &r); err != nil {
 		return err
 	}
+	var lines []string
 	for _, m := range r.Forgotten {
-		fmt.Println("forgotten:", memberLabel(m.Name, m.ID))
+		lines = append(lines, "forgotten: "+memberLabel(m.Name, m.ID))
 	}
-	var untold []error
+	untold := []error{writeResult(os.Stdout, f.JSON, r, lines...)}
 	for _, m := range r.Untold {
 		untold = append(untold, fmt.Errorf("%s was not reached: run the command with its --admin too", memberLabel(m.Name, m.ID)))
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/url"
@@ -16,7 +15,7 @@ import (
 type Inquiry struct {
 	AdminClient `embed:""`
 	Tenant      *string `help:"The tenant's GUID or name. Needed with a user where there are several."`
-	JSON        bool    `name:"json" help:"The answer as JSON."`
+	JSON        bool    `name:"json" help:"Print the result as JSON, one value a line."`
 
 	out io.Writer // nil: the standard output
 }
@@ -43,7 +42,7 @@ func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p par
 		out = os.Stdout
 	}
 	if q.JSON {
-		return report, json.NewEncoder(out).Encode(report)
+		return report, writeJSON(out, report)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	draw(w, report)
@@ -79,9 +78,10 @@ func lagCell(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).String()
 }
 
+// timeCell has the offset, so that it is unambiguous when the clocks go back, and flags accept it.
 func timeCell(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.Local().Format(time.DateTime)
+	return t.Local().Format(time.DateTime + " -07:00")
 }

@@ -69,7 +69,7 @@ func main() {
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {
 		if !errors.Is(err, serve.ErrLogged) {
-			fmt.Fprintln(os.Stderr, serve.Program()+":", err)
+			fmt.Fprintln(os.Stderr, serve.Program()+":", plainLines(err.Error()))
 		}
 		os.Exit(1)
 	}

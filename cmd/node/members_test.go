@@ -107,16 +107,18 @@ func TestShardsAreBars(t *testing.T) {
 	expectLines(t, b.String(), "t/x is in shard 0: no member keeps users")
 }
 
-func TestUsersAreNamedWithTheirTenant(t *testing.T) {
+func TestShardsReadsAUserAsOtherCommandsDo(t *testing.T) {
+	t.Parallel()
+	o := operate(t, "", nil)
 	alice := "5c0a7a10-9d3e-4b61-8f21-000000000001/8:orgid:a11ce000-6c1f-4f0e-a9be-000000000001"
 	for name, want := range map[string]string{
-		"alice": alice,
-		"dave":  "5c0a7a10-9d3e-4b61-8f21-000000000002/8:orgid:da4e0000-6c1f-4f0e-a9be-000000000004",
-		alice:   alice,
-		"x/8:y": "x/8:y",
+		"alice": alice, alice: alice, "A11CE000-6c1f-4f0e-a9be-000000000001": alice,
+		"dave": "5c0a7a10-9d3e-4b61-8f21-000000000002/8:orgid:da4e0000-6c1f-4f0e-a9be-000000000004",
 	} {
-		if got := qualifiedID(name); got != want {
-			t.Errorf("%s is %s, want %s", name, got, want)
+		var out strings.Builder
+		s := Shards{ClusterView: ClusterView{AdminClient: AdminClient{Admin: o.Admin}}, Of: name}
+		if err := s.run(o.ctx, &out); err != nil || !strings.Contains(out.String(), want+" is in shard") {
+			t.Errorf("%s: %v\n%s", name, err, &out)
 		}
 	}
 }

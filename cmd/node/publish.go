@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type Publish struct {
 	Source       string `enum:"auto,client,app,preferred,note" default:"auto" help:"Who says so: client (while this runs), app, preferred (shows while signed in somewhere), note. auto: what shows the state for the duration by itself."`
 	Key          string `default:"node-publish" help:"Session id of an app source."`
 	Clear        bool   `help:"Take back what the source said; auto: all that this command says."`
+	JSON         bool   `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run publishes and says what.
@@ -51,11 +53,18 @@ func (p *Publish) run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return advice(err, p.node())
 		}
-		if _, err := fmt.Fprintf(out, "%s, version %s\n", describe(s), v); err != nil {
+		if err := p.report(out, s, v, ""); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// report prints that a source was stored.
+func (p *Publish) report(out io.Writer, s client.Source, v presence.Version, suffix string) error {
+	source, said, _ := strings.Cut(describe(s), ": ")
+	result := map[string]string{"source": source, "said": said, "version": v.String()}
+	return writeResult(out, p.JSON, result, fmt.Sprintf("%s, version %s%s", describe(s), v, suffix))
 }
 
 // publication is what the flags say, read.
@@ -94,7 +103,33 @@ func (p *Publish) parse() (s publication, err error) {
 	case p.Source == "note" && p.Note == "":
 		err = errors.New("--source note needs --note, or --clear")
 	}
-	return s, err
+	return s, cmp.Or(err, p.checkUnused())
+}
+
+const defaultKey = "node-publish"
+
+// checkUnused refuses a flag that would have no effect beside the others.
+func (p *Publish) checkUnused() error {
+	const withClear = "with --clear"
+	withSource := "with --source " + p.Source
+	for _, f := range []struct {
+		unused     bool
+		flag, when string
+	}{
+		{p.Source == "client" && p.Clear, "--clear", withSource + ": end the command that holds the state"},
+		{p.Source == "client" && p.Note != "", "--note", withSource},
+		{p.Source == "note" && p.Availability != "", "--availability", withSource},
+		{p.Source != "app" && p.Source != "auto" && p.Key != "" && p.Key != defaultKey, "--key", withSource},
+		{p.Clear && p.Availability != "", "--availability", withClear},
+		{p.Clear && p.Duration != "", "--duration", withClear},
+		{p.Activity != "" && p.Availability == "", "--activity", "without --availability"},
+		{p.Pinned && (p.Note == "" || p.Clear), "--pinned", "without a note to publish"},
+	} {
+		if f.unused {
+			return fmt.Errorf("%s has no effect %s", f.flag, f.when)
+		}
+	}
+	return nil
 }
 
 // parseDuration reads 30m as well as PT30M; 0 when nothing is said.
@@ -175,7 +210,7 @@ func (p *Publish) hold(ctx context.Context, cfg client.Config, s publication, ou
 	device := client.Device{Availability: s.availability, Activity: s.activity}
 	v, err := c.Publish(ctx, device)
 	if err == nil {
-		_, err = fmt.Fprintf(out, "%s, version %s, until this ends (Ctrl-C)\n", describe(device), v)
+		err = p.report(out, device, v, ", until this ends (Ctrl-C)")
 	}
 	if s.duration > 0 {
 		var cancel context.CancelFunc

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 )
@@ -15,18 +17,23 @@ import (
 type Ready struct {
 	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
 	Wait  time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
+	JSON  bool          `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 const readyEvery = 250 * time.Millisecond
 
 // Run fails unless the node is ready, with the node's reason.
 func (r *Ready) Run(ctx context.Context) error {
+	if err := r.await(ctx); err != nil {
+		return errors.Join(err, writeResult(os.Stdout, r.JSON, map[string]string{"status": "not ready", "reason": err.Error()}))
+	}
+	return writeResult(os.Stdout, r.JSON, map[string]string{"status": "ready"}, "ready")
+}
+
+func (r *Ready) await(ctx context.Context) error {
 	until := time.Now().Add(r.Wait)
 	for {
 		err := r.ask(ctx)
-		if err == nil {
-			fmt.Println("ready")
-		}
 		if err == nil || !time.Now().Before(until) {
 			return err
 		}

@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"rollcall/persistence"
 )
@@ -17,7 +14,7 @@ import (
 type Restore struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
 	Cluster string   `help:"Cluster that the backups must be of. Default: any, but all of them of one."`
-	JSON    bool     `name:"json" help:"The outcome in JSON on the standard output."`
+	JSON    bool     `name:"json" help:"Print the result as JSON, one value a line."`
 	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
 }
 
@@ -41,7 +38,7 @@ func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return err
 	}
 	for _, p := range report.Parts {
-		m.say("from node n%s as of %s", strconv.FormatUint(p.Node, 36), p.Taken.Local().Format(time.DateTime))
+		m.say("from node n%s as of %s", strconv.FormatUint(p.Node, 36), timeCell(p.Taken))
 	}
 	m.say("%s: %d users, %d policies, verified, in %s; the node will be n%s",
 		r.Data, report.Users, report.Policies, m.since(), strconv.FormatUint(report.Node, 36))
@@ -53,10 +50,5 @@ func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if !r.JSON {
 		return nil
 	}
-	text, err := json.Marshal(report)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(stdout, "%s\n", text)
-	return err
+	return writeJSON(stdout, report)
 }

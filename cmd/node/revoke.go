@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway"
+	"rollcall/internal/parse"
 )
 
 // Revoke are the flags of node revoke.
@@ -17,16 +20,28 @@ type Revoke struct {
 	User         *string `arg:"" optional:"" help:"Whose tokens: a GUID, or the name in the user's tokens."`
 	Inquiry      `embed:""`
 	Application  *string `placeholder:"ID" help:"In place of a user: this application's tokens, also those that it has for users."`
-	From         *string `placeholder:"TIME" help:"Begin later, as 2026-03-01T17:00:00+01:00."`
-	IssuedBefore *string `placeholder:"TIME" help:"Refuse only tokens issued before this time, or before now: a new sign-in works."`
+	From         *string `placeholder:"TIME" help:"Begin later, in this machine's time zone: 'tomorrow 9:00', 'in 2h', 2026-03-01T17:00:00+01:00."`
+	IssuedBefore *string `placeholder:"TIME" help:"Refuse only tokens issued before this time, as now or '10m ago': a new sign-in works."`
 	Reason       *string `placeholder:"TEXT" help:"Shown in the list and the log, not to clients."`
+	Replace      bool    `xor:"action" help:"Replace an earlier revocation even if that accepts some of its tokens again."`
 	Lift         bool    `xor:"action" help:"Accept the tokens again."`
 	List         bool    `xor:"action" help:"List the revocations."`
 }
 
-// Run fails if a node has not stored the change.
+// backdating is by how much some identity providers, such as Entra, set back the time of issue.
+const backdating = 5 * time.Minute
+
+// Run fails if a node has not stored the change, or if the user's name may be misspelled.
 func (v *Revoke) Run(ctx context.Context) error {
-	p := parameters{"user": v.User, "application": v.Application, "from": v.From, "issuedBefore": v.IssuedBefore, "reason": v.Reason}
+	from, fromErr := timeParameter("--from", v.From, false)
+	before, beforeErr := timeParameter("--issued-before", v.IssuedBefore, true)
+	if err := errors.Join(fromErr, beforeErr); err != nil {
+		return err
+	}
+	p := parameters{"user": v.User, "application": v.Application, "from": from, "issuedBefore": before, "reason": v.Reason}
+	if v.Replace {
+		p["replace"] = new("true")
+	}
 	if v.List {
 		p["limit"] = new(strconv.Itoa(actors.MaxRevocations))
 		_, err := inquire(ctx, &v.Inquiry, http.MethodGet, "revocations", p, drawRevocations)
@@ -44,19 +59,44 @@ func (v *Revoke) Run(ctx context.Context) error {
 		return errors.New("no node has confirmed this: run the command again")
 	case len(r.Missing) > 0:
 		return errors.New("not all nodes have confirmed this: the others learn it when they are back, or upgraded")
+	case r.UnknownName:
+		return errors.New("the name is not known, so this may lock nobody out; it is stored all the same, and --lift removes it")
 	}
 	return nil
+}
+
+// timeParameter reads a flag in this machine's time zone, which the node does not know. "now" stays
+// as it is, because the node's clock decides it.
+func timeParameter(flag string, text *string, past bool) (*string, error) {
+	if text == nil {
+		return nil, nil
+	}
+	now := time.Now()
+	t, err := parse.Reference{Now: now, Zone: time.Local, Past: past}.Time(*text)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	case t.Equal(now):
+		return new("now"), nil
+	}
+	return new(t.Format(time.RFC3339Nano)), nil
 }
 
 func (v *Revoke) draw(w io.Writer, r *gateway.RevokeReport) {
 	x := &r.Revocation
 	whose := cmp.Or(memberLabel(x.Name, shortUser(x.User)), "application "+x.Application)
-	if v.Lift {
+	switch {
+	case r.Nodes == 0: // Run reports it
+	case v.Lift:
 		writeLine(w, "The revocation of %s is lifted on %s.", whose, quantity(r.Nodes, "node"))
-	} else {
+	default:
 		writeLine(w, "Tokens of %s are refused from %s on: %s.", whose, timeCell(x.From), revokedTokens(x))
 		writeLine(w, "Stored on %s; %s closed.", quantity(r.Nodes, "node"), quantity(r.Closed, "connection"))
+		if safe := x.IssuedBefore.Add(backdating); safe.After(time.Now()) {
+			writeLine(w, "Entra dates tokens 5 minutes back, so a sign-in there before %s is refused too.", timeCell(safe))
+		}
 	}
+	writeWarnings(w, r.Warnings)
 	printMissing(w, r.Missing)
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -12,13 +13,13 @@ import (
 	"time"
 
 	"rollcall/gateway"
-	"rollcall/gateway/auth/devissuer"
 )
 
 // Shards are the flags of node shards.
 type Shards struct {
 	ClusterView `embed:""`
-	Of          string `placeholder:"USER" help:"Say which members hold a user: a demo user's name, or <tenant>/8:orgid:<guid>."`
+	Of          string `placeholder:"USER" help:"Say which members hold a user: a GUID, or the name in the user's tokens."`
+	Tenant      string `help:"With --of: GUID or name of the user's tenant, where the node has several."`
 }
 
 // Run shows which member has how many shards.
@@ -27,18 +28,11 @@ func (s *Shards) Run(ctx context.Context) error { return s.run(ctx, os.Stdout) }
 func (s *Shards) run(ctx context.Context, out io.Writer) error {
 	query := ""
 	if s.Of != "" {
-		query = "?of=" + url.QueryEscape(qualifiedID(s.Of))
+		query = "?" + url.Values{"of": {s.Of}, "tenant": {s.Tenant}}.Encode()
+	} else if s.Tenant != "" {
+		return errors.New("--tenant needs --of")
 	}
 	return s.show(ctx, out, query, drawShards)
-}
-
-// qualifiedID names a user with the tenant, which demo users have without a word.
-func qualifiedID(name string) string {
-	id := resolve(name).id
-	if _, ok := demo(name); ok && !strings.Contains(id, "/") {
-		return devissuer.HomeTenant.String() + "/" + id
-	}
-	return id
 }
 
 const barWidth = 30

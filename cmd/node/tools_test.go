@@ -165,17 +165,17 @@ func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 	m := program(t, t.TempDir(), "127.0.0.1:0")
 	defer stopped(t, m)
 	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, JSON: true, Users: []string{"alice"}})
-	w.until("alice Offline")
+	w.until(`"label":"alice","availability":"Offline"`)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	p := &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Source: "client", Availability: "DoNotDisturb"}
 	go func() { ended <- p.run(ctx, io.Discard) }()
-	w.until("alice DoNotDisturb/DoNotDisturb")
+	w.until(`"availability":"DoNotDisturb","activity":"DoNotDisturb"`)
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	w.until("alice Offline")
+	w.until(`"availability":"Offline"`)
 }
 
 func TestToolsSayWhatToDo(t *testing.T) {

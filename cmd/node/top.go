@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -24,7 +23,7 @@ type Top struct {
 	By          string `placeholder:"MEASURE" help:"publishes, deliveries, refusals, bytes, fanout or watchers. Default: the leaders by each."`
 	Minutes     int    `default:"5" help:"Whole minutes to count beside the present one, up to 15."`
 	Limit       int    `short:"n" help:"Leaders by a measure, up to 100. Default: 3, with --by 10."`
-	JSON        bool   `name:"json" help:"One line of JSON each time."`
+	JSON        bool   `name:"json" help:"Print the result as JSON, one value a line."`
 	Watch       bool   `help:"Again every two seconds."`
 }
 
@@ -47,8 +46,9 @@ func (t *Top) render(ctx context.Context) (string, error) {
 		r.Tables = map[string]usage.Table{t.Kind: table}
 	}
 	if t.JSON {
-		line, err := json.Marshal(r)
-		return string(line) + "\n", err
+		var line strings.Builder
+		err := writeJSON(&line, r)
+		return line.String(), err
 	}
 	return drawTop(&r), nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 
@@ -15,7 +16,8 @@ import (
 )
 
 // lookUp asks a node for the ids of the users who are called by name: with a real
-// issuer "bob" is not the demo user. It returns them by what was typed.
+// issuer "bob" is not the demo user. It returns them by what was typed, and
+// warns of names that the cluster has never seen.
 func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string, error) {
 	names := slices.DeleteFunc(slices.Clone(users), func(u string) bool {
 		_, name, err := parse.User(u, presence.TenantID{1}, true) // the tenant does not matter
@@ -35,6 +37,9 @@ func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string
 		default:
 			for i, name := range names {
 				ids[name] = found[i].User
+				if found[i].Unknown {
+					fmt.Fprintf(os.Stderr, "! The cluster has never seen a presence of %q: check the spelling. Names are case-sensitive.\n", name)
+				}
 			}
 			return ids, nil
 		}
@@ -42,8 +47,14 @@ func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string
 	return ids, nil
 }
 
+// foundUser is what lookUp needs of a presence item.
+type foundUser struct {
+	User    string
+	Unknown bool
+}
+
 // readIDs reads the presence of users; status 0 means no answer.
-func (a *Access) readIDs(ctx context.Context, server string, names []string) (status int, items []struct{ User string }) {
+func (a *Access) readIDs(ctx context.Context, server string, names []string) (status int, items []foundUser) {
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
 	body, _ := json.Marshal(map[string][]string{"users": names}) // texts cannot fail
@@ -57,7 +68,7 @@ func (a *Access) readIDs(ctx context.Context, server string, names []string) (st
 		return 0, nil
 	}
 	defer func() { _ = res.Body.Close() }() // it was read
-	var answer struct{ Items []struct{ User string } }
+	var answer struct{ Items []foundUser }
 	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&answer) != nil || res.StatusCode == http.StatusMisdirectedRequest {
 		return 0, nil
 	}

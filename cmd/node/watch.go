@@ -12,18 +12,25 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"rollcall/client"
+	"rollcall/internal/parse"
 )
 
 // Watch are the flags of node watch.
 type Watch struct {
 	Access `embed:""`
 	Plain  bool     `help:"Lines instead of a table, as when the output is no terminal."`
-	JSON   bool     `name:"json" help:"Speak the JSON subprotocol instead of protobuf."`
+	JSON   bool     `name:"json" help:"Print the result as JSON, one value a line."`
 	Users  []string `arg:"" help:"Whom to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
 }
 
 // Run follows the users until it is interrupted.
 func (w *Watch) Run(ctx context.Context) error {
+	if w.Token != "" && w.User != "" {
+		fmt.Fprintln(os.Stderr, "! --user is ignored: the token of --token or ROLLCALL_TOKEN decides who watches.")
+	}
+	if w.Users = parse.List(w.Users...); len(w.Users) == 0 {
+		return errors.New("name at least one user")
+	}
 	cfg, err := w.config()
 	if err == nil {
 		w.named, err = w.lookUp(ctx, w.Users...)
@@ -31,7 +38,7 @@ func (w *Watch) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.Plain || !terminal(os.Stdout) {
+	if w.Plain || w.JSON || !terminal(os.Stdout) {
 		return w.lines(ctx, cfg, os.Stdout, os.Stderr)
 	}
 	return w.table(ctx, cfg)
@@ -105,13 +112,27 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 			if !ok {
 				return errors.Join(c.State().Err, c.Close())
 			}
-			if _, err := fmt.Fprintln(out, line(p, labels)); err != nil {
+			if err := writeResult(out, w.JSON, newChange(p, labels), line(p, labels)); err != nil {
 				return errors.Join(err, leave(c))
 			}
 		case <-ctx.Done():
 			return leave(c)
 		}
 	}
+}
+
+// change is a line of watch --json.
+type change struct {
+	Received     time.Time `json:"received"`
+	User         string    `json:"user"`
+	Label        string    `json:"label"` // the user as the command line has it
+	Availability string    `json:"availability"`
+	Activity     string    `json:"activity"`
+	Version      string    `json:"version"`
+}
+
+func newChange(p client.Presence, labels map[string]string) change {
+	return change{p.Received.UTC(), p.User, label(p.User, labels), p.Availability.String(), p.Activity.String(), p.Version.String()}
 }
 
 func line(p client.Presence, labels map[string]string) string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -25,6 +26,12 @@ func (v *Verifier) Revoked(id *Identity) error {
 		return nil
 	}
 	r := (*find)(presence.UserID{Tenant: id.Tenant, MRI: id.User.MRI}, id.App, time.UnixMilli(id.IssuedMS))
+	if r == nil {
+		// The revocation of an e-mail address covers every letter case of it.
+		if u, ok := parse.LowerCaseAddress(id.Tenant, id.UserName); ok {
+			r = (*find)(u, id.App, time.UnixMilli(id.IssuedMS))
+		}
+	}
 	if r == nil {
 		return nil
 	}

@@ -179,7 +179,11 @@ func (b *builder) withPolicies(list []Change) []Change {
 		if was = p; len(fields) == 0 || !at.After(b.start) {
 			continue
 		}
-		c := newChange(&snapshot{at: at}, []cause{{"policy", "the tenant's policy changes: " + strings.Join(fields, ", ")}})
+		text := "the tenant's policy changes"
+		if !b.HidePolicy { // the name of a switch that has changed tells its value
+			text += ": " + strings.Join(fields, ", ")
+		}
+		c := newChange(&snapshot{at: at}, []cause{{"policy", text}})
 		i := 0
 		for ; i < len(list) && list[i].At.Before(at); i++ {
 			c.Availability, c.Activity = list[i].Availability, list[i].Activity

@@ -9,13 +9,12 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"rollcall/gateway/internal/unread"
 )
 
 // MaxBody bounds a request's body, in bytes, packed and unpacked.
 const MaxBody = 64 << 10
-
-// HeaderIgnored names in an answer of Graph's API the parts of the request that had no effect.
-const HeaderIgnored = "Rollcall-Ignored"
 
 // Bounds are what the body of one kind of request may hold. More is asked once
 // before more than MaxBody bytes are read; its error refuses the request.
@@ -31,13 +30,19 @@ var Usual = Bounds{Bytes: MaxBody, Values: MaxValues}
 
 // DecodeJSON reads a request's body into v as Decode does. The body may be
 // gzip; both its forms are bounded. An absent Content-Type counts as JSON. A
-// body that is not there is ErrBadJSON; see DecodeOptional.
+// body that is not there is ErrBadJSON; see DecodeOptional. Fields that have no
+// effect are listed in the header Rollcall-Ignored of the answer.
 func DecodeJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	b, err := ReadBody(w, r)
 	if err != nil {
 		return err
 	}
-	return Decode(b, v)
+	unknown, err := Usual.decodeKnown(b, v)
+	unread.Report(w, ignoredPaths(unknown)...)
+	if some, ok := v.(interface{ Fields() []string }); ok && err == nil {
+		unread.Report(w, unread.Fields(v, some.Fields())...)
+	}
+	return err
 }
 
 // DecodeOptional is DecodeJSON for requests that need no body: an empty one

@@ -29,24 +29,30 @@ func Decode(b []byte, into any) error { return Usual.Decode(b, into) }
 
 // Decode is the function Decode within these bounds.
 func (most Bounds) Decode(b []byte, into any) error {
+	_, err := most.decodeKnown(b, into)
+	return err
+}
+
+// decodeKnown is Decode that also returns the objects with unknown names.
+func (most Bounds) decodeKnown(b []byte, into any) ([]unknownNames, error) {
 	b, unknown, err := most.check(b, schemaOf(reflect.TypeOf(into)))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return badForm(err)
+		return nil, badForm(err)
 	}
 	if len(unknown) == 0 {
-		return nil
+		return nil, nil
 	}
 	if most.Unknown != nil {
 		listUnknown(unknown, most.Unknown)
-		return nil
+		return unknown, nil
 	}
 	if named, ok := into.(interface{ hear([]unknownNames) }); ok {
 		named.hear(unknown)
 	}
-	return misspelled(unknown, into)
+	return unknown, misspelled(unknown, into)
 }
 
 // DecodeStrict is Decode that also refuses unknown names, for what an

@@ -27,6 +27,15 @@ type Names struct{ unknown []unknownNames }
 
 func (n *Names) hear(unknown []unknownNames) { n.unknown = unknown }
 
+// Ignored returns the paths of the unknown names.
+func (n *Names) Ignored() []string { return ignoredPaths(n.unknown) }
+
+func ignoredPaths(unknown []unknownNames) (paths []string) {
+	listUnknown(unknown, func(path string) { paths = append(paths, path) })
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
 // Lost refuses a request that has no field of this path but an unknown name
 // beside it.
 func (n *Names) Lost(path string) error {

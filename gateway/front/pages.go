@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/idna"
+
+	"rollcall/gateway/internal/unread"
 )
 
 // pages are the origins, other than the node's own, whose pages the operator
@@ -68,7 +70,7 @@ func (f *Front) Admits(page string) bool {
 // The CORS values of answers to pages of other origins.
 const (
 	pageMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
-	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + HeaderIgnored
+	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + unread.Header
 	pageAge     = "7200" // seconds for which a browser need not ask again, the most that Chromium takes
 )
 

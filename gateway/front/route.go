@@ -2,11 +2,14 @@ package front
 
 import (
 	"net/http"
+	"strings"
 )
 
 // Route serves a request by mux, but words 404 and 405 as every other error of
 // ours.
 func Route(mux *http.ServeMux, w http.ResponseWriter, r *http.Request) {
+	// A semicolon separates the entries of a list. Unless it is escaped, net/url drops the parameter.
+	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")
 	h, pattern := mux.Handler(r)
 	if pattern != "" {
 		mux.ServeHTTP(w, r) // sets the path's values

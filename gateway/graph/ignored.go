@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
 )
 
-// maxIgnored bounds the names in the header front.HeaderIgnored.
+// maxIgnored bounds the names in the header unread.Header.
 const maxIgnored = 16
 
 // ignore notes parts of the request that have no effect and are no reason to refuse it. Programs
@@ -32,7 +33,7 @@ func (c *call) withIgnored(ans answer) answer {
 	if ans.header == nil {
 		ans.header = map[string]string{}
 	}
-	ans.header[front.HeaderIgnored] = strings.Join(c.ignored, ", ")
+	ans.header[unread.Header] = strings.Join(c.ignored, ", ")
 	return ans
 }
 

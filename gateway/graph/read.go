@@ -11,6 +11,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph/internal/odata"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )
@@ -113,6 +114,9 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if c.me() {
 		id, _ = u.GUID()
 	}
+	if unseen.Names(c, a.front.Actors, c.caller, []string{id}, s)[u] != "" {
+		s = unknown
+	}
 	r := resourceOf(id, s)
 	r.Context = c.base + "/$metadata#users" + odata.Key(id) + "/presence/$entity"
 	if strings.HasPrefix(c.name, "communications/") {
@@ -121,8 +125,8 @@ func (a *API) getPresence(c *call) (answer, error) {
 	return answer{status: http.StatusOK, body: selected.of(r)}, nil
 }
 
-// unknown is the entry of an id that cannot be a user's: one bad id does not
-// fail the others.
+// unknown is the entry of an id that cannot be a user's, so that one bad id does not
+// fail the others, and that of a name that was never seen.
 var unknown = actors.Snapshot{State: presence.State{}.Seen(presence.Unknown)}
 
 func (a *API) getPresencesByUserID(c *call) (answer, error) {
@@ -174,6 +178,9 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	snapshots := make(map[presence.UserID]actors.Snapshot, len(found))
 	for _, s := range found {
 		snapshots[s.User] = s
+	}
+	for u := range unseen.Names(c, a.front.Actors, c.caller, ids, found...) {
+		snapshots[u] = unknown
 	}
 	value := make([]any, len(ids))
 	for i, id := range ids {

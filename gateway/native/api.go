@@ -66,6 +66,10 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 
 // ServeHTTP answers everything under /v1/ and /trouter/.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := a.reportIgnored(w, r); err != nil {
+		front.WriteError(w, err)
+		return
+	}
 	front.Route(a.mux, w, r)
 }
 
@@ -113,9 +117,7 @@ func (a *API) register(c connection, r *http.Request) {
 }
 
 func (a *API) leave(c connection) {
-	a.mu.Lock()
-	delete(a.open, c)
-	a.mu.Unlock()
+	a.unlist(c)
 	a.live.Done()
 }
 

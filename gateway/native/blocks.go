@@ -6,6 +6,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -33,41 +34,55 @@ func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
 	}{names})
 }
 
-// serveBlock adds a user to the caller's block list, or takes one off.
+// serveBlock adds a user to the caller's block list, or takes one off. The block of a name that was
+// never seen is stored too, since its user may come later, but the answer warns of it.
 func (a *API) serveBlock(w http.ResponseWriter, r *http.Request) {
-	if err := a.block(r); err != nil {
+	id, err := a.user(r, auth.PresenceReadWrite)
+	var u presence.UserID
+	if err == nil {
+		u, err = a.block(r, id)
+	}
+	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
 	}
-	w.WriteHeader(http.StatusNoContent)
+	name := front.UserNames(id, []string{r.PathValue("user")})[u]
+	if name == "" || !a.mayLookUp(id, u) || len(unseen.List(r.Context(), a.front.Actors, id, r.PathValue("user"))) == 0 {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, struct {
+		Unknown []string `json:"unknown"`
+		Warning string   `json:"warning"`
+	}{[]string{name}, unseen.Warning(name)})
 }
 
-func (a *API) block(r *http.Request) error {
-	id, err := a.user(r, auth.PresenceReadWrite)
-	if err != nil {
-		return err
-	}
+// mayLookUp reports whether the caller could read the user's presence now, and counts that as a read.
+func (a *API) mayLookUp(id *auth.Identity, u presence.UserID) bool {
+	return readsOthers(id) == nil && a.front.TakeTargets(id, []presence.UserID{u}) == nil
+}
+
+func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, err error) {
 	users, err := front.ParseTargets(id, []string{r.PathValue("user")}, 1, messages.ErrBadRequest)
-	if err != nil {
-		return err
-	}
-	if len(users) == 0 {
-		return messages.ErrBadID.With("name a user")
-	}
-	if users[0] == id.User {
-		return messages.ErrBadRequest.With("nobody can block themselves")
+	switch {
+	case err != nil:
+		return none, err
+	case len(users) == 0:
+		return none, messages.ErrBadID.With("name a user")
+	case users[0] == id.User:
+		return none, messages.ErrBadRequest.With("nobody can block themselves")
 	}
 	m := presence.Mutation{Op: presence.Put, Key: presence.BlockKey(users[0]), Value: presence.Block{}}
 	if r.Method == http.MethodDelete {
 		m = presence.Mutation{Op: presence.Clear, Key: m.Key}
 	} else if users[0].Application() {
-		return messages.ErrBadID.With("people can be blocked, applications cannot: their rights are the administrator's")
+		return none, messages.ErrBadID.With("people can be blocked, applications cannot: their rights are the administrator's")
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
 	p := actors.Publish{Device: "blocks", Mutations: []presence.Mutation{m}, Received: a.front.Now()}
 	_, err = a.front.Actors.Publish(ctx, id.User, p)
-	return err
+	return users[0], err
 }
 
 // user authenticates a request that only a user can make.

@@ -130,10 +130,11 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	if r.Method != http.MethodPost && !r.URL.Query().Has("user") {
 		return nil, nil
 	}
-	users, names, err := a.asked(w, r, id)
+	users, list, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
+	names := front.UserNames(id, list)
 	wanted := make(map[presence.UserID]string, len(users))
 	for i, u := range users {
 		if u.Tenant != id.Tenant {

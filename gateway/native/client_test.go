@@ -34,6 +34,7 @@ type message struct {
 	Version  string              `json:"version"`
 	Watching int                 `json:"watching"`
 	Refused  []string            `json:"refused"`
+	Ignored  []string            `json:"ignored"`
 	Session  string              `json:"session"`
 	URL      string              `json:"url"`
 	Resumed  bool                `json:"resumed"`

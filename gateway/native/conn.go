@@ -51,7 +51,8 @@ func (s *stream) send(build func(b []byte) []byte) {
 // Welcome is of actors.Conn.
 func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
-		return s.codec.welcome(b, newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User)))
+		b = s.codec.welcome(b, newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User)))
+		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
 	})
 	s.welcomed.Store(true)
 	s.warn(s.queue)
@@ -65,14 +66,15 @@ func (s *stream) SendBatch(seq uint64, updates []*actors.Update) {
 
 // Answer is of actors.Conn.
 func (s *stream) Answer(id uint64, a actors.Answer) {
-	if left := s.takeRefused(id); left != nil {
-		a.Refused = left
+	r := s.remarks.take(id)
+	if r.refused != nil {
+		a.Refused = r.refused
 	}
 	switch {
 	case a.Err != nil:
 		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), s.refusal(a.Err)) })
 	case id != 0:
-		s.queue(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &a) })
+		s.queue(func(b []byte) []byte { return r.appendTo(s.codec.done(b, id, s.answerTime(), &a), s.codec.op()) })
 	}
 }
 

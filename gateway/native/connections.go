@@ -63,15 +63,25 @@ type Connection struct {
 	Client   string // the client's own text
 
 	conn connection
+	api  *API
 }
 
 // Close ends the connection. Without reconnect the client is told not to come back.
 func (c *Connection) Close(reconnect bool) {
+	defer c.api.unlist(c.conn)
 	if reconnect {
 		c.conn.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 		return
 	}
 	c.conn.expel(messages.CloseForbidden, closedByOperator)
+}
+
+// unlist hides a connection that was told to end. Its socket may stay open for some seconds, until
+// the client has read the reason.
+func (a *API) unlist(c connection) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.open, c)
 }
 
 // Connections lists those that have shown a token, in any order.
@@ -90,6 +100,7 @@ func (a *API) Connections() []Connection {
 	for _, e := range all {
 		if c := e.conn.describe(); c.Identity != nil {
 			c.conn, c.Since, c.Address, c.Client = e.conn, time.UnixMicro(e.at), netip.AddrFrom16(e.address).Unmap(), e.client.Value()
+			c.api = a
 			list = append(list, c)
 		}
 	}
@@ -114,6 +125,7 @@ func (a *API) endIfRevoked(c connection) bool {
 		return false
 	}
 	c.expel(messages.CloseToken, auth.ErrRevoked.Code)
+	a.unlist(c)
 	return true
 }
 

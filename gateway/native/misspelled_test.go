@@ -1,6 +1,7 @@
 package native_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func TestMisspelledFrames(t *testing.T) {
 	if a := c.do(8, map[string]any{"type": "watch"}); a.Watching != 1 {
 		t.Errorf("watching %d afterwards", a.Watching)
 	}
-	c.do(9, map[string]any{"type": "watch", "trace": 5, "remove": []string{bob}, "client": "x"}) // ignored as ever
+	c.do(9, map[string]any{"type": "watch", "trace": 5, "remove": []string{bob}, "client": "x"}) // not refused
 
 	first := raw(t, n)
 	first.send(map[string]any{"type": "hello", "token": n.User(t, "alice"), "endpoint": "b", "sessionId": "x", "client": "9.1"})
@@ -63,5 +64,39 @@ func TestMisspelledBodies(t *testing.T) {
 		if r.status != http.StatusBadRequest || !strings.Contains(r.body, strings.ReplaceAll(tt[2], `"`, `\"`)) {
 			t.Errorf("%s %s: %d %s, want %s", tt[0], tt[1], r.status, r.body, tt[2])
 		}
+	}
+}
+
+// TestFieldsWithoutEffectAreNamed covers unknown fields and those of other sources and frames.
+func TestFieldsWithoutEffectAreNamed(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	token := n.User(t, "alice")
+	c := resume(t, n, map[string]any{"token": token, "endpoint": "a", "build": 7, "replace": true})
+	if got := strings.Join(c.welcome.Ignored, " "); got != "build replace" {
+		t.Errorf("the welcome names %q", got)
+	}
+	for i, tt := range [][2]string{
+		{`{"type":"publish","source":"client","availability":"Busy"}`, ""},
+		{`{"type":"publish","source":"client","availability":"Busy","duration":"1h","@odata.type":"x"}`, "duration"},
+		{`{"type":"publish","source":"preferred","availability":"Away","note":"at lunch","colour":"red"}`, "colour note"},
+		{`{"type":"publish","source":"calendar","entries":[{"kind":"focus","start":"now","end":"in 1h","subject":"x"}]}`, "entries.subject"},
+		{`{"type":"publish","source":"note","clear":true,"pinned":true}`, "pinned"},
+		{`{"type":"watch","add":["8:x",""],"users":["8:y"]}`, "users"},
+		{`{"type":"unwatch","users":["8:x"],"replace":true}`, "replace"},
+		{`{"type":"activity","active":false,"idleMs":5}`, "idleMs"},
+		{`{"type":"token","token":"` + token + `","endpoint":"b"}`, "endpoint"},
+	} {
+		var frame map[string]any
+		if err := json.Unmarshal([]byte(tt[0]), &frame); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(c.do(uint64(i+1), frame).Ignored, " "); got != tt[1] {
+			t.Errorf("%.120s: the answer names %q, want %q", tt[0], got, tt[1])
+		}
+	}
+	r := call(t, http.MethodPost, n.URL+"/v1/publish?user=bob", token, `{"source":"note","note":"x","availability":"Busy","ü\r":1}`)
+	header := strings.Join(r.header.Values("Rollcall-Ignored"), " ")
+	if header != "user %C3%BC%0D availability" || !strings.Contains(r.body, `"ignored":["user","ü\r","availability"]`) {
+		t.Errorf("over HTTP: %q, %s", header, r.body)
 	}
 }

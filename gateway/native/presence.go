@@ -5,6 +5,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -19,16 +20,22 @@ func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
-		Items []messages.ItemJSON `json:"items"`
+		Items []readItem `json:"items"`
 	}{items})
 }
 
-func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON, error) {
+// readItem is a user's presence in the answer to a read.
+type readItem struct {
+	messages.ItemJSON
+	Unknown bool `json:"unknown,omitempty"` // the user was called by name and has never been seen
+}
+
+func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err
 	}
-	users, names, err := a.asked(w, r, id)
+	users, list, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
@@ -44,17 +51,18 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]messages.ItemJSON,
 	if err != nil {
 		return nil, err
 	}
-	items := make([]messages.ItemJSON, len(snapshots))
+	names, unknown := front.UserNames(id, list), unseen.Names(ctx, a.front.Actors, id, list, snapshots...)
+	items := make([]readItem, len(snapshots))
 	for i, s := range snapshots {
-		items[i] = messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State)
+		items[i] = readItem{messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), unknown[s.User] != ""}
 		items[i].UserName = names[s.User]
 	}
 	return items, nil
 }
 
 // asked are the users that a request names, in its query or in the body of a POST,
-// and the names of those that it calls by name.
-func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, map[presence.UserID]string, error) {
+// and its list as it was written.
+func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, []string, error) {
 	names := r.URL.Query()["user"]
 	if r.Method == http.MethodPost {
 		var body struct {
@@ -72,10 +80,7 @@ func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (
 		return nil, nil, messages.ErrBadID.With("every entry of the list is empty: name at least one user")
 	}
 	users, err := a.front.Targets(id, names, front.MaxRead, front.ErrTooManyIDs)
-	if err != nil {
-		return nil, nil, err
-	}
-	return users, front.UserNames(id, names), nil
+	return users, names, err
 }
 
 // readable checks the scopes of a read: one's own, or everybody's.

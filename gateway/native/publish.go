@@ -13,7 +13,8 @@ import (
 // servePublish takes a source over HTTP. One of a client lives with the
 // endpoint that it names.
 func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
-	s, refused, err := a.publish(w, r)
+	var said remarks
+	s, refused, err := a.publish(w, r, &said)
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
@@ -22,11 +23,12 @@ func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
 		Version    string   `json:"version"`
 		Durability int      `json:"durability"` // nodes that have stored it
 		Refused    []string `json:"refused,omitempty"`
-	}{s.Version.String(), s.Copies, refused})
+		remarks
+	}{s.Version.String(), s.Copies, refused, said})
 }
 
-// publish gives what was left out of the source, too.
-func (a *API) publish(w http.ResponseWriter, r *http.Request) (s actors.Snapshot, refused []string, err error) {
+// publish gives what was left out of the source, too, and fills in the other remarks.
+func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s actors.Snapshot, refused []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return s, nil, err
@@ -53,6 +55,7 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request) (s actors.Snapshot
 	if err != nil {
 		return s, nil, err
 	}
+	*said = a.remarksOn(w, r, id, body.User)
 	ctx, cancel := a.context(r)
 	defer cancel()
 	usage.From(ctx).Published(user)

@@ -12,6 +12,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/order"
@@ -44,9 +46,9 @@ type stream struct {
 	names    userNames
 	lease    lease
 	welcomed atomic.Bool
-	dated    atomic.Bool              // the client sends the times of its writes, and needs the cluster's in answers
-	warning  atomic.Int64             // ns until the token ends; 0: nothing to say
-	refused  atomic.Pointer[sync.Map] // id of a publish under way to what was left out of it; nil: never needed
+	dated    atomic.Bool  // the client sends the times of its writes, and needs the cluster's in answers
+	warning  atomic.Int64 // ns until the token ends; 0: nothing to say
+	remarks  pendingRemarks
 }
 
 // serveStream makes the request a socket and lets net/http go.
@@ -62,6 +64,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s := &stream{api: a, ws: ws, slot: slot, opened: opened}
+	s.remarks.add(welcomeID, remarks{Ignored: unread.Reported(w)})
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
@@ -111,11 +114,15 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	if err != nil {
 		err = s.limits.broken(err, now)
 	} else if err = s.limits.admit(f.Type, now); err == nil {
+		s.noteIgnored(f)
 		err = s.handle(f)
 	}
 	var end *wsconn.CloseError
 	if err == nil || errors.As(err, &end) {
 		return err
+	}
+	if f.ID != welcomeID {
+		s.remarks.take(f.ID)
 	}
 	s.send(func(b []byte) []byte { return s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err)) })
 	return nil
@@ -169,12 +176,10 @@ func (s *stream) publish(f *frame, w order.Write) error {
 	if err != nil {
 		return err
 	}
-	if len(f.Refused) > 0 && f.ID != 0 {
-		s.refused.CompareAndSwap(nil, new(sync.Map))
-		s.refused.Load().Store(f.ID, f.Refused)
+	if f.ID != 0 {
+		s.remarks.add(f.ID, remarks{refused: f.Refused, Unknown: s.unknownNames(f, f.User)})
 	}
 	if err := s.publishFor(user, f.ID, w, p); err != nil {
-		s.takeRefused(f.ID)
 		return err
 	}
 	if len(f.Refused) > 0 && f.ID == 0 { // only errors are answered
@@ -183,14 +188,12 @@ func (s *stream) publish(f *frame, w order.Write) error {
 	return nil
 }
 
-// takeRefused returns and forgets what was left out of a publish.
-func (s *stream) takeRefused(id uint64) []string {
-	if refused := s.refused.Load(); refused != nil {
-		if left, ok := refused.LoadAndDelete(id); ok {
-			return left.([]string)
-		}
+// unknownNames are the names in a list whose users were never seen, if the answer to f can tell them.
+func (s *stream) unknownNames(f *frame, list ...string) []string {
+	if f.ID == 0 || s.codec.op() != wsconn.Text {
+		return nil
 	}
-	return nil
+	return unseen.List(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)
 }
 
 // publishFor hands a publish to the endpoint, if it is about the endpoint's own user. An
@@ -215,6 +218,7 @@ func (s *stream) watch(f *frame, w order.Write) error {
 		return err
 	}
 	s.names.watch(s.lease.identity(), c, f.Add)
+	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, f.Add...)})
 	return s.link.Stamped(w).Watch(f.ID, c)
 }
 
@@ -232,7 +236,8 @@ func (s *stream) active(f *frame, w order.Write) error {
 
 func (s *stream) done(id uint64) {
 	if id != 0 {
-		s.send(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &actors.Answer{}) })
+		s.Answer(id, actors.Answer{})
+		s.Flush()
 	}
 }
 

@@ -24,7 +24,8 @@ func (a *API) watchChange(id *auth.Identity, add, remove []string, replace bool)
 // serveWatch changes what an endpoint watches for a front end that is not its
 // connection: the endpoint is named by its URL.
 func (a *API) serveWatch(w http.ResponseWriter, r *http.Request) {
-	answer, err := a.watchByURL(w, r)
+	var said remarks
+	answer, err := a.watchByURL(w, r, &said)
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
@@ -35,10 +36,11 @@ func (a *API) serveWatch(w http.ResponseWriter, r *http.Request) {
 	front.WriteJSON(w, http.StatusOK, struct {
 		Watching int      `json:"watching"`
 		Refused  []string `json:"refused"`
-	}{answer.Watching, answer.Refused})
+		remarks
+	}{answer.Watching, answer.Refused, said})
 }
 
-func (a *API) watchByURL(w http.ResponseWriter, r *http.Request) (actors.Answer, error) {
+func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) (actors.Answer, error) {
 	id, err := a.front.Authenticate(r)
 	if err == nil {
 		err = readsOthers(id)
@@ -69,6 +71,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request) (actors.Answer,
 	if err != nil {
 		return actors.Answer{}, err
 	}
+	*said = a.remarksOn(w, r, id, body.Add...)
 	ctx, cancel := a.context(r)
 	defer cancel()
 	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)

@@ -9,6 +9,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/order"
 	"rollcall/internal/parse"
 	"rollcall/messages"
@@ -21,6 +22,7 @@ import (
 type watching struct {
 	users   []presence.UserID
 	refused []string      // for whom there was no room
+	unknown []string      // names of users that were never seen
 	sent    atomic.Uint64 // number of the newest batch
 	wrote   chan struct{} // has a place for one: there is something to acknowledge
 }
@@ -34,7 +36,10 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 		return nil, messages.ErrBadID.With("watch: name at least one user")
 	}
 	users, err := a.front.Targets(id, named, front.MaxRead, front.ErrTooManyIDs)
-	return &watching{users: users, wrote: make(chan struct{}, 1)}, err
+	if err != nil {
+		return nil, err
+	}
+	return &watching{users: users, unknown: unseen.List(a.ctx, a.front.Actors, id, named...), wrote: make(chan struct{}, 1)}, nil
 }
 
 // retry tells EventSource when to come back after the connection was lost: not
@@ -69,7 +74,8 @@ func (w *watching) answered(e *events, left uint64, a actors.Answer) {
 	e.event("done", "", plain(struct {
 		Watching int      `json:"watching"`
 		Refused  []string `json:"refused,omitempty"`
-	}{a.Watching, w.refused}))
+		remarks
+	}{a.Watching, w.refused, remarks{Unknown: w.unknown}}))
 }
 
 // note remembers a batch until the next flush.

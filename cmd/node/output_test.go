@@ -1,0 +1,240 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/alecthomas/kong"
+	"github.com/coder/websocket"
+
+	"rollcall/internal/parse"
+)
+
+// namedNode is a node whose users are called by their e-mail addresses.
+type namedNode struct {
+	*member
+	t    *testing.T
+	sign func(claims string) string
+}
+
+func startNamed(t *testing.T) namedNode {
+	t.Helper()
+	issuer, sign := plantedIssuer(t)
+	m := joined(t, t.TempDir(), "n1", "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email", "--gossip-listen=127.0.0.1:0")
+	settled(t, m)
+	return namedNode{m, t, sign}
+}
+
+func (n namedNode) token(address string) string {
+	return n.sign(`"aud":"a","sub":"s","scope":"Presence.ReadWrite Presence.Read.All","email":"` + address + `"`)
+}
+
+// run runs the program. The result has its standard output, its standard error, and "ok" or "failed".
+func (n namedNode) run(args ...string) (result, stdout string) {
+	c := node(n.t, args...)
+	var stderr strings.Builder
+	c.Env, c.Stderr = append(c.Env, "ROLLCALL_ADMIN="+n.admin, "TZ=Asia/Tokyo"), &stderr
+	out, err := c.Output()
+	return string(out) + stderr.String() + map[bool]string{true: "ok", false: "failed"}[err == nil], string(out)
+}
+
+func (n namedNode) says(pattern string, args ...string) {
+	n.t.Helper()
+	if got, _ := n.run(args...); !regexp.MustCompile("(?s)" + pattern).MatchString(got) {
+		n.t.Errorf("%.200q: want %s in\n%s", args, pattern, got)
+	}
+}
+
+func (n namedNode) answers(pattern, token, line, body string) {
+	n.t.Helper()
+	method, path, _ := strings.Cut(line, " ")
+	status, text := request(n.t, method, n.url+path, token, body)
+	if got := fmt.Sprint(status, " ", text); !regexp.MustCompile(pattern).MatchString(got) {
+		n.t.Errorf("%s %s: want %s in\n%s", line, body, pattern, got)
+	}
+}
+
+// socket connects, sends frames, and returns the first frame that has the wanted text.
+func (n namedNode) socket(query, token, want string, frames ...string) string {
+	n.t.Helper()
+	ws, _, err := websocket.Dial(n.t.Context(), n.url+"/v1/stream"+query, nil) //nolint:bodyclose // the socket has it
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { _ = ws.CloseNow() })
+	for _, frame := range append([]string{`{"type":"hello","endpoint":"e","token":"` + token + `"}`}, frames...) {
+		_ = ws.Write(n.t.Context(), websocket.MessageText, []byte(frame)) // the read says why
+	}
+	for {
+		_, frame, err := ws.Read(n.t.Context())
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		if strings.Contains(string(frame), want) {
+			return string(frame)
+		}
+	}
+}
+
+const (
+	aliceAddress = "Alice.Smith@example.com"
+	aliceLower   = "alice.smith@example.com"
+)
+
+func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
+	app := n.sign(`"aud":"a","sub":"bot","client_id":"bot","scope":"Presence.ReadWrite.All Presence.Read.All Presence.Policy.ReadWrite.All"`)
+	writer := n.sign(`"aud":"a","sub":"s","scope":"Presence.ReadWrite","email":"carol@example.com"`)
+	const call, other = `"source":"app","key":"k","availability":"Busy","activity":"InACall"`, "5c0a7a10-9d3e-4b61-8f21-000000000002"
+	n.answers("^200", alice, "POST /v1/publish", "{"+call+"}")
+	n.answers("^200", bob, "POST /v1/publish", "{"+call+"}")
+	for _, c := range [][4]string{
+		{`"Offline".*"unknown":true`, bob, "GET /v1/presence?user=" + aliceLower},
+		{`"userName":"` + aliceAddress + `"}`, bob, "GET /v1/presence?user=%EF%BB%BF" + aliceAddress},
+		{`"userName":"nobody"}`, bob, "GET /v1/presence?user=" + other + "/nobody"},
+		{`"availability":"PresenceUnknown"`, bob, "GET /v1.0/users/" + aliceLower + "/presence"},
+		{`"PresenceUnknown".*"Busy"`, bob, "POST /v1.0/communications/getPresencesByUserId", `{"ids":["` + aliceLower + `","` + aliceAddress + `"]}`},
+		{`^200 .*never seen`, alice, "PUT /v1/me/blocks/Bob@example.com"},
+		{`^200 .*never seen`, alice, "DELETE /v1/me/blocks/Bob@example.com"},
+		{`^204`, writer, "PUT /v1/me/blocks/nobody"},
+		{`^204`, alice, "PUT /v1/me/blocks/" + other},
+		{`^204`, alice, "PUT /v1/me/blocks/bob@example.com"},
+		{`"Offline".*"userName":"` + aliceAddress + `"}`, bob, "GET /v1/presence?user=" + aliceAddress}, // a block does not show
+		{`"availability":"Offline"`, bob, "GET /v1.0/users/" + aliceAddress + "/presence"},
+		{`never seen a presence of \\"Bob@`, alice, "GET /v1/explain?viewer=Bob@example.com"},
+		{`never seen`, app, "GET /v1/explain?user=" + aliceLower},
+		{`"unknown":\["Dave"\]`, app, "POST /v1/publish", `{"user":"Dave",` + call + "}"},
+		{`"durability":1}`, app, "POST /v1/publish", `{"user":"bob@example.com",` + call + "}"},
+	} {
+		n.answers(c[0], c[1], c[2], c[3])
+	}
+	wantParts(t, n.socket("", bob, `"done"`, `{"type":"watch","id":1,"add":["nobody","`+aliceAddress+`"]}`), `"unknown":["nobody"]`)
+	for _, args := range [][]string{
+		{"explain", "nobody"}, {"explain", aliceAddress, "--viewer", "nobody"}, {"delivery", "nobody"}, {"delivery", aliceAddress, "--viewer", "nobody"},
+		{"devices", "nobody"}, {"devices", aliceAddress, "--about", "nobody"}, {"connections", "nobody"}, {"disconnect", "nobody"}, {"revoke", "nobody"},
+		{"publish", "--server", n.url, "--token", app, "--user", "nobody", "--note", "x"},
+	} {
+		n.says(`! The cluster has never seen a presence of "nobody"`, args...)
+	}
+	n.says("erased: bob.*still connected", "erase", "", "bob@example.com")
+	n.says("is in shard", "shards", "--of", aliceAddress)
+}
+
+func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	tokens := []string{n.token(aliceAddress), n.token(aliceLower), n.token("ALICE.SMITH@example.com")}
+	all := func(status string) {
+		t.Helper()
+		for _, token := range tokens {
+			n.answers(status, token, "GET /v1/me/blocks", "")
+		}
+	}
+	n.answers("^200", tokens[0], "POST /v1/publish", `{"source":"note","note":"x"}`)
+	for _, c := range [][3]string{
+		{aliceLower, aliceAddress, "never seen.*failed$"}, {"\ufeff" + aliceAddress + "\r", aliceLower, "closed.\nok$"},
+	} {
+		n.says(c[2], "revoke", c[0])
+		all("^401")
+		n.says("lifted on 1 node.\nok$", "revoke", "--lift", c[1])
+		all("^200")
+	}
+	n.says("failed$", "revoke", "Erin")
+	n.answers("^200", n.token("erin"), "GET /v1/me/blocks", "") // other names stay case-sensitive
+	n.says("never seen.*ok$", "revoke", "5c0a7a10-9d3e-4b61-8f21-000000000002")
+	n.says(`5 minutes back.*ok$`, "revoke", aliceAddress, "--issued-before", "now")
+	n.says(`--replace.*failed$`, "revoke", aliceAddress, "--from", "tomorrow 9am")
+	n.says(`from \S+ 09:00:00 \+09:00 on.*ok$`, "revoke", aliceAddress, "--from", "tomorrow 9am", "--replace")
+}
+
+// TestJSONFlagMeansTheSameEverywhere fails for a new command until it has a line here.
+func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	const planted = "\u009b\u202e"
+	alice, backup := n.token(aliceAddress), t.TempDir()+"/backup"
+	n.answers("^200", alice, "POST /v1/publish", `{"source":"location","locationType":"office","placeId":"x"}`)
+	n.socket("?client=a%C2%9B%E2%80%AE", alice, "welcome")
+	n.says("ok$", "backup", "-o", backup)
+	lines := [][]string{
+		{"ready", "--wait", "1 minute"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
+		{"publish", "--server", n.url, "--token", alice, "--note", "x"}, {"explain", aliceAddress}, {"delivery", aliceAddress, "-n", "1"},
+		{"devices", aliceAddress}, {"connections", "--max-age", "P1D"}, {"disconnect", aliceAddress},
+		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"drain"},
+	}
+	for _, args := range lines {
+		result, stdout := n.run(append(args, "--json")...)
+		if stdout == "" || !strings.HasSuffix(result, "ok") {
+			t.Errorf("%s: %s", args[0], result)
+		}
+		for line := range strings.Lines(stdout) {
+			if !json.Valid([]byte(line)) || strings.ContainsFunc(strings.TrimSuffix(line, "\n"), func(r rune) bool { return !unicode.IsPrint(r) }) {
+				t.Errorf("%s prints %q", args[0], line)
+			}
+		}
+		if args[0] == "connections" || args[0] == "revoke" {
+			wantParts(t, stdout, `\u009b\u202e`)
+		}
+	}
+	elsewhere := []string{"watch", "forget"} // need a second user or a dead member
+	// The product of these is a running node, a file, a token or a script.
+	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
+	for _, command := range kong.Must(&commands{}).Model.Children {
+		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Name == "json" })
+		tested := slices.ContainsFunc(lines, func(args []string) bool { return args[0] == command.Name }) || slices.Contains(elsewhere, command.Name)
+		if has != tested || has == slices.Contains(without, command.Name) {
+			t.Errorf("%s: has --json %t, tested %t", command.Name, has, tested)
+		}
+	}
+}
+
+func TestPublishRefusesFlagsWithoutEffect(t *testing.T) {
+	for flag, p := range map[string]Publish{
+		"--note":         {Source: "client", Availability: "Busy", Note: "x"},
+		"--clear":        {Source: "client", Clear: true},
+		"--availability": {Source: "note", Note: "x", Availability: "Busy"},
+		"--key":          {Source: "preferred", Availability: "Busy", Key: "k"},
+		"--duration":     {Source: "auto", Clear: true, Duration: "1h"},
+		"--activity":     {Source: "auto", Note: "x", Activity: "InACall"},
+		"--pinned":       {Source: "auto", Availability: "Busy", Pinned: true},
+	} {
+		if _, err := p.parse(); err == nil || !strings.HasPrefix(err.Error(), flag+" has no effect") {
+			t.Errorf("%+v: %v", p, err)
+		}
+	}
+}
+
+func TestExplainAcrossAClockChange(t *testing.T) {
+	t.Parallel()
+	o := operate(t, "", nil)
+	o.has(o.answer(http.MethodPost, "/v1/publish", o.User(t, "alice"), busyCall), "^200")
+	_, body := request(t, http.MethodGet, o.Admin+"/admin/v1/explain?user=alice", "", "")
+	var r struct{ Since time.Time }
+	if err := json.Unmarshal([]byte(body), &r); err != nil {
+		t.Fatal(err)
+	}
+	change := r.Since.Truncate(time.Second).Add(time.Second) // the clocks go back after the publish
+	zone, err := parse.Offsets(fmt.Sprintf("7200,%d:3600", change.Unix()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	then := r.Since.In(zone)
+	o.until("^true$", func() string { return fmt.Sprint(time.Now().After(change)) })
+	for _, at := range []string{"", then.Format(time.TimeOnly)} {
+		var out strings.Builder
+		e := Explain{AdminClient: AdminClient{Admin: o.Admin}, User: "alice", At: at}
+		if err := e.run(o.ctx, &out, time.Now().In(zone)); err != nil {
+			t.Fatal(err)
+		}
+		o.has(out.String(), `(?s)Busy.* since [^\n]*`+then.Format("15:04")+` \+02:00.*\n>[^\n]* `+then.Format(time.TimeOnly)+` \+02:00`)
+	}
+}

@@ -1,0 +1,121 @@
+// Package unread finds the parts of a request that its route does not read, so that none is dropped
+// silently: query parameters, a body, and fields that do not apply.
+//
+// It owns the header that lists them. It never refuses a request, which the route decides, and it
+// keeps nothing between requests.
+package unread
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Header lists the parts of a request that had no effect.
+const Header = "Rollcall-Ignored"
+
+// Body stands for the request's body, in the arguments and in the result of Parts.
+const Body = "(body)"
+
+// Bounds of what an answer repeats of a request.
+const (
+	maxNames     = 16
+	maxNameBytes = 64
+)
+
+// Parts returns the sorted names of the query parameters that are not among read, and Body for a
+// body with fields that is not. A parameter that may be repeated has "..." after its name in read; of any
+// other only one value is read. The error is that of a malformed query.
+//
+// Unless read has Body, Parts consumes the beginning of the body.
+func Parts(r *http.Request, read ...string) ([]string, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	var names []string
+	for name, values := range query {
+		single := slices.Contains(read, name) && len(slices.Compact(values)) == 1
+		if !single && !slices.Contains(read, name+"...") {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	if !slices.Contains(read, Body) && HasFields(r) {
+		names = append(names, Body)
+	}
+	return Clip(names), err
+}
+
+// HasFields reports whether a request's body has fields, in JSON or as a form. Some clients send an
+// empty value or a filler with every POST. HasFields consumes the beginning of the body.
+func HasFields(r *http.Request) bool {
+	if r.ContentLength == 0 {
+		return false
+	}
+	start, _ := io.ReadAll(io.LimitReader(r.Body, 1<<10)) // what has arrived is enough
+	return bytes.ContainsAny(start, ":=")
+}
+
+// jsonField is a field of a struct with its name in JSON.
+type jsonField struct {
+	name  string
+	index []int
+}
+
+var fieldsByType sync.Map // reflect.Type to []jsonField
+
+// Fields returns the JSON names of the fields that have a value but are not among read. request
+// points to a struct.
+func Fields(request any, read []string) (names []string) {
+	v := reflect.ValueOf(request).Elem()
+	for _, f := range jsonFields(v.Type()) {
+		if !v.FieldByIndex(f.index).IsZero() && !slices.Contains(read, f.name) {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+func jsonFields(t reflect.Type) (fields []jsonField) {
+	if known, ok := fieldsByType.Load(t); ok {
+		return known.([]jsonField)
+	}
+	for _, f := range reflect.VisibleFields(t) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
+			fields = append(fields, jsonField{name, f.Index})
+		}
+	}
+	fieldsByType.Store(t, fields)
+	return fields
+}
+
+// Clip bounds the number and the length of names that an answer repeats. It modifies names.
+func Clip(names []string) []string {
+	names = names[:min(len(names), maxNames)]
+	for i, name := range names {
+		names[i] = strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "")
+	}
+	return names
+}
+
+// Report adds names to the Header of an answer. They are percent-encoded, since the caller chose them.
+func Report(w http.ResponseWriter, names ...string) {
+	for _, name := range Clip(names) {
+		if name != Body {
+			name = url.PathEscape(name)
+		}
+		w.Header().Add(Header, name)
+	}
+}
+
+// Reported returns the names that were given to Report.
+func Reported(w http.ResponseWriter) (names []string) {
+	for _, escaped := range w.Header().Values(Header) {
+		name, _ := url.PathUnescape(escaped) // Report has escaped it
+		names = append(names, name)
+	}
+	return names
+}

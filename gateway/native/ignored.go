@@ -1,0 +1,109 @@
+package native
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/internal/unread"
+	"rollcall/gateway/internal/unseen"
+	"rollcall/gateway/wsconn"
+	"rollcall/messages"
+)
+
+// routeReads has what each route reads of a request, in the form of unread.Parts. Other routes read
+// neither a query nor a body.
+var routeReads = map[string][]string{
+	"GET /v1/stream":      {"client"},
+	"GET /v1/events":      {"client", "ticket", "endpoint", "device", "watch..."},
+	"POST /v1/publish":    {unread.Body},
+	"POST /v1/watch":      {unread.Body},
+	"POST /trouter/":      {unread.Body},
+	"GET /v1/presence":    {"user..."},
+	"POST /v1/presence":   {unread.Body},
+	"POST /v1/ids":        {unread.Body},
+	"PUT /v1/me/settings": {unread.Body},
+	"GET /v1/changes":     {"client", "after", "follow", "checkpoints", "user..."},
+	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", unread.Body},
+}
+
+// reportIgnored lists in the answer's header what the route will not read. It refuses a malformed
+// query, of which a route would read only a part.
+func (a *API) reportIgnored(w http.ResponseWriter, r *http.Request) error {
+	if r.URL.RawQuery == "" && r.ContentLength == 0 {
+		return nil
+	}
+	_, route := a.mux.Handler(r)
+	if route == "" {
+		return nil
+	}
+	ignored, err := unread.Parts(r, routeReads[route]...)
+	if err != nil {
+		return messages.ErrBadRequest.With("the query is malformed: write a percent sign as %25")
+	}
+	unread.Report(w, ignored...)
+	return nil
+}
+
+// remarks are what the answer to a request or a frame says about it.
+type remarks struct {
+	refused []string // entries of a calendar
+	Ignored []string `json:"ignored,omitempty"` // fields without an effect
+	Unknown []string `json:"unknown,omitempty"` // names of users that were never seen
+}
+
+// remarksOn returns the remarks about a request whose body has been decoded, and which names users.
+func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identity, users ...string) remarks {
+	return remarks{Ignored: unread.Reported(w), Unknown: unseen.List(r.Context(), a.front.Actors, id, users...)}
+}
+
+// appendTo puts the remarks into the JSON object at the end of b. Binary frames have no place for them.
+func (r remarks) appendTo(b []byte, op wsconn.Op) []byte {
+	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown) == 0 {
+		return b
+	}
+	return append(append(b[:len(b)-1], ','), plain(r)[1:]...)
+}
+
+// pendingRemarks keeps remarks by the id of their frame until it is answered. Most connections
+// never have any, so the map is made on first use.
+type pendingRemarks struct{ byID atomic.Pointer[sync.Map] }
+
+// welcomeID is the key of the remarks for the welcome. No other answer has this id.
+const welcomeID = 0
+
+// add is called only by the connection's reader, before the frame is handed on.
+func (p *pendingRemarks) add(id uint64, more remarks) {
+	if len(more.refused)+len(more.Ignored)+len(more.Unknown) == 0 {
+		return
+	}
+	r := p.take(id)
+	r.refused, r.Ignored, r.Unknown = append(r.refused, more.refused...), append(r.Ignored, more.Ignored...), append(r.Unknown, more.Unknown...)
+	p.byID.CompareAndSwap(nil, new(sync.Map))
+	p.byID.Load().Store(id, r)
+}
+
+// take returns and forgets the remarks about a frame.
+func (p *pendingRemarks) take(id uint64) remarks {
+	if m := p.byID.Load(); m != nil {
+		if r, ok := m.LoadAndDelete(id); ok {
+			return r.(remarks)
+		}
+	}
+	return remarks{}
+}
+
+// noteIgnored keeps the fields of a JSON frame that have no effect, if the frame will get an answer.
+func (s *stream) noteIgnored(f *frame) {
+	id := f.ID
+	switch {
+	case s.codec.op() != wsconn.Text, f.Type == typeAck, f.Type == typePing:
+		return
+	case s.link == nil:
+		id = welcomeID
+	case id == 0:
+		return
+	}
+	s.remarks.add(id, remarks{Ignored: unread.Clip(append(f.Ignored(), unread.Fields(f, f.Fields())...))})
+}
