@@ -62,12 +62,12 @@ func (s Scheme) String() string {
 // Schemes are those of all issuers of a node.
 type Schemes []Scheme
 
-// Compare finds the stored schemes whose users cannot sign in with next. The users of a changed scheme
+// Compare finds the schemes whose users cannot sign in with next. The users of a changed scheme
 // get new ids, because its issuer has other settings or a new issuer may have replaced it. The users of
 // a removed scheme only have their tokens refused.
-func (stored Schemes) Compare(next Schemes) (changed, removed Schemes) {
-	added := slices.ContainsFunc(next, func(n Scheme) bool { return stored.index(n.Issuer) < 0 && !stored.has(n.key()) })
-	for _, s := range stored {
+func (all Schemes) Compare(next Schemes) (changed, removed Schemes) {
+	added := slices.ContainsFunc(next, func(n Scheme) bool { return all.index(n.Issuer) < 0 && !all.has(n.key()) })
+	for _, s := range all {
 		switch i := next.index(s.Issuer); {
 		case i >= 0 && next[i].key() == s.key(), i < 0 && next.has(s.key()):
 		case i >= 0 || added:
