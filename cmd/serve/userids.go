@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"rollcall/cluster/topology"
 	"rollcall/cmd/internal/userids"
@@ -94,7 +95,9 @@ func (m *Main) rememberUserIDs() {
 	if stored == nil && err == nil && p.storesUsers && !m.node.HasUsers() {
 		return
 	}
-	err = p.schemes.Write(p.dir)
+	if !slices.Equal(stored, p.schemes) {
+		err = p.schemes.Write(p.dir)
+	}
 	if err == nil {
 		p.schemes = nil
 	} else if !p.failed {
