@@ -57,14 +57,15 @@ func Post(ctx context.Context, cfg Config, s Source) (presence.Version, error) {
 // lives with its connection and cannot be published here.
 func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 	var done struct {
-		Version string
-		Refused []string
+		Version          string
+		Refused, Unknown []string
 	}
 	body := sourceJSON(s.frame())
 	if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/publish", body: body}, &done); err != nil {
 		return 0, fmt.Errorf("publish %s: %w", body.Source, err)
 	}
 	a.cfg.warnOfRefused(done.Refused)
+	a.cfg.warnOfUnknown(done.Unknown)
 	v, err := version(done.Version)
 	return presence.Version(v), err
 }
@@ -73,6 +74,13 @@ func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 func (cfg *Config) warnOfRefused(entries []string) {
 	if len(entries) > 0 {
 		cfg.Log.Warn("the node has left out parts of a calendar", "refused", entries)
+	}
+}
+
+// warnOfUnknown logs the names in a write that may be misspelled.
+func (cfg *Config) warnOfUnknown(names []string) {
+	if len(names) > 0 {
+		cfg.Log.Warn("the cluster has never seen a presence of these users; names are case-sensitive", "users", names)
 	}
 }
 
@@ -103,9 +111,10 @@ func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
 	}
 	all := make([]Presence, len(items))
 	for i := range items {
-		if all[i], err = presenceOf(&items[i]); err != nil {
+		if all[i], err = presenceOf(&items[i].ItemJSON); err != nil {
 			return nil, err
 		}
+		all[i].Unknown = items[i].Unknown
 	}
 	return all, nil
 }
@@ -117,7 +126,8 @@ func (a *API) Blocked(ctx context.Context) ([]string, error) {
 	return got.Users, err
 }
 
-// Block makes the token's user appear Offline to another.
+// Block makes the token's user appear Offline to another. The block of a name that the cluster has
+// never seen is stored too, and Config.Log gets a warning.
 func (a *API) Block(ctx context.Context, user string) error {
 	return a.block(ctx, http.MethodPut, user)
 }
@@ -132,7 +142,10 @@ func (a *API) block(ctx context.Context, method, user string) error {
 	if err != nil {
 		return err
 	}
-	return a.call(ctx, request{method: method, path: "/v1/me/blocks/" + url.PathEscape(u.text)}, nil)
+	var answer struct{ Unknown []string }
+	err = a.call(ctx, request{method: method, path: "/v1/me/blocks/" + url.PathEscape(u.text), mayBeEmpty: true}, &answer)
+	a.cfg.warnOfUnknown(answer.Unknown)
+	return err
 }
 
 // Settings are what people decide about themselves.

@@ -32,6 +32,7 @@ type request struct {
 	body         any // nil: none
 	ifMatch      string
 	readOnly     bool  // a POST that changes nothing
+	mayBeEmpty   bool  // the answer may have no body
 	sentAt       int64 // set by call for each attempt of a write; 0: none
 }
 
@@ -56,7 +57,7 @@ func (a *API) call(ctx context.Context, r request, into any) error {
 		if err != nil {
 			return unreached(to.server, err)
 		}
-		if into == nil {
+		if into == nil || r.mayBeEmpty && len(text) == 0 {
 			return nil
 		}
 		return decodeJSON(text, into)

@@ -46,7 +46,8 @@ type Config struct {
 	// HTTP makes the connection; nil is a client of its own that honours the
 	// proxy settings of the environment.
 	HTTP *http.Client
-	// Log gets a line for each lost connection, and for calendar entries that a node refuses; nil logs nothing.
+	// Log gets a line for each lost connection, for calendar entries that a node refuses, and for names
+	// in a write that the cluster has never seen; nil logs nothing.
 	Log *slog.Logger
 
 	named  bool                              // Endpoint was given

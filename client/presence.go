@@ -21,6 +21,7 @@ type Presence struct {
 	Location     *LocationShown
 	Received     time.Time // when this client got it
 	UserName     string    // the identity provider's name, of a user who was asked for by it
+	Unknown      bool      // API.Read has asked for a name of which the cluster has never seen a presence
 }
 
 // OutOfOffice is there while the user is out of office; Message may be empty.

@@ -114,11 +114,17 @@ func (a *API) IDs(ctx context.Context, users ...string) ([]string, error) {
 	return ids, nil
 }
 
+// answeredItem is an item of an answer about a list of users.
+type answeredItem struct {
+	messages.ItemJSON
+	Unknown bool
+}
+
 // items posts any number of users to a route that answers with an item for each.
-func (a *API) items(ctx context.Context, path string, users []string) ([]messages.ItemJSON, error) {
-	all := make([]messages.ItemJSON, 0, len(users))
+func (a *API) items(ctx context.Context, path string, users []string) ([]answeredItem, error) {
+	all := make([]answeredItem, 0, len(users))
 	for _, part := range chunks(users, maxNamed, maxListBytes) {
-		var got struct{ Items []messages.ItemJSON }
+		var got struct{ Items []answeredItem }
 		if err := a.call(ctx, request{method: http.MethodPost, path: path, body: userList{part}, readOnly: true}, &got); err != nil {
 			return nil, err
 		}

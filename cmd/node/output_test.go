@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -14,7 +16,9 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/coder/websocket"
 
+	"rollcall/client"
 	"rollcall/internal/parse"
+	"rollcall/presence"
 )
 
 // namedNode is a node whose users are called by their e-mail addresses.
@@ -125,8 +129,26 @@ func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
 	} {
 		n.says(`! The cluster has never seen a presence of "nobody"`, args...)
 	}
+	sdkTellsOfUnseenUsers(t, n.url, n.token("erin@example.com"))
 	n.says("erased: bob.*still connected", "erase", "", "bob@example.com")
 	n.says("is in shard", "shards", "--of", aliceAddress)
+}
+
+func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
+	t.Helper()
+	log := &journal{}
+	api, err := client.NewAPI(client.Config{Server: server, Token: client.StaticToken(token), Log: slog.New(slog.NewTextHandler(log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := api.Read(t.Context(), "Bob@example.com", "bob@example.com"); err != nil || !got[0].Unknown || got[1].Unknown {
+		t.Errorf("read %+v, %v", got, err)
+	}
+	_, err = api.Publish(t.Context(), client.Calendar{Entries: []client.Entry{{Kind: presence.Meeting, Start: noon, End: noon}}})
+	if err := errors.Join(err, api.Block(t.Context(), "Bob@example.com"), api.Block(t.Context(), "bob@example.com")); err != nil {
+		t.Error(err)
+	}
+	wantParts(t, log.String(), "users=[Bob@example.com]", "has no length")
 }
 
 func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {

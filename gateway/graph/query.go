@@ -87,12 +87,10 @@ type selection map[string][]int
 
 func (c *call) selection(of properties) (selection, error) {
 	var s selection
-	for name := range strings.SplitSeq(c.options["$select"], ",") {
-		switch name = strings.TrimSpace(name); {
+	for _, name := range parse.List(c.options["$select"]) {
+		switch {
 		case name == "*":
 			return nil, nil
-		case name == "":
-			continue
 		case s == nil:
 			s = selection{}
 		}

@@ -32,8 +32,8 @@ func checkResourceOptions(resource string) error {
 	if option := options.Unsupported(supported...); option != "" {
 		return bad("resource", "%s is not supported here", clip(option))
 	}
-	for property := range strings.SplitSeq(options["$select"], ",") {
-		if !slices.Contains([]string{"", "id", "availability", "activity"}, strings.ToLower(strings.TrimSpace(property))) {
+	for _, property := range parse.List(options["$select"]) {
+		if !slices.Contains([]string{"id", "availability", "activity"}, strings.ToLower(property)) {
 			return bad("resource", "$select: notifications have id, availability and activity, not %q", clip(property))
 		}
 	}

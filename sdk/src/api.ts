@@ -84,7 +84,7 @@ export class Api {
   }
 
   /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
-  publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[] }> {
+  publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[]; ignored?: string[]; unknown?: string[] }> {
     const { user = '', key = source.source === 'location' ? 'manual' : '' } = source as { user?: string; key?: string };
     return this.#json('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
   }

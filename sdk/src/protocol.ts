@@ -20,6 +20,8 @@ export interface Presence {
   user: string;
   /** The identity provider's name, such as `auth0|123`, of a user who was asked for by it. */
   userName?: string;
+  /** Only from `read`: the user was asked for by a name of which the cluster has never seen a presence. */
+  unknown?: true;
   /** Higher is newer; compare as text. */
   version: string;
   availability: Availability;
