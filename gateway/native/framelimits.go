@@ -14,6 +14,8 @@ import (
 var (
 	frameRate = limit.Rate{Count: 120, Per: time.Minute, Burst: 30}
 	ackRate   = limit.Rate{Count: 20, Per: time.Second, Burst: 20} // more count as frames
+	// The burst covers the pings that wait in a socket while the node is paused.
+	controlRate = limit.Rate{Count: 5, Per: time.Second, Burst: 100}
 )
 
 const (
@@ -26,6 +28,7 @@ const (
 // frameLimits count what a connection has sent lately. They are used by its reader alone.
 type frameLimits struct {
 	frames, acks limit.Bucket
+	controls     limit.Bucket
 	badFrames    violations
 	overRate     violations
 }
@@ -56,6 +59,15 @@ func (l *frameLimits) admit(kind string, now time.Time) error {
 		return &wsconn.CloseError{Code: messages.CloseRate, Reason: front.ErrRate.Code}
 	}
 	return front.ErrRate.After(wait)
+}
+
+// admitControl counts a WebSocket ping or pong. These have no error frame, so the first one over the
+// rate ends the connection.
+func (l *frameLimits) admitControl(now time.Time) error {
+	if ok, _ := l.controls.Take(now, controlRate); !ok {
+		return &wsconn.CloseError{Code: messages.CloseRate, Reason: front.ErrRate.Code}
+	}
+	return nil
 }
 
 // broken counts a frame that could not be read.

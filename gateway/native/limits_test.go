@@ -176,6 +176,19 @@ var limitRows = map[string]limitRow{
 		c.send(map[string]any{"type": "ping"})
 		c.closedWith(4429) // the tenth in a minute
 	}},
+	"ping-rate": {cross: func(t *testing.T, n *clocked) {
+		n.stop()
+		s := bare(t, n)
+		for range 50 {
+			s.write(ws.NewPongFrame(nil))
+			s.write(ws.NewPingFrame(nil))
+			if h, err := ws.ReadHeader(s.nc); err != nil || h.OpCode != ws.OpPong {
+				t.Fatalf("answered %+v, %v", h, err)
+			}
+		}
+		s.write(ws.NewPingFrame(nil))
+		s.closedWith(4429)
+	}},
 	"ack-rate": {cross: func(t *testing.T, n *clocked) {
 		n.stop()
 		c := connect(t, n.Node, "alice", "e")

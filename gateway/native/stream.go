@@ -94,6 +94,15 @@ func (s *stream) onEnd(why error) {
 	s.api.closes.count(why)
 }
 
+// controlHeader is the size of a client's ping or pong without its payload, in bytes.
+const controlHeader = 6
+
+// onControl counts a WebSocket ping or pong. An error ends the connection.
+func (s *stream) onControl(size int) error {
+	s.meter.Add(usage.Bytes, controlHeader+size)
+	return s.limits.admitControl(s.api.front.Now())
+}
+
 // received holds frames for reuse: nothing keeps one after it was handled.
 var received = sync.Pool{New: func() any { return new(frame) }}
 

@@ -24,8 +24,9 @@ type Conn struct {
 	dec         decoder
 	cfg         *Config
 	onMessage   func(op Op, payload []byte) error
-	onEnd       func(error) // may be nil
-	early       []byte      // came with the handshake; nil: nothing, nor can TLS hold any
+	onEnd       func(error)          // may be nil
+	onControl   func(size int) error // may be nil
+	early       []byte               // came with the handshake; nil: nothing, nor can TLS hold any
 	subprotocol string
 	why         *CloseError // set once, under mu
 	served      bool        // under mu
@@ -196,16 +197,24 @@ func logPanic(v any) {
 
 func (c *Conn) control(op ws.OpCode, payload []byte) error {
 	c.heard.Store(monotonic())
-	switch op {
-	case ws.OpPing:
-		if c.queue(ws.OpPong, payload) == nil { // a peer that reads no pongs loses them
-			c.ponged = true
-		}
-	case ws.OpClose:
+	if op == ws.OpClose {
 		return closeOf(payload)
+	}
+	if c.onControl != nil {
+		if err := c.onControl(len(payload)); err != nil {
+			return err
+		}
+	}
+	if op == ws.OpPing && c.queue(ws.OpPong, payload) == nil { // a peer that reads no pongs loses them
+		c.ponged = true
 	}
 	return nil
 }
+
+// OnControl sets a function that is called with the payload's size for every ping and pong of the
+// peer, in order with the messages. Its error closes the connection as that of onMessage does.
+// OnControl must be called before Serve or Start.
+func (c *Conn) OnControl(f func(size int) error) { c.onControl = f }
 
 // Queue frames payload and copies it behind what is queued already; the caller
 // may reuse payload at once. It never writes. It returns ErrSlow when
