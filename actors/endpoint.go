@@ -31,9 +31,11 @@ type endpoint struct {
 	ended   bool
 	leaving bool // the node goes away: no connection is taken any more
 
-	overflowed   atomic.Bool // updates did not fit into the mailbox
-	disconnected atomic.Bool // there is no connection, and none is taken any more
-	signedOut    atomic.Bool // the bye is on its way to the owner
+	overflowed   atomic.Bool  // updates did not fit into the mailbox
+	disconnected atomic.Bool  // there is no connection, and none is taken any more
+	signedOut    atomic.Bool  // the bye is on its way to the owner
+	connected    atomic.Bool  // client.conn is set
+	openedAt     atomic.Int64 // a copy of client.openedAt for other goroutines
 
 	mailbox     *cluster.Mailbox
 	doneChan    atomic.Pointer[chan struct{}] // made for who waits, closed when the endpoint has ended

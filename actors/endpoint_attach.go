@@ -1,8 +1,11 @@
 package actors
 
 import (
+	"cmp"
+	"context"
 	"time"
 
+	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/trouter"
 )
@@ -34,6 +37,8 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.epoch++
 	e.client.conn, e.client.lostAt, e.client.attachedAt = m.Conn, time.Time{}, now.UnixMilli()
 	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
+	e.openedAt.Store(e.client.openedAt)
+	e.connected.Store(true)
 	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), time.Time{}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
 	e.limits = e.limitsFor(m.LazyAcks)
@@ -43,7 +48,7 @@ func (e *endpoint) onAttach(m *attach) {
 		e.watches.clientVersions = m.Have
 	}
 	e.client.conn.Welcome(Attached{
-		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: len(e.watches.list), LazyAcks: m.LazyAcks,
+		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: cmp.Or(len(e.watches.list), m.inherited), LazyAcks: m.LazyAcks,
 	})
 	e.client.unwritten = true
 	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
@@ -56,6 +61,36 @@ func (e *endpoint) onAttach(m *attach) {
 		return
 	}
 	e.watches.read()
+}
+
+// inheritTimeout bounds how long a welcome waits for the length of the stored list.
+const inheritTimeout = 250 * time.Millisecond
+
+// inheritedLength returns the length of the stored list that a new endpoint is about to take over.
+// It is 0 if the endpoint exists and knows its list, in a login storm, and if the owner does not
+// answer in time. The endpoint reads the list again, and handles errors then.
+func (t *endpoints) inheritedLength(ctx context.Context, k EndpointKey) int {
+	s := t.sys
+	if t.keyed(k) != nil || !s.listLimiter.enterIfQuiet() {
+		return 0
+	}
+	got := make(chan *messages.Subscribed, 1)
+	s.node.Ask(cluster.User(k.User), &messages.Subscribe{Endpoint: k.ID}, RequestTimeout, func(a any, _ error) {
+		if next := s.listLimiter.leave(); next != nil {
+			s.node.Go(next)
+		}
+		list, _ := a.(*messages.Subscribed)
+		got <- list
+	})
+	ctx, cancel := context.WithTimeout(ctx, inheritTimeout)
+	defer cancel()
+	select {
+	case list := <-got:
+		targets, _ := messages.ToUsers(list.GetTargets())
+		return len(targets)
+	case <-ctx.Done():
+		return 0
+	}
 }
 
 // resumes reports whether the queue has all batches that follow the last one that the client has.

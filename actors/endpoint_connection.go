@@ -47,6 +47,7 @@ func (c *connection) onDetach(m detach) {
 		return
 	}
 	c.conn = nil
+	e.connected.Store(false)
 	c.lostAt = e.sys.now()
 	e.queue.Detach()
 	e.sys.metrics.connected.Dec()

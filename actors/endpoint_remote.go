@@ -1,79 +1,136 @@
 package actors
 
 import (
-	"context"
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"rollcall/cluster/topology"
-	"rollcall/internal/inbound"
 	"rollcall/internal/order"
 	"rollcall/messages"
 	"rollcall/presence"
-	"rollcall/trouter"
 )
 
-// watchRemote changes what an endpoint of another gateway watches: a client
-// may send the request, which names its endpoint's URL, to any.
-func (t *endpoints) watchRemote(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
-	write, err := t.sys.NewWrite(inbound.FromContext(ctx))
+// This file answers the requests that other gateways forward to this one's endpoints. Their half is in
+// endpoint_forward.go. Nothing here blocks.
+
+// onForwarded handles a request for an endpoint. A bare Status is a refusal.
+func (t *endpoints) onForwarded(msg proto.Message, reply func(proto.Message)) {
+	var err error
+	switch m := msg.(type) {
+	case *messages.FindEndpoint:
+		reply(t.find(m))
+	case *messages.EndpointAck:
+		err = t.onEndpointAck(m, reply)
+	case *messages.EndpointWatch:
+		err = t.onEndpointWatch(m, reply)
+	case *messages.EndpointPublish:
+		err = t.onEndpointPublish(m, reply)
+	}
 	if err != nil {
-		return Answer{}, err
+		reply(messages.StatusOf(err))
 	}
-	got, err := t.sys.node.RequestNode(ctx, a.Node, &messages.EndpointWatch{
-		User: messages.FromUser(u), Endpoint: a.Endpoint, Write: fromStamp(write.Stamp), Dated: write.ByClient(),
-		Add: messages.FromUsers(c.Add), Remove: messages.FromUsers(c.Remove), Replace: c.Replace,
-	})
-	if err != nil && ctx.Err() != nil {
-		return Answer{}, messages.ErrTimeout
-	}
-	if err != nil {
-		return Answer{}, err
-	}
-	w, ok := got.(*messages.EndpointWatched)
-	if !ok {
-		return Answer{}, messages.ErrInternal
-	}
-	if err := w.Error.Err(); err != nil {
-		return Answer{}, err
-	}
-	return Answer{Watching: int(w.Watching), Refused: w.Refused}, nil
 }
 
-// onEndpointWatch is the other end of watchRemote.
-func (t *endpoints) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) {
-	refuse := func(err error) { reply(&messages.EndpointWatched{Error: messages.StatusOf(err)}) }
-	var c WatchChange
+// find describes the endpoint with one of the ids, and prefers a connected one.
+func (t *endpoints) find(m *messages.FindEndpoint) *messages.EndpointFound {
+	best := &messages.EndpointFound{}
 	u, err := messages.ToUser(m.User)
-	if err == nil {
-		c.Add, err = messages.ToUsers(m.Add)
-	}
-	if err == nil {
-		c.Remove, err = messages.ToUsers(m.Remove)
-	}
 	if err != nil {
-		refuse(err)
-		return
+		t.sys.metrics.dropped.Inc()
+		return best
 	}
-	c.Replace = m.Replace
-	e := t.secret(m.Endpoint)
-	if e == nil || e.key.User != u {
-		refuse(errNoEndpoint)
-		return
+	for _, id := range m.Ids {
+		e := t.keyed(EndpointKey{User: u, ID: id})
+		if e == nil {
+			continue
+		}
+		found := &messages.EndpointFound{Endpoint: e.secret.String(), Id: id, Connected: e.connected.Load(), Opened: e.openedAt.Load()}
+		if found.Connected {
+			return found
+		}
+		if best.Endpoint == "" {
+			best = found
+		}
 	}
-	w := t.sys.ownWrite() // a gateway of an earlier release sends no stamp
-	if m.Write != nil {
-		w = order.NewWrite(toStamp(m.Write), time.Time{}, m.Dated)
-	}
-	err = e.mailbox.Post(&watch{write: w, WatchChange: c, waits: func() bool { return true }, done: func(a Answer) {
-		reply(&messages.EndpointWatched{
-			Error: messages.StatusOf(a.Err), Watching: uint32(a.Watching), Refused: a.Refused,
-		})
-	}})
+	return best
+}
+
+// owned returns the endpoint with the secret of a URL, if it belongs to the user.
+func (t *endpoints) owned(user *messages.User, secret string) (*endpoint, error) {
+	u, err := messages.ToUser(user)
 	if err != nil {
-		refuse(err)
+		return nil, err
 	}
+	if e := t.secret(secret); e != nil && e.key.User == u {
+		return e, nil
+	}
+	return nil, errNoEndpoint
+}
+
+func (t *endpoints) onEndpointAck(m *messages.EndpointAck, reply func(proto.Message)) error {
+	e, err := t.owned(m.User, m.Endpoint)
+	if err != nil {
+		return err
+	}
+	if err := e.mailbox.Post(ack{seq: m.Seq}); err != nil {
+		return err
+	}
+	reply(&messages.EndpointAcked{})
+	return nil
+}
+
+// forwardedWrite returns a write that another gateway has stamped. Only that gateway knows whether
+// the client still waits, so a refused stamp goes back to it: see neverRestamp.
+func forwardedWrite(m *messages.WriteStamp) order.Write {
+	return order.NewWrite(toStamp(m), time.Time{}, false)
+}
+
+// neverRestamp is the waits function of a forwarded write.
+func neverRestamp() bool { return false }
+
+func (t *endpoints) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {
+	e, err := t.owned(m.User, m.Endpoint)
+	if err != nil {
+		return err
+	}
+	w := &watch{write: forwardedWrite(m.Write), waits: neverRestamp, done: func(a Answer) {
+		reply(&messages.EndpointWatched{Error: writeStatus(a.Err), Watching: uint32(a.Watching), Refused: a.Refused})
+	}}
+	if m.Write == nil { // from a gateway of an earlier release
+		w.write, w.waits = t.sys.ownWrite(), func() bool { return true }
+	}
+	w.Replace = m.Replace
+	if w.Add, err = messages.ToUsers(m.Add); err != nil {
+		return err
+	}
+	if w.Remove, err = messages.ToUsers(m.Remove); err != nil {
+		return err
+	}
+	return e.mailbox.Post(w)
+}
+
+func (t *endpoints) onEndpointPublish(m *messages.EndpointPublish, reply func(proto.Message)) error {
+	e, err := t.owned(m.User, m.Endpoint)
+	if err != nil {
+		return messages.ErrMoved.With("the endpoint has just ended or moved to another node, send it again")
+	}
+	if m.Publish.GetWrite() == nil {
+		return messages.ErrBadRequest
+	}
+	var ms []presence.Mutation
+	if ms, err = mutations(m.Publish); err != nil {
+		return err
+	}
+	p := Publish{Device: e.key.ID, Mutations: ms, Received: time.Unix(0, m.Publish.Received)}
+	p.span = t.sys.tracer.Child(m.Publish.Trace, spanPublish, t.sys.now())
+	done := func(a *messages.Published, err error) {
+		if a == nil {
+			a = &messages.Published{Error: messages.StatusOf(cmp.Or(err, error(messages.ErrInternal)))}
+		}
+		reply(a)
+	}
+	return e.mailbox.Post(&publish{write: forwardedWrite(m.Publish.Write), forwarded: true, Publish: p, waits: neverRestamp, done: done})
 }
 
 // onSuperseded ends an endpoint that has connected to another gateway.
@@ -83,16 +140,19 @@ func (t *endpoints) onSuperseded(m *messages.Superseded) {
 		t.sys.metrics.dropped.Inc()
 		return
 	}
-	t.mu.Lock()
-	e := t.byKey[EndpointKey{User: u, ID: m.Endpoint}]
-	t.mu.Unlock()
-	if e != nil {
+	if e := t.keyed(EndpointKey{User: u, ID: m.Endpoint}); e != nil {
 		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
 	}
 }
 
-// isRemote says whether an address is one of another member's.
-func (t *endpoints) isRemote(a trouter.Address) bool {
-	_, ok := t.sys.node.Table().Member(topology.NodeOf(a.Node))
-	return ok && a.Node != t.sys.node.ID
+// ServeTickets sets the function that answers other gateways about this one's tickets for event
+// streams. It must not block. ServeTickets is called before the node joins others.
+func (s *System) ServeTickets(serve func(*messages.TicketUse) proto.Message) { s.tickets.Store(&serve) }
+
+func (s *System) onTicketUse(m *messages.TicketUse, reply func(proto.Message)) {
+	if serve := s.tickets.Load(); serve != nil {
+		reply((*serve)(m))
+		return
+	}
+	reply(messages.StatusOf(messages.ErrClosing))
 }

@@ -39,6 +39,10 @@ func (d *deviceSession) onPublish(m *publish) {
 	if !e.takes(m.epoch) {
 		return
 	}
+	if newest := d.last.version(); m.forwarded && m.write.Stamp.Version < newest {
+		m.done(&messages.Published{Error: writeStatus(refusedStamp{newest + 1})}, nil)
+		return
+	}
 	key := presence.SessionKey(e.key.ID)
 	for i := range m.Mutations {
 		x := &m.Mutations[i]
@@ -48,7 +52,7 @@ func (d *deviceSession) onPublish(m *publish) {
 		if s, ok := x.Value.(presence.Session); ok {
 			d.complete(x, s)
 		}
-		m.session, e.client.sleptAt = d.remember(*x), time.Time{}
+		m.session, e.client.sleptAt = d.remember(*x, m.write), time.Time{}
 	}
 	if m.done != nil {
 		d.send(m.write, m.Publish, m.waits, m.done)
@@ -85,10 +89,21 @@ func (d *deviceSession) complete(m *presence.Mutation, s presence.Session) {
 // publishedSession is a change of the session that the device has published: a Put or a Clear.
 type publishedSession struct {
 	presence.Mutation
+	sent     presence.Version  // with which it was sent to the owner
 	stamp    presence.Stamp    // under which it is stored; zero: that is not known
 	previous *publishedSession // what it said before, until this is answered; nil: that is not known here
 	wasAlive bool              // it had a session before
 	refused  bool
+}
+
+// version returns the place of the change in the order of writes, or 0 for nil. A forwarded publish
+// below it has been overtaken. The endpoint must refuse that itself: it would repeat the state to
+// the next owner, and an owner of an earlier release orders publishes as the endpoint sends them.
+func (o *publishedSession) version() presence.Version {
+	if o == nil {
+		return 0
+	}
+	return max(o.sent, o.stamp.Version)
 }
 
 // sameState reports whether s shows the same.
@@ -99,11 +114,11 @@ func (o *publishedSession) sameState(s presence.Session) bool {
 
 // remember keeps the last change of the session. It is published again if the owner is lost, or
 // all nodes that had stored it.
-func (d *deviceSession) remember(m presence.Mutation) *publishedSession {
+func (d *deviceSession) remember(m presence.Mutation, w order.Write) *publishedSession {
 	if m.Op != presence.Put && m.Op != presence.Clear {
 		return nil
 	}
-	d.last = &publishedSession{Mutation: m, previous: d.last, wasAlive: d.alive}
+	d.last = &publishedSession{Mutation: m, sent: w.Stamp.Version, previous: d.last, wasAlive: d.alive}
 	d.alive = m.Op == presence.Put
 	return d.last
 }

@@ -85,7 +85,7 @@ func (ws *endpointWatches) onList(m listAnswer) {
 	}
 	err := m.err
 	if err == nil {
-		err = m.answer.GetError().Err()
+		err = writeError(m.answer.GetError())
 	}
 	var targets, refused []presence.UserID
 	if err == nil {

@@ -170,7 +170,8 @@ type Attach struct {
 	Have    map[presence.UserID]presence.Version // of watched users, from elsewhere; not kept
 	Conn    Conn
 
-	LazyAcks bool // see trouter.LazyWindow
+	LazyAcks  bool // see trouter.LazyWindow
+	CountList bool // Attached.Watching includes a list from another gateway or process, which costs a read
 
 	// Opened is the System.ClusterTime at which the client opened the connection; zero: now. Of two
 	// connections of an endpoint the one that was opened later stays, whenever their hellos arrive.
@@ -182,7 +183,7 @@ type Attached struct {
 	Address  trouter.Address
 	Session  string
 	Resumed  bool // what was not acknowledged follows; the watches are as they were
-	Watching int  // when resumed
+	Watching int  // see Attach.CountList
 	LazyAcks bool
 }
 
@@ -193,13 +194,17 @@ func (s *System) Attach(ctx context.Context, a Attach) (*Link, error) {
 	if a.Opened.IsZero() {
 		a.Opened = s.ClusterTime()
 	}
+	inherited := 0
+	if a.CountList {
+		inherited = s.endpoints.inheritedLength(ctx, a.Key)
+	}
 	for {
 		e, err := s.endpoints.open(a.Key)
 		if err != nil {
 			return nil, err
 		}
 		done := make(chan attachResult, 1)
-		err = e.mailbox.Post(&attach{Attach: a, done: done})
+		err = e.mailbox.Post(&attach{Attach: a, inherited: inherited, done: done})
 		if errors.Is(err, cluster.ErrClosed) && ctx.Err() == nil {
 			s.endpoints.forget(e) // it ended just now
 			continue
@@ -242,19 +247,6 @@ func (t *endpoints) secret(text string) *endpoint {
 	return t.byURL[k]
 }
 
-// WatchAt changes what the endpoint with an address watches, also if another
-// gateway holds it. Errors are those of Endpoint and Link.WatchWait.
-func (s *System) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
-	if s.endpoints.isRemote(a) {
-		return s.endpoints.watchRemote(ctx, u, a, c)
-	}
-	l, err := s.Endpoint(u, a)
-	if err != nil {
-		return Answer{}, err
-	}
-	return l.WatchWait(ctx, c)
-}
-
 func (t *endpoints) count() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -264,13 +256,20 @@ func (t *endpoints) count() int {
 // EndpointOf finds a user's endpoint by its id. ErrBadID if there is none on this
 // gateway.
 func (s *System) EndpointOf(k EndpointKey) (*Link, error) {
-	s.endpoints.mu.Lock()
-	defer s.endpoints.mu.Unlock()
-	e := s.endpoints.byKey[k]
+	e := s.endpoints.keyed(k)
 	if e == nil {
-		return nil, messages.ErrBadID.With("no endpoint of this user has that id, connect it first")
+		return nil, errNotConnected
 	}
 	return &Link{endpoint: e}, nil
+}
+
+var errNotConnected = messages.ErrBadID.With("no endpoint of this user has that id, connect it first")
+
+// keyed returns the endpoint with a key, or nil.
+func (t *endpoints) keyed(k EndpointKey) *endpoint {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byKey[k]
 }
 
 // secret is 128 random bits, written as 32 hex digits.

@@ -22,7 +22,8 @@ type Link struct {
 type (
 	attach struct {
 		Attach
-		done chan<- attachResult
+		inherited int // users in the stored list of a new endpoint
+		done      chan<- attachResult
 	}
 	attachResult struct {
 		link *Link
@@ -40,6 +41,8 @@ type (
 		Publish
 		done  func(*messages.Published, error) // instead of an answer over the connection
 		waits func() bool                      // whether the caller of done still waits
+
+		forwarded bool // another gateway has stamped it
 	}
 	watch struct {
 		epoch uint32
@@ -84,17 +87,21 @@ func (l *Link) Publish(id uint64, p Publish) error {
 
 // PublishWait is Publish for a front end that is not the endpoint's connection.
 func (l *Link) PublishWait(ctx context.Context, p Publish) (Snapshot, error) {
+	w, err := l.endpoint.sys.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return Snapshot{}, err
+	}
+	return l.publishWait(ctx, w, p)
+}
+
+func (l *Link) publishWait(ctx context.Context, w order.Write, p Publish) (Snapshot, error) {
 	type answer struct {
 		published *messages.Published
 		err       error
 	}
 	got := make(chan answer, 1)
-	w, err := l.endpoint.sys.NewWrite(inbound.FromContext(ctx))
-	if err != nil {
-		return Snapshot{}, err
-	}
 	l.endpoint.sys.tracePublish(ctx, l.endpoint.key.User, &p)
-	err = l.endpoint.mailbox.Post(&publish{
+	err := l.endpoint.mailbox.Post(&publish{
 		write: w, Publish: p, waits: func() bool { return ctx.Err() == nil },
 		done: func(m *messages.Published, err error) { got <- answer{m, err} },
 	})

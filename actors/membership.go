@@ -88,8 +88,10 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 		reply(s.policySync.pageAfter(m))
 	case *messages.ListRevocations:
 		s.node.Go(func() { reply(s.revocations.pageAfter(string(m.After))) })
-	case *messages.EndpointWatch:
-		s.endpoints.onEndpointWatch(m, reply)
+	case *messages.EndpointWatch, *messages.EndpointPublish, *messages.EndpointAck, *messages.FindEndpoint:
+		s.endpoints.onForwarded(m, reply)
+	case *messages.TicketUse:
+		s.onTicketUse(m, reply)
 	case *messages.ReadSources, *messages.ReadHistory, *messages.PullHistory, *messages.EraseHistory:
 		s.histories.take(m, reply)
 	case *messages.Superseded:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
@@ -79,6 +80,7 @@ type System struct {
 
 	feedReads atomic.Pointer[FeedReads]
 	surveys   atomic.Pointer[Surveys]
+	tickets   atomic.Pointer[func(*messages.TicketUse) proto.Message]
 }
 
 // New loads the tenants' policies and starts the actors' engine.

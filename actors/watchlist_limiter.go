@@ -40,6 +40,18 @@ func (l *watchListLimiter) enter(ask func()) bool {
 	return true
 }
 
+// enterIfQuiet takes a turn for a request that may be left out, if three quarters of the turns are
+// free. leave must follow a true result.
+func (l *watchListLimiter) enterIfQuiet() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.active >= maxListRequests/4 {
+		return false
+	}
+	l.active++
+	return true
+}
+
 // leave ends a turn and returns whose turn comes now, nil if nobody waits.
 func (l *watchListLimiter) leave() (next func()) {
 	l.mu.Lock()

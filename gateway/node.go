@@ -182,6 +182,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		Webhooks: n.webhooks, Usage: ledger,
 		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
+		Unreachable: n.unreachableGateways,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)
 	n.feed.Join(changefeed.Peers{

@@ -141,6 +141,8 @@ func randomValue(rnd *rand.Rand, f protoreflect.FieldDescriptor, fresh func() pr
 		return protoreflect.ValueOfString(strings.Repeat("aé\x00🙂", rnd.IntN(60)))
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes([]byte(strings.Repeat("\x00\xff", rnd.IntN(100))))
+	case protoreflect.EnumKind:
+		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(n))
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(n%2 == 0)
 	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:

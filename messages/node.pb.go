@@ -24,6 +24,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type TicketUse_Operation int32
+
+const (
+	TicketUse_OPERATION_CHECK   TicketUse_Operation = 0 // changes nothing
+	TicketUse_OPERATION_CLAIM   TicketUse_Operation = 1 // a stream is about to begin
+	TicketUse_OPERATION_RELEASE TicketUse_Operation = 2 // the stream has not begun
+	TicketUse_OPERATION_BIND    TicketUse_Operation = 3 // the stream has begun
+	TicketUse_OPERATION_REVOKE  TicketUse_Operation = 4
+)
+
+// Enum value maps for TicketUse_Operation.
+var (
+	TicketUse_Operation_name = map[int32]string{
+		0: "OPERATION_CHECK",
+		1: "OPERATION_CLAIM",
+		2: "OPERATION_RELEASE",
+		3: "OPERATION_BIND",
+		4: "OPERATION_REVOKE",
+	}
+	TicketUse_Operation_value = map[string]int32{
+		"OPERATION_CHECK":   0,
+		"OPERATION_CLAIM":   1,
+		"OPERATION_RELEASE": 2,
+		"OPERATION_BIND":    3,
+		"OPERATION_REVOKE":  4,
+	}
+)
+
+func (x TicketUse_Operation) Enum() *TicketUse_Operation {
+	p := new(TicketUse_Operation)
+	*p = x
+	return p
+}
+
+func (x TicketUse_Operation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TicketUse_Operation) Descriptor() protoreflect.EnumDescriptor {
+	return file_node_proto_enumTypes[0].Descriptor()
+}
+
+func (TicketUse_Operation) Type() protoreflect.EnumType {
+	return &file_node_proto_enumTypes[0]
+}
+
+func (x TicketUse_Operation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TicketUse_Operation.Descriptor instead.
+func (TicketUse_Operation) EnumDescriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{47, 0}
+}
+
 // Status is an error in words that every surface maps from one table.
 type Status struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2748,8 +2803,7 @@ type EndpointWatch struct {
 	Add           []*UserRun             `protobuf:"bytes,3,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*UserRun             `protobuf:"bytes,4,rep,name=remove,proto3" json:"remove,omitempty"`
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
-	Write         *WriteStamp            `protobuf:"bytes,6,opt,name=write,proto3" json:"write,omitempty"`
-	Dated         bool                   `protobuf:"varint,7,opt,name=dated,proto3" json:"dated,omitempty"` // the client has sent the time of the write
+	Write         *WriteStamp            `protobuf:"bytes,6,opt,name=write,proto3" json:"write,omitempty"` // if set, only the sender may replace it after a refusal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2826,13 +2880,6 @@ func (x *EndpointWatch) GetWrite() *WriteStamp {
 	return nil
 }
 
-func (x *EndpointWatch) GetDated() bool {
-	if x != nil {
-		return x.Dated
-	}
-	return false
-}
-
 type EndpointWatched struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -2893,6 +2940,399 @@ func (x *EndpointWatched) GetRefused() []string {
 	return nil
 }
 
+// FindEndpoint asks a gateway whether it holds an endpoint. The answer is EndpointFound.
+type FindEndpoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Ids           []string               `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"` // spellings of the client's id, the preferred one first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindEndpoint) Reset() {
+	*x = FindEndpoint{}
+	mi := &file_node_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindEndpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindEndpoint) ProtoMessage() {}
+
+func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindEndpoint.ProtoReflect.Descriptor instead.
+func (*FindEndpoint) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *FindEndpoint) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *FindEndpoint) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+type EndpointFound struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Endpoint      string                 `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // of its Trouter URL; empty: the gateway has none
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`             // the client's id
+	Connected     bool                   `protobuf:"varint,3,opt,name=connected,proto3" json:"connected,omitempty"`
+	Opened        int64                  `protobuf:"varint,4,opt,name=opened,proto3" json:"opened,omitempty"` // unix ms of its last connection
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointFound) Reset() {
+	*x = EndpointFound{}
+	mi := &file_node_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointFound) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointFound) ProtoMessage() {}
+
+func (x *EndpointFound) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointFound.ProtoReflect.Descriptor instead.
+func (*EndpointFound) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *EndpointFound) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *EndpointFound) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EndpointFound) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *EndpointFound) GetOpened() int64 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+// EndpointPublish publishes a device's state through its endpoint at another gateway. The answer is Published.
+type EndpointPublish struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // of its Trouter URL
+	Publish       *Publish               `protobuf:"bytes,3,opt,name=publish,proto3" json:"publish,omitempty"`   // only the sender may replace its stamp after a refusal
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointPublish) Reset() {
+	*x = EndpointPublish{}
+	mi := &file_node_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointPublish) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointPublish) ProtoMessage() {}
+
+func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointPublish.ProtoReflect.Descriptor instead.
+func (*EndpointPublish) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *EndpointPublish) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *EndpointPublish) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *EndpointPublish) GetPublish() *Publish {
+	if x != nil {
+		return x.Publish
+	}
+	return nil
+}
+
+// EndpointAck acknowledges batches of an endpoint of another gateway. The answer is EndpointAcked, or a Status.
+type EndpointAck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // of its Trouter URL
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointAck) Reset() {
+	*x = EndpointAck{}
+	mi := &file_node_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointAck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointAck) ProtoMessage() {}
+
+func (x *EndpointAck) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointAck.ProtoReflect.Descriptor instead.
+func (*EndpointAck) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *EndpointAck) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *EndpointAck) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *EndpointAck) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+type EndpointAcked struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointAcked) Reset() {
+	*x = EndpointAcked{}
+	mi := &file_node_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointAcked) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointAcked) ProtoMessage() {}
+
+func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointAcked.ProtoReflect.Descriptor instead.
+func (*EndpointAcked) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{46}
+}
+
+// TicketUse tells the gateway that issued a ticket what is done with it. Operations that a client
+// waits for are answered with TicketHolder, or a Status.
+type TicketUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ticket        string                 `protobuf:"bytes,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Operation     TicketUse_Operation    `protobuf:"varint,2,opt,name=operation,proto3,enum=rollcall.v1.TicketUse_Operation" json:"operation,omitempty"`
+	Session       string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"` // that the client has read, or for OPERATION_BIND that has begun
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketUse) Reset() {
+	*x = TicketUse{}
+	mi := &file_node_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketUse) ProtoMessage() {}
+
+func (x *TicketUse) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketUse.ProtoReflect.Descriptor instead.
+func (*TicketUse) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *TicketUse) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+func (x *TicketUse) GetOperation() TicketUse_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return TicketUse_OPERATION_CHECK
+}
+
+func (x *TicketUse) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+type TicketHolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Identity      []byte                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"` // JSON
+	Claimed       bool                   `protobuf:"varint,2,opt,name=claimed,proto3" json:"claimed,omitempty"`  // this was the first claim, which the sender must bind or release
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketHolder) Reset() {
+	*x = TicketHolder{}
+	mi := &file_node_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketHolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketHolder) ProtoMessage() {}
+
+func (x *TicketHolder) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketHolder.ProtoReflect.Descriptor instead.
+func (*TicketHolder) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *TicketHolder) GetIdentity() []byte {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *TicketHolder) GetClaimed() bool {
+	if x != nil {
+		return x.Claimed
+	}
+	return false
+}
+
 // Superseded tells a gateway that an endpoint has connected elsewhere.
 type Superseded struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2905,7 +3345,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3357,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3370,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{42}
+	return file_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Superseded) GetUser() *User {
@@ -3165,19 +3605,48 @@ const file_node_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
 	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
-	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\x87\x02\n" +
+	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xf7\x01\n" +
 	"\rEndpointWatch\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
 	"\x06remove\x18\x04 \x03(\v2\x14.rollcall.v1.UserRunR\x06remove\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12-\n" +
-	"\x05write\x18\x06 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x14\n" +
-	"\x05dated\x18\a \x01(\bR\x05dated\"r\n" +
+	"\x05write\x18\x06 \x01(\v2\x17.rollcall.v1.WriteStampR\x05writeJ\x04\b\a\x10\b\"r\n" +
 	"\x0fEndpointWatched\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1a\n" +
 	"\bwatching\x18\x02 \x01(\rR\bwatching\x12\x18\n" +
-	"\arefused\x18\x03 \x03(\tR\arefused\"k\n" +
+	"\arefused\x18\x03 \x03(\tR\arefused\"G\n" +
+	"\fFindEndpoint\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\tR\x03ids\"q\n" +
+	"\rEndpointFound\x12\x1a\n" +
+	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1c\n" +
+	"\tconnected\x18\x03 \x01(\bR\tconnected\x12\x16\n" +
+	"\x06opened\x18\x04 \x01(\x03R\x06opened\"\x84\x01\n" +
+	"\x0fEndpointPublish\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12.\n" +
+	"\apublish\x18\x03 \x01(\v2\x14.rollcall.v1.PublishR\apublish\"b\n" +
+	"\vEndpointAck\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\"\x0f\n" +
+	"\rEndpointAcked\"\xf5\x01\n" +
+	"\tTicketUse\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\x12>\n" +
+	"\toperation\x18\x02 \x01(\x0e2 .rollcall.v1.TicketUse.OperationR\toperation\x12\x18\n" +
+	"\asession\x18\x03 \x01(\tR\asession\"v\n" +
+	"\tOperation\x12\x13\n" +
+	"\x0fOPERATION_CHECK\x10\x00\x12\x13\n" +
+	"\x0fOPERATION_CLAIM\x10\x01\x12\x15\n" +
+	"\x11OPERATION_RELEASE\x10\x02\x12\x12\n" +
+	"\x0eOPERATION_BIND\x10\x03\x12\x14\n" +
+	"\x10OPERATION_REVOKE\x10\x04\"D\n" +
+	"\fTicketHolder\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
+	"\aclaimed\x18\x02 \x01(\bR\aclaimed\"k\n" +
 	"\n" +
 	"Superseded\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
@@ -3196,111 +3665,125 @@ func file_node_proto_rawDescGZIP() []byte {
 	return file_node_proto_rawDescData
 }
 
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_node_proto_goTypes = []any{
-	(*Status)(nil),              // 0: rollcall.v1.Status
-	(*Mutation)(nil),            // 1: rollcall.v1.Mutation
-	(*Publish)(nil),             // 2: rollcall.v1.Publish
-	(*Published)(nil),           // 3: rollcall.v1.Published
-	(*Read)(nil),                // 4: rollcall.v1.Read
-	(*Presence)(nil),            // 5: rollcall.v1.Presence
-	(*Subscribe)(nil),           // 6: rollcall.v1.Subscribe
-	(*Subscribed)(nil),          // 7: rollcall.v1.Subscribed
-	(*KeepSubscription)(nil),    // 8: rollcall.v1.KeepSubscription
-	(*RenewSubscription)(nil),   // 9: rollcall.v1.RenewSubscription
-	(*ListSubscriptions)(nil),   // 10: rollcall.v1.ListSubscriptions
-	(*Subscriptions)(nil),       // 11: rollcall.v1.Subscriptions
-	(*ReleaseSubscription)(nil), // 12: rollcall.v1.ReleaseSubscription
-	(*Register)(nil),            // 13: rollcall.v1.Register
-	(*Registers)(nil),           // 14: rollcall.v1.Registers
-	(*Wanted)(nil),              // 15: rollcall.v1.Wanted
-	(*Unregister)(nil),          // 16: rollcall.v1.Unregister
-	(*Recheck)(nil),             // 17: rollcall.v1.Recheck
-	(*ListBlocks)(nil),          // 18: rollcall.v1.ListBlocks
-	(*Blocks)(nil),              // 19: rollcall.v1.Blocks
-	(*SetPolicy)(nil),           // 20: rollcall.v1.SetPolicy
-	(*PolicySet)(nil),           // 21: rollcall.v1.PolicySet
-	(*Notify)(nil),              // 22: rollcall.v1.Notify
-	(*Routed)(nil),              // 23: rollcall.v1.Routed
-	(*Envelope)(nil),            // 24: rollcall.v1.Envelope
-	(*Frame)(nil),               // 25: rollcall.v1.Frame
-	(*HandoffBegin)(nil),        // 26: rollcall.v1.HandoffBegin
-	(*HandoffEnd)(nil),          // 27: rollcall.v1.HandoffEnd
-	(*Holdings)(nil),            // 28: rollcall.v1.Holdings
-	(*Serving)(nil),             // 29: rollcall.v1.Serving
-	(*HandoffState)(nil),        // 30: rollcall.v1.HandoffState
-	(*Adopt)(nil),               // 31: rollcall.v1.Adopt
-	(*Host)(nil),                // 32: rollcall.v1.Host
-	(*Adopted)(nil),             // 33: rollcall.v1.Adopted
-	(*InterestDigest)(nil),      // 34: rollcall.v1.InterestDigest
-	(*InterestDiff)(nil),        // 35: rollcall.v1.InterestDiff
-	(*InterestReset)(nil),       // 36: rollcall.v1.InterestReset
-	(*PolicyDigest)(nil),        // 37: rollcall.v1.PolicyDigest
-	(*Policies)(nil),            // 38: rollcall.v1.Policies
-	(*PoliciesStored)(nil),      // 39: rollcall.v1.PoliciesStored
-	(*EndpointWatch)(nil),       // 40: rollcall.v1.EndpointWatch
-	(*EndpointWatched)(nil),     // 41: rollcall.v1.EndpointWatched
-	(*Superseded)(nil),          // 42: rollcall.v1.Superseded
-	(*Element)(nil),             // 43: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 44: rollcall.v1.WriteStamp
-	(*State)(nil),               // 45: rollcall.v1.State
-	(*User)(nil),                // 46: rollcall.v1.User
-	(*UserRun)(nil),             // 47: rollcall.v1.UserRun
-	(*Policy)(nil),              // 48: rollcall.v1.Policy
+	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
+	(*Status)(nil),              // 1: rollcall.v1.Status
+	(*Mutation)(nil),            // 2: rollcall.v1.Mutation
+	(*Publish)(nil),             // 3: rollcall.v1.Publish
+	(*Published)(nil),           // 4: rollcall.v1.Published
+	(*Read)(nil),                // 5: rollcall.v1.Read
+	(*Presence)(nil),            // 6: rollcall.v1.Presence
+	(*Subscribe)(nil),           // 7: rollcall.v1.Subscribe
+	(*Subscribed)(nil),          // 8: rollcall.v1.Subscribed
+	(*KeepSubscription)(nil),    // 9: rollcall.v1.KeepSubscription
+	(*RenewSubscription)(nil),   // 10: rollcall.v1.RenewSubscription
+	(*ListSubscriptions)(nil),   // 11: rollcall.v1.ListSubscriptions
+	(*Subscriptions)(nil),       // 12: rollcall.v1.Subscriptions
+	(*ReleaseSubscription)(nil), // 13: rollcall.v1.ReleaseSubscription
+	(*Register)(nil),            // 14: rollcall.v1.Register
+	(*Registers)(nil),           // 15: rollcall.v1.Registers
+	(*Wanted)(nil),              // 16: rollcall.v1.Wanted
+	(*Unregister)(nil),          // 17: rollcall.v1.Unregister
+	(*Recheck)(nil),             // 18: rollcall.v1.Recheck
+	(*ListBlocks)(nil),          // 19: rollcall.v1.ListBlocks
+	(*Blocks)(nil),              // 20: rollcall.v1.Blocks
+	(*SetPolicy)(nil),           // 21: rollcall.v1.SetPolicy
+	(*PolicySet)(nil),           // 22: rollcall.v1.PolicySet
+	(*Notify)(nil),              // 23: rollcall.v1.Notify
+	(*Routed)(nil),              // 24: rollcall.v1.Routed
+	(*Envelope)(nil),            // 25: rollcall.v1.Envelope
+	(*Frame)(nil),               // 26: rollcall.v1.Frame
+	(*HandoffBegin)(nil),        // 27: rollcall.v1.HandoffBegin
+	(*HandoffEnd)(nil),          // 28: rollcall.v1.HandoffEnd
+	(*Holdings)(nil),            // 29: rollcall.v1.Holdings
+	(*Serving)(nil),             // 30: rollcall.v1.Serving
+	(*HandoffState)(nil),        // 31: rollcall.v1.HandoffState
+	(*Adopt)(nil),               // 32: rollcall.v1.Adopt
+	(*Host)(nil),                // 33: rollcall.v1.Host
+	(*Adopted)(nil),             // 34: rollcall.v1.Adopted
+	(*InterestDigest)(nil),      // 35: rollcall.v1.InterestDigest
+	(*InterestDiff)(nil),        // 36: rollcall.v1.InterestDiff
+	(*InterestReset)(nil),       // 37: rollcall.v1.InterestReset
+	(*PolicyDigest)(nil),        // 38: rollcall.v1.PolicyDigest
+	(*Policies)(nil),            // 39: rollcall.v1.Policies
+	(*PoliciesStored)(nil),      // 40: rollcall.v1.PoliciesStored
+	(*EndpointWatch)(nil),       // 41: rollcall.v1.EndpointWatch
+	(*EndpointWatched)(nil),     // 42: rollcall.v1.EndpointWatched
+	(*FindEndpoint)(nil),        // 43: rollcall.v1.FindEndpoint
+	(*EndpointFound)(nil),       // 44: rollcall.v1.EndpointFound
+	(*EndpointPublish)(nil),     // 45: rollcall.v1.EndpointPublish
+	(*EndpointAck)(nil),         // 46: rollcall.v1.EndpointAck
+	(*EndpointAcked)(nil),       // 47: rollcall.v1.EndpointAcked
+	(*TicketUse)(nil),           // 48: rollcall.v1.TicketUse
+	(*TicketHolder)(nil),        // 49: rollcall.v1.TicketHolder
+	(*Superseded)(nil),          // 50: rollcall.v1.Superseded
+	(*Element)(nil),             // 51: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 52: rollcall.v1.WriteStamp
+	(*State)(nil),               // 53: rollcall.v1.State
+	(*User)(nil),                // 54: rollcall.v1.User
+	(*UserRun)(nil),             // 55: rollcall.v1.UserRun
+	(*Policy)(nil),              // 56: rollcall.v1.Policy
 }
 var file_node_proto_depIdxs = []int32{
-	43, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
-	1,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	44, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	0,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	45, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	46, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
-	0,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	46, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	45, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	47, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	47, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	44, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
-	0,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	47, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	47, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	43, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	44, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	44, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
-	0,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	43, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	46, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	46, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	46, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
-	15, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	46, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
-	0,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	47, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	48, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	44, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
-	0,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	48, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	46, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
-	23, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
-	22, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
-	23, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	43, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	45, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	32, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	0,  // 38: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	48, // 39: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	0,  // 40: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	46, // 41: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	47, // 42: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	47, // 43: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	44, // 44: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	0,  // 45: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	46, // 46: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	51, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
+	52, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
+	53, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	54, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	1,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
+	54, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	53, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	55, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	55, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	52, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
+	55, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	55, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	51, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	52, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	52, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
+	51, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	54, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	54, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	54, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	16, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
+	54, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	1,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
+	55, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	56, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	52, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
+	56, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	54, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	24, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
+	23, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
+	24, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
+	51, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	53, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	33, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	1,  // 38: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	56, // 39: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 40: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	54, // 41: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	55, // 42: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	55, // 43: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	52, // 44: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 45: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	54, // 46: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	54, // 47: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 48: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	54, // 49: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 50: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	54, // 51: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3314,13 +3797,14 @@ func file_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   43,
+			NumEnums:      1,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_node_proto_goTypes,
 		DependencyIndexes: file_node_proto_depIdxs,
+		EnumInfos:         file_node_proto_enumTypes,
 		MessageInfos:      file_node_proto_msgTypes,
 	}.Build()
 	File_node_proto = out.File

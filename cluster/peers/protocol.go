@@ -11,11 +11,11 @@ import (
 )
 
 // Protocol is the version of the envelopes that this node writes, which all
-// members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes.
-// It reads those from Oldest up and skips what newer ones add. Raising Oldest shuts the releases before
+// members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes,
+// 6 forwards requests for endpoints and tickets. It reads those from Oldest up and skips what newer ones add. Raising Oldest shuts the releases before
 // out of the cluster.
 const (
-	Protocol = 5
+	Protocol = 6
 	Oldest   = 2
 )
 

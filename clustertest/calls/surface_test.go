@@ -12,13 +12,14 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"rollcall/clustertest/internal/surface"
 	"rollcall/messages"
 	"rollcall/norace"
 )
 
 // sent is what plans have sent, by the names of a surface.
 type sent struct {
-	surface
+	surface.Surface
 	proto    map[string]string // fields of the binary subprotocol
 	requests map[string]*http.Request
 	paths    map[string]bool // of Microsoft Graph, as its table has them
@@ -54,6 +55,8 @@ var unsent = map[string]string{
 	"DELETE /admin/v1/revocations": "it would end the calls' connections: the tests of cmd/node send it",
 	"topic":                        "of a survey: nodes set it",
 	"question":                     "of a survey: nodes set it",
+	"operation":                    "of the use of a ticket: nodes set it",
+	"ticket":                       "of the use of a ticket: nodes set it",
 }
 
 func init() {
@@ -73,9 +76,12 @@ func init() {
 // source has is in the plans. A new one needs a value in this package.
 func TestEverythingIsSent(t *testing.T) {
 	norace.Only(t)
-	s := readSurface(t)
+	s, err := surface.Read("../../")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, table := range map[string]map[string]string{
-		"route": s.routes, "field": s.fields, "frame": s.frames, "source": s.sources, "path": s.graph,
+		"route": s.Routes, "field": s.Fields, "frame": s.Frames, "source": s.Sources, "path": s.Graph,
 	} {
 		if len(table) < 5 {
 			t.Errorf("the source has %d of kind %s: they are not found any more", len(table), name)
@@ -88,14 +94,14 @@ func TestEverythingIsSent(t *testing.T) {
 	for _, text := range all.missing(s) {
 		t.Error(text)
 	}
-	s.fields["shoeSize"], s.routes["POST /v1/shoes"] = "gateway/native/shoes.go:7", "gateway/native/api.go:8"
+	s.Fields["shoeSize"], s.Routes["POST /v1/shoes"] = "gateway/native/shoes.go:7", "gateway/native/api.go:8"
 	if found := all.missing(s); len(found) != 2 {
 		t.Errorf("a field and a route that are never sent: %q", found)
 	}
 }
 
 func newSent() *sent {
-	return &sent{surface: surface{fields: map[string]string{}, frames: map[string]string{}, sources: map[string]string{}}, proto: map[string]string{}, requests: map[string]*http.Request{}, paths: map[string]bool{}}
+	return &sent{Surface: surface.Surface{Fields: map[string]string{}, Frames: map[string]string{}, Sources: map[string]string{}}, proto: map[string]string{}, requests: map[string]*http.Request{}, paths: map[string]bool{}}
 }
 
 func (s *sent) add(t *testing.T, plan []Call) {
@@ -162,12 +168,12 @@ func (s *sent) members(v any) {
 		}
 	case map[string]any:
 		for name, value := range v {
-			s.fields[name] = ""
+			s.Fields[name] = ""
 			s.members(value)
 		}
 		kind, _ := v["type"].(string)
 		source, _ := v["source"].(string)
-		s.frames[kind], s.sources[source] = "", ""
+		s.Frames[kind], s.Sources[source] = "", ""
 	}
 }
 
@@ -189,14 +195,14 @@ func (s *sent) set(m protoreflect.Message) {
 }
 
 // missing names what a surface has and nobody has sent.
-func (s *sent) missing(of *surface) (out []string) {
+func (s *sent) missing(of *surface.Surface) (out []string) {
 	complain := func(what, name, where string) {
 		if unsent[name] == "" {
 			out = append(out, what+" "+name+" ("+where+") is never sent")
 		}
 	}
 	for what, tables := range map[string][2]map[string]string{
-		"the field": {of.fields, s.fields}, "the frame": {of.frames, s.frames}, "the source": {of.sources, s.sources},
+		"the field": {of.Fields, s.Fields}, "the frame": {of.Frames, s.Frames}, "the source": {of.Sources, s.Sources},
 		"the field of ClientFrame": {fieldsOf((&messages.ClientFrame{}).ProtoReflect().Descriptor()), s.proto},
 	} {
 		for name, where := range tables[0] {
@@ -205,7 +211,7 @@ func (s *sent) missing(of *surface) (out []string) {
 			}
 		}
 	}
-	for pattern, where := range of.routes {
+	for pattern, where := range of.Routes {
 		mux := http.NewServeMux()
 		mux.Handle(pattern, http.NotFoundHandler())
 		served := false
@@ -217,7 +223,7 @@ func (s *sent) missing(of *surface) (out []string) {
 			complain("the route", pattern, where)
 		}
 	}
-	for path, where := range of.graph {
+	for path, where := range of.Graph {
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(s.paths)), func(p string) bool { return strings.HasSuffix(p, "/"+path) }) {
 			complain("the path of Graph", path, where)
 		}

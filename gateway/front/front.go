@@ -21,7 +21,7 @@ import (
 	"rollcall/wheel"
 )
 
-// Config says what a Front stands on. All but Webhooks, Usage, Limits, Origins, Proxies and LogRequests are required.
+// Config says what a Front stands on. All but Webhooks, Usage, Limits, Origins, Proxies and the functions after it are required.
 type Config struct {
 	Actors     *actors.System
 	Webhooks   *webhooks.Notifier // nil: nobody can subscribe to calls
@@ -36,7 +36,8 @@ type Config struct {
 	Origins    []string // other than the node's own whose pages may do as those, as https://host
 	Proxies    Proxies
 
-	LogRequests func() bool // whether each request gets a line in the log; nil: no
+	LogRequests func() bool     // whether each request gets a line in the log; nil: no
+	Unreachable func() []string // ids of gateways that have just dropped out of the cluster; nil: none
 }
 
 // Limits are those of one node; a field that is zero is the default. Limits that a

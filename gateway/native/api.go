@@ -12,6 +12,7 @@ import (
 	"rollcall/actors"
 	"rollcall/changefeed"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 )
@@ -23,7 +24,7 @@ type API struct {
 	sockets *wsconn.Config
 	mux     *http.ServeMux
 	closes  closes
-	tickets tickets
+	tickets *tickets.Office
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -40,6 +41,8 @@ type API struct {
 func New(f *front.Front, feed *changefeed.Server) *API {
 	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[connection]arrival)}
 	a.closes = newCloses(f.Registerer)
+	a.tickets = tickets.New(f.Actors.Cluster(), f.Now)
+	f.Actors.ServeTickets(a.tickets.Serve)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,

@@ -141,7 +141,7 @@ func (s *stream) describe() Connection {
 
 // expel drops the ticket, with which a browser would come back by itself.
 func (e *events) expel(code uint16, reason string) {
-	e.api.tickets.drop(e.ticket)
+	e.ticket.Revoke()
 	e.end(code, reason)
 }
 

@@ -11,6 +11,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/inbound"
@@ -29,12 +30,12 @@ type events struct {
 	key     actors.EndpointKey
 	id      *auth.Identity
 	names   *userNames
-	session string    // for the ids of events; set by Welcome
-	lastSeq uint64    // of its request's Last-Event-ID
-	lease   lease     // of the token from Welcome on: nothing comes before that
-	ticket  string    // that opened it; empty: a token did
-	own     *watching // nil: the client watches and acknowledges by requests
-	brief   bool      // the client did not name its endpoint: nothing is kept for it
+	session string       // for the ids of events; set by Welcome
+	lastSeq uint64       // of its request's Last-Event-ID
+	lease   lease        // of the token from Welcome on: nothing comes before that
+	ticket  *tickets.Use // that opened it; nil: a token did
+	own     *watching    // nil: the client watches and acknowledges by requests
+	brief   bool         // the client did not name its endpoint: nothing is kept for it
 	device  presence.Device
 	write   order.Write // of its request, which may replace the endpoint's list
 }
@@ -42,8 +43,10 @@ type events struct {
 const eventType = "text/event-stream"
 
 func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
-	e, attach, err := a.eventsRequest(r)
+	e := &events{api: a}
+	attach, err := e.readRequest(r)
 	if err != nil {
+		e.ticket.Release()
 		front.WriteError(w, err)
 		return
 	}
@@ -53,10 +56,12 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 	slot, ok := a.admit(w, r)
 	if !ok {
+		e.ticket.Release()
 		return
 	}
 	out, err := wsconn.HijackStream(w, r, http.Header{"Content-Type": {eventType}})
 	if err != nil {
+		e.ticket.Release()
 		a.give(slot)
 		return
 	}
@@ -69,55 +74,62 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 	go e.serve(attach)
 }
 
-// eventsRequest reads what a hello says from a request.
-func (a *API) eventsRequest(r *http.Request) (e *events, at actors.Attach, err error) {
-	q, last := r.URL.Query(), r.Header.Get("Last-Event-ID")
-	e = &events{api: a, ticket: q.Get("ticket")}
-	if e.id, err = a.eventsCaller(r, e.ticket, last); err != nil {
-		return nil, at, err
+// readRequest reads what a hello says from a request.
+func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
+	a, q, last := e.api, r.URL.Query(), r.Header.Get("Last-Event-ID")
+	if err := e.authenticate(r, q.Get("ticket"), last); err != nil {
+		return at, err
 	}
 	if e.own, err = a.newWatching(e.id, q["watch"]); err != nil {
-		return nil, at, err
+		return at, err
 	}
 	e.key = actors.EndpointKey{User: front.EndpointOwner(e.id), ID: rand.Text()}
 	if e.brief = e.own != nil && !q.Has("endpoint"); !e.brief {
 		if e.key.ID, err = front.EndpointID(q.Get("endpoint")); err != nil {
-			return nil, at, err
+			return at, err
 		}
 	}
 	request := inbound.FromContext(r.Context())
 	request.Remote = request.Remote && !e.brief // a stream with an endpoint of its own replaces nothing
 	if e.write, err = a.front.Actors.NewWrite(request); err != nil {
-		return nil, at, err
+		return at, err
 	}
 	at.Opened = time.UnixMilli(e.write.Stamp.Version.Millis())
+	at.CountList = !e.brief
 	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
-		return nil, at, err
+		return at, err
 	}
 	if last != "" && e.own == nil {
 		session, seq, _ := strings.Cut(last, "/")
 		if at.Ack, err = strconv.ParseUint(seq, 10, 64); err != nil {
-			return nil, at, messages.ErrBadID.With("Last-Event-ID is not one of this service")
+			return at, messages.ErrBadID.With("Last-Event-ID is not one of this service")
 		}
 		at.Session, e.lastSeq = session, at.Ack
 	}
-	return e, at, nil
+	return at, nil
 }
 
-func (a *API) eventsCaller(r *http.Request, ticket, last string) (*auth.Identity, error) {
-	if ticket != "" {
-		id, err := a.tickets.holder(ticket, last, a.front.Now())
-		if err != nil {
-			return nil, err
+// authenticate finds the caller by a ticket, or else by the request's token. last is the id of the
+// last event that the client has read.
+func (e *events) authenticate(r *http.Request, ticket, last string) (err error) {
+	f := e.api.front
+	if ticket == "" {
+		if e.id, err = f.Authenticate(r); err != nil {
+			return err
 		}
-		return id, a.front.Verifier.Revoked(id)
+		return readsOthers(e.id)
 	}
-	id, err := a.front.Authenticate(r)
-	if err == nil {
-		err = readsOthers(id)
+	redeem := e.api.tickets.Claim
+	if r.Method == http.MethodHead {
+		redeem = e.api.tickets.Check
 	}
-	return id, err
+	session, _, _ := strings.Cut(last, "/")
+	if e.ticket, err = redeem(r.Context(), ticket, session); err != nil {
+		return err
+	}
+	e.id = e.ticket.Holder
+	return f.Verifier.Revoked(e.id)
 }
 
 // serve attaches the stream and waits for its end.
@@ -131,6 +143,9 @@ func (e *events) serve(attach actors.Attach) {
 	defer e.out.Close()
 	ctx, cancel := context.WithTimeout(e.api.ctx, helloWithin)
 	link, err := e.api.front.Attach(ctx, attach)
+	if err != nil {
+		e.ticket.Release()
+	}
 	if err == nil && e.own != nil {
 		err = e.own.list(link, e.write)
 	}
@@ -173,8 +188,8 @@ func (e *events) event(name, id string, data []byte) {
 func (e *events) Welcome(a actors.Attached) {
 	e.session = a.Session
 	id := ""
-	if e.ticket != "" { // a client that has seen nothing else must be able to come back
-		e.api.tickets.opened(e.ticket, a.Session)
+	if e.ticket != nil { // a client that has seen nothing else must be able to come back
+		e.ticket.Bind(a.Session)
 		if id = a.Session + "/0"; a.Resumed {
 			id = a.Session + "/" + strconv.FormatUint(e.lastSeq, 10)
 		}

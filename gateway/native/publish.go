@@ -1,12 +1,15 @@
 package native
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -41,12 +44,13 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s 
 	if err := front.DecodeJSON(w, r, &body); err != nil {
 		return s, nil, err
 	}
-	var link *actors.Link
+	var endpoint []string
 	o := front.Origin{}
 	if strings.EqualFold(strings.TrimSpace(body.Source.Source), "client") && !id.Application {
-		if link, o.Endpoint, err = a.endpointOf(id.User, body.Endpoint); err != nil {
-			return s, nil, err
+		if endpoint = spellings(body.Endpoint); len(endpoint) == 0 {
+			return s, nil, front.CheckEndpoint(body.Endpoint)
 		}
+		o.Endpoint = endpoint[0]
 		if o.Device, err = parseDevice(body.Device); err != nil {
 			return s, nil, err
 		}
@@ -59,25 +63,23 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s 
 	ctx, cancel := a.context(r)
 	defer cancel()
 	usage.From(ctx).Published(user)
-	if link != nil {
-		s, err = link.PublishWait(ctx, p)
-	} else {
+	if endpoint == nil {
 		s, err = a.front.Actors.Publish(ctx, user, p)
+		return s, body.Refused, err
+	}
+	s, err = a.front.Actors.PublishAt(ctx, user, endpoint, p)
+	if errors.Is(err, messages.ErrBadID) && len(a.unreachable()) > 0 {
+		err = errUnreachable
 	}
 	return s, body.Refused, err
 }
 
-// endpointOf finds an endpoint by the id under which its client has connected. Of
-// a GUID another program may write the letters in the other case.
-func (a *API) endpointOf(u presence.UserID, named string) (link *actors.Link, id string, err error) {
+// spellings returns the ids under which the client of an endpoint may have connected. Another
+// program may write a GUID in another form or letter case.
+func spellings(named string) []string {
 	forms := []string{presence.PlainID(named)}
 	if guid, ok := presence.GUIDText(named); ok {
 		forms = append(forms, guid, strings.ToUpper(guid))
 	}
-	for _, id = range forms {
-		if link, err = a.front.Actors.EndpointOf(actors.EndpointKey{User: u, ID: id}); err == nil {
-			return link, id, nil
-		}
-	}
-	return nil, "", err
+	return slices.DeleteFunc(forms, func(id string) bool { return front.CheckEndpoint(id) != nil })
 }

@@ -70,6 +70,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
 	a.register(s, r)
 	s.meter.Open()
+	ws.OnControl(s.onControl)
 	ws.Start(s.onMessage, s.onEnd)
 }
 
@@ -294,7 +295,7 @@ func (s *stream) attach(f *frame) error {
 	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s,
-		Opened: time.UnixMilli(s.opened),
+		Opened: time.UnixMilli(s.opened), CountList: true,
 	})
 	if err != nil {
 		return err

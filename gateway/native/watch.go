@@ -2,7 +2,9 @@ package native
 
 import (
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
@@ -77,13 +79,30 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) 
 	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)
 }
 
+var errUnreachable = messages.ErrMoved.After(time.Second).With("the node that may hold the endpoint cannot be reached: send it again, or connect again")
+
+// unreachable returns the ids of gateways that may still hold endpoints, but are no members now.
+func (a *API) unreachable() []string {
+	if a.front.Unreachable == nil {
+		return nil
+	}
+	return a.front.Unreachable()
+}
+
 // address reads the URL of an endpoint, of this gateway or of another member.
 func (a *API) address(url string) (trouter.Address, error) {
+	table := a.front.Actors.Table()
+	base := url[:max(strings.Index(url, "/trouter/"), 0)]
+	if address, err := trouter.ParseURL(url, base); err == nil {
+		if _, member := table.Member(address.Node); !member && slices.Contains(a.unreachable(), address.Node) {
+			return address, errUnreachable
+		}
+	}
 	address, err := trouter.ParseURL(url, a.front.Base)
 	if err == nil {
 		return address, nil
 	}
-	for _, m := range a.front.Actors.Table().Members {
+	for _, m := range table.Members {
 		if m.URL == "" {
 			continue
 		}
@@ -92,15 +111,6 @@ func (a *API) address(url string) (trouter.Address, error) {
 		}
 	}
 	return address, messages.ErrBadID.With("url is not the URL of an endpoint of this service")
-}
-
-// endpoint finds the caller's own endpoint on this gateway by its URL.
-func (a *API) endpoint(id *auth.Identity, url string) (*actors.Link, error) {
-	address, err := a.address(url)
-	if err != nil {
-		return nil, err
-	}
-	return a.front.Actors.Endpoint(front.EndpointOwner(id), address)
 }
 
 // serveTrouter takes what is posted to an endpoint's own URL: acknowledgements.
@@ -129,9 +139,11 @@ func (a *API) ack(w http.ResponseWriter, r *http.Request) error {
 	if err := front.DecodeJSON(w, r, &body); err != nil {
 		return err
 	}
-	link, err := a.endpoint(id, a.front.Base+r.URL.EscapedPath())
+	address, err := a.address(a.front.Base + r.URL.EscapedPath())
 	if err != nil {
 		return err
 	}
-	return link.Ack(body.Seq)
+	ctx, cancel := a.context(r)
+	defer cancel()
+	return a.front.Actors.AckAt(ctx, front.EndpointOwner(id), address, body.Seq)
 }

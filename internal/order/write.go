@@ -32,9 +32,6 @@ func NewWrite(s presence.Stamp, made time.Time, byClient bool) Write {
 	return Write{Stamp: s, first: s.Version, made: made, byClient: byClient}
 }
 
-// ByClient reports whether the client has sent the time of the write.
-func (w Write) ByClient() bool { return w.byClient }
-
 // Next returns the write that directly follows w, for a request that consists of several.
 func (w Write) Next() Write {
 	w.Stamp = Successor(w.Stamp)

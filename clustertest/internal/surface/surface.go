@@ -1,4 +1,6 @@
-package calls
+// Package surface reads from the gateway's source what clients can send, so that a test can fail when
+// a new route, frame or field is not covered. It only reads files, and keeps nothing between calls.
+package surface
 
 import (
 	"errors"
@@ -13,16 +15,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 )
 
-// surface is what the gateway's source says that clients can send.
-type surface struct {
-	routes  map[string]string // patterns of http.ServeMux, and where each stands
-	fields  map[string]string // of bodies that are read
-	frames  map[string]string // types of frames
-	sources map[string]string // kinds of source that are published
-	graph   map[string]string // paths of Microsoft Graph's API, and names of actions
+// Surface is what the gateway's source says that clients can send.
+type Surface struct {
+	Routes  map[string]string // patterns of http.ServeMux, and where each stands
+	Fields  map[string]string // of bodies that are read
+	Frames  map[string]string // types of frames
+	Sources map[string]string // kinds of source that are published
+	Graph   map[string]string // paths of Microsoft Graph's API, and names of actions
 }
 
 // reader checks the types of this module's packages; of others it knows none,
@@ -30,19 +31,19 @@ type surface struct {
 type reader struct {
 	fset  *token.FileSet
 	known map[string]*types.Package
-	surface
+	root  string
+	Surface
 }
 
-const module, root = "rollcall/", "../../"
+const module = "rollcall/"
 
 // elsewhere are packages whose input is none of clients': tokens and tests.
 var elsewhere = []string{"auth", "gatewaytest", "testdata"}
 
-// readSurface reads all packages below gateway.
-func readSurface(t *testing.T) *surface {
-	t.Helper()
-	r := &reader{fset: token.NewFileSet(), known: map[string]*types.Package{}, surface: surface{
-		routes: map[string]string{}, fields: map[string]string{}, frames: map[string]string{}, sources: map[string]string{}, graph: map[string]string{},
+// Read reads all packages below gateway. root is the repository's folder, with a slash at its end.
+func Read(root string) (*Surface, error) {
+	r := &reader{fset: token.NewFileSet(), known: map[string]*types.Package{}, root: root, Surface: Surface{
+		Routes: map[string]string{}, Fields: map[string]string{}, Frames: map[string]string{}, Sources: map[string]string{}, Graph: map[string]string{},
 	}}
 	err := filepath.WalkDir(root+"gateway", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
@@ -57,10 +58,7 @@ func readSurface(t *testing.T) *surface {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &r.surface
+	return &r.Surface, err
 }
 
 // Import implements types.Importer.
@@ -75,13 +73,13 @@ func (r *reader) Import(name string) (*types.Package, error) {
 		r.known[name] = p
 		return p, nil
 	}
-	list, err := build.ImportDir(root+own, 0)
+	list, err := build.ImportDir(r.root+own, 0)
 	if err != nil {
 		return nil, err
 	}
 	var files []*ast.File
 	for _, f := range list.GoFiles {
-		file, err := parser.ParseFile(r.fset, filepath.Join(root+own, f), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(r.fset, filepath.Join(r.root+own, f), nil, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
@@ -106,7 +104,7 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 	case *ast.CallExpr:
 		s, ok := n.Fun.(*ast.SelectorExpr)
 		if ok && len(n.Args) == 2 && (s.Sel.Name == "Handle" || s.Sel.Name == "HandleFunc") {
-			r.note(r.routes, info, n.Args[0])
+			r.note(r.Routes, info, n.Args[0])
 		}
 		for _, a := range n.Args { // what is decoded is given by its address
 			if u, ok := a.(*ast.UnaryExpr); ok && u.Op == token.AND {
@@ -116,7 +114,7 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 	case *ast.ValueSpec:
 		for i, value := range n.Values {
 			if strings.HasPrefix(n.Names[i].Name, "type") {
-				r.note(r.frames, info, value)
+				r.note(r.Frames, info, value)
 			}
 		}
 	case *ast.CompositeLit:
@@ -125,7 +123,7 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 			return
 		}
 		tables := map[string]map[string]string{
-			"gateway/graph.route": r.graph, "gateway/graph.handler": r.graph, "gateway/front.source": r.sources,
+			"gateway/graph.route": r.Graph, "gateway/graph.handler": r.Graph, "gateway/front.source": r.Sources,
 		}
 		if table := tables[strings.TrimPrefix(m.Elem().String(), module)]; table != nil {
 			for _, e := range n.Elts {
@@ -136,7 +134,7 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 }
 
 func (r *reader) at(n ast.Node) string {
-	return strings.TrimPrefix(r.fset.Position(n.Pos()).String(), root)
+	return strings.TrimPrefix(r.fset.Position(n.Pos()).String(), r.root)
 }
 
 // note takes a constant text into a table.
@@ -160,7 +158,7 @@ func (r *reader) members(t types.Type, where string) {
 		for i := range u.NumFields() {
 			name := jsonName(u.Tag(i))
 			if name != "" {
-				r.fields[name] = where
+				r.Fields[name] = where
 			}
 			if name != "" || u.Field(i).Embedded() {
 				r.members(u.Field(i).Type(), where)

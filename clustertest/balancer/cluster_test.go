@@ -1,0 +1,209 @@
+package balancer
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"rollcall/internal/skip"
+)
+
+const (
+	nodeCount = 3
+	maxWait   = time.Minute
+	// nodeHeader is added by HAProxy, and names the node that has answered.
+	nodeHeader = "Test-Node"
+)
+
+// haproxyConfig has the settings that docs/operations.md asks for, and no affinity.
+const haproxyConfig = `
+global
+  nbthread 1
+  maxconn 200
+defaults
+  mode http
+  option abortonclose
+  option forwardfor
+  timeout connect 30s
+  timeout client 2m
+  timeout server 2m
+listen rollcall
+  bind fd@3
+  balance roundrobin
+  http-after-response set-header ` + nodeHeader + ` %[srv_name]
+`
+
+type node struct {
+	url, admin string
+	process    *os.Process
+}
+
+// cluster is three nodes and the balancer. It must be used by one goroutine.
+type cluster struct {
+	url      string // of the balancer, and the public URL of every node
+	nodes    []node
+	client   *http.Client
+	next     int                  // the node to which round robin sends the next request
+	answered [nodeCount][]request // what each node has answered as expected
+}
+
+func startCluster(t *testing.T) *cluster {
+	t.Helper()
+	haproxy, err := exec.LookPath("haproxy")
+	if err != nil {
+		if haproxy, err = exec.LookPath("/usr/sbin/haproxy"); err != nil {
+			skip.OutsideCI(t, "haproxy is not installed: tools/need haproxy")
+		}
+	}
+	dir := t.TempDir()
+	program := filepath.Join(dir, "node")
+	if out, err := exec.Command("go", "build", "-o", program, "rollcall/cmd/node").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	front := listen(t)
+	c := &cluster{url: "http://" + front.Addr().String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	var config strings.Builder
+	config.WriteString(haproxyConfig)
+	var join []string
+	for i := range nodeCount {
+		gossip := c.startNode(t, program, filepath.Join(dir, strconv.Itoa(i)), join)
+		join = []string{"--join", gossip}
+		fmt.Fprintf(&config, "  server %d %s\n", i, strings.TrimPrefix(c.nodes[i].url, "http://"))
+	}
+	for _, n := range c.nodes {
+		eventually(t, "the cluster has formed", func() bool { return c.view(n).formed() })
+	}
+	file := filepath.Join(dir, "haproxy.cfg")
+	must(t, os.WriteFile(file, []byte(config.String()), 0o600))
+	socket, err := front.File()
+	must(t, err)
+	cmd := exec.Command(haproxy, "-db", "-f", file)
+	cmd.ExtraFiles = []*os.File{socket}
+	start(t, cmd, filepath.Join(dir, "haproxy.log"))
+	must(t, socket.Close())
+	must(t, front.Close())
+	return c
+}
+
+// startNode returns the node's gossip address.
+func (c *cluster) startNode(t *testing.T, program, data string, more []string) string {
+	t.Helper()
+	public, admin := listen(t), listen(t)
+	n := node{url: "http://" + public.Addr().String(), admin: "http://" + admin.Addr().String()}
+	cmd := exec.Command(program, append([]string{
+		"serve", "--listen", public.Addr().String(), "--admin-listen", admin.Addr().String(), "--data", data,
+		"--public-url", c.url, "--gossip-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
+	}, more...)...)
+	must(t, public.Close())
+	must(t, admin.Close())
+	start(t, cmd, data+".log")
+	n.process = cmd.Process
+	c.nodes = append(c.nodes, n)
+	eventually(t, "the node has started", func() bool { return c.view(n).Gossip.Addr != "" })
+	return c.view(n).Gossip.Addr
+}
+
+// start runs a process until the test ends, and shows its output after a failure.
+func start(t *testing.T, cmd *exec.Cmd, log string) {
+	t.Helper()
+	out, err := os.Create(log)
+	must(t, err)
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_, _, _ = cmd.Process.Kill(), cmd.Wait(), out.Close() // it was killed
+		if text, _ := os.ReadFile(log); t.Failed() {
+			t.Logf("%s:\n%s", filepath.Base(log), text[max(0, len(text)-3000):])
+		}
+	})
+}
+
+func listen(t *testing.T) *net.TCPListener {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	must(t, err)
+	return l
+}
+
+// view is a node's answer to GET /admin/v1/cluster.
+type view struct {
+	Members []struct{ Admitted bool }
+	Shards  struct{ Settled bool }
+	Gossip  struct{ Addr, NotReady string }
+}
+
+// view is empty while the node does not answer.
+func (c *cluster) view(n node) (v view) {
+	if res, err := c.client.Get(n.admin + "/admin/v1/cluster"); err == nil {
+		_ = json.Unmarshal([]byte(readAll(res)), &v)
+	}
+	return v
+}
+
+func (v view) admitted() (count int) {
+	for _, m := range v.Members {
+		if m.Admitted {
+			count++
+		}
+	}
+	return count
+}
+
+func (v view) formed() bool {
+	return v.admitted() == nodeCount && v.Shards.Settled && v.Gossip.NotReady == ""
+}
+
+// turnTo lets round robin go on until a node is next. The balancer itself is never told where to send a request.
+func (c *cluster) turnTo(t *testing.T, node int) {
+	t.Helper()
+	for c.next != node {
+		res, err := c.client.Get(c.url + "/livez")
+		must(t, err)
+		readAll(res)
+		c.answeredBy(t, res)
+	}
+}
+
+// answeredBy returns the node that has answered.
+func (c *cluster) answeredBy(t *testing.T, res *http.Response) int {
+	t.Helper()
+	node, err := strconv.Atoi(res.Header.Get(nodeHeader))
+	if err != nil {
+		t.Fatalf("no node has answered: %s", res.Status)
+	}
+	c.next = (node + 1) % nodeCount
+	return node
+}
+
+func readAll(res *http.Response) string {
+	text, _ := io.ReadAll(res.Body) // the caller checks the text
+	_ = res.Body.Close()
+	return string(text)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(maxWait); !holds(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within %s: %s", maxWait, what)
+		}
+	}
+}

@@ -1,0 +1,280 @@
+package balancer
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/gateway/auth/devissuer"
+)
+
+// stories send every route of the public listener. A new route needs a request here, followed by one
+// that shows its effect at another node.
+var stories = []struct {
+	name string
+	play func(*client)
+}{
+	{"page", page},
+	{"event stream", eventStream},
+	{"ticket", ticket},
+	{"socket", webSocket},
+	{"feed", feed},
+	{"blocks and settings", blocksAndSettings},
+	{"policy", policy},
+	{"Graph's directory", graphDirectory},
+	{"Graph's presence", graphPresence},
+	{"Graph's subscriptions", graphSubscriptions},
+	{"erasure", erasure},
+	{"revocation", revocation},
+}
+
+// note publishes a new note of the story's user, and returns it.
+func (c *client) note() string {
+	c.t.Helper()
+	text := rand.Text()
+	c.call(200, "app", "POST", "/v1/publish", `{"source":"note","user":"`+c.guid+`","note":"`+text+`"}`)
+	return text
+}
+
+// shows checks the user's presence.
+func (c *client) shows(pattern string) {
+	c.t.Helper()
+	c.find(pattern, c.call(200, "user", "GET", "/v1/presence?user="+c.guid, ""))
+}
+
+func page(c *client) {
+	assets := regexp.MustCompile(`assets/[\w.-]+`).FindAllString(c.call(200, "", "GET", "/", ""), -1)
+	if len(assets) == 0 {
+		c.t.Error("the page names no files")
+	}
+	for _, name := range assets {
+		c.call(200, "", "GET", "/"+name, "")
+	}
+	c.find(regexp.QuoteMeta(c.url+"/dev/token"), c.call(200, "", "GET", "/dev/.well-known/openid-configuration", ""))
+	if one, other := c.call(200, "", "GET", "/dev/jwks", ""), c.call(200, "", "GET", "/dev/jwks", ""); one != other {
+		c.t.Errorf("two nodes have the keys %s and %s", one, other)
+	}
+	c.tokens["new"] = c.field("access_token", c.call(200, "", "GET", "/dev/token?user="+c.login, ""))
+	c.find(c.guid, c.call(200, "new", "GET", "/v1.0/me", ""))
+	c.call(200, "", "GET", "/livez", "")
+	c.call(200, "", "GET", "/readyz", "")
+}
+
+func eventStream(c *client) {
+	s := c.stream("user", "/v1/events?endpoint=tab")
+	url := c.field("url", s.until(`"url"`))
+	c.find(`"watching":1`, c.call(200, "user", "POST", "/v1/watch", `{"url":"`+url+`","add":["`+c.guid+`"]}`))
+	s.until(`"items"`)
+	before := c.acknowledged()
+	c.call(204, "user", "POST", url+"ack", `{"seq":1}`)
+	eventually(c.t, "the stream's node has the acknowledgement", func() bool { return c.acknowledged() > before })
+	c.call(400, "dave", "POST", url+"ack", `{"seq":1}`)
+
+	earlier := c.find(`\d+`, c.call(200, "", "GET", "/v1/time", ""))
+	c.call(200, "user", "POST", "/v1/publish", `{"source":"client","endpoint":"tab","availability":"BeRightBack"}`)
+	s.until("BeRightBack")
+	c.overtaken(earlier, "/v1/publish", `{"source":"client","endpoint":"tab","availability":"Busy"}`)
+	c.call(400, "dave", "POST", "/v1/publish", `{"source":"client","endpoint":"tab","availability":"Busy"}`)
+
+	s.close()
+	s = c.stream("user", "/v1/events?endpoint=tab", "Last-Event-ID", s.lastID)
+	c.find(`"resumed":false`, s.until(`"url"`))
+	s.until("BeRightBack")
+	c.call(200, "user", "POST", "/v1/publish", `{"source":"client","endpoint":"tab","clear":true}`)
+	s.until("Offline")
+}
+
+// acknowledged returns how many states the clients of the story's first node have acknowledged.
+func (c *client) acknowledged() float64 {
+	res, err := c.client.Get(c.nodes[c.home].admin + "/metrics")
+	must(c.t, err)
+	count, err := strconv.ParseFloat(c.find(`\nrollcall_acknowledged_total (\S+)`, readAll(res)), 64)
+	must(c.t, err)
+	return count
+}
+
+// overtaken sends a write with a time before that of the last one, which must be refused.
+func (c *client) overtaken(sentAt, path, body string) {
+	c.t.Helper()
+	c.turnTo(c.t, c.nextNode())
+	res := c.send("user", "POST", c.url+path, body, "Rollcall-Sent-At", sentAt)
+	c.answeredBy(c.t, res)
+	c.find(`"code":"moved"`, readAll(res))
+}
+
+func ticket(c *client) {
+	url := c.field("url", c.call(200, "user", "POST", "/v1/ticket", ""))
+	c.call(400, "", "GET", url+"&watch=nobody", "")
+	url += "&endpoint=source&watch=" + c.guid
+	c.accepted(url) // neither the bad request nor this one uses the ticket up
+	s := c.stream("", url)
+	s.until(c.note())
+	for range 2 { // as somebody who has read a log
+		c.call(401, "", "GET", url, "")
+		c.call(401, "", "GET", url, "", "Last-Event-ID", strings.Repeat("0", 32)+"/1")
+	}
+	for range 2 { // as EventSource after a lost connection
+		s.close()
+		c.accepted(url, "Last-Event-ID", s.lastID)
+		s = c.stream("", url, "Last-Event-ID", s.lastID)
+		s.until(`"items"`)
+	}
+	c.operate("DELETE", "/admin/v1/connections?user="+c.login)
+	s.until("closed_by_operator")
+	c.refused(url, "Last-Event-ID", s.lastID)
+}
+
+// operate sends a request to the admin listener of the story's first node.
+func (c *client) operate(method, path string) {
+	c.t.Helper()
+	res := c.send("", method, c.nodes[c.home].admin+path, "")
+	if text := readAll(res); res.StatusCode != http.StatusOK {
+		c.t.Fatalf("%s %s: %s %s", method, path, res.Status, text)
+	}
+}
+
+// webSocket ends with two reconnects at other nodes. It begins again if one of them was too slow for
+// the welcome to count the list.
+func webSocket(c *client) {
+	var s socket
+	eventually(c.t, "a welcome counts the inherited list", func() bool {
+		endpoint := rand.Text()
+		c.sent = 0
+		url := c.field("url", c.dial(endpoint).until("welcome"))
+		c.call(200, "user", "POST", "/v1/watch", `{"url":"`+url+`","add":["`+c.guid+`"]}`)
+		overEvents := c.stream("user", "/v1/events?endpoint="+endpoint).until(`"url"`)
+		s = c.dial(endpoint)
+		return strings.Contains(overEvents, `"watching":1`) && strings.Contains(s.until("welcome"), `"watching":1`)
+	})
+	s.until(c.note())
+}
+
+func feed(c *client) {
+	last := func(lines string) string { return c.find(`(?s).*"token":"([^"]*)"`, lines) }
+	token := last(c.call(200, "app", "GET", "/v1/changes?checkpoints=true", ""))
+	for _, r := range []struct{ method, body string }{{"GET", ""}, {"POST", `{"users":["` + c.guid + `"]}`}} {
+		note := c.note()
+		eventually(c.t, "the feed has the change", func() bool {
+			found := false
+			for range nodeCount - 1 { // so that the next request's node does not depend on the number of attempts
+				lines := c.call(200, "app", r.method, "/v1/changes?checkpoints=true&after="+token, r.body)
+				token, found = last(lines), found || strings.Contains(lines, note)
+			}
+			return found
+		})
+	}
+	s := c.stream("app", "/v1/changes?follow=true&after="+token)
+	s.until(c.note())
+}
+
+func blocksAndSettings(c *client) {
+	dave, _ := devissuer.Find("dave")
+	blocked := "/v1/me/blocks/" + dave.Tenant.String() + "%2F" + dave.ID
+	c.call(204, "user", "PUT", blocked, "")
+	c.find(dave.ID, c.call(200, "user", "GET", "/v1/me/blocks", ""))
+	c.call(204, "user", "DELETE", blocked, "")
+	c.find(`"users":\[\]`, c.call(200, "user", "GET", "/v1/me/blocks", ""))
+	c.call(200, "user", "PUT", "/v1/me/settings", `{"lastSeen":false}`)
+	c.find(`"lastSeen":false`, c.call(200, "user", "GET", "/v1/me/settings", ""))
+	c.find(c.guid, c.call(200, "user", "POST", "/v1/ids", `{"users":["`+c.guid+`"]}`))
+	c.find(c.note(), c.call(200, "user", "POST", "/v1/presence", `{"users":["`+c.guid+`"]}`))
+	c.find(`"summary"`, c.call(200, "user", "GET", "/v1/explain", ""))
+}
+
+func policy(c *client) {
+	path := "/admin/v1/tenants/" + devissuer.HomeTenant.String() + "/policy"
+	grace := fmt.Sprintf(`"grace":"PT%dS"`, 20+c.home)
+	c.call(200, "app", "PUT", path, "{"+grace+"}")
+	c.find(grace, c.call(200, "app", "GET", path, ""))
+}
+
+func graphDirectory(c *client) {
+	c.call(200, "", "GET", "/beta/$metadata", "")
+	for _, path := range []string{"me", "users", "users/" + c.guid} {
+		c.find(c.guid, c.call(200, "user", "GET", "/v1.0/"+path, ""))
+	}
+	for _, path := range []string{"me/photo", "me/photo/$value", "users/" + c.guid + "/photo", "users/" + c.guid + "/photo/$value"} {
+		c.find("no photo", c.call(404, "user", "GET", "/v1.0/"+path, ""))
+	}
+}
+
+func graphPresence(c *client) {
+	session := `"sessionId":"` + devissuer.DemoApp + `"`
+	for _, step := range []struct{ as, action, body, shown string }{
+		{"app", "setPresence", `{` + session + `,"availability":"Busy","activity":"InACall"}`, "InACall"},
+		{"user", "setUserPreferredPresence", `{"availability":"DoNotDisturb","activity":"DoNotDisturb"}`, "DoNotDisturb"},
+		{"user", "clearUserPreferredPresence", `{}`, "InACall"},
+		{"user", "setStatusMessage", `{"statusMessage":{"message":{"content":"at lunch","contentType":"text"}}}`, "at lunch"},
+		{"user", "setAutomaticLocation", `{"workLocationType":"remote"}`, "Remote"},
+		{"user", "setManualLocation", `{"workLocationType":"office"}`, "Office"},
+		{"app", "clearAutomaticLocation", `{}`, "Office"},
+		{"app", "clearLocation", `{}`, `at lunch[^}]*}}`},
+		{"app", "clearPresence", `{` + session + `}`, "Offline"},
+	} {
+		status := http.StatusOK
+		if strings.HasSuffix(step.action, "Location") {
+			status = http.StatusNoContent
+		}
+		c.call(status, step.as, "POST", "/v1.0/users/"+c.guid+"/presence/"+step.action, step.body)
+		c.shows(step.shown)
+	}
+	for _, path := range []string{
+		"me/presence", "users/" + c.guid + "/presence", "communications/presences/" + c.guid,
+		"communications/presences?$filter=id%20in%20('" + c.guid + "')",
+	} {
+		c.find("at lunch", c.call(200, "user", "GET", "/v1.0/"+path, ""))
+	}
+	c.find("at lunch", c.call(200, "user", "POST", "/v1.0/communications/getPresencesByUserId", `{"ids":["`+c.guid+`"]}`))
+	c.find("at lunch", c.call(200, "user", "POST", "/v1.0/$batch", `{"requests":[{"id":"1","method":"GET","url":"/me/presence"}]}`))
+}
+
+func graphSubscriptions(c *client) {
+	called := make(chan string, 100)
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); len(body) > 0 {
+			called <- string(body)
+		}
+		_, _ = io.WriteString(w, r.URL.Query().Get("validationToken")) // the node reports a missing answer
+	}))
+	defer receiver.Close()
+	in := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(time.RFC3339) }
+	id := c.field("id", c.call(201, "user", "POST", "/v1.0/subscriptions", fmt.Sprintf(
+		`{"changeType":"updated","notificationUrl":%q,"resource":"communications/presences/%s","expirationDateTime":%q}`,
+		receiver.URL, c.guid, in(30*time.Minute))))
+	c.find(id, c.call(200, "user", "GET", "/v1.0/subscriptions", ""))
+	path, later := "/v1.0/subscriptions/"+id, in(50*time.Minute)
+	c.call(200, "user", "PATCH", path, `{"expirationDateTime":"`+later+`"}`)
+	c.find(strings.TrimSuffix(later, "Z"), c.call(200, "user", "GET", path, ""))
+	c.call(204, "user", "POST", path+"/reauthorize", "")
+	c.call(200, "user", "POST", "/v1/publish", `{"source":"app","key":"phone","availability":"Away"}`)
+	select {
+	case body := <-called:
+		c.find(id, body)
+	case <-c.ctx.Done():
+		c.t.Fatal("the receiver was not called")
+	}
+	c.call(204, "user", "DELETE", path, "")
+	c.call(404, "user", "GET", path, "")
+}
+
+func erasure(c *client) {
+	note := c.note()
+	c.find(`"found":true`, c.call(200, "app", "DELETE", "/v1/users/"+c.guid, ""))
+	if text := c.call(200, "user", "GET", "/v1/presence?user="+c.guid, ""); strings.Contains(text, note) {
+		c.t.Errorf("the note is still there: %s", text)
+	}
+}
+
+// revocation is the last story of a user.
+func revocation(c *client) {
+	url := c.field("url", c.call(200, "user", "POST", "/v1/ticket", "")) + "&watch=" + c.guid
+	c.accepted(url)
+	c.operate("PUT", "/admin/v1/revocations?user="+c.login)
+	c.find("revoked", c.call(401, "", "GET", url, ""))
+}

@@ -1,0 +1,152 @@
+// Package tickets issues and redeems the tickets that stand in for tokens where a client cannot send
+// a header, as a browser's EventSource.
+//
+// Tickets are in URLs, which end up in logs. So a ticket opens one stream within a minute, and from then
+// on only for a client that has read that stream: EventSource names its last event when it reconnects.
+//
+// The node that issues a ticket keeps it in memory and decides every use, in the order of arrival. The
+// ticket names that node, and other nodes ask it. Nothing is durable: tickets end with their node.
+// The package never checks revocations of tokens; the caller does that with the holder's identity.
+package tickets
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors"
+	"rollcall/cluster"
+	"rollcall/gateway/auth"
+	"rollcall/messages"
+)
+
+const (
+	// Life is how long a ticket waits for its stream.
+	Life = time.Minute
+	// askTimeout bounds the wait for the node that has issued a ticket.
+	askTimeout = 3 * time.Second
+	// maxLength bounds a ticket and a session, in bytes. Anybody can make a node send them to another.
+	maxLength = 256
+)
+
+var (
+	errInvalid     = &messages.Error{Code: auth.ErrInvalid.Code, Text: "the ticket is unknown, used or expired: ask for another one"}
+	errIssuerQuiet = messages.ErrMoved.After(time.Second).With("the node that issued the ticket does not answer: ask for another one")
+)
+
+// Office is a node's access to the tickets of the cluster. It is safe for concurrent use.
+type Office struct {
+	node   *cluster.Node
+	now    func() time.Time
+	issued table
+}
+
+// New returns an Office. Requests of other nodes must be passed to its Serve.
+func New(node *cluster.Node, now func() time.Time) *Office { return &Office{node: node, now: now} }
+
+// Issue returns a new ticket for the holder of a token.
+func (o *Office) Issue(holder *auth.Identity) string {
+	text := rand.Text() + "_" + hex.EncodeToString([]byte(o.node.ID))
+	o.issued.add(text, holder, o.now())
+	return text
+}
+
+// Serve answers a node, which may be this one, about a ticket that this node has issued. It does not block.
+func (o *Office) Serve(m *messages.TicketUse) proto.Message {
+	holder, claimed := o.issued.apply(m, o.now())
+	if holder == nil {
+		return messages.StatusOf(errInvalid)
+	}
+	identity, err := json.Marshal(holder)
+	if err != nil {
+		return messages.StatusOf(err)
+	}
+	return &messages.TicketHolder{Identity: identity, Claimed: claimed}
+}
+
+// Claim redeems a ticket for a stream. session is that of the last event that the client has read, or
+// empty. The caller must call Bind or Release on the result.
+func (o *Office) Claim(ctx context.Context, ticket, session string) (*Use, error) {
+	return o.ask(ctx, &messages.TicketUse{Operation: messages.TicketUse_OPERATION_CLAIM, Ticket: ticket, Session: session})
+}
+
+// Check is Claim without using the ticket up.
+func (o *Office) Check(ctx context.Context, ticket, session string) (*Use, error) {
+	return o.ask(ctx, &messages.TicketUse{Operation: messages.TicketUse_OPERATION_CHECK, Ticket: ticket, Session: session})
+}
+
+func (o *Office) ask(ctx context.Context, m *messages.TicketUse) (*Use, error) {
+	issuer, ok := o.issuerOf(m.Ticket)
+	if !ok || !isWord(m.Ticket) {
+		return nil, errInvalid
+	}
+	if !isWord(m.Session) {
+		m.Session = ""
+	}
+	// A claim is not given up with its client, so that the caller can release it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+	defer cancel()
+	got, err := o.node.RequestNode(ctx, issuer, m)
+	if errors.Is(err, errInvalid) {
+		return nil, errInvalid
+	}
+	answer, ok := got.(*messages.TicketHolder)
+	if !ok {
+		return nil, errIssuerQuiet
+	}
+	u := &Use{Holder: new(auth.Identity), node: o.node, issuer: issuer, ticket: m.Ticket, claimed: answer.Claimed}
+	if err := json.Unmarshal(answer.Identity, u.Holder); err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// issuerOf returns the node that a ticket names, if that is a member that can be asked.
+func (o *Office) issuerOf(ticket string) (string, bool) {
+	_, suffix, _ := strings.Cut(ticket, "_")
+	id, err := hex.DecodeString(suffix)
+	m, member := o.node.Table().Member(string(id))
+	return string(id), err == nil && (string(id) == o.node.ID || member && m.Protocol >= actors.ForwardProtocol)
+}
+
+// isWord reports whether a client's text may be a ticket or a session.
+func isWord(s string) bool {
+	return len(s) <= maxLength && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
+}
+
+// Use is one redemption of a ticket. Its methods do not block, and do nothing on a nil Use.
+type Use struct {
+	Holder *auth.Identity
+
+	node    *cluster.Node
+	issuer  string
+	ticket  string
+	claimed bool
+}
+
+// Bind reports the session of the stream. From now on the ticket is good only together with that
+// session, for as long as the holder's token lasts.
+func (u *Use) Bind(session string) { u.tell(messages.TicketUse_OPERATION_BIND, session) }
+
+// Release reports that the stream has not begun, so that the client may try again.
+func (u *Use) Release() {
+	if u != nil && u.claimed {
+		u.tell(messages.TicketUse_OPERATION_RELEASE, "")
+	}
+}
+
+// Revoke ends the ticket.
+func (u *Use) Revoke() { u.tell(messages.TicketUse_OPERATION_REVOKE, "") }
+
+func (u *Use) tell(op messages.TicketUse_Operation, session string) {
+	if u != nil {
+		// An issuer that is no member any more redeems no ticket here.
+		_ = u.node.TellNode(u.issuer, &messages.TicketUse{Operation: op, Ticket: u.ticket, Session: session})
+	}
+}
