@@ -82,7 +82,7 @@ func (c *client) adminOnly(pattern string) bool {
 	if !ok {
 		method, path = http.MethodGet, pattern
 	}
-	return strings.Contains(readAll(c.open(c.home, "", method, wildcard.ReplaceAllString(path, "x"), "")), "there is no such page")
+	return strings.Contains(readAll(c.open(c.home, "", method, wildcard.ReplaceAllString(path, "x"), "")), "there is no such page") //nolint:bodyclose // readAll closes it
 }
 
 func missingRoutes(routes map[string]string, answered []request) (missing []string) {

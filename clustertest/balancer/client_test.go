@@ -71,7 +71,7 @@ func (c *client) open(node int, as, method, path, body string, header ...string)
 	var res *http.Response
 	eventually(c.t, method+" "+path+" is taken", func() bool {
 		c.turnTo(c.t, node)
-		res = c.send(as, method, c.url+strings.TrimPrefix(path, c.url), body, header...)
+		res = c.send(as, method, c.url+strings.TrimPrefix(path, c.url), body, header...) //nolint:bodyclose // readAll or the caller closes it
 		if got := c.answeredBy(c.t, res); got != node {
 			c.t.Fatalf("round robin has chosen node %d, not %d", got, node)
 		}
@@ -105,7 +105,7 @@ func (c *client) expect(node, status int, res *http.Response) {
 func (c *client) call(status int, as, method, path, body string, header ...string) string {
 	c.t.Helper()
 	node := c.nextNode()
-	res := c.open(node, as, method, path, body, header...)
+	res := c.open(node, as, method, path, body, header...) //nolint:bodyclose // readAll closes it
 	c.expect(node, status, res)
 	return readAll(res)
 }
@@ -159,7 +159,7 @@ type stream struct {
 func (c *client) stream(as, path string, header ...string) *stream {
 	c.t.Helper()
 	node := c.nextNode()
-	res := c.open(node, as, http.MethodGet, path, "", header...)
+	res := c.open(node, as, http.MethodGet, path, "", header...) //nolint:bodyclose // the stream closes it
 	c.expect(node, http.StatusOK, res)
 	s := &stream{t: c.t, lines: bufio.NewScanner(res.Body), close: func() { _ = res.Body.Close() }}
 	c.t.Cleanup(s.close)
@@ -192,7 +192,7 @@ func (c *client) dial(endpoint string) socket {
 	c.t.Helper()
 	node := c.nextNode()
 	c.turnTo(c.t, node)
-	conn, res, err := websocket.Dial(c.ctx, c.url+"/v1/stream", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {c.url}}})
+	conn, res, err := websocket.Dial(c.ctx, c.url+"/v1/stream", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {c.url}}}) //nolint:bodyclose // the connection owns it
 	must(c.t, err)
 	c.t.Cleanup(func() { _ = conn.CloseNow() })
 	c.expect(c.answeredBy(c.t, res), http.StatusSwitchingProtocols, res)

@@ -103,7 +103,7 @@ func (c *client) acknowledged() float64 {
 func (c *client) overtaken(sentAt, path, body string) {
 	c.t.Helper()
 	c.turnTo(c.t, c.nextNode())
-	res := c.send("user", "POST", c.url+path, body, "Rollcall-Sent-At", sentAt)
+	res := c.send("user", "POST", c.url+path, body, "Rollcall-Sent-At", sentAt) //nolint:bodyclose // readAll closes it
 	c.answeredBy(c.t, res)
 	c.find(`"code":"moved"`, readAll(res))
 }

@@ -95,7 +95,7 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 		return at, err
 	}
 	at.Opened = time.UnixMilli(e.write.Stamp.Version.Millis())
-	at.CountList = !e.brief
+	at.CountList = e.own == nil // a request with a list replaces the stored one
 	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return at, err
