@@ -96,7 +96,7 @@ func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
 	t.Parallel()
 	n := startNamed(t)
 	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
-	app := n.sign(`"aud":"a","sub":"bot","client_id":"bot","scope":"Presence.ReadWrite.All Presence.Read.All Presence.Policy.ReadWrite.All"`)
+	app := n.sign(`"aud":"a","sub":"bot","client_id":"bot","scope":"Presence.ReadWrite.All Presence.Read.All Presence.Policy.ReadWrite.All Presence.Changes.Read.All"`)
 	writer := n.sign(`"aud":"a","sub":"s","scope":"Presence.ReadWrite","email":"carol@example.com"`)
 	const call, other = `"source":"app","key":"k","availability":"Busy","activity":"InACall"`, "5c0a7a10-9d3e-4b61-8f21-000000000002"
 	n.answers("^200", alice, "POST /v1/publish", "{"+call+"}")
@@ -129,9 +129,23 @@ func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
 	} {
 		n.says(`! The cluster has never seen a presence of "nobody"`, args...)
 	}
+	feedTellsOfUnseenUsers(n, app)
 	sdkTellsOfUnseenUsers(t, n.url, n.token("erin@example.com"))
 	n.says("erased: bob.*still connected", "erase", "", "bob@example.com")
 	n.says("is in shard", "shards", "--of", aliceAddress)
+}
+
+func feedTellsOfUnseenUsers(n namedNode, app string) {
+	req, _ := http.NewRequestWithContext(n.t.Context(), http.MethodGet, n.url+"/v1/changes?user=no+body,"+aliceAddress, nil)
+	req.Header.Set("Authorization", "Bearer "+app)
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	_ = res.Body.Close() // only the header counts
+	if got := res.Header.Get("Rollcall-Unknown-Users"); got != "no%20body" {
+		n.t.Errorf("the feed names %q: %s", got, res.Status)
+	}
 }
 
 func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {

@@ -70,7 +70,7 @@ func (f *Front) Admits(page string) bool {
 // The CORS values of answers to pages of other origins.
 const (
 	pageMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
-	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + unread.Header
+	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + unread.Header + ", " + unread.UnknownHeader
 	pageAge     = "7200" // seconds for which a browser need not ask again, the most that Chromium takes
 )
 

@@ -30,6 +30,10 @@ func TestNamesInLiterals(t *testing.T) {
 			"users(" + inResource + ")/presence", "communications/presences(" + literal + ")",
 			"communications/presences?$filter=id in ('x'," + inResource + ")",
 		}
+		unseenOne := app.post("/v1.0/subscriptions", encode(t, r.subscription("users("+strings.Replace(inResource, "'", "'no ", 1)+")/presence")))
+		if got := unseenOne.header.Get("Rollcall-Unknown-Users"); got != url.PathEscape("no "+name) {
+			t.Errorf("a subscription to the unseen user %q names %q: %s", "no "+name, got, unseenOne.body)
+		}
 		for _, resource := range resources {
 			app.subscribe(r.subscription(resource))
 		}

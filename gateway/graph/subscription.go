@@ -3,6 +3,7 @@ package graph
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/parse"
 	"rollcall/messages"
@@ -119,7 +122,12 @@ func (a *API) subscribe(c *call) (answer, error) {
 	if e, err = a.front.Actors.Subscribe(c, u, e); err != nil {
 		return answer{}, a.front.Actor(err)
 	}
-	return c.subscribed(u, e, http.StatusCreated, selected), nil
+	ans := c.subscribed(u, e, http.StatusCreated, selected)
+	ids, _ := resourceIDs(c.caller.Tenant, in.Resource) // me/presence names nobody
+	if unknown := unseen.Names(c, a.front.Actors, c.caller, ids, found...); len(unknown) > 0 {
+		ans.header = map[string]string{unread.UnknownHeader: unread.HeaderValue(slices.Sorted(maps.Values(unknown)))}
+	}
+	return ans, nil
 }
 
 func (c *call) subscribed(u presence.UserID, e presence.Element, status int, selected selection) answer {

@@ -7,6 +7,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/internal/unseen"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -47,7 +48,7 @@ func (a *API) serveBlock(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	name := front.UserNames(id, []string{r.PathValue("user")})[u]
-	if name == "" || !a.mayLookUp(id, u) || len(unseen.List(r.Context(), a.front.Actors, id, r.PathValue("user"))) == 0 {
+	if name == "" || !a.mayLookUp(id, u) || len(unseen.List(r.Context(), a.front.Actors, id, parse.List(r.PathValue("user"))...)) == 0 {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}

@@ -12,6 +12,8 @@ import (
 	"rollcall/changefeed"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unread"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/usage"
 	"rollcall/internal/parse"
 	"rollcall/messages"
@@ -141,6 +143,9 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %d of the list is of another tenant, and not in this one's feed: watch them instead", i))
 		}
 		wanted[u] = names[u]
+	}
+	if unknown := unseen.List(r.Context(), a.front.Actors, id, list...); len(unknown) > 0 {
+		w.Header().Set(unread.UnknownHeader, unread.HeaderValue(unknown))
 	}
 	return wanted, nil
 }

@@ -17,6 +17,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/order"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -228,7 +229,7 @@ func (s *stream) watch(f *frame, w order.Write) error {
 		return err
 	}
 	s.names.watch(s.lease.identity(), c, f.Add)
-	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, f.Add...)})
+	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, parse.List(f.Add...)...)})
 	return s.link.Stamped(w).Watch(f.ID, c)
 }
 

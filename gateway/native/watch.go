@@ -9,6 +9,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/trouter"
 )
@@ -73,7 +74,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) 
 	if err != nil {
 		return actors.Answer{}, err
 	}
-	*said = a.remarksOn(w, r, id, body.Add...)
+	*said = a.remarksOn(w, r, id, parse.List(body.Add...)...)
 	ctx, cancel := a.context(r)
 	defer cancel()
 	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)

@@ -44,6 +44,7 @@ test('who is watched by name comes back with it, also when the first look-up fai
 test('reads and feeds of many long names', async () => {
   const users = [name, ...Array.from({ length: 300 }, (_, i) => `${'é'.repeat(120)}/${i}`)];
   assert.deepEqual((await app.read(users)).map(({ userName }) => userName), users);
+  assert.deepEqual((await app.read([name, 'nobody'])).map(({ unknown }) => unknown), [undefined, true]);
   assert.deepEqual(await app.ids([name, id.slice(8)]), [{ user: id, userName: name }, { user: id }]);
   for (const followed of [[name], users]) {
     for await (const { item } of app.changes({ users: followed, after: 'start' })) {

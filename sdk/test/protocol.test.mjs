@@ -121,7 +121,7 @@ export const received: ServerFrame[] = ${JSON.stringify([...received, ...documen
 export const sent: ClientFrame[] = ${JSON.stringify(sent, null, 1)};
 export const own: Presence[] = ${JSON.stringify(own, null, 1)};
 type Fields<T> = T extends T ? keyof T : never;
-type NeverSeen<T, Seen> = Exclude<Fields<T>, Seen | 'userName'>; // names.test.mjs sees that
+type NeverSeen<T, Seen> = Exclude<Fields<T>, Seen | 'userName' | 'unknown'>; // names.test.mjs sees those
 export const neverSeen: [
   ${kinds.map((kind) => `NeverSeen<Extract<ServerFrame, { type: '${kind}' }>, ${fields([...received, ...documented].filter(({ type }) => type === kind))}>`).join(',\n  ')},
   NeverSeen<Presence, ${fields(items)}>,

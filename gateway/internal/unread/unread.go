@@ -1,7 +1,7 @@
 // Package unread finds the parts of a request that its route does not read, so that none is dropped
 // silently: query parameters, a body, and fields that do not apply.
 //
-// It owns the header that lists them. It never refuses a request, which the route decides, and it
+// It owns the headers that list such parts. It never refuses a request, which the route decides, and it
 // keeps nothing between requests.
 package unread
 
@@ -18,6 +18,9 @@ import (
 
 // Header lists the parts of a request that had no effect.
 const Header = "Rollcall-Ignored"
+
+// UnknownHeader lists the names of users who were never seen, where an answer's body has no place for them.
+const UnknownHeader = "Rollcall-Unknown-Users"
 
 // Body stands for the request's body, in the arguments and in the result of Parts.
 const Body = "(body)"
@@ -109,6 +112,15 @@ func Report(w http.ResponseWriter, names ...string) {
 		}
 		w.Header().Add(Header, name)
 	}
+}
+
+// HeaderValue joins names for a header, percent-encoded and within the bounds of Clip.
+func HeaderValue(names []string) string {
+	names = Clip(names)
+	for i, name := range names {
+		names[i] = url.PathEscape(name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // Reported returns the names that were given to Report.

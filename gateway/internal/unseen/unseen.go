@@ -14,7 +14,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
-	"rollcall/gateway/front"
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -41,17 +41,24 @@ func Among(ctx context.Context, sys *actors.System, tenant presence.TenantID, us
 	return unseen
 }
 
-// Names returns the unseen users that a client has called by name in list, with those names. It
-// leaves out the caller and users of other tenants, and the users that already have a version in
-// known. The caller has checked that the client may read or write the users.
+// Names returns the unseen users that a client has called by name, with those names. Each text of
+// list is one user. Names leaves out the client, users of other tenants, and users who have a
+// version in known. The caller has checked that the client may read or write the users.
 func Names(ctx context.Context, sys *actors.System, id *auth.Identity, list []string, known ...actors.Snapshot) map[presence.UserID]string {
-	names := front.UserNames(id, list)
+	if !id.ByName {
+		return nil
+	}
+	names := map[presence.UserID]string{}
+	for _, text := range list {
+		if u, name, err := parse.User(text, id.Tenant, true); err == nil && name != "" && u != id.User && u.Tenant == id.Tenant {
+			names[u] = name
+		}
+	}
 	for _, s := range known {
 		if s.Version != 0 {
 			delete(names, s.User)
 		}
 	}
-	maps.DeleteFunc(names, func(u presence.UserID, _ string) bool { return u == id.User || u.Tenant != id.Tenant })
 	if len(names) == 0 {
 		return nil
 	}
