@@ -78,7 +78,6 @@ func (s *server) admitExplain(r *http.Request) (id *auth.Identity, q explain.Que
 	case q.User == presence.UserID{}:
 		return id, q, messages.ErrBadRequest.With("name a user: an application has no presence")
 	case q.User == id.User:
-		q.HidePolicy = true
 		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll)
 	}
 	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)

@@ -41,7 +41,6 @@ func TestWhoMayExplainAndErase(t *testing.T) {
 		{"admin", "GET /v1/explain?user=ALICE&viewer=DAVE&if=policy+federation=blockList,+tenants+=+OTHERS", http.StatusOK, `"rule":"federation"`},
 		{"admin", "GET /v1/explain?user=ALICE&viewer=DAVE", http.StatusOK, `"rule":"federated"`},
 		{"admin", "GET /v1/explain?user=ALICE&if=policy+shoeSize=9", http.StatusBadRequest, "shoeSize"},
-		{"alice", "GET /v1/explain?if=policy+awayAfter=1s", http.StatusForbidden, "administrators"},
 		{"alice", "GET /v1/explain?at=2+days+ago", http.StatusBadRequest, "24 hours"},
 		{"alice", "GET /v1/explain?at=2999-01-01T00:00:00Z", http.StatusBadRequest, "not come yet"},
 		{"alice", "GET /v1/explain?" + strings.Repeat("if=blocked&", 17), http.StatusBadRequest, "at most 16"},
@@ -59,18 +58,5 @@ func TestWhoMayExplainAndErase(t *testing.T) {
 	}
 	if r := call(t, http.MethodGet, n.Admin+"/admin/v1/check", "", ""); !strings.Contains(r.body, `"users":0,"erased":2`) { // the erasure of an unknown user is kept too
 		t.Errorf("the check: %s", r.body)
-	}
-}
-
-func TestAUserDoesNotLearnWhichPolicyHidesThem(t *testing.T) {
-	t.Parallel()
-	n := gatewaytest.Start(t, gatewaytest.Options{})
-	dave, _ := devissuer.Find("dave")
-	query := "/v1/explain?user=" + gatewaytest.MRI(t, "alice") + "&viewer=" + dave.Tenant.String() + "/" + dave.ID
-	wantBody(t, call(t, http.MethodPut, n.URL+"/admin/v1/tenants/"+devissuer.HomeTenant.String()+"/policy", n.App(t), `{"privacyMode":"on"}`), `"privacyMode":true`)
-	wantBody(t, call(t, http.MethodGet, n.URL+query, n.App(t), ""), `"rule":"privacy"`)
-	r := call(t, http.MethodGet, n.URL+query, n.User(t, "alice"), "")
-	if wantBody(t, r, `"rule":"federation"`); strings.Contains(r.body, "privacy") {
-		t.Errorf("alice is told %s", r.body)
 	}
 }

@@ -17,8 +17,6 @@ type Question struct {
 	At     time.Time       // zero: now
 	If     []string
 	Zone   *time.Location // of the times in sentences
-	// HidePolicy is set for a caller who may not read the policies: a user.
-	HidePolicy bool
 
 	NodeName     func(id string) string
 	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // for If
@@ -167,9 +165,6 @@ func (b *builder) addViewer(state presence.State) {
 	theirs := b.policyThen(b.Viewer.Tenant)
 	access := presence.DecideAccess(b.Viewer, b.User, presence.Compile(&theirs), presence.Compile(&b.policy), b.blocked)
 	seen, version, rule, because := state.Seen(access.View()), b.moment.version, access.String(), accessReasons[access]
-	if b.HidePolicy && access.View() == presence.Unknown {
-		rule, because = presence.AccessFederation.String(), "their organisations do not share presence"
-	}
 	if b.Viewer == b.User {
 		seen, rule, because = state, "self", "people see all of themselves"
 	}

@@ -11,8 +11,6 @@ import (
 func (b *builder) suppose(text string) (err error) {
 	word, rest, _ := strings.Cut(strings.Join(strings.Fields(text), " "), " ")
 	switch word = strings.ToLower(word); {
-	case word == "policy" && b.HidePolicy:
-		return messages.ErrForbidden.With("if: only the tenant's administrators may suppose a policy, since the answer shows its settings")
 	case word == "policy" && rest != "":
 		hiddenByUser := b.moment.rules.Unseen && !b.policy.Rules.Unseen
 		b.policy, err = b.ChangePolicy(b.policy, rest)

@@ -179,11 +179,7 @@ func (b *builder) withPolicies(list []Change) []Change {
 		if was = p; len(fields) == 0 || !at.After(b.start) {
 			continue
 		}
-		text := "the tenant's policy changes"
-		if !b.HidePolicy { // the name of a switch that has changed tells its value
-			text += ": " + strings.Join(fields, ", ")
-		}
-		c := newChange(&snapshot{at: at}, []cause{{"policy", text}})
+		c := newChange(&snapshot{at: at}, []cause{{"policy", "the tenant's policy changes: " + strings.Join(fields, ", ")}})
 		i := 0
 		for ; i < len(list) && list[i].At.Before(at); i++ {
 			c.Availability, c.Activity = list[i].Availability, list[i].Activity
