@@ -53,7 +53,9 @@ func withQuery[A any](n *Node, answer func(*adminQuery) (A, error)) http.Handler
 		if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 			q.fail("query", err.Error())
 		}
-		if unread.HasFields(r) {
+		if hasFields := unread.HasFields(r); hasFields && isRead(r) {
+			unread.Report(w, unread.Body)
+		} else if hasFields {
 			q.fail(unread.Body, bodyNotRead)
 		}
 		a, err := answer(q)
@@ -67,15 +69,22 @@ func withQuery[A any](n *Node, answer func(*adminQuery) (A, error)) http.Handler
 
 const bodyNotRead = "this route reads no body: put its parameters into the query"
 
-// accepts refuses an operator's request with any part but those named, in the form of unread.Parts.
-// A parameter that is ignored could make the request do something else than was meant.
+// isRead reports whether an operator's request changes nothing.
+func isRead(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.URL.Path == "/admin/v1/token"
+}
+
+// accepts checks an operator's request for parts other than those named, in the form of unread.Parts.
+// A write with such a part is refused, because it could do something else than was meant. The answer
+// to a read names them.
 func accepts(next http.HandlerFunc, parts ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		names, err := unread.Parts(r, parts...)
 		switch {
 		case err != nil:
 			err = fmt.Errorf("query: %w", err)
-		case len(names) == 0:
+		case len(names) == 0 || isRead(r):
+			unread.Report(w, names...)
 			next(w, r)
 			return
 		case names[0] == unread.Body:

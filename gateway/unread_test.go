@@ -1,8 +1,10 @@
 package gateway_test
 
 import (
+	"cmp"
 	"net/http"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,17 +36,27 @@ func routesIn(t *testing.T, file, prefix string) (routes [][2]string) {
 	return routes
 }
 
-func TestAdminRoutesRefuseWhatTheyDoNotRead(t *testing.T) {
+func TestAdminRoutesRefuseOrNameWhatTheyDoNotRead(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	for _, route := range routesIn(t, "server.go", "/admin/v1/") {
 		method, url := route[0], n.Admin+route[1]
-		requests := [][3]string{{"?dryRun=true", "", "dryRun"}, {"?user=%zz", "", "query"}}
+		reads := method == http.MethodGet || route[1] == "/admin/v1/token"
+		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations"}, path.Base(route[1]))
+		requests := [][4]string{{"?dryRun=true", "", "dryRun", "dryRun"}, {"?user=%zz", "", "query", ""}}
+		if filters { // a misspelled filter would show other rows
+			requests[0][3] = ""
+		}
 		if route[1] != "/admin/v1/token" {
-			requests = append(requests, [3]string{"", `{"user":"bob"}`, "reads no body"})
+			requests = append(requests, [4]string{"", `{"user":"bob"}`, "reads no body", "(body)"})
 		}
 		for _, c := range requests {
-			if r := call(t, method, url+c[0], "", c[1]); r.status != http.StatusBadRequest || !strings.Contains(r.body, c[2]) {
+			if route[1] == "/admin/v1/diagnose" {
+				c[0] = cmp.Or(c[0], "?") + "&seconds=0"
+			}
+			r := call(t, method, url+c[0], "", c[1])
+			refused := r.status == http.StatusBadRequest && strings.Contains(r.body, c[2])
+			if named := reads && c[3] != ""; refused == named || named && r.header.Get("Rollcall-Ignored") != c[3] {
 				t.Fatalf("%s %s%s %s: %d %.200s", method, route[1], c[0], c[1], r.status, r.body)
 			}
 		}
