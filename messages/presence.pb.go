@@ -930,18 +930,19 @@ func (x *Watch) GetSubscription() *Subscription {
 
 // Subscription says where the changes of a list are told by HTTP calls.
 type Subscription struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Resource      string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"` // as it was asked for
-	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
-	LifecycleUrl  string                 `protobuf:"bytes,3,opt,name=lifecycle_url,json=lifecycleUrl,proto3" json:"lifecycle_url,omitempty"`
-	ClientState   string                 `protobuf:"bytes,4,opt,name=client_state,json=clientState,proto3" json:"client_state,omitempty"`
-	Application   string                 `protobuf:"bytes,5,opt,name=application,proto3" json:"application,omitempty"` // client id of the token that made it
-	CertificateId string                 `protobuf:"bytes,6,opt,name=certificate_id,json=certificateId,proto3" json:"certificate_id,omitempty"`
-	Certificate   []byte                 `protobuf:"bytes,7,opt,name=certificate,proto3" json:"certificate,omitempty"` // X.509 in DER; set: states go along, encrypted for its key
-	Known         []uint64               `protobuf:"fixed64,8,rep,packed,name=known,proto3" json:"known,omitempty"`    // versions that the receiver has, by target
-	States        []byte                 `protobuf:"bytes,9,opt,name=states,proto3" json:"states,omitempty"`           // availability and activity of each of these
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Resource       string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"` // as it was asked for
+	Url            string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	LifecycleUrl   string                 `protobuf:"bytes,3,opt,name=lifecycle_url,json=lifecycleUrl,proto3" json:"lifecycle_url,omitempty"`
+	ClientState    string                 `protobuf:"bytes,4,opt,name=client_state,json=clientState,proto3" json:"client_state,omitempty"`
+	Application    string                 `protobuf:"bytes,5,opt,name=application,proto3" json:"application,omitempty"` // client id of the token that made it
+	CertificateId  string                 `protobuf:"bytes,6,opt,name=certificate_id,json=certificateId,proto3" json:"certificate_id,omitempty"`
+	Certificate    []byte                 `protobuf:"bytes,7,opt,name=certificate,proto3" json:"certificate,omitempty"`                                // X.509 in DER; set: states go along, encrypted for its key
+	Known          []uint64               `protobuf:"fixed64,8,rep,packed,name=known,proto3" json:"known,omitempty"`                                   // versions that the receiver has, by target
+	States         []byte                 `protobuf:"bytes,9,opt,name=states,proto3" json:"states,omitempty"`                                          // availability and activity of each of these
+	LowerCaseMaker string                 `protobuf:"bytes,10,opt,name=lower_case_maker,json=lowerCaseMaker,proto3" json:"lower_case_maker,omitempty"` // MRI of the maker's e-mail address in lower case, if that has capitals
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Subscription) Reset() {
@@ -1035,6 +1036,13 @@ func (x *Subscription) GetStates() []byte {
 		return x.States
 	}
 	return nil
+}
+
+func (x *Subscription) GetLowerCaseMaker() string {
+	if x != nil {
+		return x.LowerCaseMaker
+	}
+	return ""
 }
 
 // State is an aggregate: what one user's presence is at one moment.
@@ -1508,7 +1516,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x05Block\"v\n" +
 	"\x05Watch\x12.\n" +
 	"\atargets\x18\x01 \x03(\v2\x14.rollcall.v1.UserRunR\atargets\x12=\n" +
-	"\fsubscription\x18\x02 \x01(\v2\x19.rollcall.v1.SubscriptionR\fsubscription\"\xa1\x02\n" +
+	"\fsubscription\x18\x02 \x01(\v2\x19.rollcall.v1.SubscriptionR\fsubscription\"\xcb\x02\n" +
 	"\fSubscription\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12#\n" +
@@ -1518,7 +1526,9 @@ const file_presence_proto_rawDesc = "" +
 	"\x0ecertificate_id\x18\x06 \x01(\tR\rcertificateId\x12 \n" +
 	"\vcertificate\x18\a \x01(\fR\vcertificate\x12\x18\n" +
 	"\x05known\x18\b \x03(\x06B\x02\x10\x01R\x05known\x12\x16\n" +
-	"\x06states\x18\t \x01(\fR\x06states\"\x95\x03\n" +
+	"\x06states\x18\t \x01(\fR\x06states\x12(\n" +
+	"\x10lower_case_maker\x18\n" +
+	" \x01(\tR\x0elowerCaseMaker\"\x95\x03\n" +
 	"\x05State\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x16\n" +

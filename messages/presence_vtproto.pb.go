@@ -922,6 +922,13 @@ func (m *Subscription) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LowerCaseMaker) > 0 {
+		i -= len(m.LowerCaseMaker)
+		copy(dAtA[i:], m.LowerCaseMaker)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.LowerCaseMaker)))
+		i--
+		dAtA[i] = 0x52
+	}
 	if len(m.States) > 0 {
 		i -= len(m.States)
 		copy(dAtA[i:], m.States)
@@ -1761,6 +1768,10 @@ func (m *Subscription) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(len(m.Known)*8)) + len(m.Known)*8
 	}
 	l = len(m.States)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.LowerCaseMaker)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
@@ -4054,6 +4065,38 @@ func (m *Subscription) UnmarshalVT(dAtA []byte) error {
 			if m.States == nil {
 				m.States = []byte{}
 			}
+			iNdEx = postIndex
+		case 10:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LowerCaseMaker", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LowerCaseMaker = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

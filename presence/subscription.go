@@ -26,6 +26,10 @@ type Subscription struct {
 	Certificate   string // X.509 in DER; not empty: states go along, encrypted for its key
 	CertificateID string
 	Known         []Known // what the receiver needs no call for, by target; empty: nothing
+
+	// LowerCaseMaker is set if the maker's name is an e-mail address with capitals. It is the MRI of that
+	// address in lower case, by which the revocation of another spelling finds the subscription.
+	LowerCaseMaker string
 }
 
 // Known is a state that a receiver has, or has seen when it subscribed.
@@ -60,6 +64,7 @@ func checkSubscription(s *Subscription, targets int) error {
 		{"lifecycle URL", s.Lifecycle, MaxCallbackURL},
 		{"client state", s.ClientState, MaxClientState},
 		{"application", s.Application, MaxSessionID},
+		{"maker", s.LowerCaseMaker, MaxSessionID},
 		{"certificate", s.Certificate, MaxCertificate},
 		{"certificate id", s.CertificateID, MaxClientState},
 	} {
@@ -81,7 +86,7 @@ func compareSubscriptions(a, b *Subscription) int {
 	return cmp.Or(
 		cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.URL, b.URL), cmp.Compare(a.Lifecycle, b.Lifecycle),
 		cmp.Compare(a.ClientState, b.ClientState), cmp.Compare(a.Application, b.Application),
-		cmp.Compare(a.Certificate, b.Certificate), cmp.Compare(a.CertificateID, b.CertificateID),
+		cmp.Compare(a.Certificate, b.Certificate), cmp.Compare(a.CertificateID, b.CertificateID), cmp.Compare(a.LowerCaseMaker, b.LowerCaseMaker),
 		slices.CompareFunc(a.Known, b.Known, func(a, b Known) int {
 			return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Availability, b.Availability), cmp.Compare(a.Activity, b.Activity))
 		}),

@@ -136,8 +136,8 @@ func TestMisspelledDurationOfO365(t *testing.T) {
 	}
 }
 
-// TestNoQueryOptionIsDropped sends each of OData's options to each route. It is refused by name, or
-// it changes the answer.
+// TestNoQueryOptionIsDropped sends each of OData's options to each route. It is refused by name,
+// named as ignored, or changes the answer. Only filters and invalid values are refused.
 func TestNoQueryOptionIsDropped(t *testing.T) {
 	w, r := start(t), newReceiver(t)
 	alice := w.user("alice")
@@ -154,23 +154,28 @@ func TestNoQueryOptionIsDropped(t *testing.T) {
 		"$skip=1000":  func(a object) bool { return a["value"] != nil && len(a["value"].([]any)) == 0 },
 		"$count=true": func(a object) bool { return a["value"] != nil && a["@odata.count"] == float64(len(a["value"].([]any))) },
 	}
-	options := []string{
-		"$select=id", "$top=0", "$skip=1000", "$count=true", "$filter=x", "$orderby=id", "$expand=x", "$search=x", "$format=atom",
-		"$skiptoken=x", "$deltatoken=x", "$apply=x", "$compute=x", "$top=-1", "$skip=x", "$count=3",
-	}
+	refusable := []string{"$filter=x", "$search=x", "$apply=x", "$format=atom", "$top=-1", "$skip=x", "$count=3"}
+	options := append([]string{
+		"$select=id", "$top=0", "$skip=1000", "$count=true", "$orderby=id", "$expand=x", "$skiptoken=x", "$deltatoken=x", "$compute=x",
+	}, refusable...)
 	for _, route := range graph.Routes() {
 		t.Run(route, func(t *testing.T) {
-			q := validRequest(t, w, r, route)
 			for _, option := range options {
 				name, value, _ := strings.Cut(option, "=")
 				for _, form := range []string{option, "%24" + strings.ToUpper(name[1:]) + "=" + value} {
-					got := alice.send(q.method, q.path+form, q.body)
-					named := got.status == http.StatusBadRequest && strings.Contains(string(got.body), name)
-					if !named && (got.status/100 != 2 || effects[option] == nil || !effects[option](decoded[object](t, got))) {
-						t.Errorf("%s: %d %.200s", form, got.status, got.body)
-					}
+					t.Run(form, func(t *testing.T) {
+						q := validRequest(t, w, r, route)
+						got := alice.send(q.method, q.path+form, q.body)
+						refused := got.status == http.StatusBadRequest && strings.Contains(string(got.body), name) && slices.Contains(refusable, option)
+						served := got.status/100 == 2 || got.status == http.StatusNotFound && strings.Contains(route, "photo")
+						named := served && got.header.Get("Rollcall-Ignored") == name && !slices.Contains(refusable[:3], option)
+						if !refused && !named && (got.status/100 != 2 || effects[option] == nil || !effects[option](decoded[object](t, got))) {
+							t.Errorf("%d %.200s", got.status, got.body)
+						}
+					})
 				}
 			}
+			q := validRequest(t, w, r, route)
 			format := map[bool]string{true: "xml", false: "application/json"}[route == "GET $metadata"]
 			if got := alice.send(q.method, q.path+"$expand=&$format="+format, q.body); got.status == http.StatusBadRequest {
 				t.Errorf("options that ask for nothing else: %s", got.body)

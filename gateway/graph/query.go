@@ -30,7 +30,12 @@ func (a *API) getMetadata(c *call) (answer, error) {
 	return ans, nil
 }
 
-// readOptions parses the query, and refuses an option that the request would not honour.
+// narrowingOptions choose the entities that a request is about. A program would act on others than it
+// means if one of these were ignored.
+var narrowingOptions = []string{"$filter", "$search", "$apply"}
+
+// readOptions parses the query. An option that the request does not honour is refused if it is one of
+// narrowingOptions, and otherwise ignored.
 func (c *call) readOptions() error {
 	options, others, err := odata.ParseQuery(c.query)
 	if err != nil {
@@ -53,8 +58,12 @@ func (c *call) readOptions() error {
 		method = http.MethodGet
 	}
 	supported := append([]string{"$format"}, supportedOptions[method+" "+c.name]...)
-	if name := options.Unsupported(supported...); name != "" {
-		return bad(clip(name), "is not supported here, only %s", strings.Join(supported, ", "))
+	for _, name := range options.Unsupported(supported...) {
+		if slices.Contains(narrowingOptions, name) {
+			return bad(name, "is not supported here, only %s", strings.Join(supported, ", "))
+		}
+		c.ignore(name)
+		delete(options, name)
 	}
 	return nil
 }

@@ -58,38 +58,33 @@ func (c *call) renewal(in *subscribing) (r actors.Renewal, err error) {
 		}
 	}
 	if value(in.Certificate) != "" {
-		r.Certificate, r.CertificateID, err = c.encryption(in)
+		r.Certificate, r.CertificateID, err = certificate(in)
 	}
 	return r, err
 }
 
-// checkUnchanged refuses a new value in a field that cannot be changed. Clients often send the whole
-// subscription back, so the present value is accepted, and an empty one counts as absent.
+// checkUnchanged looks for new values in fields that cannot be changed; an empty value counts as absent.
+// They are named as ignored, because clients often renew with a subscription that they have built anew,
+// and a refusal would let it expire. Only other users are refused: their changes would never come.
 func (c *call) checkUnchanged(in *subscribing, s *presence.Subscription) error {
 	differs := func(given *string, stored string) bool { return value(given) != "" && *given != stored }
+	if differs(&in.Resource, s.Resource) && !c.sameUsers(in.Resource, s.Resource) {
+		return bad("resource", "cannot be changed: delete the subscription and create a new one")
+	}
 	newCertificate := value(in.Certificate) != ""
 	for _, f := range []struct {
 		name    string
 		changed bool
 	}{
-		{"resource", differs(&in.Resource, s.Resource) && !c.sameUsers(in.Resource, s.Resource)},
 		{"changeType", in.ChangeType != "" && checkChangeType(in.ChangeType) != nil},
 		{"clientState", differs(in.ClientState, s.ClientState)},
 		{"lifecycleNotificationUrl", differs(in.Lifecycle, s.Lifecycle)},
-		{"includeResourceData", in.Data != nil && !*in.Data && s.Certificate != ""},
+		{"includeResourceData", in.Data != nil && *in.Data != (newCertificate || s.Certificate != "")},
+		{"encryptionCertificateId", !newCertificate && differs(in.CertificateID, s.CertificateID)},
 	} {
 		if f.changed {
-			return bad(f.name, "cannot be changed: delete the subscription and create a new one")
+			c.ignore(f.name)
 		}
-	}
-	switch {
-	case newCertificate:
-	case s.Certificate == "" && in.Data != nil && *in.Data:
-		return bad("encryptionCertificate", "is required with includeResourceData")
-	case s.Certificate == "" && value(in.CertificateID) != "":
-		c.ignore("encryptionCertificateId")
-	case differs(in.CertificateID, s.CertificateID):
-		return bad("encryptionCertificateId", "can be changed only together with encryptionCertificate")
 	}
 	return nil
 }

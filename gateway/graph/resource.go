@@ -19,8 +19,8 @@ func parseResource(resource string) (name, id string, options odata.Options, err
 	return name, id, options, err
 }
 
-// checkResourceOptions refuses query options of a resource that notifications would not honour.
-func checkResourceOptions(resource string) error {
+// checkResourceOptions applies the rule of readOptions to the query of a resource.
+func (c *call) checkResourceOptions(resource string) error {
 	name, _, options, err := parseResource(resource)
 	if err != nil {
 		return err
@@ -29,12 +29,15 @@ func checkResourceOptions(resource string) error {
 	if name == "communications/presences" {
 		supported = append(supported, "$filter")
 	}
-	if option := options.Unsupported(supported...); option != "" {
-		return bad("resource", "%s is not supported here", clip(option))
+	for _, option := range options.Unsupported(supported...) {
+		if slices.Contains(narrowingOptions, option) {
+			return bad("resource", "%s is not supported here", option)
+		}
+		c.ignore("resource." + option)
 	}
 	for _, property := range parse.List(options["$select"]) {
 		if !slices.Contains([]string{"id", "availability", "activity"}, strings.ToLower(property)) {
-			return bad("resource", "$select: notifications have id, availability and activity, not %q", clip(property))
+			c.ignore("resource.$select." + property)
 		}
 	}
 	return nil

@@ -70,8 +70,7 @@ var (
 	collectionOptions = []string{"$select", "$top", "$skip", "$count"}
 )
 
-// supportedOptions are the query options that each request honours, beside $format. A request with
-// any other is refused.
+// supportedOptions are the query options that each request honours, beside $format.
 var supportedOptions = map[string][]string{
 	"GET me/presence":                          entityOptions,
 	"GET users/{id}/presence":                  entityOptions,

@@ -41,7 +41,7 @@ type subscribing struct {
 	Certificate   *string `json:"encryptionCertificate"`
 	CertificateID *string `json:"encryptionCertificateId"`
 	TLS           string  `json:"latestSupportedTlsVersion"`
-	// A node cannot honour these. They are read in order to be refused.
+	// A node cannot honour these. They are read in order to be refused, or named as ignored.
 	QueryOptions *string `json:"notificationQueryOptions"`
 	URLAppID     *string `json:"notificationUrlAppId"`
 	ContentType  *string `json:"notificationContentType,omitempty"`
@@ -145,11 +145,14 @@ func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 			return e, bad(f.name, "is required")
 		}
 	}
-	if err := cmp.Or(checkChangeType(in.ChangeType), c.checkDelivery(in), checkResourceOptions(in.Resource)); err != nil {
+	if err := cmp.Or(checkChangeType(in.ChangeType), c.checkDelivery(in), c.checkResourceOptions(in.Resource)); err != nil {
 		return e, err
 	}
 	s := &presence.Subscription{
 		Resource: in.Resource, URL: in.URL, Lifecycle: value(in.Lifecycle), ClientState: value(in.ClientState), Application: c.caller.App,
+	}
+	if maker, ok := parse.LowerCaseAddress(c.caller.Tenant, c.caller.UserName); ok {
+		s.LowerCaseMaker = maker.MRI
 	}
 	if utf8.RuneCountInString(s.ClientState) > maxClientState {
 		return e, bad("clientState", "is longer than %d characters", maxClientState)
@@ -180,16 +183,18 @@ func checkChangeType(kinds string) error {
 
 // checkDelivery refuses ways of delivery that a node does not have.
 func (c *call) checkDelivery(in *subscribing) error {
+	if value(in.URLAppID) != "" {
+		c.ignore("notificationUrlAppId") // it is for validationTokens, which a node does not send
+	}
 	switch tls := strings.ToLower(in.TLS); {
 	case value(in.QueryOptions) != "":
 		return bad("notificationQueryOptions", "is not supported for presence")
-	case value(in.URLAppID) != "":
-		return bad("notificationUrlAppId", "is for validationTokens, which a node does not send: leave it out, and compare clientState")
 	case value(in.ContentType) != "" && !isJSON(*in.ContentType):
 		return bad("notificationContentType", "only application/json is supported")
-	case tls == "v1_3":
+	case tls == "" || tls == "v1_2":
+	case tls == "v1_3" || c.method == http.MethodPatch:
 		c.ignore("latestSupportedTlsVersion") // it is not stored: every call offers TLS 1.2 and 1.3
-	case tls != "" && tls != "v1_2":
+	default:
 		return bad("latestSupportedTlsVersion", "want v1_2 or v1_3")
 	}
 	return nil

@@ -51,7 +51,10 @@ func newReceiver(t *testing.T) *receiver {
 		if q.URL.Path == "/fails" {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
-		r.calls <- q.URL.Path + " " + string(body)
+		select {
+		case r.calls <- q.URL.Path + " " + string(body):
+		default: // a test that reads no calls
+		}
 	}))
 	t.Cleanup(s.Close)
 	r.url = s.URL
@@ -216,20 +219,20 @@ func TestNoPropertyOfASubscriptionIsDropped(t *testing.T) {
 		create, patch string
 	}{
 		{"resource", "users/" + person(t, "alice").ID + "/presence", plain, applied, refuses},
-		{"changeType", "created", plain, refuses, refuses},
-		{"clientState", "another", plain, applied, refuses},
+		{"changeType", "created", plain, refuses, ignored},
+		{"clientState", "another", plain, applied, ignored},
 		{"notificationUrl", r.url + "/new", plain, applied, applied},
-		{"lifecycleNotificationUrl", r.url + "/lifecycle", plain, applied, refuses},
+		{"lifecycleNotificationUrl", r.url + "/lifecycle", plain, applied, ignored},
 		{"expirationDateTime", "2050-11-22T09:40:00.0000000Z", plain, applied, applied},
-		{"includeResourceData", true, plain, refuses, refuses},
-		{"includeResourceData", false, rich, applied, refuses},
+		{"includeResourceData", true, plain, refuses, ignored},
+		{"includeResourceData", false, rich, applied, ignored},
 		{"encryptionCertificate", certificate, plain, refuses, refuses}, // without its id
 		{"encryptionCertificateId", "second", plain, ignored, ignored},
-		{"encryptionCertificateId", "second", rich, applied, refuses},
+		{"encryptionCertificateId", "second", rich, applied, ignored},
 		{"latestSupportedTlsVersion", "v1_3", plain, ignored, ignored},
-		{"latestSupportedTlsVersion", "v1_0", plain, refuses, refuses},
+		{"latestSupportedTlsVersion", "v1_0", plain, refuses, ignored},
 		{"notificationQueryOptions", "$filter=availability eq 'Busy'", plain, refuses, refuses},
-		{"notificationUrlAppId", client, plain, refuses, refuses},
+		{"notificationUrlAppId", client, plain, ignored, ignored},
 		{"notificationContentType", "application/xml", plain, refuses, refuses},
 		{"id", "mine", plain, ignored, ignored},
 		{"applicationId", "other", plain, ignored, ignored},
@@ -286,9 +289,14 @@ func TestOptionsOfAResource(t *testing.T) {
 	one, many := "communications/presences/"+bob.user+"?", "communications/presences?$filter=id eq '"+bob.user+"'&"
 	bob.subscribe(r.subscription(one + "$select=availability,Activity"))
 	for resource, names := range map[string]string{
-		one + "$filter=availability eq 'Busy'": "$filter", "me/presence?$top=1": "$top", many + "$top=1": "$top",
-		many + "$select=statusMessage": "statusMessage", many + "$filter=id eq 'a'": "twice",
+		one + "$filter=availability eq 'Busy'": "$filter", "me/presence?$search=x": "$search", many + "$filter=id eq 'a'": "twice",
 	} {
 		refused(t, bob.post("/v1.0/subscriptions", encode(t, r.subscription(resource))), http.StatusBadRequest, "BadRequest", names)
+	}
+	for resource, want := range map[string]string{many + "$top=1": "resource.$top", one + "$select=statusMessage": "resource.$select.statusMessage"} {
+		got := bob.post("/v1.0/subscriptions", encode(t, r.subscription(resource)))
+		if got.status != http.StatusCreated || got.header.Get("Rollcall-Ignored") != want {
+			t.Errorf("%s: %d %s, ignored: %q", resource, got.status, got.body, got.header.Get("Rollcall-Ignored"))
+		}
 	}
 }

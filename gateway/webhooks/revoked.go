@@ -6,6 +6,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // EndRevoked deletes the subscriptions whose makers' tokens are revoked. It does not wait.
@@ -23,7 +24,11 @@ func (n *Notifier) EndRevoked() {
 }
 
 func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
-	return n.actors.Revocations().EndsSubscription(s.Key.User, subscriptionOf(s).Application, time.UnixMilli(s.Stamp.Version.Millis()))
+	stored, maker := subscriptionOf(s), s.Key.User
+	ends := func(u presence.UserID) bool {
+		return n.actors.Revocations().EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
+	}
+	return ends(maker) || stored.LowerCaseMaker != "" && ends(presence.UserID{Tenant: maker.Tenant, MRI: stored.LowerCaseMaker})
 }
 
 // remove deletes the subscription and tells its maker. It is false if that must be tried again.

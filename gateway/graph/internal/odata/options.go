@@ -48,14 +48,9 @@ func ParseQuery(query string) (options Options, others []string, err error) {
 	return options, others, nil
 }
 
-// Unsupported returns the first option that is not among the supported ones, or "".
-func (o Options) Unsupported(supported ...string) string {
-	for _, name := range slices.Sorted(maps.Keys(o)) {
-		if !slices.Contains(supported, name) {
-			return name
-		}
-	}
-	return ""
+// Unsupported returns the sorted options that are not among the supported ones.
+func (o Options) Unsupported(supported ...string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(o)), func(name string) bool { return slices.Contains(supported, name) })
 }
 
 // Encode returns the options as a query.
