@@ -77,7 +77,7 @@ func (cfg *Config) warnOfRefused(entries []string) {
 	}
 }
 
-// warnOfUnknown logs the names in a write that may be misspelled.
+// warnOfUnknown logs the names in a write or a watch that may be misspelled.
 func (cfg *Config) warnOfUnknown(names []string) {
 	if len(names) > 0 {
 		cfg.Log.Warn("the cluster has never seen a presence of these users; names are case-sensitive", "users", names)

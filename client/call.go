@@ -153,6 +153,7 @@ func (c *Client) settleAnswered(now time.Time) {
 
 // settle draws the consequences of an answer for what the client remembers.
 func (c *Client) settle(k *call, a *answer) {
+	c.cfg.warnOfUnknown(a.done.GetUnknown())
 	switch f := k.frame.Frame.(type) {
 	case *messages.ClientFrame_Publish:
 		c.cfg.warnOfRefused(a.done.GetRefused())

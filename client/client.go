@@ -47,7 +47,7 @@ type Config struct {
 	// proxy settings of the environment.
 	HTTP *http.Client
 	// Log gets a line for each lost connection, for calendar entries that a node refuses, and for names
-	// in a write that the cluster has never seen; nil logs nothing.
+	// in a write or a watch that the cluster has never seen; nil logs nothing.
 	Log *slog.Logger
 
 	named  bool                              // Endpoint was given

@@ -131,6 +131,7 @@ type jsonIn struct {
 	LazyAcks     bool                `json:"lazyAcks"`
 	Version      string              `json:"version"`
 	Refused      []string            `json:"refused"`
+	Unknown      []string            `json:"unknown"`
 	Code         string              `json:"code"`
 	Message      string              `json:"message"`
 	RetryAfterMs int64               `json:"retryAfterMs"`
@@ -158,7 +159,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 		batch.Items, err = in.items()
 		f.Frame = &messages.ServerFrame_Batch{Batch: batch}
 	case "done":
-		done := &messages.Done{Refused: in.Refused, Watching: in.Watching}
+		done := &messages.Done{Refused: in.Refused, Unknown: in.Unknown, Watching: in.Watching}
 		done.Version, err = version(in.Version)
 		f.Frame = &messages.ServerFrame_Done{Done: done}
 	case "error":

@@ -25,7 +25,8 @@ const (
 // as they are. More than 1,000 need Config.Connections.
 //
 // Where the identity provider has names instead of GUIDs, such as auth0|123, a name
-// can stand for the MRI, and comes back in Presence.UserName.
+// can stand for the MRI, and comes back in Presence.UserName. Config.Log gets a warning
+// about names that the cluster has never seen.
 //
 // It returns when the node has stored the list. Refused tells whom it has no
 // room for; after another error of the node the list is as before. When ctx

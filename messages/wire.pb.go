@@ -999,6 +999,7 @@ type Done struct {
 	Refused       []string               `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
 	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`
 	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // of a publish: nodes that had stored it
+	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"`        // names in the request whose users the cluster has never seen
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,6 +1060,13 @@ func (x *Done) GetDurability() uint32 {
 		return x.Durability
 	}
 	return 0
+}
+
+func (x *Done) GetUnknown() []string {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
 }
 
 type Failure struct {
@@ -1498,14 +1506,15 @@ const file_wire_proto_rawDesc = "" +
 	"\bwatching\x18\b \x01(\rR\bwatching\x12\x1b\n" +
 	"\tuser_name\x18\t \x01(\tR\buserName\x12\x1b\n" +
 	"\tlazy_acks\x18\n" +
-	" \x01(\bR\blazyAcks\"v\n" +
+	" \x01(\bR\blazyAcks\"\x90\x01\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +
 	"\bwatching\x18\x03 \x01(\rR\bwatching\x12\x1e\n" +
 	"\n" +
 	"durability\x18\x04 \x01(\rR\n" +
-	"durability\"W\n" +
+	"durability\x12\x18\n" +
+	"\aunknown\x18\x05 \x03(\tR\aunknown\"W\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12$\n" +

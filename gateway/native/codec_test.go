@@ -64,7 +64,7 @@ func TestEncodersAppend(t *testing.T) {
 		for name, encode := range map[string]func(b []byte) []byte{
 			"welcome": func(b []byte) []byte { return c.welcome(b, w) },
 			"batch":   func(b []byte) []byte { return c.batch(b, 1, home, updates()) },
-			"done":    func(b []byte) []byte { return c.done(b, 1, 0, &actors.Answer{Version: 5}) },
+			"done":    func(b []byte) []byte { return c.done(b, 1, 0, &actors.Answer{Version: 5}, remarks{}) },
 			"failure": func(b []byte) []byte { return c.failure(b, 1, 0, messages.ErrBadID) },
 			"notice":  func(b []byte) []byte { return c.notice(b, notice{Code: "x", AfterMS: 1}) },
 			"pong":    c.pong,

@@ -74,7 +74,7 @@ func (s *stream) Answer(id uint64, a actors.Answer) {
 	case a.Err != nil:
 		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), s.refusal(a.Err)) })
 	case id != 0:
-		s.queue(func(b []byte) []byte { return r.appendTo(s.codec.done(b, id, s.answerTime(), &a), s.codec.op()) })
+		s.queue(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &a, r) })
 	}
 }
 

@@ -58,7 +58,7 @@ func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	return remarks{Ignored: unread.Reported(w), Unknown: unseen.List(r.Context(), a.front.Actors, id, users...)}
 }
 
-// appendTo puts the remarks into the JSON object at the end of b. Binary frames have no place for them.
+// appendTo puts the remarks into the JSON object at the end of b. A binary welcome has no place for them.
 func (r remarks) appendTo(b []byte, op wsconn.Op) []byte {
 	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown) == 0 {
 		return b

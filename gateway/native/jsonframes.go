@@ -77,7 +77,7 @@ func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*acto
 	return append(b, ']')
 }
 
-func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer) []byte {
+func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []byte {
 	d := struct {
 		ID         uint64   `json:"id"`
 		Version    string   `json:"version,omitempty"`
@@ -85,7 +85,8 @@ func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer) []byte {
 		Watching   *int     `json:"watching,omitempty"`
 		Refused    []string `json:"refused,omitempty"`
 		Time       uint64   `json:"time,omitempty"`
-	}{ID: id, Time: now, Refused: a.Refused, Durability: a.Copies}
+		remarks
+	}{ID: id, Time: now, Refused: a.Refused, Durability: a.Copies, remarks: r}
 	if a.Version != 0 {
 		d.Version = presence.Version(a.Version).String()
 	} else {

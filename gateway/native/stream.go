@@ -199,9 +199,9 @@ func (s *stream) publish(f *frame, w order.Write) error {
 	return nil
 }
 
-// unknownNames are the names in a list whose users were never seen, if the answer to f can tell them.
+// unknownNames are the names in a list whose users were never seen, if f gets an answer.
 func (s *stream) unknownNames(f *frame, list ...string) []string {
-	if f.ID == 0 || s.codec.op() != wsconn.Text {
+	if f.ID == 0 {
 		return nil
 	}
 	return unseen.List(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)

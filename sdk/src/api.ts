@@ -23,6 +23,8 @@ export interface ApiOptions {
   server: string | readonly string[];
   /** Gives an access token with some life left; asked again before it ends. */
   token: () => string | Promise<string>;
+  /** Called with the names in a watch, block or publish of which the cluster has never seen a presence: they may be misspelled. */
+  onUnknown?: (names: string[]) => void;
 }
 
 /** A change of somebody's presence, with the token from which the feed goes on. */
@@ -56,13 +58,15 @@ export class Api {
   #servers: Servers;
   #tokens: Tokens;
   #clock: Clock;
+  #onUnknown: ApiOptions['onUnknown'];
   #askTimeAt = 0;
   #writes = new Writes<Response>();
 
-  constructor({ server, token }: ApiOptions, tokens = new Tokens(token), clock = new Clock()) {
+  constructor({ server, token, onUnknown }: ApiOptions, tokens = new Tokens(token), clock = new Clock()) {
     this.#servers = new Servers(server);
     this.#tokens = tokens;
     this.#clock = clock;
+    this.#onUnknown = onUnknown;
   }
 
   /** The presence of users as it is, however many they are. */
@@ -86,7 +90,7 @@ export class Api {
   /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
   publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[]; ignored?: string[]; unknown?: string[] }> {
     const { user = '', key = source.source === 'location' ? 'manual' : '' } = source as { user?: string; key?: string };
-    return this.#json('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
+    return this.#write('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
   }
 
   /** The people whom the user has blocked: they see the user as offline. */
@@ -95,11 +99,11 @@ export class Api {
   }
 
   async block(user: string): Promise<void> {
-    await this.#request('PUT', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
+    await this.#write('PUT', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
   }
 
   async unblock(user: string): Promise<void> {
-    await this.#request('DELETE', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
+    await this.#write('DELETE', `/v1/me/blocks/${encodeURIComponent(spelled(user))}`);
   }
 
   settings(): Promise<Settings> {
@@ -157,8 +161,16 @@ export class Api {
 
   async #json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
     const answer = await this.#request(method, path, options);
-    if (!bodies.has(answer)) bodies.set(answer, answer.json());
+    if (!bodies.has(answer)) bodies.set(answer, answer.status === 204 ? Promise.resolve({}) : answer.json());
     return bodies.get(answer) as Promise<T>;
+  }
+
+  // A write that may name users. An exception in the app's callback does not fail it: it is stored.
+  async #write<T extends { unknown?: string[] }>(method: string, path: string, options?: RequestOptions): Promise<T> {
+    const answer = await this.#json<T>(method, path, options);
+    const { unknown } = answer;
+    if (unknown) queueMicrotask(() => this.#onUnknown?.(unknown));
+    return answer;
   }
 
   #request(method: string, path: string, options: RequestOptions = {}): Promise<Response> {

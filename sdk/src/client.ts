@@ -68,7 +68,11 @@ export class Client {
     if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws as WebSocket' });
     this.#tokens = new Tokens(options.token);
     this.api = new Api(options, this.#tokens, this.#clock);
-    this.#ids = new Ids(this.api, { found: (ids) => this.#want(ids), error: (err) => this.#emit('error', err) });
+    this.#ids = new Ids(this.api, {
+      found: (ids) => this.#want(ids),
+      named: (names) => void this.#checkNames(names),
+      error: (err) => this.#emit('error', err),
+    });
     if (inPage) {
       const life = {
         sleep: () => this.#tabs?.sleep(),
@@ -213,6 +217,14 @@ export class Client {
     });
   }
 
+  // A connection watches by id, so only a read tells which names are unknown. The watch does not depend on it.
+  async #checkNames(names: string[]): Promise<void> {
+    if (!this.#o.onUnknown) return;
+    const items = await this.api.read(names).catch(() => []);
+    const unknown = items.flatMap((item) => (item.unknown && item.userName) || []);
+    if (unknown.length && this.#state.status !== 'ended') this.#o.onUnknown(unknown);
+  }
+
   #want(add: string[], remove: string[] = []): void {
     if (add.length || remove.length) this.#tabs?.send({ do: 'want', add, remove });
   }
@@ -240,6 +252,7 @@ export class Client {
         this.#asked.delete(news.id);
         if (news.error) asked?.reject(revive(news.error)!);
         else asked?.resolve(news.done!);
+        if (asked && news.done?.unknown) this.#o.onUnknown?.(news.done.unknown);
       }
     }
   }

@@ -8,6 +8,8 @@ import { isId, spelled } from './users.js';
 interface Listener {
   /** The ids of names that were looked up. */
   found(ids: string[]): void;
+  /** The names among them. */
+  named(names: string[]): void;
   error(err: PresenceError): void;
 }
 
@@ -90,6 +92,7 @@ export class Ids {
     if (Array.isArray(answer)) {
       this.#tries = 0;
       this.#on.found(users.flatMap((user, i) => (this.#missing.has(user) ? this.#set(user, answer[i]!) : [])));
+      this.#on.named(users.filter((_, i) => answer[i]!.userName));
       return this.#ask();
     }
     if (answer.code === 'bad_id') users.forEach((user) => this.#missing.delete(user));

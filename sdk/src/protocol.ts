@@ -153,6 +153,8 @@ export interface Done {
   durability?: number;
   watching?: number;
   refused?: string[];
+  /** Names in the request of which the cluster has never seen a presence. */
+  unknown?: string[];
   time?: number;
 }
 

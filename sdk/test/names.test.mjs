@@ -53,3 +53,17 @@ test('reads and feeds of many long names', async () => {
     }
   }
 });
+
+test('onUnknown hears the names that were never seen', async (t) => {
+  const heard = [];
+  const options = { server: node.url, onUnknown: (names) => heard.push(names) };
+  const carol = connect({ ...options, token: () => issuer.token('carol', 'Presence.Read.All Presence.ReadWrite') });
+  t.after(() => carol.close());
+  carol.watch([name, 'watched', id], () => {});
+  await until(() => heard.length);
+  await carol.api.block(name);
+  await carol.api.block('blocked');
+  await carol.api.unblock('blocked');
+  await new Api({ ...options, token: () => issuer.token('app', 'Presence.ReadWrite.All') }).publish({ source: 'note', note: 'x', user: 'published' });
+  assert.deepEqual(heard, [['watched'], ['blocked'], ['blocked'], ['published']]);
+});
