@@ -40,7 +40,7 @@ func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return errors.New("--all is for running nodes: give their --admin, or leave it out")
 	}
 	if b.Data == "" && b.Cluster != "" {
-		return errors.New("--cluster is for --data: running nodes know the name of their cluster")
+		warnOfFlag(stderr, "--cluster", "without --data: running nodes know the name of their cluster")
 	}
 	if f, ok := stdout.(*os.File); ok && b.Output == "-" && terminal(f) {
 		return errors.New("a backup is not written to a terminal: redirect the output, or name a file with -o")

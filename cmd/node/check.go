@@ -49,7 +49,7 @@ func (c *Check) Run(ctx context.Context) error { return c.run(ctx, os.Stdout, os
 
 func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if c.Data != "" && c.Quick {
-		return errors.New("--quick is for running nodes: leave it out with --data")
+		warnOfFlag(stderr, "--quick", "with --data")
 	}
 	m := newProgressLine(stderr)
 	var f Findings

@@ -51,6 +51,15 @@ type ConfigCheck struct {
 
 // Run fails with every mistake that it finds.
 func (c *ConfigCheck) Run(ctx context.Context) error {
+	if err := c.verify(ctx); err != nil {
+		return err
+	}
+	_, err := fmt.Printf("%s: nothing is wrong\n", cmp.Or(c.ConfigFile, "environment and flags, without a file"))
+	return err
+}
+
+// verify prints the warnings and joins the mistakes.
+func (c *ConfigCheck) verify(ctx context.Context) error {
 	_ = c.read() // Verify reports these mistakes with the others
 	for _, text := range c.Warnings() {
 		fmt.Fprintln(os.Stderr, "warning:", text)
@@ -60,11 +69,7 @@ func (c *ConfigCheck) Run(ctx context.Context) error {
 			fmt.Fprintf(os.Stderr, "warning: --origin %q opens nothing: name each one by itself, as https://app.example.com\n", origin)
 		}
 	}
-	if err := c.Verify(ctx); err != nil {
-		return err
-	}
-	_, err := fmt.Printf("%s: nothing is wrong\n", cmp.Or(c.ConfigFile, "environment and flags, without a file"))
-	return err
+	return c.Verify(ctx)
 }
 
 // ConfigShow are the flags of node config show.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -61,6 +62,16 @@ func TestConfigCheckAndShow(t *testing.T) {
 	shown = exits(t, 0, `tenant: \[!!str "\\"example\\""\]`, "config", "show", exact)
 	exits(t, 0, `\A\S+: nothing is wrong`, "config", "check", saveIn(t, dir, "shown.yaml", shown))
 	exits(t, 80, `\A.*did you mean "--listen".*\n\z`, "serve", "--lisen=x")
+}
+
+func TestConfigCheckGoesOnAfterAFlagThatCannotBeParsed(t *testing.T) {
+	file := saveIn(t, t.TempDir(), "c.yaml", "min-copies: 7")
+	out := exits(t, 80, `(?s)--max-sockets: .*"x".*--ack must be.*--lisen.*--drain-timeout: .*--tls-cert: .*c.yaml:1: --min-copies 7`,
+		"config", "check", "--max-sockets=x", "--ack", "9", "--lisen", "y", "--drain-timeout", "soon", "--tls-cert=missing", "--tls-key", file, "--dev", file)
+	if strings.Contains(out, "belong together") {
+		t.Errorf("a flag that was given is reported as missing:\n%s", out)
+	}
+	exits(t, 80, "unexpected argument", "config", "check", file, file)
 }
 
 func TestSIGHUPReloadsAndTheAdminTokenGuards(t *testing.T) {

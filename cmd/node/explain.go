@@ -64,9 +64,10 @@ func (e *Explain) run(ctx context.Context, out io.Writer, now time.Time) error {
 
 func (e *Explain) fetch(ctx context.Context, query url.Values) ([]byte, error) {
 	switch {
-	case (e.Server != "" || e.Token != "") && e.Tenant != "":
-		return nil, errors.New("--tenant is for --admin: with --server the token decides the tenant")
 	case e.Server != "" || e.Token != "":
+		if e.Tenant != "" {
+			warnOfFlag(os.Stderr, "--tenant", "with --server or --token: the token decides the tenant")
+		}
 		return e.fetchAsClient(ctx, query)
 	case e.User == "":
 		return nil, errors.New("name a user, or ask about yourself with --server and a token")

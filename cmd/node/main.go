@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/alecthomas/kong"
 
@@ -54,14 +55,20 @@ type commands struct {
 	Man        Man        `cmd:"" hidden:"" help:"Print the man page."`
 }
 
+func newParser(c *commands) *kong.Kong {
+	return kong.Must(c, flagtypes.Option(), kong.Name(serve.Program()),
+		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
+}
+
 func main() {
 	if runUnparsed(os.Args[1:]) {
 		return
 	}
-	var c commands
-	parser := kong.Must(&c, flagtypes.Option(), kong.Name(serve.Program()),
-		kong.Description("Rollcall, a presence service. Without arguments: a node for development on this machine."))
+	parser := newParser(&commands{})
 	k, err := parser.Parse(os.Args[1:])
+	if err != nil && len(os.Args) > 3 && slices.Equal(os.Args[1:3], checkCommand) {
+		err = withOtherMistakes(err, os.Args[3:])
+	}
 	if err != nil && serve.LogUnparsed(os.Args[1:], err) {
 		parser.Stderr = io.Discard
 	}

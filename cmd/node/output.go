@@ -64,6 +64,11 @@ func writeWarnings(w io.Writer, warnings []string) {
 	}
 }
 
+// warnOfFlag says that a flag has no effect. It is not an error, because earlier releases accept the flag.
+func warnOfFlag(stderr io.Writer, flag, when string) {
+	writeLine(stderr, "! %s has no effect %s.", flag, when)
+}
+
 // plainLines is plain for a text whose line breaks stay.
 func plainLines(text string) string {
 	lines := strings.Split(text, "\n")

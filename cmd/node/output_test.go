@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +32,8 @@ type namedNode struct {
 func startNamed(t *testing.T) namedNode {
 	t.Helper()
 	issuer, sign := plantedIssuer(t)
-	m := joined(t, t.TempDir(), "n1", "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email", "--gossip-listen=127.0.0.1:0")
+	m := joined(t, t.TempDir(), "n1", "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email",
+		"--notify-host=127.0.0.1", "--gossip-listen=127.0.0.1:0")
 	settled(t, m)
 	return namedNode{m, t, sign}
 }
@@ -151,7 +153,8 @@ func feedTellsOfUnseenUsers(n namedNode, app string) {
 func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
 	t.Helper()
 	log := &journal{}
-	api, err := client.NewAPI(client.Config{Server: server, Token: client.StaticToken(token), Log: slog.New(slog.NewTextHandler(log, nil))})
+	cfg := client.Config{Server: server, Token: client.StaticToken(token), Log: slog.New(slog.NewTextHandler(log, nil))}
+	api, err := client.NewAPI(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,6 +166,17 @@ func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
 		t.Error(err)
 	}
 	wantParts(t, log.String(), "users=[Bob@example.com]", "has no length")
+	for name, encoding := range map[string]client.Encoding{"Proto": client.Proto, "Json": client.JSON} {
+		cfg.Encoding = encoding
+		c, err := client.Dial(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(c.Watch(t.Context(), name, "bob@example.com"), c.Close()); err != nil {
+			t.Error(err)
+		}
+		wantParts(t, log.String(), "users=["+name+"]")
+	}
 }
 
 func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {
@@ -225,7 +239,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	// The product of these is a running node, a file, a token or a script.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
-		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Name == "json" })
+		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value a line." })
 		tested := slices.ContainsFunc(lines, func(args []string) bool { return args[0] == command.Name }) || slices.Contains(elsewhere, command.Name)
 		if has != tested || has == slices.Contains(without, command.Name) {
 			t.Errorf("%s: has --json %t, tested %t", command.Name, has, tested)
@@ -233,20 +247,37 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	}
 }
 
-func TestPublishRefusesFlagsWithoutEffect(t *testing.T) {
+func TestPublishWarnsOfFlagsWithoutEffect(t *testing.T) {
 	for flag, p := range map[string]Publish{
 		"--note":         {Source: "client", Availability: "Busy", Note: "x"},
-		"--clear":        {Source: "client", Clear: true},
 		"--availability": {Source: "note", Note: "x", Availability: "Busy"},
 		"--key":          {Source: "preferred", Availability: "Busy", Key: "k"},
 		"--duration":     {Source: "auto", Clear: true, Duration: "1h"},
 		"--activity":     {Source: "auto", Note: "x", Activity: "InACall"},
 		"--pinned":       {Source: "auto", Availability: "Busy", Pinned: true},
 	} {
-		if _, err := p.parse(); err == nil || !strings.HasPrefix(err.Error(), flag+" has no effect") {
-			t.Errorf("%+v: %v", p, err)
+		var stderr strings.Builder
+		p.warnOfUnused(&stderr)
+		if _, err := p.parse(); err != nil || !strings.HasPrefix(stderr.String(), "! "+flag+" has no effect") {
+			t.Errorf("%+v: %v, %q", p, err, &stderr)
 		}
 	}
+	if _, err := (&Publish{Source: "client", Availability: "Busy", Clear: true}).parse(); err == nil {
+		t.Error("--clear would publish a device's state")
+	}
+}
+
+// Scripts that were written for earlier releases have these flags.
+func TestFlagsWithoutEffectDoNotFailACommand(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	alice, dir := n.token(aliceAddress), t.TempDir()
+	backup, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
+	n.says("! --pinned has no effect.*ok$", "publish", "--server", n.url, "--token", alice, "--availability", "Busy", "--pinned")
+	n.says("! --tenant has no effect.*ok$", "explain", "--server", n.url, "--token", alice, "--tenant", "example")
+	n.says("! --cluster has no effect.*ok$", "backup", "--cluster", "rollcall", "-o", backup)
+	n.says("ok$", "restore", "--data", data, backup)
+	n.says("! --quick has no effect.*ok$", "check", "--data", data, "--quick")
 }
 
 func TestExplainAcrossAClockChange(t *testing.T) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +37,7 @@ func (p *Publish) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	p.warnOfUnused(os.Stderr)
 	cfg, err := p.config()
 	if err == nil {
 		p.named, err = p.lookUp(ctx, p.User)
@@ -97,26 +97,27 @@ func (p *Publish) parse() (s publication, err error) {
 	}
 	needs := p.Source != "note" && (p.Source != "auto" || p.Note == "")
 	switch {
+	case p.Clear && p.Source == "client":
+		err = errors.New("--clear does not work with --source client: end the command that holds the state")
 	case p.Clear:
 	case needs && p.Availability == "":
 		err = errors.New("say what to publish: --availability Busy, or --note \"back at 3\", or --clear")
 	case p.Source == "note" && p.Note == "":
 		err = errors.New("--source note needs --note, or --clear")
 	}
-	return s, cmp.Or(err, p.checkUnused())
+	return s, err
 }
 
 const defaultKey = "node-publish"
 
-// checkUnused refuses a flag that would have no effect beside the others.
-func (p *Publish) checkUnused() error {
+// warnOfUnused names the flags that have no effect beside the others.
+func (p *Publish) warnOfUnused(stderr io.Writer) {
 	const withClear = "with --clear"
 	withSource := "with --source " + p.Source
 	for _, f := range []struct {
 		unused     bool
 		flag, when string
 	}{
-		{p.Source == "client" && p.Clear, "--clear", withSource + ": end the command that holds the state"},
 		{p.Source == "client" && p.Note != "", "--note", withSource},
 		{p.Source == "note" && p.Availability != "", "--availability", withSource},
 		{p.Source != "app" && p.Source != "auto" && p.Key != "" && p.Key != defaultKey, "--key", withSource},
@@ -126,10 +127,9 @@ func (p *Publish) checkUnused() error {
 		{p.Pinned && (p.Note == "" || p.Clear), "--pinned", "without a note to publish"},
 	} {
 		if f.unused {
-			return fmt.Errorf("%s has no effect %s", f.flag, f.when)
+			warnOfFlag(stderr, f.flag, f.when)
 		}
 	}
-	return nil
 }
 
 // parseDuration reads 30m as well as PT30M; 0 when nothing is said.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -88,4 +89,38 @@ func TestSubscriptionOutlivesTheNodeThatTellsOfIt(t *testing.T) {
 	if status, body := request(t, http.MethodGet, edge.url+"/v1.0/subscriptions/"+made.ID, token, ""); status != http.StatusOK {
 		t.Errorf("the subscription: %d %s", status, body)
 	}
+}
+
+func TestRevokingAnAddressEndsTheSubscriptionsOfEveryLetterCase(t *testing.T) {
+	removed := make(chan string, 100)
+	receiver := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain")
+		_, _ = io.WriteString(w, r.URL.Query().Get("validationToken"))
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "subscriptionRemoved") {
+			removed <- r.URL.Path[1:]
+		}
+	}))
+	defer receiver.Close()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
+	t.Setenv("SSL_CERT_FILE", saveIn(t, t.TempDir(), "ca.pem", string(authority)))
+	n := startNamed(t)
+	running := map[string]bool{aliceAddress: true, aliceLower: true, "ALICE.SMITH@example.com": true}
+	subscribe := func(address string) {
+		n.answers("^201", n.token(address), "POST /v1.0/subscriptions", `{"changeType":"updated","resource":"me/presence","expirationDateTime":"in 30m",`+
+			`"notificationUrl":"`+receiver.URL+`","lifecycleNotificationUrl":"`+receiver.URL+"/"+address+`"}`)
+	}
+	subscribe("Bob@example.com")
+	for address := range running {
+		subscribe(address)
+	}
+	n.says("Stored on 1 node", "revoke", aliceAddress)
+	for len(running) > 0 {
+		select {
+		case address := <-removed:
+			delete(running, address)
+		case <-time.After(30 * time.Second):
+			t.Fatalf("the subscriptions of %v go on", running)
+		}
+	}
+	n.answers(`"resource":"me/presence"`, n.token("Bob@example.com"), "GET /v1.0/subscriptions", "")
 }

@@ -164,8 +164,10 @@ func TestPublishIsSeenByWatchAndSurvivesARestart(t *testing.T) {
 func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 	m := program(t, t.TempDir(), "127.0.0.1:0")
 	defer stopped(t, m)
-	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, JSON: true, Users: []string{"alice"}})
+	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, JSONLines: true, Users: []string{"alice"}})
 	w.until(`"label":"alice","availability":"Offline"`)
+	// --json chooses the subprotocol, as in earlier releases, and leaves the lines as they are.
+	watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "carol"}, JSON: true, Users: []string{"alice"}}).until("alice Offline/Offline")
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	p := &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Source: "client", Availability: "DoNotDisturb"}

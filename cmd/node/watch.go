@@ -17,16 +17,20 @@ import (
 
 // Watch are the flags of node watch.
 type Watch struct {
-	Access `embed:""`
-	Plain  bool     `help:"Lines instead of a table, as when the output is no terminal."`
-	JSON   bool     `name:"json" help:"Print the result as JSON, one value a line."`
-	Users  []string `arg:"" help:"Whom to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
+	Access    `embed:""`
+	Plain     bool     `help:"Lines instead of a table, as when the output is no terminal."`
+	JSON      bool     `name:"json" help:"Speak the JSON subprotocol instead of protobuf. For JSON output see --json-lines."`
+	JSONLines bool     `name:"json-lines" help:"Print the result as JSON, one value a line."`
+	Users     []string `arg:"" help:"Whom to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
 }
 
 // Run follows the users until it is interrupted.
 func (w *Watch) Run(ctx context.Context) error {
 	if w.Token != "" && w.User != "" {
 		fmt.Fprintln(os.Stderr, "! --user is ignored: the token of --token or ROLLCALL_TOKEN decides who watches.")
+	}
+	if w.JSON && !w.JSONLines {
+		warnOfFlag(os.Stderr, "--json", "on the output of watch, only on its connection: use --json-lines")
 	}
 	if w.Users = parse.List(w.Users...); len(w.Users) == 0 {
 		return errors.New("name at least one user")
@@ -38,7 +42,7 @@ func (w *Watch) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.Plain || w.JSON || !terminal(os.Stdout) {
+	if w.Plain || w.JSONLines || !terminal(os.Stdout) {
 		return w.lines(ctx, cfg, os.Stdout, os.Stderr)
 	}
 	return w.table(ctx, cfg)
@@ -112,7 +116,7 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 			if !ok {
 				return errors.Join(c.State().Err, c.Close())
 			}
-			if err := writeResult(out, w.JSON, newChange(p, labels), line(p, labels)); err != nil {
+			if err := writeResult(out, w.JSONLines, newChange(p, labels), line(p, labels)); err != nil {
 				return errors.Join(err, leave(c))
 			}
 		case <-ctx.Done():
@@ -121,7 +125,7 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 	}
 }
 
-// change is a line of watch --json.
+// change is a line of watch --json-lines.
 type change struct {
 	Received     time.Time `json:"received"`
 	User         string    `json:"user"`
