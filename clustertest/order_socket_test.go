@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -39,6 +41,8 @@ var socketKinds = []*valueKind{
 	{name: "socket state and bye", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye"},
 	{name: "socket bye and state", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye", opening: []int{cleared}},
 	{name: "socket hello", valueView: deviceView, write: sendState, connects: true, leased: true, noClear: true, silent: true},
+	{name: "device state by HTTP, socket at the node", valueView: deviceView, write: postState(true), connects: true, leased: true, noClear: true},
+	{name: "device state by HTTP, socket elsewhere", valueView: deviceView, write: postState(false), connects: true, leased: true, noClear: true},
 	{name: "socket note", valueView: noteView, write: sendNote, connects: true},
 	{name: "socket watch list", valueView: listView, write: sendList, connects: true, noClear: true, bursts: true},
 	{name: "socket bye and watch list", valueView: listView, write: sendList, connects: true, clearName: "bye", opening: []int{cleared}},
@@ -52,6 +56,29 @@ func sendState(ctx context.Context, w *orderWriter, value int) error {
 		return w.signOut(ctx)
 	}
 	return w.ask(ctx, object{"type": "publish", "source": "client", "availability": appStates[value][0], "activity": appStates[value][1]})
+}
+
+// postState publishes a device's state at another node than that of its socket, which forwards it. Most writers
+// begin at the victim of a fault, so socketHere decides whether that holds the endpoint or forwards.
+func postState(socketHere bool) func(context.Context, *orderWriter, int) error {
+	return func(ctx context.Context, w *orderWriter, value int) error {
+		here := w.at
+		others := slices.DeleteFunc(slices.Clone(w.nodes[:orderNodes]), func(n *node) bool { return n == here })
+		holder, forwarder := others[w.random.IntN(len(others))], here
+		if socketHere {
+			holder, forwarder = forwarder, holder
+		}
+		w.at = holder
+		err := w.connect(ctx)
+		if w.at = here; err != nil {
+			return notSent(err)
+		}
+		body := object{"source": "client", "endpoint": orderEndpoint, "availability": appStates[value][0], "activity": appStates[value][1]}
+		if err = w.call(ctx, http.MethodPost, forwarder.url("/v1/publish"), body, nil); err != nil {
+			w.hangUp() // so that stayConnected repeats the state
+		}
+		return err
+	}
 }
 
 func sendNote(ctx context.Context, w *orderWriter, value int) error {
