@@ -56,7 +56,7 @@ func TestTopAndDiagnose(t *testing.T) {
 	flags := []string{
 		"--issuer=" + issuer, "--audience=a", "--tenant=" + plantedTenant, "--trusted-proxy=127.0.0.1", "--log-level=debug", "--log-requests",
 		"--admin-token-file=" + saveIn(t, dir, "token", "planted-admin-token"), "--trace-ratio=0",
-		"--otlp-endpoint=" + issuer, "--grant=Presence.Read if sub=planted-cleo", "--service-account=sub=planted-robot",
+		"--otlp-endpoint=" + issuer, "--grant=Presence.Read if sub=planted-cleo", "--service-account=sub=planted-bot",
 	}
 	one := joined(t, dir, "n1", append(flags, "--name=n1", "--gossip-listen=127.0.0.1:0")...)
 	two := joined(t, dir, "n2", append(flags, "--name=n2", "--join="+one.gossip)...)

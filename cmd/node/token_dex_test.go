@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"net"
 	"net/http"
@@ -72,27 +71,6 @@ func dexToken(t *testing.T, issuer, user string) string {
 	return token
 }
 
-// proposedFlags returns the settings that token explain proposes, as a shell reads them.
-func proposedFlags(t *testing.T, admin, token string) []string {
-	t.Helper()
-	var out bytes.Buffer
-	explainer := Token{AdminClient: AdminClient{Admin: admin}}
-	if explainer.explain(t.Context(), strings.NewReader(token), &out) == nil {
-		t.Fatalf("accepted: %s", &out)
-	}
-	script := `printf '%s\n'`
-	for line := range strings.Lines(out.String()) {
-		if flag, ok := strings.CutPrefix(line, "try "); ok {
-			script += " " + strings.TrimSpace(flag)
-		}
-	}
-	words, err := exec.Command("sh", "-c", script).Output()
-	if err != nil {
-		t.Fatalf("%s: %v", script, err)
-	}
-	return strings.Split(strings.TrimSpace(string(words)), "\n")
-}
-
 func TestTokensOfDex(t *testing.T) {
 	issuer := dexServer(t)
 	alice, bob := dexToken(t, issuer, "alice"), dexToken(t, issuer, "bob")
@@ -100,7 +78,8 @@ func TestTokensOfDex(t *testing.T) {
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", alice, "")
 
 	// What is proposed for alice lets in her group and nobody else.
-	m, _ = loggingNode(t, t.TempDir(), append(proposedFlags(t, m.Admin, alice), "--issuer="+issuer)...)
+	_, proposed := followProposals(t, m.Admin, alice, []string{"--issuer=" + issuer})
+	m, _ = loggingNode(t, t.TempDir(), proposed...)
 	wantStatus(t, 200, m.URL+"/v1/publish", alice, `{"source":"note","note":"by group"}`)
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", alice, ""), "by group")
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", bob, "")

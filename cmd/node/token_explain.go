@@ -42,16 +42,29 @@ func (t *Token) explain(ctx context.Context, in io.Reader, out io.Writer) error 
 			return err
 		}
 	}
-	for _, p := range e.Proposals {
-		if _, err := fmt.Fprintf(out, "%-8s --%s=%s\n%-8s %s\n", "try", plain(p.Flag), shellWord(plain(p.Value)), "", plain(p.Note)); err != nil {
-			return err
-		}
+	if _, err := io.WriteString(out, proposalsText(e.Proposals)); err != nil {
+		return err
 	}
 	if !e.Accepted {
 		return errors.New("the node refuses this token")
 	}
 	_, err = fmt.Fprintln(out, "the node accepts this token")
 	return err
+}
+
+func proposalsText(all []auth.Proposal) string {
+	var lines []string
+	for _, p := range all {
+		flag := "--" + plain(p.Flag) + "="
+		if p.Replaces != "" {
+			lines = append(lines, "remove   "+flag+shellWord(plain(p.Replaces)))
+		}
+		lines = append(lines, "try      "+flag+shellWord(plain(p.Value)), "         "+plain(p.Note))
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return "proposal: keep the node's other settings, and make all of these changes\n" + strings.Join(lines, "\n") + "\n"
 }
 
 var safeInShell = regexp.MustCompile(`^[\w@%+=:,./-]+$`)

@@ -134,6 +134,8 @@ func TestTokensOfARealProvider(t *testing.T) {
 		wantParts(t, out.String(), want)
 	}
 
+	peopleNamedAsClients(t, issuer, app, args)
+
 	stopIssuer()
 	stopped(t, m)
 	m, _ = loggingNode(t, dir, args...)
@@ -142,6 +144,17 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantParts(t, wantStatus(t, 503, m.URL+"/v1/presence", user, ""), "issuer_unavailable")
 	wantParts(t, wantStatus(t, 503, m.URL+"/readyz", "", ""), "no issuer")
 	wantParts(t, wantStatus(t, 200, m.Admin+"/metrics", "", ""), "\nrollcall_ready 0\n")
+}
+
+// peopleNamedAsClients follows the recipe for RFC 9068, with which no choice of a name makes a person an application.
+func peopleNamedAsClients(t *testing.T, issuer, app string, args []string) {
+	t.Helper()
+	m, _ := loggingNode(t, t.TempDir(), append([]string{"--service-account=client_id=service"}, args...)...)
+	wantStatus(t, 200, m.URL+"/v1/publish", app, `{"source":"note","note":"x","user":"bob"}`)
+	for name, status := range map[string]int{"page": 401, "page@clients": 200, "service": 200, "service@clients": 200} {
+		token := wantStatus(t, 200, issuer+"/sign-in?user="+url.QueryEscape(name), "", "")
+		wantStatus(t, status, m.URL+"/v1.0/me/presence", token, "")
+	}
 }
 
 func watchByName(t *testing.T, m *serve.Main, bob string) {

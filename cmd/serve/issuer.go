@@ -25,7 +25,7 @@ type IssuerFlags struct {
 
 	UserPermissions []string `name:"user-permissions" sep:"none" placeholder:"[ISSUER=]PERMISSIONS" help:"Permissions of everybody who can sign in at an issuer, whatever scopes the token has. ID tokens are then accepted too."`
 	Grant           []string `sep:"none" placeholder:"[ISSUER=]RULE" help:"Permissions of the users or applications with a group, a role or another claim, as 'Presence.Read.All Presence.ReadWrite if groups=staff'. Repeatable."`
-	ServiceAccount  []string `name:"service-account" sep:"none" placeholder:"[ISSUER=]CLAIM=VALUE" help:"Tokens with this claim are an application's, though they look like a user's. Repeatable."`
+	ServiceAccount  []string `name:"service-account" sep:"none" placeholder:"[ISSUER=]CLAIM=VALUE" help:"Tokens with this claim are an application's, and no other tokens of the issuer are. 'none' for an issuer without applications. Repeatable."`
 	ScopePrefix     []string `name:"scope-prefix" placeholder:"[ISSUER=]PREFIX" help:"Text that an issuer's scopes have before the names of the permissions, as rollcall/."`
 	AudienceClaim   []string `name:"audience-claim" placeholder:"[ISSUER=]CLAIM" help:"Claim that must hold an --audience. Default: aud."`
 	IssuerAlias     []string `name:"issuer-alias" placeholder:"[ISSUER=]NAME" help:"Another value of iss in an issuer's tokens. Repeatable."`
@@ -52,9 +52,13 @@ func (s *Flags) trust() (auth.Config, error) {
 	r := issuerValues{issuers: s.Issuer}
 	tenants, tenantClaims, userClaims := r.one("tenant", s.Tenant), r.one("tenant-claim", s.TenantClaim), r.one("user-claim", s.UserClaim)
 	prefixes, audienceClaims := r.one("scope-prefix", s.ScopePrefix), r.one("audience-claim", s.AudienceClaim)
-	permissions, aliases := r.many("user-permissions", s.UserPermissions, plainValue), r.many("issuer-alias", s.IssuerAlias, plainValue)
+	permissions, aliases := r.many("user-permissions", s.UserPermissions, permissionList), r.many("issuer-alias", s.IssuerAlias, plainValue)
 	grants, accounts := r.many("grant", s.Grant, withCondition), r.many("service-account", s.ServiceAccount, withCondition)
-	for _, iss := range s.Issuer {
+	owners := s.Issuer
+	if len(r.mistakes) > 0 {
+		owners = append(slices.Clone(owners), noIssuer)
+	}
+	for _, iss := range owners {
 		c.Mappings[iss] = auth.Mapping{Tenant: tenants[iss], TenantClaim: tenantClaims[iss], UserClaim: userClaims[iss]}
 		c.Access[iss] = auth.Access{
 			UserPermissions: permissions[iss], Grants: grants[iss], ServiceAccounts: accounts[iss],
@@ -71,19 +75,23 @@ type issuerValues struct {
 	mistakes []error
 }
 
+// noIssuer has the values whose issuer is missing or unknown, so that their other mistakes are found too.
+const noIssuer = ""
+
 // valueForm says whether a VALUE has an equals sign of its own.
-type valueForm bool
+type valueForm int
 
 const (
-	plainValue    valueForm = false
-	withCondition valueForm = true
+	plainValue     valueForm = iota
+	permissionList           // only by mistake
+	withCondition
 )
 
 func (r *issuerValues) one(flag string, typed []string) map[string]string {
 	values := make(map[string]string)
 	all := r.many(flag, typed, plainValue)
 	for _, iss := range slices.Sorted(maps.Keys(all)) {
-		if values[iss] = all[iss][0]; len(all[iss]) > 1 {
+		if values[iss] = all[iss][0]; len(all[iss]) > 1 && iss != noIssuer {
 			r.mistakes = append(r.mistakes, fmt.Errorf("--%s is given twice for %s", flag, iss))
 		}
 	}
@@ -96,9 +104,12 @@ func (r *issuerValues) many(flag string, typed []string, form valueForm) map[str
 		switch iss, value := r.split(text, form); {
 		case !slices.Contains(r.issuers, iss):
 			r.mistakes = append(r.mistakes, fmt.Errorf("--%s %q: write ISSUER=VALUE, with one of the issuers %q", flag, text, r.issuers))
+			if value != "" {
+				values[noIssuer] = append(values[noIssuer], value)
+			}
 		case value == "":
 			r.mistakes = append(r.mistakes, fmt.Errorf("--%s %q: the value is empty", flag, text))
-		default:
+		case !slices.Contains(values[iss], value):
 			values[iss] = append(values[iss], value)
 		}
 	}
@@ -109,11 +120,14 @@ func (r *issuerValues) many(flag string, typed []string, form valueForm) map[str
 func (r *issuerValues) split(text string, form valueForm) (iss, value string) {
 	iss, value, named := strings.Cut(text, "=")
 	iss = strings.TrimSpace(iss)
-	if form == withCondition && !slices.Contains(r.issuers, iss) {
-		named = strings.HasPrefix(iss, "http") && strings.Contains(value, "=")
+	if named && form != plainValue && !slices.Contains(r.issuers, iss) {
+		named = strings.HasPrefix(iss, "http") && (form == permissionList || strings.Contains(value, "=") || strings.EqualFold(value, "none"))
 	}
-	if !named && len(r.issuers) == 1 {
-		iss, value = r.issuers[0], text
+	if !named {
+		iss, value = noIssuer, text
+		if len(r.issuers) == 1 {
+			iss = r.issuers[0]
+		}
 	}
 	return iss, strings.TrimSpace(value)
 }
@@ -121,13 +135,17 @@ func (r *issuerValues) split(text string, form valueForm) (iss, value string) {
 // publicIssuers give an account to anybody.
 var publicIssuers = []string{"https://accounts.google.com", "https://gitlab.com"}
 
-// issuerWarnings names the issuers through which anybody would get permissions.
+// issuerWarnings names the issuers through which anybody would get permissions, and those that have lost their GUIDs of tenants.
 func (s *Flags) issuerWarnings() (warnings []string) {
 	c, _ := s.trust() // Verify has the error
 	for _, iss := range publicIssuers {
 		if len(c.Access[iss].UserPermissions) > 0 && c.Mappings[iss].TenantClaim == "" {
 			warnings = append(warnings, "anybody can get an account at "+iss+", and then has --user-permissions: use --grant with a condition")
 		}
+	}
+	for _, scheme := range s.schemes().Contested() {
+		warnings = append(warnings, fmt.Sprintf("tokens of %s are refused if their claim %q holds a GUID, because another issuer could name "+
+			"the same tenant: unless it holds names, give the other issuers a --tenant", scheme.Issuer, scheme.TenantClaim))
 	}
 	return warnings
 }

@@ -82,6 +82,81 @@ func TestEveryMistakeOfAnIssuerIsReported(t *testing.T) {
 	}
 }
 
+// Each value is tried alone, with its issuer's name beside another issuer, and there without the name.
+func TestSettingsThatCannotBeMeant(t *testing.T) {
+	const read = "grant=Presence.Read if "
+	for want, all := range map[string][]string{
+		"all be one user":    {"user-claim=aud", "user-claim=tid", "user-claim=iss", "user-claim=client_id", "user-claim=groups"},
+		"this claim changes": {"user-claim=jti", "user-claim=sid", "tenant-claim=iat"},
+		"which service":      {"audience-claim=iss"},
+		"act for all users":  {"service-account=iss=a", "service-account=tid=x", "service-account=typ=Bearer"},
+		"is no permission":   {"grant=Presence.Foo if a=b", "grant=Presence.Foo if a!=b", "user-permissions=Presence.Foo"},
+		"under --grant":      {"user-permissions=Presence.Read.All if hd=example.com"},
+		"no negation": {
+			read + "groups!=guests", read + "groups != guests", read + "groups==staff", read + "!groups=a", read + "level>=3",
+			read + "email=*@example.com", "service-account=sub!=alice",
+		},
+		"one condition": {
+			read + "groups=staff and hd=example.com", read + "groups=a OR groups=b", read + "groups=a&&hd=b", read + "groups=a, hd=b",
+			read + "groups=cn=a,dc=b and hd = c", "service-account=sub=a or sub=b",
+		},
+		"": {
+			read + "groups=Research and Development", read + "groups=cn=Research and Development, ou=All Groups", read + "sub=ad|cm9ib3Q=",
+			read + "sub=saml|cn=a", "service-account=none", "user-claim=email", "audience-claim=azp",
+		},
+	} {
+		for _, setting := range all {
+			flag, value, _ := strings.Cut(setting, "=")
+			two := []string{"--issuer=https://b", "--tenant=https://b=b"}
+			for i, args := range [][]string{{"--" + setting}, append(two, "--"+flag+"=https://a="+value), append(two, "--"+setting)} {
+				s, err := flags(t, append(args, "--issuer=https://a", "--audience=a")...)
+				if err == nil {
+					err = s.Verify(t.Context())
+				}
+				said, unnamed := fmt.Sprint(err), i == 2
+				if !strings.Contains(said, want) || strings.Contains(said, "ISSUER=VALUE") != unnamed || want == "" && !unnamed && err != nil {
+					t.Errorf("%q: %v, want %q", args, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestAnotherIssuerDoesNotLockStoredUsersOut(t *testing.T) {
+	data := t.TempDir()
+	check := func(args ...string) (s *Flags, said string) {
+		t.Helper()
+		s, err := flags(t, append(args, "--data="+data, "--audience=a", "--issuer=https://a", "--tenant-claim=https://a=org")...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s, fmt.Sprint(s.Verify(t.Context()), s.Warnings())
+	}
+	remember := func(s *Flags, _ string) {
+		if err := s.schemes().Write(data); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const refused, warned = "could no longer sign in", "<nil> [tokens of https://"
+	second := []string{"--issuer=https://b", "--tenant-claim=https://b=org"}
+	want := func(want string, args ...string) {
+		t.Helper()
+		if _, said := check(args...); !strings.Contains(said, want) {
+			t.Errorf("%q: %s, want %q", args, said, want)
+		}
+	}
+	want(warned, second...)
+	remember(check())
+	want(refused, second...)
+	want(refused, "--issuer=https://b")
+	want("<nil> []", "--issuer=https://b", "--tenant=https://b=b")
+	want("<nil> []", "--issuer=https://b/11111111-2222-4333-8444-555555555555")
+	s, _ := check(second...)
+	want(warned, append(second, "--accept-user-ids="+s.schemes().Fingerprint())...)
+	remember(check(second...))
+	want(warned, second...)
+}
+
 func TestWarningOfAPublicIssuer(t *testing.T) {
 	for setting, warned := range map[string]bool{"--user-permissions=Presence.Read": true, "--grant=Presence.Read if hd=example.com": false} {
 		s, err := flags(t, "--issuer=https://accounts.google.com", "--audience=a", "--tenant=x", setting)

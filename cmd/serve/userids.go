@@ -49,10 +49,20 @@ func (s *Flags) checkUserIDs() error {
 	}
 	changed, _ := stored.Compare(next)
 	if len(changed) == 0 {
-		return nil
+		return checkDisplaced(stored, next)
 	}
 	return fmt.Errorf("the settings %v would turn stored users into strangers, who lose their notes and blocks: --data %s was used with %v. "+
 		"Restore its --tenant, --tenant-claim and --user-claim, or confirm the change with --accept-user-ids %s", next, s.Data, changed, next.Fingerprint())
+}
+
+// checkDisplaced refuses another issuer that would lock stored users out. Only the operator knows whether it does.
+func checkDisplaced(stored, next userids.Schemes) error {
+	displaced := stored.Displaced(next)
+	if len(displaced) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the users who were stored with %v could no longer sign in if that claim holds GUIDs, because another issuer could now name "+
+		"the same tenants. Give the other issuer a --tenant, or confirm that the claim holds names with --accept-user-ids %s", displaced, next.Fingerprint())
 }
 
 // userIDWarnings are about changes that are not refused. Removing an issuer must never wait for a

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -14,7 +15,7 @@ import (
 type Access struct {
 	UserPermissions []string // names of permissions that every user has
 	Grants          []string // "PERMISSION... if CLAIM=VALUE"
-	ServiceAccounts []string // "CLAIM=VALUE": such a token is an application's
+	ServiceAccounts []string // "CLAIM=VALUE", or "none": only such tokens are applications'
 	ScopePrefix     string   // is removed from scopes
 	AudienceClaim   string   // empty: aud
 	Aliases         []string // other values of iss, for the same keys and tenant
@@ -27,6 +28,8 @@ type access struct {
 	serviceAccounts []condition
 	scopePrefix     string
 	audienceClaim   string
+
+	namesApplications bool // no token but those of serviceAccounts is an application's
 }
 
 type grant struct {
@@ -38,7 +41,7 @@ type grant struct {
 type condition struct{ claim, value string }
 
 func (c condition) holds(in claims) bool {
-	return slices.Contains(in.values(c.claim), c.value) && !in.unverifiedEmail(c.claim)
+	return slices.Contains(in.values(c.claim), c.value) && !in.unverified(c.claim)
 }
 
 func (c condition) String() string { return c.claim + "=" + c.value }
@@ -53,7 +56,7 @@ func (a *access) granted(in claims) (all Scope) {
 	return all
 }
 
-func (a Access) parse() (parsed access, mistakes []error) {
+func (a Access) parse(m Mapping) (parsed access, mistakes []error) {
 	note := func(flag, text string, err error) {
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("--%s %q: %w", flag, text, err))
@@ -65,6 +68,9 @@ func (a Access) parse() (parsed access, mistakes []error) {
 		if wide := permissions &^ delegatedScopes; wide != 0 {
 			err = fmt.Errorf("only applications can have %s; users can have %s", wide, delegatedScopes)
 		}
+		if grantSyntax.MatchString(text) {
+			err = errors.New("it takes no condition: write this value under --grant")
+		}
 		note("user-permissions", text, err)
 		parsed.everyUser |= permissions
 	}
@@ -73,11 +79,21 @@ func (a Access) parse() (parsed access, mistakes []error) {
 		note("grant", text, err)
 		parsed.grants = append(parsed.grants, g)
 	}
+	parsed.namesApplications = len(a.ServiceAccounts) > 0
 	for _, text := range a.ServiceAccounts {
+		if strings.EqualFold(text, "none") && len(a.ServiceAccounts) == 1 {
+			break
+		}
 		account, err := parseCondition(text)
+		if err == nil {
+			err = m.checkAccountClaim(account.claim)
+		}
 		note("service-account", text, err)
 		parsed.serviceAccounts = append(parsed.serviceAccounts, account)
 	}
+	note("audience-claim", a.AudienceClaim, checkAudienceClaim(a.AudienceClaim))
+	note("tenant-claim", m.TenantClaim, checkTenantClaim(m.TenantClaim))
+	note("user-claim", m.UserClaim, m.checkUserClaim())
 	return parsed, mistakes
 }
 
@@ -89,20 +105,32 @@ func parseGrant(text string) (g grant, err error) {
 	if parts == nil {
 		return g, errors.New(`write "PERMISSION... if CLAIM=VALUE", with blanks between permissions, as "Presence.Read.All if groups=staff"`)
 	}
-	if g.permissions, err = parsePermissions(parts[1]); err == nil {
-		g.condition, err = parseCondition(parts[2])
+	var conditionErr error
+	g.permissions, err = parsePermissions(parts[1])
+	g.condition, conditionErr = parseCondition(parts[2])
+	if err != nil && conditionErr != nil {
+		return g, fmt.Errorf("%w; %w", err, conditionErr)
 	}
-	return g, err
+	return g, cmp.Or(err, conditionErr)
 }
 
+// secondCondition finds another CLAIM=VALUE in a value. A distinguished name has equals signs too, but
+// no blank before its first, and a comma before the others.
+var secondCondition = regexp.MustCompile(`(?i)^[^=]*\s[^=]*=.*[^=]|(\s(and|or|if|unless)\s|&&|\|\|)\s*(not\s+)?[^\s=,]+\s*!?=`)
+
+// parseCondition refuses the operators of other languages: read as a part of the claim or the value, they would never match.
 func parseCondition(text string) (condition, error) {
 	claim, value, _ := strings.Cut(text, "=")
 	c := condition{strings.TrimSpace(claim), strings.TrimSpace(value)}
 	switch {
+	case strings.ContainsAny(c.claim, "!<>~") || strings.HasPrefix(c.value, "=") || c.value == "*" || strings.HasPrefix(c.value, "*@"):
+		return c, errors.New("a condition has one equals sign and an exact value, as groups=staff: there is no negation, comparison or pattern")
 	case c.claim == "" || c.value == "" || strings.ContainsFunc(c.claim, unicode.IsSpace):
 		return c, errors.New("write the condition as CLAIM=VALUE, as groups=staff")
 	case strings.ContainsAny(c.claim[:1]+c.value[:1], `"'`):
 		return c, errors.New("write the claim and its value without quotation marks")
+	case secondCondition.MatchString(c.value):
+		return c, errors.New(`write one condition: there is no "and", and for "or" repeat the setting`)
 	}
 	return c, nil
 }

@@ -18,7 +18,7 @@ func TestPeopleAreNotTakenForApplications(t *testing.T) {
 		"with roles and without sub": {"sub": nil, "oid": userID, "azp": "page", "scope": nil, "roles": wide},
 	}
 	marks := fields{
-		"auth_time": start.Unix(), "amr": []string{"pwd"}, "sid": "s", "nonce": "n", "uid": "u", "username": "u", "user_name": "u",
+		"auth_time": start.Unix(), "amr": []string{"pwd"}, "sid": "s", "nonce": "n", "uid": "u", "user_id": "u", "username": "u", "user_name": "u",
 		"preferred_username": "u", "unique_name": "u", "upn": "u", "email": "u",
 	}
 	m := newMapped(t, issuers{"a": {}})
@@ -56,6 +56,43 @@ func TestPeopleAreNotTakenForApplications(t *testing.T) {
 	}
 	if !application(fields{"preferred_username": "service-account-page", "typ": "Bearer"}) {
 		t.Error("Keycloak's service account without clientHost is no application")
+	}
+}
+
+func TestTheSuffixOfAuth0NeedsAMarkOfAuth0(t *testing.T) {
+	const generated = "A1b2C3d4E5f6G7h8I9j0K1l2M3n4O5p6"
+	for _, c := range []struct {
+		iss, client string
+		gty         any
+		application bool
+	}{
+		{"https://id.example.com", "page", "client-credentials", true},
+		{"https://example.eu.auth0.com/", "page", nil, true},
+		{"https://id.example.com/", generated, nil, true},
+		{"https://id.example.com/", generated, "password", false},
+		{"https://id.example.com/", "page", nil, false},
+		{"https://id.example.com", generated, nil, false},
+		{"https://notauth0.com/", "page", nil, false},
+	} {
+		m := newMapped(t, issuers{c.iss: {Tenant: "one"}})
+		if id := m.accept(fields{"iss": c.iss, "client_id": c.client, "sub": c.client + "@clients", "gty": c.gty}); id.Application != c.application {
+			t.Errorf("%+v: %+v", c, id)
+		}
+	}
+}
+
+func TestPeopleBesideServiceAccounts(t *testing.T) {
+	mapping := issuers{"a": {Tenant: "one", UserClaim: "login"}}
+	if id := newMapped(t, mapping).accept(fields{"sub": "page", "login": "alice"}); id.UserName != "alice" {
+		t.Errorf("sub is the client, beside the user claim: %+v", id)
+	}
+	for _, account := range []string{"client_id=page", "aud=" + audience, "scope=Presence.Read"} {
+		m := newAdapted(t, mapping, map[string]auth.Access{"a": {ServiceAccounts: []string{account}}})
+		for _, person := range []fields{{"login": "alice"}, {"sub": "page", "login": "alice"}, {"sub": nil, "auth_time": 1, "name": "Alice"}} {
+			if id, _ := m.Verify(t.Context(), m.token(person)); id.Application {
+				t.Errorf("with %s, %v is an application's", account, person)
+			}
+		}
 	}
 }
 
@@ -123,7 +160,7 @@ func TestMistakesInAccess(t *testing.T) {
 	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
 	for want, access := range map[string]auth.Access{
 		"only applications can have Presence.ReadWrite.All": {UserPermissions: []string{"Presence.ReadWrite.All"}},
-		`"if" is no permission`:                             {UserPermissions: []string{"Presence.Read if groups=staff"}},
+		"write this value under --grant":                    {UserPermissions: []string{"Presence.Read if groups=staff"}},
 		"names no permission":                               {UserPermissions: []string{","}},
 		`"Presence.Reed" is no permission`:                  {Grants: []string{"Presence.Reed if groups=staff"}},
 		"PERMISSION... if CLAIM=VALUE":                      {Grants: []string{"Presence.Read"}},

@@ -2,6 +2,8 @@ package auth
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -10,11 +12,28 @@ import (
 var clientClaims = []string{"appid", "azp", "client_id", "cid"}
 
 // personClaims describe a person. Okta has uid in users' tokens alone, Cognito username.
-var personClaims = []string{"uid", "username", "user_name", "preferred_username", "unique_name", "upn", "email"}
+var personClaims = []string{"uid", "user_id", "username", "user_name", "preferred_username", "unique_name", "upn", "email"}
 
-// isApplication reports whether an application acts for itself. An application may act for every user of
+// isApplication reports whether an application acts for itself. The form of a token cannot always tell
+// (RFC 9068 section 5), so an issuer with a --service-account has only the applications that these name.
+// Another token of an application's form is refused: as a user's it would get the permissions of every user.
+func (t *token) isApplication() (bool, error) {
+	form, access := t.hasApplicationForm(), &t.from.access
+	switch {
+	case !access.namesApplications:
+		return form, nil
+	case slices.ContainsFunc(access.serviceAccounts, t.isServiceAccount):
+		return true, nil
+	case form:
+		return false, fmt.Errorf("%s: the token has the form of an application's, want one that a --service-account names",
+			t.showPresent(append([]string{"sub"}, clientClaims...)...))
+	}
+	return false, nil
+}
+
+// hasApplicationForm decides by the claims alone. An application may act for every user of
 // its tenant, so in doubt a token is a user's: each case outweighs those below it.
-func (t *token) isApplication() bool {
+func (t *token) hasApplicationForm() bool {
 	switch {
 	case t.statesUser() || t.isIDToken():
 		return false
@@ -22,12 +41,12 @@ func (t *token) isApplication() bool {
 		return true
 	case t.hasSession():
 		return false
-	case t.claims.text("idtyp") == "app" || slices.ContainsFunc(t.from.access.serviceAccounts, t.isServiceAccount):
+	case t.claims.text("idtyp") == "app":
 		return true
 	case t.describesPerson():
 		return false
 	}
-	return t.subjectIsClient() || t.hasClientOnly() || t.entraApplication()
+	return t.subjectIsClient() || t.auth0Application() || t.hasClientOnly() || t.entraApplication()
 }
 
 // statesUser recognizes Entra's marks of a user's token.
@@ -52,6 +71,9 @@ func (t *token) hasSession() bool {
 // known by token_use, has auth_time in every token.
 func (t *token) describesPerson() bool {
 	c := t.claims
+	if claim := t.from.UserClaim; claim != "" && claim != "sub" && claim != "oid" && c.has(claim) {
+		return true
+	}
 	return c.hasAny(personClaims...) || c.has("auth_time") && !c.has("token_use")
 }
 
@@ -67,20 +89,43 @@ func (t *token) keycloakServiceAccount() bool {
 	return client != "" && strings.EqualFold(name, client) && c.text("typ") == "Bearer" && !c.hasAny("auth_time", "amr")
 }
 
-// isServiceAccount applies one --service-account. A condition on the client or the audience holds for
-// that client's users too, so it counts only in a token that names no user.
+// isServiceAccount applies one --service-account. A condition on the client, the audience or a scope holds
+// for that client's users too, so it counts only in a token that names no user or has an application's form.
 func (t *token) isServiceAccount(account condition) bool {
-	shared := account.claim == "aud" || slices.Contains(clientClaims, account.claim)
-	return account.holds(t.claims) && (!shared || !t.namesUser())
+	switch {
+	case !account.holds(t.claims):
+		return false
+	case t.hasApplicationForm():
+		return true
+	case t.statesUser() || t.isIDToken() || t.hasSession():
+		return false
+	}
+	shared := account.claim == t.audienceClaim() || slices.Contains(clientClaims, account.claim) || slices.Contains(requestClaims, account.claim)
+	return !shared || !t.namesUser() && !t.claims.hasAny("name", "given_name", "family_name")
 }
 
 func (t *token) namesUser() bool {
 	return t.claims.hasAny("sub", "oid", t.userClaim()) || t.claims.hasAny(personClaims...)
 }
 
-// subjectIsClient recognizes the form of RFC 9068 section 2.2, Okta, Auth0 and Cognito.
-func (t *token) subjectIsClient() bool {
-	return t.id.App != "" && strings.TrimSuffix(t.claims.text("sub"), "@clients") == t.id.App
+// subjectIsClient recognizes the form of RFC 9068 section 2.2, Okta and Cognito.
+func (t *token) subjectIsClient() bool { return t.id.App != "" && t.claims.text("sub") == t.id.App }
+
+// auth0ClientID is the form of the ids that Auth0 generates.
+var auth0ClientID = regexp.MustCompile(`^[A-Za-z0-9]{32}$`)
+
+// auth0Application recognizes the subject CLIENT@clients. At other issuers a person may have such a name, so it
+// takes a mark of Auth0 too. Its RFC 9068 profile has no gty, and a custom domain leaves only the shape of iss and client.
+func (t *token) auth0Application() bool {
+	c := t.claims
+	if t.id.App == "" || c.text("sub") != t.id.App+"@clients" {
+		return false
+	}
+	if c.has("gty") {
+		return strings.ReplaceAll(c.text("gty"), "_", "-") == "client-credentials"
+	}
+	iss := c.text("iss")
+	return strings.HasSuffix(hostOf(iss), ".auth0.com") || iss == "https://"+hostOf(iss)+"/" && auth0ClientID.MatchString(t.id.App)
 }
 
 // hasClientOnly recognizes the form of Duende IdentityServer and of older Authelia: a client and no subject.

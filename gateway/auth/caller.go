@@ -44,13 +44,16 @@ func (t *token) scopes() Scope {
 
 // checkPermissions decides whether a user or an application calls, and with which permissions. A user's
 // roles give nothing without a grant: they are roles within the client, not permissions of the client.
-func (t *token) checkPermissions() error {
+func (t *token) checkPermissions() (err error) {
 	c := t.claims
 	if c.has("scp") && c.text("idtyp") == "app" {
 		return errors.New(`idtyp is "app" beside scp, want an application's permissions in roles`)
 	}
+	if t.id.Application, err = t.isApplication(); err != nil {
+		return err
+	}
 	granted := t.from.access.granted(c)
-	if t.id.Application = t.isApplication(); t.id.Application {
+	if t.id.Application {
 		t.id.Scopes = (t.applicationPermissions() | granted) & applicationScopes
 		if t.id.App == "" {
 			return fmt.Errorf("an application's token needs appid, azp, client_id or cid of at most %d bytes", maxName)
@@ -101,6 +104,9 @@ func (t *token) checkUser() error {
 		return nil
 	}
 	claim := t.userClaim()
+	if t.claims.unverified(claim) {
+		return fmt.Errorf("%s, want true: the %s must be known to be the user's", t.claims.show(claim+"_verified"), claim)
+	}
 	value := t.claims.id(claim)
 	if guid, ok := userGUID(claim, value); ok {
 		t.id.User = presence.UserID{Tenant: t.id.Tenant, MRI: "8:orgid:" + guid}
@@ -108,9 +114,6 @@ func (t *token) checkUser() error {
 	}
 	if !t.from.mapped() {
 		return fmt.Errorf("%s, want a GUID: --user-claim names another claim, such as sub", t.claims.show(claim))
-	}
-	if t.claims.unverifiedEmail(claim) {
-		return errors.New("email_verified is false, want an address that is known to be the user's")
 	}
 	user, err := presence.NamedUser(t.id.Tenant, value)
 	if err != nil {

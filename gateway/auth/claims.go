@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"maps"
 	"slices"
@@ -24,14 +25,19 @@ func decode(part string) (c claims, err error) {
 	return c, err
 }
 
-// find takes the name as it is, since Auth0's are URLs, and else as a path with dots.
-// A claim that is null is missing.
+// find takes the name as it is, since Auth0's are URLs, and else as a path with dots. The outer
+// name of a path may have dots of its own. A claim that is null is missing.
 func (c claims) find(name string) json.RawMessage {
 	if raw := c[name]; len(raw) > 0 && string(raw) != "null" {
 		return raw
 	}
-	if outer, rest, nested := strings.Cut(name, "."); nested {
-		return c.object(outer).find(rest)
+	for i := range len(name) {
+		if name[i] != '.' || c[name[:i]] == nil {
+			continue
+		}
+		if raw := c.object(name[:i]).find(name[i+1:]); raw != nil {
+			return raw
+		}
 	}
 	return nil
 }
@@ -65,9 +71,15 @@ func (c claims) values(name string) []string {
 	return []string{string(raw)}
 }
 
-// unverifiedEmail reports whether the claim is an address that the issuer does not vouch for.
-func (c claims) unverifiedEmail(name string) bool {
-	return name == "email" && strings.Trim(string(c.find("email_verified")), `"`) == "false"
+// unverified reports whether the issuer does not vouch for a claim, as with email_verified for email
+// (OpenID Connect Core section 5.1). Where that claim is present, anything but a clear true counts as false.
+func (c claims) unverified(name string) bool {
+	raw := c.find(name + "_verified")
+	if raw == nil {
+		return false
+	}
+	verdict := cmp.Or(c.id(name+"_verified"), string(raw))
+	return !strings.EqualFold(verdict, "true") && verdict != "1"
 }
 
 // as reads a claim; false when it is missing or of another type.

@@ -61,10 +61,20 @@ func (c *Config) Check() error {
 	return err
 }
 
+// clone returns a copy in which settings can be replaced, and lists replaced by longer ones.
+func (c *Config) clone() Config {
+	d := *c
+	d.Mappings, d.Access = make(map[string]Mapping), make(map[string]Access)
+	maps.Copy(d.Mappings, c.Mappings)
+	maps.Copy(d.Access, c.Access)
+	return d
+}
+
 // trusted leaves the keys of c.Issuers to its caller. Its error joins the mistakes of all issuers.
 func (c *Config) trusted() (*trusted, error) {
 	t := &trusted{
 		issuers: make(map[string]*issuer), aliases: make(map[string]*issuer), remote: make(map[string]*remoteKeys), keyFile: c.KeyFile,
+		config: c.clone(),
 	}
 	var mistakes []error
 	t.audiences = slices.DeleteFunc(append([]string{c.Audience}, c.Audiences...), func(a string) bool { return a == "" })
@@ -92,8 +102,10 @@ func (c *Config) trusted() (*trusted, error) {
 			mistakes = append(mistakes, fmt.Errorf("--issuer %s: %w", iss, err))
 		}
 	}
-	for _, iss := range slices.Sorted(maps.Keys(c.Access)) {
-		parsed, errs := c.Access[iss].parse()
+	adapted := slices.AppendSeq(slices.Collect(maps.Keys(c.Access)), maps.Keys(c.Mappings))
+	slices.Sort(adapted)
+	for _, iss := range slices.Compact(adapted) {
+		parsed, errs := c.Access[iss].parse(c.Mappings[iss])
 		mistakes = append(mistakes, errs...)
 		if i := t.issuers[iss]; i != nil {
 			i.access = parsed
@@ -119,7 +131,7 @@ func (t *trusted) add(i *issuer) (err error) {
 		switch {
 		case i.pinned != noTenant && i.pinned == other.pinned && i.apartFrom(other):
 			return fmt.Errorf("its tenant is that of %s too, so each could sign in as the other's users: give each its own --tenant", other.url)
-		case i.namesAnyTenant() && other.namesAnyTenant():
+		case i.excludes(other) || other.excludes(i):
 			return fmt.Errorf("it may name any tenant, and so may %s, so each could sign in as the other's users: "+
 				"give one of them --tenant ISSUER=GUID, with the tid of its tokens", other.url)
 		}

@@ -12,7 +12,7 @@ import (
 type Explanation struct {
 	Accepted bool      `json:"accepted"`
 	Findings []Finding `json:"findings"`
-	// Proposals are settings with which the token would be accepted, or would have permissions.
+	// Proposals are changes with all of which the token would be accepted and have permissions, or none.
 	Proposals []Proposal `json:"proposals,omitempty"`
 }
 
@@ -98,6 +98,8 @@ func (t *token) describePermissions() string {
 
 func (t *token) describeUser() string {
 	switch {
+	case t.id.Application && t.subjectIsClient() && !t.from.access.namesApplications:
+		return "none: sub is the client, so the application acts for itself. If a person can have such a sub, set --service-account"
 	case t.id.Application:
 		return "none: the application acts for itself"
 	case t.id.Tenant == noTenant:

@@ -63,6 +63,27 @@ func TestProviders(t *testing.T) {
 	})
 }
 
+// An issuer with a --service-account has the applications that it names, and no others.
+func TestOnlyNamedApplications(t *testing.T) {
+	eachFixture(t, func(t *testing.T, f fixture) {
+		if len(f.Access.ServiceAccounts) > 0 {
+			return // TestProviders has these
+		}
+		var own []string
+		for _, claim := range []string{"appid", "azp", "client_id", "cid"} {
+			own = append(own, claim+"="+cmp.Or(f.Want.App, "unknown"))
+		}
+		for _, accounts := range [][]string{own, {"client_id=other"}, {"none"}} {
+			f.Access.ServiceAccounts = accounts
+			m, application := f.verifier(t), f.Want.User == ""
+			id, err := m.Verify(t.Context(), m.key.sign(t, f.Claims, nil))
+			if refused := application && len(accounts) == 1; (err != nil) != refused || err == nil && id.Application != application {
+				t.Errorf("with %q: %+v, %v", accounts, id, err)
+			}
+		}
+	})
+}
+
 // No provider's token is an application's once it has a mark of an ID token or of a user.
 func TestMarksOfUsersOutweighEveryFormOfApplication(t *testing.T) {
 	eachFixture(t, func(t *testing.T, f fixture) {
@@ -85,7 +106,7 @@ func TestProposalsLeadToAnAcceptedToken(t *testing.T) {
 		key := es256(t, "ec")
 		raw := key.sign(t, f.Claims, nil)
 		s := proposed{audiences: []string{"none"}}
-		for range 4 {
+		for range 2 { // the proposals are complete at once
 			v, err := auth.New(t.Context(), auth.Config{
 				Keys: map[string][]crypto.PublicKey{f.Issuer: {key.key.Public()}}, Audiences: s.audiences, Now: func() time.Time { return start },
 				Mappings: issuers{f.Issuer: s.mapping}, Access: map[string]auth.Access{f.Issuer: s.access},
@@ -97,8 +118,8 @@ func TestProposalsLeadToAnAcceptedToken(t *testing.T) {
 			if len(e.Proposals) > 0 {
 				continue
 			}
-			// Nothing in its token tells a service user of Zitadel from a person.
-			application := f.Want.User == "" && f.Name != "Zitadel, service user"
+			// Nothing in their tokens tells these accounts from a person.
+			application := f.Want.User == "" && f.Name != "Zitadel, service user" && f.Name != "authentik, service account"
 			if id := accept(t, v, raw); id.Scopes == 0 || id.Application != application {
 				t.Errorf("%+v with %+v", id, s)
 			}
@@ -139,8 +160,8 @@ func TestProposalsOpenNoMoreThanNeeded(t *testing.T) {
 	for want, raw := range map[string]string{
 		"grant " + google + "=Presence.Read.All Presence.ReadWrite if sub=alice":      m.token(fields{"iss": google, "scope": nil}),
 		"grant " + google + "=Presence.Read.All Presence.ReadWrite if hd=example.com": m.token(fields{"iss": google, "scope": nil, "hd": "example.com"}),
-		"issuer " + otherTenant: m.token(fields{"iss": otherTenant}), // signed with the same key
-		"":                      mapped{t: t, key: es256(t, "ec")}.token(fields{"iss": google, "scope": nil, "aud": "forged"}),
+		"issuer " + otherTenant + "; audience " + audience:                            m.token(fields{"iss": otherTenant, "tid": appID, "oid": userID}), // signed with the same key
+		"": mapped{t: t, key: es256(t, "ec")}.token(fields{"iss": google, "scope": nil, "aud": "forged"}),
 	} {
 		var got []string
 		for _, p := range m.Explain(t.Context(), raw).Proposals {

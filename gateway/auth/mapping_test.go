@@ -113,11 +113,14 @@ func TestIssuersThatWouldShareATenant(t *testing.T) {
 	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
 	for pair, share := range map[[2]string]bool{
 		{v1, v2}: false,
-		{"https://id.example/" + tenantID, "https://id.example/" + tenantID + "/v2.0"}: false,
-		{v2, "https://partner.example"}:                    false,
-		{v2, "https://partner.example/realms/" + tenantID}: true,
-		{v2, "https://notciamlogin.com/" + tenantID}:       true,
-		{"https://id.example", "https://partner.example"}:  true,
+		{"https://id.example/" + tenantID, "https://id.example/" + tenantID + "/v2.0"}:     false,
+		{"https://id.example/" + tenantID, "https://ID.example:443/" + tenantID + "/v2.0"}: false,
+		{"https://id.example/" + tenantID, "https://id.example:8443/" + tenantID}:          true,
+		{"http://localhost/" + tenantID, "https://localhost/" + tenantID}:                  true,
+		{v2, "https://partner.example"}:                                                    false,
+		{v2, "https://partner.example/realms/" + tenantID}:                                 true,
+		{v2, "https://notciamlogin.com/" + tenantID}:                                       true,
+		{"https://id.example", "https://partner.example"}:                                  true,
 	} {
 		c := auth.Config{Audience: audience, Keys: map[string][]crypto.PublicKey{pair[0]: key, pair[1]: key}}
 		if err := c.Check(); (err != nil) != share || share && !strings.Contains(err.Error(), "--tenant") {
@@ -127,6 +130,34 @@ func TestIssuersThatWouldShareATenant(t *testing.T) {
 	both := newMapped(t, issuers{v1: {}, v2: {}})
 	for _, iss := range []string{v1, v2} {
 		both.accept(fields{"iss": iss, "tid": tenantID, "oid": userID})
+	}
+}
+
+// An issuer with only a user claim takes any tid, and none of its tokens is accepted beside another such issuer.
+func TestIssuerThatNoTokenCouldPass(t *testing.T) {
+	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
+	for other, refused := range map[auth.Mapping]bool{{}: true, {UserClaim: "sub"}: true, {TenantClaim: "org"}: true, {Tenant: "one"}: false} {
+		c := auth.Config{Audience: audience, Keys: map[string][]crypto.PublicKey{"a": key, "b": key}, Mappings: issuers{"a": {UserClaim: "sub"}, "b": other}}
+		if err := c.Check(); (err != nil) != refused {
+			t.Errorf("beside %+v: %v", other, err)
+		}
+	}
+}
+
+func TestOnlyAClearTrueVerifiesAnAddress(t *testing.T) {
+	m := newAdapted(t, issuers{"a": {Tenant: "one", UserClaim: "email"}, "b": {Tenant: "two"}},
+		map[string]auth.Access{"b": {Grants: []string{"Presence.ReadWrite if https://example.com/email=a@example.com"}}})
+	for want, values := range map[bool][]any{
+		true:  {nil, true, "true", "True", 1, "1", []string{"true"}},
+		false: {false, "false", "False", 0, "0", "", "no", 2, []bool{false}, []string{}, fields{}},
+	} {
+		for _, value := range values {
+			_, err := m.Verify(t.Context(), m.token(fields{"email": "a@example.com", "email_verified": value}))
+			id := m.accept(fields{"iss": "b", "https://example.com/email": "a@example.com", "https://example.com/email_verified": value})
+			if (err == nil) != want || id.Scopes.Has(auth.PresenceReadWrite) != want {
+				t.Errorf("%#v: as the user %v, in a grant %q", value, err, id.Scopes)
+			}
+		}
 	}
 }
 
@@ -180,7 +211,9 @@ func TestClaimsOfOthersChangeNoTokenOfEntrasForm(t *testing.T) {
 func TestFormsOfANamedClaim(t *testing.T) {
 	for claim, change := range map[string]fields{
 		"number": {"number": 42}, "list": {"list": []string{"42"}}, "ext.id": {"ext": fields{"id": "42"}},
-		"https://example.com/id": {"https://example.com/id": "42"},
+		"https://example.com/id":           {"https://example.com/id": "42"},
+		"https://example.com/attrs.id":     {"https://example.com/attrs": fields{"id": "42"}, "https://example": fields{}},
+		"ext.https://example.com/attrs.id": {"ext": fields{"https://example.com/attrs": fields{"id": "42"}}},
 	} {
 		if id := newMapped(t, issuers{"a": {Tenant: "one", UserClaim: claim}}).accept(change); id.UserName != "42" {
 			t.Errorf("%s: %+v", claim, id)
@@ -190,7 +223,8 @@ func TestFormsOfANamedClaim(t *testing.T) {
 
 func TestRefusalsSayWhatCameAndWhatIsWanted(t *testing.T) {
 	m := newMapped(t, issuers{"a": {Tenant: "one"}, "open": {}, "mail": {Tenant: "two", UserClaim: "email"}})
-	m.refuse(fields{"iss": "a/"}, auth.ReasonIssuer, `iss is "a/", want an --issuer: ["a" "mail" "open"]`)
+	m.refuse(fields{"iss": "b"}, auth.ReasonIssuer, `iss is "b", want an --issuer: ["a" "mail" "open"]`)
+	m.refuse(fields{"iss": "a/"}, auth.ReasonIssuer, `iss is "a/", want exactly the --issuer "a": they differ only in a trailing slash`)
 	m.refuse(fields{"aud": "account\u009b"}, auth.ReasonAudience, `aud is "account ", want an --audience: ["api://rollcall"`)
 	m.refuse(fields{"exp": 0}, auth.ReasonExpired, "exp is 1970-01-01T00:00:00Z")
 	m.refuse(fields{"nbf": start.Unix() + 120}, auth.ReasonTime, "nbf is 2026-03-01T12:02:00Z")

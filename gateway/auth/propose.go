@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -9,118 +8,183 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// Proposal is a setting for an operator to consider. Its value may come from the token.
-type Proposal struct {
-	Flag  string `json:"flag"`
-	Value string `json:"value"`
-	Note  string `json:"note"` // what else the setting would let in or change
-}
-
 // usualPermissions let a user see others and be seen.
 const usualPermissions = PresenceReadAll | PresenceReadWrite
 
-// groupClaims are where providers have a user's organization, groups or roles.
-var groupClaims = []string{"hd", "groups", "groups_direct", "cognito:groups", "urn:zitadel:iam:org:project:roles", "roles"}
+// maxSteps is more than the settings that one token can lack.
+const maxSteps = 10
+
+// newIDs ends the note of a setting that decides users' ids.
+const newIDs = " A node that already has users of this issuer asks for --accept-user-ids."
 
 // publicHosts are issuers at which anybody can get an account.
 var publicHosts = []string{"accounts.google.com", "gitlab.com"}
 
-// propose finds settings for the checks that have failed. It proposes nothing for a token that its issuer has not signed.
-func (t *token) propose(findings []Finding) (all []Proposal) {
-	failed := func(check Reason) bool {
-		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Check == check && !f.OK })
-	}
-	switch {
-	case failed(ReasonFormat) || failed(ReasonAlgorithm) || failed(ReasonSignature):
+// propose changes a copy of the configuration until that accepts the token and gives it permissions. It proposes
+// nothing if no valid configuration is found, or if a known issuer has not signed the token.
+func (t *token) propose(findings []Finding) []Proposal {
+	if slices.ContainsFunc(findings, func(f Finding) bool {
+		return !f.OK && (f.Check == ReasonFormat || f.Check == ReasonAlgorithm || f.Check == ReasonSignature)
+	}) {
 		return nil
-	case failed(ReasonIssuer):
-		return t.proposeIssuer()
-	case failed(ReasonAudience):
-		all = t.proposeAudience()
 	}
-	needsTenant := failed(ReasonTenant) && t.from.pinned == noTenant && t.from.TenantClaim == "" && !t.claims.has("tid")
-	if needsTenant {
-		all = append(all, t.setting(t.from, "tenant", hostOf(t.from.url), "Any name will do. Users are stored under it, so it must not change later."))
+	d := &draft{config: t.trusted.config.clone()}
+	if t.from != nil {
+		d.issuer = t.from.url
+	} else if !t.proposeIssuer(d) {
+		return nil
 	}
-	all = append(all, t.proposePermissions(failed(ReasonUser))...)
-	claim := t.claims.first("sub", "upn", "unique_name")
-	if failed(ReasonUser) && t.from.UserClaim == "" && claim != "" && (claim != "sub" || !needsTenant && !t.from.mapped()) {
-		all = append(all, t.setting(t.from, "user-claim", claim, "Users are stored under this claim: those stored under another become new users."))
+	for range maxSteps {
+		tried, failed, err := d.try(t)
+		switch {
+		case err != nil:
+			return nil
+		case failed == "" && tried.id.Scopes != 0:
+			return d.proposals
+		case !tried.proposeNext(d, failed):
+			return nil
+		}
 	}
-	return all
+	return nil
 }
 
-// setting names the issuer where the node has several.
-func (t *token) setting(of *issuer, flag, value, note string) Proposal {
-	if len(t.trusted.issuers) > 1 {
-		value = of.url + "=" + value
+// proposeNext adds a setting for the check that has failed, or for permissions if none has. Like
+// the functions that it calls, it is false if there is no such setting.
+func (t *token) proposeNext(d *draft, failed Reason) bool {
+	switch failed {
+	case ReasonAudience:
+		return t.proposeAudience(d)
+	case ReasonTenant:
+		return t.proposeTenant(d)
+	case ReasonUser:
+		return t.proposeServiceAccount(d) || t.proposeUserClaim(d)
+	case ReasonPermissions, "":
+		return t.proposeServiceAccount(d) || t.proposePermissions(d)
+	default:
+		return false
 	}
-	return Proposal{flag, value, note}
 }
 
 // proposeIssuer proposes an alias only within one host and tenant: Entra signs for all its tenants with the same keys.
-func (t *token) proposeIssuer() []Proposal {
+func (t *token) proposeIssuer(d *draft) bool {
 	iss := t.claims.text("iss")
 	signed, err := jose.ParseSignedCompact(t.raw, algorithms)
 	if err != nil {
-		return nil
+		return false
 	}
 	for _, url := range slices.Sorted(maps.Keys(t.trusted.issuers)) {
-		i := t.trusted.issuers[url]
-		if hostOf(url) == hostOf(iss) && tenantOf(url) == tenantOf(iss) && i.keys.verify(t.ctx, signed) == nil {
-			return []Proposal{t.setting(i, "issuer-alias", iss, "A key of "+url+" has signed the token. Only if both names mean the same users.")}
+		if hostOf(url) == hostOf(iss) && tenantOf(url) == tenantOf(iss) && t.trusted.issuers[url].keys.verify(t.ctx, signed) == nil {
+			d.issuer = url
+			return d.set("issuer-alias", iss, "A key of "+url+" has signed the token. Only if both names mean the same users.")
 		}
 	}
-	if secure(iss, true) != nil {
-		return nil
+	// A similar name leads to the same discovery document, which has the known issuer's name and keys.
+	if secure(iss, true) != nil || !writable("issuer", iss) || t.trusted.similarIssuer(iss) != "" {
+		return false
 	}
-	return []Proposal{{"issuer", iss, "Only if you know this issuer: the token's signature has not been checked."}}
+	d.addIssuer(iss)
+	return tenantOf(iss) != noTenant || t.setTenant(d)
 }
 
-func (t *token) proposeAudience() (all []Proposal) {
-	claim := t.audienceClaim()
-	if claim == "aud" && !t.claims.has("aud") && t.claims.has("client_id") {
-		claim = "client_id"
-		all = append(all, t.setting(t.from, "audience-claim", claim, "For an issuer that names no audience. Each client must then be an --audience."))
+func (t *token) proposeTenant(d *draft) bool {
+	_, isGUID := exactGUID(t.claims.id("tid"))
+	switch {
+	case t.from.Tenant != "" || t.from.TenantClaim != "" || isGUID:
+		return false
+	case t.from.pinned != noTenant && !t.claims.has("tid"):
+		return d.set("tenant", t.from.pinned.String(), "The tenant in the issuer's URL, for tokens that name none.")
 	}
-	named := t.claims.list(claim)
-	if len(named) > 0 && !slices.Contains(t.trusted.audiences, named[0]) {
-		all = append(all, Proposal{"audience", named[0], "Only if this stands for Rollcall: every service that receives such tokens could use them here."})
-	}
-	return all
+	return t.setTenant(d)
 }
 
-func (t *token) proposePermissions(noUser bool) []Proposal {
-	c := t.claims
-	if prefix := t.scopePrefix(); prefix != "" && t.from.access.scopePrefix == "" && t.scopes() == 0 {
-		return []Proposal{t.setting(t.from, "scope-prefix", prefix, "The token's scopes have it before the names of the permissions.")}
+// setTenant gives the draft's issuer the token's tenant, or one that no other issuer has.
+func (t *token) setTenant(d *draft) bool {
+	tid := t.claims.id("tid")
+	if _, isGUID := exactGUID(tid); isGUID {
+		return d.set("tenant", tid, "The token's tid. The issuer can then speak for this tenant alone.")
 	}
-	if account, ok := t.likelyServiceAccount(noUser); ok {
-		return []Proposal{t.setting(t.from, "service-account", account.String(), "Only if this is a program's account: it could then act for all users.")}
+	if tid != "" {
+		return d.set("tenant-claim", "tid", "Each name in this claim is a tenant of its own."+newIDs)
 	}
-	switch client := c.first(clientClaims...); {
-	case t.id.Scopes != 0 || t.id.Application && client == "":
-		return nil
-	case t.id.Application:
-		return t.proposeGrant(PresenceReadAll, client, "Write the permissions that it needs, of "+applicationScopes.String()+".")
+	name := hostOf(d.issuer)
+	for _, m := range d.config.Mappings {
+		if strings.EqualFold(m.Tenant, hostOf(d.issuer)) {
+			name = strings.Join(strings.FieldsFunc(d.issuer, func(r rune) bool { return r == '/' || r == ':' }), "-")
+		}
+	}
+	return d.set("tenant", name, "Any name will do. Users are stored under it, so it must not change later."+newIDs)
+}
+
+func (t *token) proposeAudience(d *draft) bool {
+	if t.audienceClaim() == "aud" && !t.claims.has("aud") && t.claims.has("client_id") {
+		return d.set("audience-claim", "client_id", "For an issuer that names no audience. Each client must then be an --audience.")
+	}
+	named := slices.DeleteFunc(t.claims.list(t.audienceClaim()), func(a string) bool { return issuersOwnAudience(a) || !writable("audience", a) })
+	if len(named) == 0 {
+		return false
+	}
+	best := max(0, slices.IndexFunc(named, func(a string) bool { return strings.Contains(strings.ToLower(a), "rollcall") }))
+	d.addAudience(named[best], "Only if this stands for Rollcall: every service that receives such tokens could use them here.")
+	return true
+}
+
+// issuersOwnAudience recognizes the audiences that Auth0 and Keycloak add to the tokens for every service.
+func issuersOwnAudience(audience string) bool {
+	return strings.HasSuffix(audience, "/userinfo") || audience == "account"
+}
+
+func (t *token) proposeUserClaim(d *draft) bool {
+	if t.from.UserClaim != "" {
+		return false
+	}
+	for _, claim := range slices.Concat([]string{"sub", "user_id", "uid", "upn"}, personClaims) {
+		if t.claims.id(claim) != "" && !t.claims.unverified(claim) {
+			return d.set("user-claim", claim, "Only if people cannot edit this claim. Users who are stored under another become new users."+newIDs)
+		}
+	}
+	return false
+}
+
+// proposeServiceAccount is for a token that names no person. A token that may be a person's is never proposed as an application's.
+func (t *token) proposeServiceAccount(d *draft) bool {
+	claim := t.claims.first(clientClaims...)
+	account := condition{claim, t.claims.id(claim)}
+	return !t.id.Application && claim != "" && t.isServiceAccount(account) && d.set("service-account", account.String(),
+		"Only if no person can sign in through this client: it could act for all users. The issuer's other applications must be named too.")
+}
+
+func (t *token) proposePermissions(d *draft) bool {
+	if prefix := t.scopePrefix(); t.from.access.scopePrefix == "" && t.scopes() == 0 &&
+		d.set("scope-prefix", prefix, "The token's scopes have it before the names of the permissions.") {
+		return true
+	}
+	if t.id.Application {
+		return t.proposeGrant(d, PresenceReadAll, t.claims.first(clientClaims...), "Write the permissions that it needs, of "+applicationScopes.String()+".")
+	}
+	var other string
+	if (t.scopes()|t.roles())&^delegatedScopes != 0 {
+		other = " The token's own permissions are for applications: if it is a program's, name its sub in --service-account instead."
 	}
 	for _, claim := range groupClaims {
-		if len(c.values(claim)) > 0 {
-			return t.proposeGrant(usualPermissions, claim, "For all who have this value. For every user of the issuer there is --user-permissions.")
+		if t.proposeGrant(d, usualPermissions, claim, "For all who have this value. For every user of the issuer there is --user-permissions."+other) {
+			return true
 		}
 	}
 	if slices.Contains(publicHosts, hostOf(t.from.url)) {
-		return t.proposeGrant(usualPermissions, "sub", "For this user alone, since anybody can get an account at this issuer.")
+		return t.proposeGrant(d, usualPermissions, "sub", "For this user alone, since anybody can get an account at this issuer.")
 	}
-	return []Proposal{t.setting(t.from, "user-permissions", usualPermissions.String(), "For everybody who can sign in at the issuer. --grant is for a group.")}
+	return d.set("user-permissions", usualPermissions.String(), "For everybody who can sign in at the issuer. --grant is for a group."+other)
 }
 
-func (t *token) proposeGrant(permissions Scope, claim, note string) []Proposal {
-	values := t.claims.values(claim)
-	if len(values) == 0 {
-		return nil
+// proposeGrant takes the first value of the claim that can be written as a condition.
+func (t *token) proposeGrant(d *draft, permissions Scope, claim, note string) bool {
+	for _, value := range t.claims.values(claim) {
+		text := condition{claim, value}.String()
+		if c, err := parseCondition(text); err == nil && c.holds(t.claims) && d.set("grant", permissions.String()+" if "+text, note) {
+			return true
+		}
 	}
-	return []Proposal{t.setting(t.from, "grant", permissions.String()+" if "+condition{claim, values[0]}.String(), note)}
+	return false
 }
 
 // scopePrefix returns what one of the token's scopes has before the name of a permission.
@@ -133,20 +197,4 @@ func (t *token) scopePrefix() string {
 		}
 	}
 	return ""
-}
-
-// likelyServiceAccount finds the condition for a token that is taken for a user's, though it
-// names no user or has permissions that only applications can have, and none that only users can have.
-func (t *token) likelyServiceAccount(noUser bool) (condition, bool) {
-	if t.id.Application || t.statesUser() || t.isIDToken() || t.hasSession() || t.scopes()&^applicationScopes != 0 {
-		return condition{}, false
-	}
-	claim := "sub"
-	if noUser && !t.namesUser() {
-		claim = cmp.Or(t.claims.first(clientClaims...), claim)
-	} else if (t.scopes()|t.roles())&^delegatedScopes == 0 {
-		return condition{}, false
-	}
-	account := condition{claim, t.claims.id(claim)}
-	return account, account.value != ""
 }

@@ -37,8 +37,12 @@ func tenantOf(iss string) presence.TenantID {
 	return noTenant
 }
 
-// namesAnyTenant reports whether nothing limits the tid of the issuer's tokens.
-func (i *issuer) namesAnyTenant() bool { return i.pinned == noTenant && !i.mapped() }
+// excludes reports whether the issuer must not stand beside the other, because it takes any GUID in tid and
+// nothing limits the other either. An issuer without flags may stand beside one with a tenant claim, which then
+// has only the tenants that are derived from names.
+func (i *issuer) excludes(other *issuer) bool {
+	return i.pinned == noTenant && i.TenantClaim == "" && other.pinned == noTenant && (i.mapped() || !other.mapped())
+}
 
 // apartFrom reports whether two issuers must not share a tenant. Two with the same tenant in their
 // URLs are one directory if one party runs both, as with Entra's v1.0 and v2.0. The tenant alone
@@ -54,13 +58,16 @@ var entraDomains = []string{
 	"sts.chinacloudapi.cn", "login.chinacloudapi.cn", "login.partner.microsoftonline.cn",
 }
 
-// providerOf returns the host of an issuer, and one name for all hosts of Entra.
+// providerOf returns the host and port of an issuer, with one name for all hosts of Entra.
 func providerOf(iss string) string {
-	host := hostOf(iss)
+	host, port := hostOf(iss), ""
 	if slices.ContainsFunc(entraDomains, func(domain string) bool { return strings.HasSuffix("."+host, "."+domain) }) {
-		return entraDomains[0]
+		host = entraDomains[0]
 	}
-	return host
+	if u, err := url.Parse(iss); err == nil {
+		port = cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	}
+	return host + " " + port
 }
 
 // hostOf returns the host of an issuer's URL, or the whole name if it is no URL.

@@ -102,10 +102,23 @@ func (t *token) checkAlgorithm() error {
 func (t *token) checkIssuer() error {
 	iss := t.claims.text("iss")
 	if t.from = cmp.Or(t.trusted.issuers[iss], t.trusted.aliases[iss]); t.from == nil {
+		if similar := t.trusted.similarIssuer(iss); similar != "" {
+			return fmt.Errorf("%s, want exactly the --issuer %q: they differ only in a trailing slash or in letter case", t.claims.show("iss"), similar)
+		}
 		return fmt.Errorf("%s, want an --issuer: %q", t.claims.show("iss"), slices.Sorted(maps.Keys(t.trusted.issuers)))
 	}
 	t.id.ByName = t.from.mapped()
 	return nil
+}
+
+// similarIssuer returns the issuer whose name a person would take for iss, or "".
+func (t *trusted) similarIssuer(iss string) string {
+	for _, url := range slices.Sorted(maps.Keys(t.issuers)) {
+		if strings.EqualFold(strings.TrimRight(url, "/"), strings.TrimRight(iss, "/")) {
+			return url
+		}
+	}
+	return ""
 }
 
 func (t *token) checkSignature() error {

@@ -42,6 +42,7 @@ type trusted struct {
 	remote    map[string]*remoteKeys // of the issuers whose keys are fetched
 	audiences []string
 	keyFile   string
+	config    Config // for Explain, which tries changes on a copy
 	cache     cache
 }
 

@@ -79,6 +79,30 @@ func (all Schemes) Compare(next Schemes) (changed, removed Schemes) {
 	return changed, removed
 }
 
+// anyTenant reports whether neither a setting nor the issuer's URL fixes the tenant.
+func (s Scheme) anyTenant() bool {
+	return s.Tenant == "" && !slices.ContainsFunc(strings.Split(s.Issuer, "/"), func(part string) bool {
+		_, err := presence.ParseTenant(part)
+		return err == nil
+	})
+}
+
+// Contested returns the schemes whose tenant claim must hold names. A GUID in it is refused,
+// because another issuer could name the same tenant.
+func (all Schemes) Contested() Schemes {
+	open := slices.DeleteFunc(slices.Clone(all), func(s Scheme) bool { return !s.anyTenant() })
+	if len(open) < 2 {
+		return nil
+	}
+	return slices.DeleteFunc(open, func(s Scheme) bool { return s.TenantClaim == "" })
+}
+
+// Displaced returns the schemes that next makes contested.
+func (all Schemes) Displaced(next Schemes) Schemes {
+	before := all.Contested()
+	return slices.DeleteFunc(next.Contested(), func(s Scheme) bool { return all.index(s.Issuer) < 0 || before.index(s.Issuer) >= 0 })
+}
+
 func (all Schemes) index(issuer string) int {
 	return slices.IndexFunc(all, func(s Scheme) bool { return s.Issuer == issuer })
 }
