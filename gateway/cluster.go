@@ -60,12 +60,24 @@ func (c *Config) roles() topology.Role {
 	return c.Cluster.Roles
 }
 
+// mode is zero for a node without an issuer that serves no client: it fits into any cluster.
+func (c *Config) mode() topology.Mode {
+	switch {
+	case c.Issuer == nil:
+		return topology.Production
+	case c.roles()&topology.Gateway != 0:
+		return topology.Development
+	}
+	return 0
+}
+
 // member is this node as others see it; Addr is not known yet.
 func (n *Node) member(c *Config) topology.Member {
 	m := topology.Member{
 		ID:          "n" + strconv.FormatUint(n.store.Node(), 36),
 		Incarnation: uint64(max(c.Now().UnixMilli(), 1)),
 		Roles:       c.roles(),
+		Mode:        c.mode(),
 		Protocol:    peers.Protocol,
 	}
 	if c.Cluster != nil {

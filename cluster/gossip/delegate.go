@@ -30,25 +30,36 @@ type delegate struct{ g *Gossip }
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	_, err := d.admit(n)
 	if err != nil {
-		d.g.refuse(n.Addr.String(), reasonOf(err), fmt.Sprintf("member %q: %v", ratelog.Truncate(n.Name), err))
+		d.refuse(n, err)
 	}
 	return err
 }
 
+func (d delegate) refuse(n *memberlist.Node, err error) {
+	d.g.refuse(n.Addr.String(), reasonOf(err), fmt.Sprintf("member %q: %v", ratelog.Truncate(n.Name), err))
+}
+
 // NotifyMerge is part of memberlist.MergeDelegate. A list with some members that
 // are refused is taken for the others; one without any other is no cluster to
-// join.
+// join. All members are looked at, because any of them may exclude this node.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var refused error
+	var last *memberlist.Node
+	taken := false
 	for _, n := range nodes {
-		if n.State != memberlist.StateAlive {
-			continue
+		switch _, err := d.admit(n); {
+		case n.State != memberlist.StateAlive:
+		case err == nil:
+			taken = true
+		default:
+			refused, last = err, n
 		}
-		_, err := d.admit(n)
-		if err == nil {
-			return nil
-		}
-		refused = err
+	}
+	if err := d.g.exclusion(); err != nil || taken {
+		return err
+	}
+	if errors.Is(refused, errDevelopment) { // NotifyAlive is not called for a list that is refused
+		d.refuse(last, refused)
 	}
 	return refused
 }
@@ -72,6 +83,9 @@ func (d delegate) admit(n *memberlist.Node) (m topology.Member, err error) {
 	if m.Name() != n.Name {
 		return m, errName
 	}
+	if err := d.g.checkMode(m); err != nil && n.Name != d.g.name {
+		return m, err
+	}
 	return m, d.g.roster.room(n.Name)
 }
 
@@ -83,6 +97,8 @@ func reasonOf(err error) string {
 		return reasonProtocol
 	case errors.Is(err, errAddress):
 		return reasonAddress
+	case errors.Is(err, errDevelopment), errors.Is(err, errProduction):
+		return reasonMode
 	case errors.Is(err, errFull):
 		return reasonFull
 	}

@@ -25,6 +25,10 @@
 // file, carries the cluster's name, and describes a member within the bounds of
 // meta.go; it is logged once per source and minute.
 //
+// A node with an issuer refuses members in development mode. A node in
+// development mode that learns of a member with an issuer calls Fatal, and
+// Changed is not called again.
+//
 // Close ends the goroutines of this package and the ports; memberlist's own last
 // timers end within four seconds after it and touch nothing.
 package gossip

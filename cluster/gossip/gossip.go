@@ -67,6 +67,7 @@ type Gossip struct {
 	joined      atomic.Bool
 	forgot      atomic.Bool            // an operator has dropped a member
 	lastJoin    atomic.Pointer[string] // why a search for members failed last
+	excluded    atomic.Pointer[error]  // see exclusion
 	dirty       chan struct{}          // the list may have changed
 	redescribed chan struct{}          // this member's own description has changed
 
@@ -262,6 +263,10 @@ func (g *Gossip) publish() {
 		select {
 		case <-g.dirty:
 		default:
+		}
+		if err := g.exclusion(); err != nil {
+			g.end(err)
+			return
 		}
 		if newer, ok := g.roster.successor(); ok {
 			g.warnings.Error(newer.Gossip, "a newer process of this node's store is a member: stop this one")

@@ -20,13 +20,14 @@ const (
 	reasonProtocol = "protocol" // a member, or a message, of a version that is not known here
 	reasonAddress  = "address"  // a member where none can be
 	reasonConflict = "conflict" // two processes say that they are the same one
+	reasonMode     = "mode"     // a member in development mode and one with an issuer
 	reasonStreams  = "streams"  // too many connections
 	reasonFull     = "full"     // too many messages or members
 )
 
 var reasons = []string{
 	reasonCluster, reasonKey, reasonGarbage, reasonMeta, reasonProtocol, reasonAddress, reasonConflict,
-	reasonStreams, reasonFull,
+	reasonMode, reasonStreams, reasonFull,
 }
 
 // lines tells what memberlist says in its log only: it has no other way to tell

@@ -36,7 +36,9 @@ const (
 	tagVersion     = 11
 	tagKeys        = 12
 
-	flagLeaving = 1
+	flagLeaving     = 1
+	flagDevelopment = 2
+	flagProduction  = 4
 
 	maxCluster = 64
 	maxID      = 32
@@ -58,10 +60,6 @@ func encode(cluster string, m topology.Member) ([]byte, error) {
 	if err := errors.Join(validCluster(cluster), validMember(m)); err != nil {
 		return nil, err
 	}
-	flags := uint64(0)
-	if m.Leaving {
-		flags |= flagLeaving
-	}
 	b := []byte{metaFormat}
 	b = appendText(b, tagCluster, cluster)
 	b = appendText(b, tagID, m.ID)
@@ -69,9 +67,32 @@ func encode(cluster string, m topology.Member) ([]byte, error) {
 	b = appendText(b, tagAddr, m.Addr)
 	b = appendText(b, tagZone, m.Zone)
 	b = appendNumber(b, tagRoles, uint64(m.Roles))
-	b = appendNumber(b, tagFlags, flags)
+	b = appendNumber(b, tagFlags, flagsOf(m))
 	b = appendNumber(b, tagProtocol, uint64(m.Protocol))
 	return appendText(b, tagURL, m.URL), nil
+}
+
+func flagsOf(m topology.Member) (flags uint64) {
+	switch m.Mode {
+	case topology.Development:
+		flags = flagDevelopment
+	case topology.Production:
+		flags = flagProduction
+	}
+	if m.Leaving {
+		flags |= flagLeaving
+	}
+	return flags
+}
+
+func modeOf(flags uint64) topology.Mode {
+	switch {
+	case flags&flagDevelopment != 0:
+		return topology.Development
+	case flags&flagProduction != 0:
+		return topology.Production
+	}
+	return 0
 }
 
 func appendText(b []byte, tag byte, s string) []byte {
@@ -155,7 +176,7 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 	case tagRoles:
 		m.Roles = topology.Role(number) & knownRoles // others are of newer members
 	case tagFlags:
-		m.Leaving = number&flagLeaving != 0
+		m.Leaving, m.Mode = number&flagLeaving != 0, modeOf(number)
 	case tagProtocol:
 		if number > 1<<31 {
 			return fmt.Errorf("%w: %d", errProtocol, number)

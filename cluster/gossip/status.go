@@ -29,6 +29,8 @@ func (g *Gossip) Status() Status {
 func (g *Gossip) Ready() error {
 	visible := g.count(Alive) + g.count(Suspect)
 	switch {
+	case g.exclusion() != nil:
+		return g.exclusion()
 	case g.leaving.Load():
 		return errors.New("gossip: this node leaves the cluster")
 	case !g.joined.Load() && len(g.seeds) == 0:

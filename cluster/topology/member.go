@@ -17,6 +17,16 @@ const (
 	Presence                  // owns shards
 )
 
+// Mode says whose tokens a member accepts. It is zero for a member that does not tell: one of an earlier
+// release, or one that has no issuer and serves no client.
+type Mode uint8
+
+// The modes. Members of the two never belong to one cluster.
+const (
+	Development Mode = iota + 1 // gives tokens to everybody
+	Production                  // has an issuer
+)
+
 // Member is one node of the cluster.
 type Member struct {
 	ID          string // lasting: that of its store
@@ -24,6 +34,7 @@ type Member struct {
 	Addr        string // host:port of its data port; empty while it is alone
 	Zone        string
 	Roles       Role
+	Mode        Mode
 	Leaving     bool   // hands over what it has and takes nothing any more
 	Protocol    uint32 // the newest version of the protocol between nodes that it speaks
 	URL         string // where clients reach it, empty if it is no gateway

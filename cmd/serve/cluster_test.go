@@ -168,3 +168,25 @@ func TestGatewayOfAClusterNeedsAnAddressForClients(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatHasLostItsIssuerEnds(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, _ := issuerWithToken(t)
+	production := configured(t, file+"\ngossip-listen: 127.0.0.1:0")
+	member, _ := production.node.Membership()
+	join := "join: " + member.Gossip
+	t.Chdir(t.TempDir())
+	err := ran(t, join, func(m *Main) {
+		select {
+		case err := <-m.Failed:
+			if !strings.Contains(err.Error(), "development mode") {
+				t.Error(err)
+			}
+		case <-time.After(time.Minute):
+			t.Error("the node in development mode goes on")
+		}
+	})
+	if err != nil || len(production.Failed) > 0 {
+		t.Error(err, len(production.Failed))
+	}
+}
