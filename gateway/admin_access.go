@@ -33,7 +33,7 @@ var (
 	errAdminInvalid  = &messages.Error{Code: "token_invalid", Text: "the token is not in the node's --admin-token-file"}
 	errAdminWebhook  = messages.ErrForbidden.With("the admin listener is not a receiver of notifications")
 	errAdminPage     = messages.ErrForbidden.With("the admin listener takes no requests from web pages")
-	errAdminBrowser  = messages.ErrForbidden.With("a browser needs the admin token, or a loopback address such as http://127.0.0.1:8081")
+	errAdminBrowser  = messages.ErrForbidden.With("a browser needs the admin token, unless its user opens a loopback address such as http://127.0.0.1:8081")
 	errAdminHost     = messages.ErrForbidden.With("the Host header is not a name of this machine: use 127.0.0.1 or localhost, or send the admin token")
 )
 
@@ -71,7 +71,7 @@ func admitOperator(r *http.Request, route string, tokens []string, machine strin
 	switch local := overLoopback(r); {
 	case errToken == nil:
 		return nil
-	case sender.Browser(r):
+	case sender.Browser(r) && !sender.Navigation(r):
 		return errAdminBrowser
 	case local && sender.ForeignHost(r, machine):
 		return errAdminHost

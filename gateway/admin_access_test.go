@@ -74,6 +74,10 @@ func TestNoPageDrivesTheAdminListener(t *testing.T) {
 		"a rebound POST":                {adminCaller{near, "site.example", http.Header{"Origin": {"http://site.example:8081"}}}, false},
 		"an image from the network":     {adminCaller{far, far, http.Header{"User-Agent": {agent}}}, true},
 		"an image from 0.0.0.0":         {adminCaller{near, "0.0.0.0", http.Header{"User-Agent": {agent}}}, true},
+		"an image from mapped loopback": {adminCaller{near, "[::ffff:7f00:1]", http.Header{"User-Agent": {agent}}}, true},
+		"a browser without Sec-Fetch":   {adminCaller{near, near, http.Header{"Accept-Language": {"en"}}}, true},
+		"a fetch by an extension":       {adminCaller{near, near, http.Header{"Sec-Fetch-Site": {"none"}, "Sec-Fetch-Mode": {"cors"}}}, true},
+		"a prefetch":                    {adminCaller{near, near, http.Header{"Sec-Fetch-Site": {"none"}, "Sec-Fetch-Mode": {"navigate"}, "Sec-Purpose": {"prefetch"}}}, false},
 		"a rebound name":                {adminCaller{near, "site.example", nil}, true},
 		"a name that begins as a local": {adminCaller{near, "localhost.site.example.", nil}, true},
 		"a disguised rebound GET":       {adminCaller{far, "site.example", http.Header{"User-Agent": {"curl"}, "Accept-Language": {""}}}, true},
@@ -118,7 +122,7 @@ func TestScriptsKeepTheAdminListener(t *testing.T) {
 			}
 		}
 	}
-	typed := adminCaller{"127.0.0.1", "localhost", http.Header{"Sec-Fetch-Site": {"none"}, "Accept-Language": {"en"}}}
+	typed := adminCaller{"127.0.0.1", "localhost", http.Header{"Sec-Fetch-Site": {"none"}, "Sec-Fetch-Mode": {"navigate"}, "Accept-Language": {"en"}}}
 	if err := typed.admit(t, "/debug/pprof/", "", nil); err != nil {
 		t.Errorf("an address that the operator has typed: %v", err)
 	}

@@ -1,7 +1,7 @@
 // Package sender tells from a request's headers whether a browser or a node's webhook caller has sent
 // it. Both act for strangers, yet connect from addresses that the admin listener trusts.
 //
-//	request ─▶ Webhook, CrossSite, Browser, ForeignHost ─▶ the admin listener's decision
+//	request ─▶ Webhook, CrossSite, Browser, Navigation, ForeignHost ─▶ the admin listener's decision
 //
 // It owns the knowledge of these headers. It keeps no state, resolves no name and never answers a request.
 package sender
@@ -18,26 +18,31 @@ import (
 // subscriber chooses the URL of such a request, but no header.
 func Webhook(r *http.Request) bool { return r.UserAgent() == "rollcall" }
 
-// CrossSite reports whether a browser says that a page has caused the request. The admin listener's own
-// pages have only links, which send no Origin. Unlike http.CrossOriginProtection it includes GET,
-// because a GET starts a backup or a profile.
+// CrossSite reports whether a browser says that a page has caused the request, or that it loads the URL
+// in advance. The admin listener's own pages have only links, which send no Origin. Unlike
+// http.CrossOriginProtection it includes GET, because a GET starts a backup or a profile.
 func CrossSite(r *http.Request) bool {
-	return r.Header.Get("Origin") != "" || !slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site"))
+	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Purpose") != "" ||
+		!slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site"))
 }
 
-// Browser reports whether a browser has sent the request to an address other than loopback. Over plain
-// HTTP a browser sends no Sec-Fetch headers there, so CrossSite cannot tell whether a page caused a GET.
+// Browser reports whether a browser has sent the request, to whatever address.
 //
 // A page can replace User-Agent in some browsers, but it cannot remove Accept-Language or add
 // Sec-Fetch-Mode. The fetch function of Node.js sends both of these.
 func Browser(r *http.Request) bool {
-	host := hostname(r)
-	if ip, err := netip.ParseAddr(host); host == "localhost" || err == nil && ip.IsLoopback() {
-		return false
-	}
 	_, language := r.Header["Accept-Language"]
 	return r.Header.Get("Sec-Fetch-Site") != "" || strings.Contains(r.UserAgent(), "Gecko") ||
 		language && r.Header.Get("Sec-Fetch-Mode") == ""
+}
+
+// Navigation reports whether a browser says that its user has opened a loopback address. A browser
+// sends the Sec-Fetch headers only to hosts that it trusts. Without them, any page may have caused the request.
+func Navigation(r *http.Request) bool {
+	host := hostname(r)
+	ip, err := netip.ParseAddr(host)
+	return (host == "localhost" || err == nil && ip.IsLoopback()) && !CrossSite(r) &&
+		r.Header.Get("Sec-Fetch-Site") != "" && r.Header.Get("Sec-Fetch-Mode") == "navigate"
 }
 
 // ForeignHost reports whether Host is a name that another site could own and resolve to this machine
