@@ -51,7 +51,8 @@ func TestChartChangesNoSetting(t *testing.T) {
 			}
 		}
 	}
-	file, ok := renderFile(t, append(others, "max-sockets: 2000000", `tenant: "0123"`, `audience: ["123456789012345678"]`, `expect: ""`)...)
+	long := strings.Repeat("Presence.Read.All ", 8) + "if groups=R&D" // toYaml would fold it
+	file, ok := renderFile(t, append(others, "grant: "+long, "max-sockets: 2000000", `tenant: "0123"`, `audience: ["123456789012345678"]`, `expect: ""`)...)
 	if !ok {
 		t.Fatal("the chart must list each setting that is a number or a switch:", file)
 	}
@@ -61,7 +62,7 @@ func TestChartChangesNoSetting(t *testing.T) {
 	for _, s := range all {
 		fmt.Fprintf(&got, "%s=%v\n", s.Name, s.Value)
 	}
-	has(t, got.String(), "max-sockets=2000000\n", "tenant=[0123]\n", "audience=[123456789012345678]\n", "expect=2\n")
+	has(t, got.String(), "max-sockets=2000000\n", "tenant=[0123]\n", "audience=[123456789012345678]\n", "expect=2\n", "grant=["+long+"]\n")
 
 	file, _ = renderFile(t, "tenant: ${TENANT}", `user-claim: '"email"'`)
 	_, err = loadSettings(t, file)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 )
 
 // examine decides whether a locked directory may be opened, and gives its
@@ -58,6 +60,20 @@ func compare(dir string, id identity, inside []byte) error {
 	if node := binary.BigEndian.Uint64(payload[4:]); node != id.Node {
 		return refuse(dir, ErrMismatch, remedyReset,
 			"the file says node %016x, the store inside %016x", id.Node, node)
+	}
+	return nil
+}
+
+// CheckDir reports a path that Open would refuse because it is no directory or holds other files than a
+// store. It takes no lock and changes nothing, so a node may be using the directory.
+func CheckDir(dir string) error {
+	if info, err := os.Stat(dir); errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
+		return refuse(dir, ErrAccess, remedyDir, "it is not a directory")
+	}
+	names, _ := entries(dir) // Open creates a missing directory, and may run as another user
+	ours := func(name string) bool { return name == identityFile || name == badgerDir || name == ballastFile }
+	if len(names) > 0 && !slices.ContainsFunc(names, ours) {
+		return refuse(dir, ErrForeign, remedyDir, "it holds %q", names[0])
 	}
 	return nil
 }

@@ -32,6 +32,10 @@ type Config struct {
 	Ballast    int64 // bytes held back for a full disk; 0: 256 MiB, negative: none
 	Registerer prometheus.Registerer
 
+	// FirstUser is called once, before the first commit after which the store holds a user is answered.
+	// Commits wait for it, and it must not use the store. It may be nil.
+	FirstUser func()
+
 	faults faults
 }
 

@@ -73,13 +73,14 @@ type writer struct {
 	largeQueued    int           // bytes of large values in the queue
 	largeBatchTime time.Duration // that one with some of them has taken of late
 
+	firstUser  func() // nil once it was called
 	largeUsers largeUsers
 	cache      valueCache
 	nextScanAt time.Time // a piece may be read although commits wait
 }
 
 func newWriter(s *Store) *writer {
-	w := &writer{store: s, apply: (*badger.Txn).Commit}
+	w := &writer{store: s, apply: (*badger.Txn).Commit, firstUser: s.cfg.FirstUser}
 	w.arrived.L = &w.mu
 	return w
 }
@@ -192,6 +193,7 @@ func (w *writer) serve(ops []*write) int {
 		n, err = w.tryCommit(ops)
 	}
 	w.store.metrics.batch(n, time.Since(begin), err)
+	w.reportFirstUser()
 	for _, op := range ops[:n] {
 		if err != nil {
 			op.err = err
@@ -199,6 +201,19 @@ func (w *writer) serve(ops []*write) int {
 		w.store.answer(op.done, op.err)
 	}
 	return n
+}
+
+// reportFirstUser calls Config.FirstUser if that is due.
+func (w *writer) reportFirstUser() {
+	if w.firstUser == nil {
+		return
+	}
+	defer w.store.panics.All("the report of the first user")
+	if shards, err := w.store.Shards(); err == nil && len(shards) > 0 {
+		report := w.firstUser
+		w.firstUser = nil
+		report()
+	}
 }
 
 // tryCommit is commit. A panic in it, outside of a step, leaves open what is stored and

@@ -113,10 +113,10 @@ func readSeeds(path string) (list []seed, err error) {
 		return nil, fmt.Errorf("gossip: seeds: %w", err)
 	}
 	if len(b) > maxSeedFile {
-		return nil, fmt.Errorf("gossip: the file of seeds %s is larger than %d bytes", path, maxSeedFile)
+		return nil, fmt.Errorf("gossip: the seed file %q is larger than %d bytes", path, maxSeedFile)
 	}
 	if b, err = saved.Text(b); err != nil {
-		return nil, fmt.Errorf("gossip: the file of seeds %s %w", path, err)
+		return nil, fmt.Errorf("gossip: the seed file %q %w", path, err)
 	}
 	var errs []error
 	for line := range strings.Lines(strings.ReplaceAll(string(b), "\r", "\n")) {
@@ -126,7 +126,7 @@ func readSeeds(path string) (list []seed, err error) {
 		}
 		s, err := parseSeed(line)
 		if err == nil && s.file != "" {
-			err = fmt.Errorf("gossip: the file of seeds %s names another file", path)
+			err = fmt.Errorf("gossip: the seed file %q names another file", path)
 		}
 		if err != nil {
 			errs = append(errs, err)
@@ -135,7 +135,7 @@ func readSeeds(path string) (list []seed, err error) {
 		list = append(list, s)
 	}
 	if len(list)+len(errs) == 0 {
-		return nil, fmt.Errorf("gossip: the file of seeds %s names no seed", path)
+		return nil, fmt.Errorf("gossip: the seed file %q names no seed", path)
 	}
 	return list, errors.Join(errs[:min(len(errs), 3)]...)
 }

@@ -51,25 +51,31 @@ type ConfigCheck struct {
 
 // Run fails with every mistake that it finds.
 func (c *ConfigCheck) Run(ctx context.Context) error {
-	if err := c.verify(ctx); err != nil {
+	warned, err := c.verify(ctx)
+	if err != nil {
 		return err
 	}
-	_, err := fmt.Printf("%s: nothing is wrong\n", cmp.Or(c.ConfigFile, "environment and flags, without a file"))
+	verdict := "nothing is wrong"
+	if warned {
+		verdict = "no errors, but see the warnings above"
+	}
+	_, err = fmt.Printf("%s: %s\n", cmp.Or(c.ConfigFile, "environment and flags, without a file"), verdict)
 	return err
 }
 
 // verify prints the warnings and joins the mistakes.
-func (c *ConfigCheck) verify(ctx context.Context) error {
+func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 	_ = c.read() // Verify reports these mistakes with the others
-	for _, text := range c.Warnings() {
-		fmt.Fprintln(os.Stderr, "warning:", text)
-	}
+	warnings := c.Warnings()
 	for _, origin := range c.Origin { // a node logs this as it reads them
 		if !front.ValidOrigin(origin) {
-			fmt.Fprintf(os.Stderr, "warning: --origin %q opens nothing: name each one by itself, as https://app.example.com\n", origin)
+			warnings = append(warnings, fmt.Sprintf("--origin %q opens nothing: name each one by itself, as https://app.example.com", origin))
 		}
 	}
-	return c.Verify(ctx)
+	for _, text := range warnings {
+		fmt.Fprintln(os.Stderr, "warning:", text)
+	}
+	return len(warnings) > 0, c.Verify(ctx)
 }
 
 // ConfigShow are the flags of node config show.

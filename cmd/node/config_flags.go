@@ -32,7 +32,7 @@ func withOtherMistakes(first error, args []string) error {
 	if len(mistakes) == 0 {
 		return first
 	}
-	if err := c.Config.Check.verify(context.Background()); err != nil {
+	if _, err := c.Config.Check.verify(context.Background()); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			if !namesAny(line, dropped) { // such a line is about the flag's absence
 				mistakes = append(mistakes, errors.New(plain(line)))

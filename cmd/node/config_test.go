@@ -61,6 +61,10 @@ func TestConfigCheckAndShow(t *testing.T) {
 	exact := saveIn(t, dir, "exact.yaml", "issuer: https://id.example\naudience: a\ndata: !!str ~/data\ntenant: !!str '\"example\"'")
 	shown = exits(t, 0, `tenant: \[!!str "\\"example\\""\]`, "config", "show", exact)
 	exits(t, 0, `\A\S+: nothing is wrong`, "config", "check", saveIn(t, dir, "shown.yaml", shown))
+	exits(t, 0, `(?s)warning: --join.*"n2".*: no errors, but see the warnings above\n\z`,
+		"config", "check", "--dev", "--join=file:"+saveIn(t, dir, "seeds", "127.0.0.1:1\nn2\n"))
+	exits(t, 0, `Usage: \S+ <command>`, "help")
+	exits(t, 0, `Usage: \S+ config check`, "help", "config", "check")
 	exits(t, 80, `\A.*did you mean "--listen".*\n\z`, "serve", "--lisen=x")
 }
 

@@ -65,7 +65,7 @@ func main() {
 		return
 	}
 	parser := newParser(&commands{})
-	k, err := parser.Parse(os.Args[1:])
+	k, err := parser.Parse(helpAsFlag(os.Args[1:]))
 	if err != nil && len(os.Args) > 3 && slices.Equal(os.Args[1:3], checkCommand) {
 		err = withOtherMistakes(err, os.Args[3:])
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/alecthomas/kong"
 
@@ -39,6 +40,14 @@ func allCommands() *kong.Node {
 		}
 	}
 	return root
+}
+
+// helpAsFlag turns "help COMMAND" into "COMMAND --help".
+func helpAsFlag(args []string) []string {
+	if len(args) == 0 || args[0] != "help" {
+		return args
+	}
+	return append(slices.Clone(args[1:]), "--help")
 }
 
 // runUnparsed carries out the commands that read their arguments themselves, and

@@ -44,6 +44,9 @@ func (s *Flags) blankWarnings() (warnings []string) {
 		if one.Blank != "" && s.dangerOfBlank(one.Name) == "" {
 			warnings = append(warnings, fmt.Sprintf("%s: %s is empty and counts as not set: give it a value, or remove it", one.Blank, one.Name))
 		}
+		if one.Passed != "" {
+			warnings = append(warnings, fmt.Sprintf("%s: %s is empty and counts as not set, so %s applies: give it a value, or remove it", one.Passed, one.Name, one.Source))
+		}
 	}
 	return warnings
 }

@@ -17,6 +17,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
+	"rollcall/persistence"
 )
 
 // Verify joins all that is wrong with the settings and the files that they name, each with its line or
@@ -24,7 +25,7 @@ import (
 func (s *Flags) Verify(ctx context.Context) error {
 	found := errors.Join(
 		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(),
-		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen),
+		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		s.checkTLS(), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
 	)
@@ -70,7 +71,12 @@ func (s *Flags) checkLimits() error {
 }
 
 func (s *Flags) checkTLS() error {
-	if (s.TLSCert == "") != (s.TLSKey == "") {
+	switch { // these two errors do not name the failed flag, or Verify would drop them
+	case s.settings.Failed("tls-cert") && s.TLSKey == "":
+		return errors.New("--tls-key is missing: a certificate needs its key")
+	case s.settings.Failed("tls-key") && s.TLSCert == "":
+		return errors.New("--tls-cert is missing: a key needs its certificate")
+	case (s.TLSCert == "") != (s.TLSKey == ""):
 		return errors.New("--tls-cert and --tls-key belong together")
 	}
 	return errorOf(readCertificate(s.TLSCert, s.TLSKey))
@@ -93,6 +99,42 @@ func checkListener(flag, address string) error {
 	}
 	if err != nil && address != "" {
 		return fmt.Errorf("%s %q is not host:port, as 127.0.0.1:8080", flag, address)
+	}
+	return nil
+}
+
+// checkPorts refuses two listeners with one address.
+func (s *Flags) checkPorts() error {
+	var all []error
+	listeners := [][2]string{{"--listen", s.Listen}, {"--admin-listen", s.AdminListen}, {"--gossip-listen", s.GossipListen}, {"--peer-listen", s.PeerListen}}
+	for i, one := range listeners {
+		for _, earlier := range listeners[:i] {
+			if overlap(one[1], earlier[1]) {
+				all = append(all, fmt.Errorf("%s %s has the port of %s %s: give each its own", one[0], one[1], earlier[0], earlier[1]))
+			}
+		}
+	}
+	return errors.Join(all...)
+}
+
+// overlap reports whether two addresses cannot both be listened on. It resolves no name but localhost.
+func overlap(a, b string) bool {
+	split := func(address string) (string, int) {
+		host, service, _ := net.SplitHostPort(address) // checkListener reports these two errors
+		port, _ := net.LookupPort("tcp", service)
+		if host == "localhost" {
+			host = "127.0.0.1"
+		}
+		return host, port
+	}
+	hostA, portA := split(a)
+	hostB, portB := split(b)
+	return portA != 0 && portA == portB && (hostA == hostB || everyAddress(a) || everyAddress(b))
+}
+
+func (s *Flags) checkData() error {
+	if err := persistence.CheckDir(s.Data); err != nil {
+		return fmt.Errorf("--data: %w", err)
 	}
 	return nil
 }

@@ -30,6 +30,11 @@ func TestVerifyNamesTheLine(t *testing.T) {
 		"admin-listen: 8081":                                  `c:1: --admin-listen "8081" is not host:port`,
 		"listen: 8080":                                        `c:1: --listen "8080" is not host:port`,
 		"listen: 0.0.0.0:0":                                   "c:1: an --issuer is needed",
+		"admin-listen: localhost:8080":                        "c:1: --admin-listen localhost:8080 has the port of --listen",
+		"admin-listen: :7\npeer-listen: 127.0.0.1:7":          "c:2: --peer-listen 127.0.0.1:7 has the port of --admin-listen",
+		"data: short":                                         "it is not a directory",
+		"data: short/below":                                   "it is not a directory",
+		"data: .":                                             "not a Rollcall store",
 		"log-level: loud":                                     "c:1: --log-level",
 		"\nissuer: https://login.example":                     "c:2: --audience is needed",
 		"tls-cert: short\ntls-key: short":                     "c:1: --tls-cert and --tls-key want PEM",
@@ -55,6 +60,17 @@ func TestVerifyNamesTheLine(t *testing.T) {
 		}
 		if err := s.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", file, err, want)
+		}
+	}
+}
+
+func TestAMistakeInReadingHidesNoOther(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for file, want := range map[string]string{"tls-cert: gone": "--tls-key is missing", "tls-key: gone": "--tls-cert is missing", "log: [xml": "c:1"} {
+		save(t, "c", file)
+		_, err := flags(t, "--config=c", "--min-copies=7")
+		if said := fmt.Sprint(err); !strings.Contains(said, want) || !strings.Contains(said, "--min-copies 7") {
+			t.Errorf("%q: %s", file, said)
 		}
 	}
 }

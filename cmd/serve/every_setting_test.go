@@ -48,6 +48,7 @@ func production(t *testing.T) map[string]string {
 	if err := os.Mkdir("store", 0o700); err != nil {
 		t.Fatal(err)
 	}
+	save(t, "store/identity", "")
 	if err := s.schemes().Write("store"); err != nil {
 		t.Fatal(err)
 	}
@@ -197,10 +198,14 @@ func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
 
 func TestEveryEmptySettingIsReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name := range everySetting(nil) {
+	for name, value := range everySetting(nil) {
 		s, _ := sources["environment"](t, nil, name, "")
 		if said := fmt.Sprint(s.Verify(t.Context()), s.Warnings()); !strings.Contains(said, name+" is empty") {
 			t.Errorf("%s: %s", name, said)
+		}
+		s, _ = withFile(t, nil, "", name+": "+value, settings.Input{Environ: []string{variable(name) + "="}})
+		if said := fmt.Sprint(s.Warnings()); !strings.Contains(said, name+" is empty and counts as not set, so c:1 applies") {
+			t.Errorf("%s beside the file: %s", name, said)
 		}
 	}
 }
@@ -216,6 +221,30 @@ func TestNoSettingForTokensStartsDevelopmentMode(t *testing.T) {
 		if err := s.Verify(t.Context()); !strings.Contains(fmt.Sprint(err), "c:1: an --issuer is needed because --"+one.Name) {
 			t.Errorf("%s: %v", one.Name, err)
 		}
+	}
+}
+
+func TestNoSlipStartsDevelopmentMode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	refused := func(how string, s *Flags, want bool) {
+		t.Helper()
+		if err := s.Verify(t.Context()); strings.Contains(fmt.Sprint(err), "an --issuer is needed") != want {
+			t.Errorf("%s: %v", how, err)
+		}
+	}
+	for source, read := range sources {
+		s, _ := read(t, nil, "dev", "false")
+		refused("dev is false in the "+source, s, true)
+	}
+	for _, line := range []string{"issuer: []", `issuer: ""`} {
+		s, _ := withFile(t, nil, "", line, settings.Input{})
+		refused(line, s, true)
+	}
+	for name, want := range map[string]bool{
+		"OIDC_ISSUER": true, "ISSUER_URI": true, "ISUER": true, "CONFIG_FILE": true, "JWT_AUDIENCE": true,
+		"PORT": false, "CLUSTER_SERVICE_HOST": false, "CONFIG_PORT_80_TCP": false, "TOKEN": false, "DATA_VOLUME": false,
+	} {
+		refused(name, load(settings.Input{Environ: []string{variable(name) + "=x"}}), want)
 	}
 }
 
@@ -244,6 +273,16 @@ func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
 			if !regexp.MustCompile(`(?m)^c:\d+: ("|.*--)?` + name + `[ :"]`).MatchString(said) {
 				t.Errorf("%s is not named with its line in:\n%s", name, said)
 			}
+		}
+	}
+	for name, value := range wrong {
+		environ := []string{variable(name) + "=" + value}
+		for other, value := range inUse {
+			environ = slices.Insert(environ, 0, variable(other)+"="+value)
+		}
+		s, _ := withFile(t, nil, "", "log: [xml", settings.Input{Environ: environ})
+		if said := fmt.Sprint(s.Verify(t.Context())); !strings.Contains(said, "--"+name) {
+			t.Errorf("a file that is not YAML hides %s:\n%s", name, said)
 		}
 	}
 }
@@ -282,6 +321,10 @@ func TestWarningsAboutSeedsAndDevelopmentMode(t *testing.T) {
 		"--join=file:seeds":                           "names no seed",
 		"--join=file:gone":                            "no such file",
 		"--data=.":                                    "belongs to a member of a cluster",
+		"--join=127.0.0.1:1":                          "development mode",
+		"--join=127.0.0.1:1 --dev":                    "[]",
+		"--join=127.0.0.1:1 --roles=presence":         "[]",
+		"--gossip-listen=127.0.0.1:0 --secrets=x":     "development mode",
 		"--config=seeds":                              "development mode",
 		"--public-url=https://presence.example":       "development mode",
 		"--public-url=https://presence.example --dev": "[]",

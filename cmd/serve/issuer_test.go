@@ -124,6 +124,7 @@ func TestSettingsThatCannotBeMeant(t *testing.T) {
 
 func TestAnotherIssuerDoesNotLockStoredUsersOut(t *testing.T) {
 	data := t.TempDir()
+	save(t, data+"/identity", "") // it stands for a store
 	check := func(args ...string) (s *Flags, said string) {
 		t.Helper()
 		s, err := flags(t, append(args, "--data="+data, "--audience=a", "--issuer=https://a", "--tenant-claim=https://a=org")...)

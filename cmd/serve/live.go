@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
 	"rollcall/panics"
@@ -31,7 +30,7 @@ type live struct {
 	settings                     settings.Settings // in force
 	certFile, keyFile, tokenFile string
 	fileError                    string // about the files, as logged last
-	userIDs                      pendingIDs
+	implicitDev                  bool
 
 	stop     context.CancelFunc
 	watching sync.WaitGroup
@@ -42,7 +41,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	l := &m.live
 	l.mu.Lock() // the admin listener answers before m.node is set
 	defer l.mu.Unlock()
-	l.input, l.settings = s.input, slices.Clone(s.settings)
+	l.input, l.settings, l.implicitDev = s.input, slices.Clone(s.settings), s.implicitDev()
 	l.certFile, l.keyFile, l.tokenFile = s.TLSCert, s.TLSKey, s.AdminTokenFile
 	certificate, errCert := readCertificate(l.certFile, l.keyFile)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
@@ -61,13 +60,17 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	c.Name, c.Server.Settings, c.Server.Reload = s.name(), l.inForce, m.Reload
 	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
+	warnings := s.Warnings() // they compare with the file of users' ids, which the first commit rewrites
+	c.Store.FirstUser = m.userIDs.usersStored
 	if m.node, err = gateway.Start(ctx, c); err != nil {
 		return err
 	}
 	l.observe(m.node.Registerer())
-	m.warn(s)
-	l.userIDs = pendingIDs{dir: s.Data, schemes: s.schemes(), storesUsers: s.hasRole(topology.Presence)}
-	m.rememberUserIDs()
+	m.warn(warnings)
+	if m.node.HasUsers() {
+		m.userIDs.usersStored()
+	}
+	m.userIDs.save()
 	background, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.watching.Go(func() {
@@ -77,8 +80,8 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	return nil
 }
 
-func (m *Main) warn(s *Flags) {
-	for _, text := range s.Warnings() {
+func (m *Main) warn(warnings []string) {
+	for _, text := range warnings {
 		m.log.Warn(text)
 	}
 }
@@ -86,7 +89,7 @@ func (m *Main) warn(s *Flags) {
 func (l *live) inForce() []gateway.SettingReport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return report(l.settings)
+	return report(l.settings, l.implicitDev)
 }
 
 func (l *live) observe(r prometheus.Registerer) {
@@ -132,7 +135,7 @@ func (m *Main) reread() {
 	l := &m.live
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m.rememberUserIDs()
+	m.userIDs.save()
 	certificate, errCert := renewed(l.certificate.Load(), l.certFile, l.keyFile)
 	m.useCertificate(certificate)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)

@@ -41,6 +41,9 @@ func (s *Flags) devByDefault() bool {
 	return !s.Dev && len(s.Issuer) == 0 && loopback(s.Listen) && s.hasRole(topology.Gateway)
 }
 
+// implicitDev reports whether the node runs in development mode without --dev.
+func (s *Flags) implicitDev() bool { return s.devByDefault() && s.signOfProduction() == "" }
+
 // signOfProduction says why the issuer is more likely lost than left out, or is empty.
 func (s *Flags) signOfProduction() string {
 	for _, one := range s.settings {
@@ -49,9 +52,16 @@ func (s *Flags) signOfProduction() string {
 		switch {
 		case one.Blank != "" && (one.Name == "issuer" || one.Name == settings.FileFlag):
 			return fmt.Sprintf("%s is empty (%s)", one.Name, one.Blank)
+		case one.Source != settings.Default && one.Name == "dev":
+			return "--dev is false"
+		case one.Source != settings.Default && one.Name == "issuer":
+			return fmt.Sprintf("issuer is empty (%s)", one.Source)
 		case (one.Group == tokensGroup || one.Group == proxiesGroup) && one.Source != settings.Default && !empty:
 			return fmt.Sprintf("--%s is set", one.Name)
 		}
+	}
+	if names := s.settings.Misspelled(s.input.Environ); len(names) > 0 {
+		return fmt.Sprintf("the variable %q looks like a misspelled setting", names[0])
 	}
 	if stored, err := s.storedSchemes(); len(stored) > 0 || err != nil {
 		return "--data " + s.Data + " has served the users of an issuer"
@@ -61,8 +71,11 @@ func (s *Flags) signOfProduction() string {
 
 // modeWarnings are about development mode where it is the default and may be reachable by others.
 func (s *Flags) modeWarnings() []string {
-	if !s.devByDefault() || s.signOfProduction() != "" || s.mistakes != nil {
+	if !s.implicitDev() || s.mistakes != nil {
 		return nil
+	}
+	if s.Secrets != "" || len(s.Join) > 0 {
+		return []string{"no --issuer is set, so this member of a cluster runs in development mode, and ends if another member has an issuer: set --issuer, or --dev"}
 	}
 	u, err := url.Parse(cmp.Or(s.PublicURL, "http://localhost"))
 	if s.ConfigFile == "" && err == nil && loopback(net.JoinHostPort(u.Hostname(), "0")) {

@@ -60,10 +60,10 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	_ = m.log.set(next.LogFlags) // verified
 	m.node.Reconfigure(next.limits(), next.Origin)
 	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
-	m.warn(next)
+	m.warn(next.Warnings())
 	if !m.dev && len(next.Issuer) > 0 {
-		l.userIDs.schemes = next.schemes()
-		m.rememberUserIDs()
+		m.userIDs.use(next.schemes())
+		m.userIDs.save()
 	}
 	return m.record(next, map[string]bool{"tls-cert": m.useCertificate(certificate), "admin-token-file": m.useAdminTokens(tokens)}), nil
 }

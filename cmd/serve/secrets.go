@@ -17,13 +17,16 @@ func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 	if certFile == "" || keyFile == "" {
 		return nil, nil
 	}
-	cert, err := readText(certFile)
-	if err != nil {
-		return nil, fmt.Errorf("--tls-cert: %w", err)
+	cert, errCert := readText(certFile)
+	if errCert != nil {
+		errCert = fmt.Errorf("--tls-cert: %w", errCert)
 	}
-	key, err := readText(keyFile)
-	if err != nil {
-		return nil, fmt.Errorf("--tls-key: %w", err)
+	key, errKey := readText(keyFile)
+	if errKey != nil {
+		errKey = fmt.Errorf("--tls-key: %w", errKey)
+	}
+	if err := errors.Join(errCert, errKey); err != nil {
+		return nil, err
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {

@@ -31,11 +31,12 @@ type Main struct {
 	Admin  string // URL of the admin listener, empty: none
 	Failed <-chan error
 
-	node   *gateway.Node
-	log    *nodeLog
-	live   live
-	dev    bool
-	drains bool // before it ends
+	node    *gateway.Node
+	log     *nodeLog
+	live    live
+	userIDs *userIDFile
+	dev     bool
+	drains  bool // before it ends
 }
 
 // Start checks the flags, opens the store and serves. log gets the log.
@@ -60,6 +61,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if cluster != nil { // before the store is moved aside
 		cluster.Met = gossip.Met(gateway.MetFile(s.Data))
 	}
+	userIDs := s.newUserIDFile(logs.Logger)
 	if s.ResetData {
 		if err := persistence.Reset(s.Data); err != nil {
 			return nil, err
@@ -85,7 +87,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if err != nil {
 		return nil, errors.Join(err, closeAll(&c.Server))
 	}
-	m := &Main{URL: c.Base, Failed: failed, log: logs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0}
+	m := &Main{URL: c.Base, Failed: failed, log: logs, userIDs: userIDs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0}
 	if c.Server.Admin != nil {
 		m.Admin = "http://" + c.Server.Admin.Addr().String()
 	}
@@ -129,9 +131,7 @@ func (s *Flags) ack() (int, error) {
 // Close ends the node gracefully.
 func (m *Main) Close() error {
 	m.live.close()
-	m.live.mu.Lock()
-	m.rememberUserIDs()
-	m.live.mu.Unlock()
+	m.userIDs.save()
 	return m.node.Close()
 }
 

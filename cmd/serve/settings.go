@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"os"
 	"reflect"
 
@@ -17,7 +18,10 @@ func (s *Flags) AfterApply(k *kong.Context) error {
 	if command := k.Selected(); command != nil && command.Target.Type() != reflect.TypeFor[Flags]() {
 		return nil
 	}
-	return s.mistakes
+	if s.mistakes != nil { // Start is not reached, so the other mistakes are reported here
+		return s.Verify(context.Background())
+	}
+	return nil
 }
 
 func load(in settings.Input) *Flags {
@@ -37,12 +41,16 @@ func (s *Flags) ReadFile(path string) error {
 }
 
 // Settings lists the values with their sources, without secrets.
-func (s *Flags) Settings() []gateway.SettingReport { return report(s.settings) }
+func (s *Flags) Settings() []gateway.SettingReport { return report(s.settings, s.implicitDev()) }
 
-func report(all settings.Settings) []gateway.SettingReport {
+// report shows dev as true where it is the default, so that the report can serve as a file.
+func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
 	list := make([]gateway.SettingReport, len(all))
 	for i, s := range all {
 		list[i] = gateway.SettingReport{Name: s.Name, Value: s.Shown(), Source: s.Source}
+		if s.Name == "dev" && implicitDev {
+			list[i].Value = true
+		}
 	}
 	return list
 }

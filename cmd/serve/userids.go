@@ -3,8 +3,10 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
+	"sync"
 
 	"rollcall/cluster/topology"
 	"rollcall/cmd/internal/userids"
@@ -27,11 +29,11 @@ func (s *Flags) schemes() (all userids.Schemes) {
 	return all
 }
 
-// storedSchemes are those that the data directory remembers. A directory that is about to be reset, or
-// that this user may not read, remembers none.
+// storedSchemes are those that the data directory remembers, also if it is about to be reset. A
+// directory that this user may not read remembers none.
 func (s *Flags) storedSchemes() (userids.Schemes, error) {
 	stored, err := userids.Read(s.Data)
-	if s.ResetData || errors.Is(err, os.ErrPermission) {
+	if errors.Is(err, os.ErrPermission) {
 		return nil, nil
 	}
 	return stored, err
@@ -73,7 +75,7 @@ func (s *Flags) userIDWarnings() (warnings []string) {
 	if errors.Is(err, os.ErrPermission) {
 		return []string{fmt.Sprintf("users' ids were not compared with those of --data: run this as the node's user (%v)", err)}
 	}
-	if next == nil || s.ResetData {
+	if next == nil {
 		return nil
 	}
 	changed, removed := stored.Compare(next)
@@ -83,35 +85,71 @@ func (s *Flags) userIDWarnings() (warnings []string) {
 	if len(removed) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the users who were stored with %v can no longer sign in", removed))
 	}
+	for _, old := range stored {
+		if issuer, ok := stored.Successor(old, next); ok {
+			warnings = append(warnings, fmt.Sprintf("the issuer %s replaces %s and takes over its users: "+
+				"whoever has a stored user's claim at the new issuer gets that user's notes and blocks", issuer, old.Issuer))
+		}
+	}
 	return warnings
 }
 
-// pendingIDs are the schemes in force, until the data directory has them.
-type pendingIDs struct {
-	dir         string
-	schemes     userids.Schemes // nil: nothing is to be written
-	storesUsers bool
-	failed      bool // the last write, which is logged already
+// userIDFile keeps the schemes in force in the data directory. A new node waits for its first user, so
+// that an operator can try settings until a token is accepted.
+type userIDFile struct {
+	dir string
+	log *slog.Logger
+
+	mu      sync.Mutex
+	known   userids.Schemes // to be remembered, with the removed issuers
+	due     bool            // the directory has users, or has had some
+	unsaved bool
+	failed  bool // the last write, which is logged already
 }
 
-// rememberUserIDs writes the schemes in force. A new node waits for its first user, so that an operator
-// can try settings until a token is accepted. The caller holds m.live.mu.
-func (m *Main) rememberUserIDs() {
-	p := &m.live.userIDs
-	if p.schemes == nil {
+// newUserIDFile is called before --reset-data moves the file aside: the users come back from the other
+// members, or from their devices.
+func (s *Flags) newUserIDFile(log *slog.Logger) *userIDFile {
+	stored, err := userids.Read(s.Data)
+	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil || !s.hasRole(topology.Presence)}
+	f.use(s.schemes())
+	return f
+}
+
+// use takes the schemes that are now in force. The next save writes them.
+func (f *userIDFile) use(next userids.Schemes) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if next == nil {
 		return
 	}
-	stored, err := userids.Read(p.dir)
-	if stored == nil && err == nil && p.storesUsers && !m.node.HasUsers() {
+	if !f.due {
+		f.known = nil // they were only tried
+	}
+	f.known, f.unsaved = f.known.With(next), true
+}
+
+// usersStored ends the wait for the first user.
+func (f *userIDFile) usersStored() {
+	f.mu.Lock()
+	f.due = true
+	f.mu.Unlock()
+	f.save()
+}
+
+// save writes the file if it is due and differs. The store must be open.
+func (f *userIDFile) save() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.due || !f.unsaved {
 		return
 	}
-	if !slices.Equal(stored, p.schemes) {
-		err = p.schemes.Write(p.dir)
+	stored, err := userids.Read(f.dir)
+	if !slices.Equal(stored, f.known) {
+		err = f.known.Write(f.dir)
 	}
-	if err == nil {
-		p.schemes = nil
-	} else if !p.failed {
-		m.log.Warn("the settings that decide users' ids could not be saved; the node tries again", "error", err)
+	if err != nil && !f.failed {
+		f.log.Warn("the settings that decide users' ids could not be saved; the node tries again", "error", err)
 	}
-	p.failed = err != nil
+	f.unsaved, f.failed = err != nil, err != nil
 }

@@ -92,5 +92,50 @@ func TestANodeRemembersWhatDecidesUsersIDs(t *testing.T) {
 	save(t, "store/user-ids", "")
 	starts(file+refused(file, "damaged"), hasNote(true))
 	starts(file, hasNote(true))
-	starts(other+"\nreset-data: true", hasNote(false))
+
+	const reset = "\nreset-data: true"
+	refused(other+reset, "strangers")
+	refused(reset, "has served the users of an issuer")
+	starts(file+reset, hasNote(false))
+	refused(other, "strangers")
+}
+
+func TestUsersIDsAreRememberedBeforeTheFirstWriteIsAnswered(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, token := issuerWithToken(t)
+	m := configured(t, file)
+	if answer, ok := succeeds(t, http.MethodPost, m.URL+"/v1/publish", token, `{"source":"note","note":"back at 3"}`); !ok {
+		t.Fatal(answer)
+	}
+	if stored, err := userids.Read("data"); len(stored) != 1 {
+		t.Error(stored, err)
+	}
+}
+
+func TestARemovedIssuerIsRemembered(t *testing.T) {
+	t.Chdir(t.TempDir())
+	issuer := func() string {
+		file, _ := issuerWithToken(t)
+		return strings.TrimPrefix(file, "audience: a\nissuer: ")
+	}
+	a, b, c := issuer(), issuer(), issuer()
+	with := func(second, tenant string) string {
+		return fmt.Sprintf("audience: a\nissuer: [%s, %s]\ntenant: [%[1]s=one, %[2]s=%s]", a, second, tenant)
+	}
+	warns := func(file string, want bool) {
+		t.Helper()
+		save(t, "next", file)
+		s, err := flags(t, "--config=next")
+		if got := fmt.Sprint(s.Warnings()); err != nil || strings.Contains(got, c+" replaces "+b) != want {
+			t.Errorf("%q: %s, %v", file, got, err)
+		}
+	}
+	m := configured(t, with(b, "two"))
+	m.userIDs.usersStored()
+	warns(with(c, "two"), true)
+	reloaded(t, m, "audience: a\ntenant: one\nissuer: "+a, "{[issuer tenant] []}")
+	reloaded(t, m, with(b, "three"), "strangers")
+	warns(with(c, "two"), true)
+	reloaded(t, m, with(c, "two"), "{[issuer tenant] []}")
+	warns(with(c, "two"), false)
 }

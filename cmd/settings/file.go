@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
@@ -43,6 +44,10 @@ func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 }
 
 func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, error) {
+	text, err := saved.Text(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
 	pairs, err := mapping(path, text)
 	if err != nil {
 		return nil, err
@@ -61,6 +66,9 @@ func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, erro
 			continue
 		}
 		texts, err := textsOf(f, value)
+		if err == nil && folded(value, text) {
+			err = errors.New(`the value goes on in the next line: begin a setting at the margin, and each item of a list with "- "; quote a text of several lines`)
+		}
 		if line, twice := seen[f.Name]; twice {
 			err = fmt.Errorf("line %d has it too: keep one", line)
 		}
@@ -80,9 +88,6 @@ func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, erro
 
 // mapping returns the keys and values of all documents in turn.
 func mapping(path string, text []byte) (pairs []*yaml.Node, err error) {
-	if text, err = saved.Text(text); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if !utf8.Valid(line) {
 			return nil, fmt.Errorf("%s:%d: this is not UTF-8: save the file as UTF-8", path, i+1)
@@ -166,6 +171,22 @@ func textsOf(f *kong.Flag, value *yaml.Node) (texts []string, err error) {
 		}
 	}
 	return texts, nil
+}
+
+// folded reports whether YAML has joined several lines into an unquoted value, or into an item of it.
+// Such a value differs from the text at its place, which has a line break where the value has a space.
+func folded(n *yaml.Node, text []byte) bool {
+	n = resolved(n)
+	if n.Kind != yaml.ScalarNode {
+		return slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return folded(item, text) })
+	}
+	if n.Style&^yaml.TaggedStyle != 0 || !strings.ContainsAny(n.Value, " \n") {
+		return false
+	}
+	if lines := bytes.SplitN(text, []byte("\n"), n.Line); len(lines) == n.Line { // fewer if lines end otherwise
+		text = lines[n.Line-1]
+	}
+	return !bytes.Contains(text, []byte(n.Value))
 }
 
 func resolved(n *yaml.Node) *yaml.Node {

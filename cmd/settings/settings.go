@@ -38,6 +38,7 @@ type Setting struct {
 	Value  any
 	Source string // Default, CommandLine, FILE:LINE, or a variable's name
 	Blank  string // the source that names the setting and leaves it empty, if no other gives it a value
+	Passed string // an empty variable that was passed over for the file's value
 
 	failed bool // its source has a mistake, so Value is the default
 }
@@ -115,7 +116,7 @@ func (s *Setting) fill(f *kong.Flag, given any, entries ...entry) error {
 		if e.blank {
 			blank = e.source
 		} else if e.source != "" {
-			s.Source, s.failed = e.source, e.failed
+			s.Source, s.Passed, s.failed = e.source, blank, e.failed
 			return set(f, e)
 		}
 	}
@@ -205,6 +206,11 @@ var flagName = regexp.MustCompile(`--[a-z][a-z0-9-]*`)
 func (all Settings) Explained(err error) bool {
 	flags := flagName.FindAllString(err.Error(), -1)
 	return slices.ContainsFunc(all, func(s Setting) bool { return s.failed && slices.Contains(flags, "--"+s.Name) })
+}
+
+// Failed reports whether Load could not read the value of a setting.
+func (all Settings) Failed(name string) bool {
+	return slices.ContainsFunc(all, func(s Setting) bool { return s.failed && s.Name == name })
 }
 
 // Locate puts before an error that names flags the line or variable that has set the first of them.

@@ -131,3 +131,25 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+func TestAValueFoldedOverLinesIsRefused(t *testing.T) {
+	for file, refused := range map[string]bool{
+		"name: example\n  log:json":         true,
+		"name: a\r\n  b\r\n":                true,
+		"name: a\r  b\r":                    true,
+		"name: a\n\n  b":                    true,
+		"# a b\nname: !!str a\n  b":         true,
+		"host:\n  a if b\n  c if d":         true,
+		"host:\n  - a\n    b":               true,
+		"host: [a\n  b]":                    true,
+		"name:\n  a b":                      false,
+		"log: text\rname: a b\r":            false,
+		"name: &n\n  a  b\nhost: [*n, c d]": false,
+		"name: >-\n  a\n  b":                false,
+		"name: 'a\n  b'":                    false,
+	} {
+		if _, _, err := load(t, file, "", ""); refused != (err != nil) || refused && !strings.Contains(err.Error(), "goes on in the next line") {
+			t.Errorf("%q: %v", file, err)
+		}
+	}
+}

@@ -35,6 +35,18 @@ func respelled(name string, known []string) string {
 	return ""
 }
 
+// contained is the longest known name that this one has among its words, or "". Short names such as
+// data and log do not count: other programs' variables have them too.
+func contained(name string, known []string) (best string) {
+	const shortest = 6
+	for _, k := range known {
+		if len(k) >= max(shortest, len(best)+1) && strings.Contains("-"+name+"-", "-"+k+"-") {
+			best = k
+		}
+	}
+	return best
+}
+
 // distance is Levenshtein's, in bytes.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)

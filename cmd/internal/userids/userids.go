@@ -4,7 +4,7 @@
 //	settings ─▶ Schemes ─▶ Write ─▶ DATA/user-ids ─▶ Read ─▶ Compare
 //
 // It owns that file, which earlier releases ignore. It never reads a token or the store. Write replaces
-// the file in one step and syncs its content first.
+// the file in one step and syncs it.
 package userids
 
 import (
@@ -31,6 +31,7 @@ type Scheme struct {
 	Tenant      string `json:"tenant,omitempty"`
 	TenantClaim string `json:"tenant-claim,omitempty"`
 	UserClaim   string `json:"user-claim,omitempty"`
+	Removed     bool   `json:"removed,omitempty"` // the issuer is no longer configured, but its users are still stored
 }
 
 // key is equal for two schemes that give the same claims the same id.
@@ -64,12 +65,14 @@ type Schemes []Scheme
 
 // Compare finds the schemes whose users cannot sign in with next. The users of a changed scheme
 // get new ids, because its issuer has other settings or a new issuer may have replaced it. The users of
-// a removed scheme only have their tokens refused.
+// a removed scheme only have their tokens refused. A scheme that was removed earlier counts only if
+// its issuer is back.
 func (all Schemes) Compare(next Schemes) (changed, removed Schemes) {
-	added := slices.ContainsFunc(next, func(n Scheme) bool { return all.index(n.Issuer) < 0 && !all.has(n.key()) })
+	before := all.inForce()
+	added := slices.ContainsFunc(next, func(n Scheme) bool { return before.index(n.Issuer) < 0 && !before.has(n.key()) })
 	for _, s := range all {
 		switch i := next.index(s.Issuer); {
-		case i >= 0 && next[i].key() == s.key(), i < 0 && next.has(s.key()):
+		case i >= 0 && next[i].key() == s.key(), i < 0 && (s.Removed || next.has(s.key())):
 		case i >= 0 || added:
 			changed = append(changed, s)
 		default:
@@ -99,8 +102,34 @@ func (all Schemes) Contested() Schemes {
 
 // Displaced returns the schemes that next makes contested.
 func (all Schemes) Displaced(next Schemes) Schemes {
-	before := all.Contested()
+	before := all.inForce().Contested()
 	return slices.DeleteFunc(next.Contested(), func(s Scheme) bool { return all.index(s.Issuer) < 0 || before.index(s.Issuer) >= 0 })
+}
+
+// Successor finds the new issuer in next that takes over the users of a stored scheme whose own issuer is gone.
+func (all Schemes) Successor(stored Scheme, next Schemes) (issuer string, ok bool) {
+	before := all.inForce()
+	for _, n := range next {
+		if next.index(stored.Issuer) < 0 && n.key() == stored.key() && before.index(n.Issuer) < 0 {
+			return n.Issuer, true
+		}
+	}
+	return "", false
+}
+
+// With returns what is to be remembered once next is in force: next, and the other issuers as removed.
+func (all Schemes) With(next Schemes) Schemes {
+	merged := slices.Clone(next)
+	for _, s := range all {
+		if s.Removed = true; next.index(s.Issuer) < 0 {
+			merged = append(merged, s)
+		}
+	}
+	return merged
+}
+
+func (all Schemes) inForce() Schemes {
+	return slices.DeleteFunc(slices.Clone(all), func(s Scheme) bool { return s.Removed })
 }
 
 func (all Schemes) index(issuer string) int {
@@ -154,5 +183,11 @@ func (all Schemes) Write(dir string) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(path+".new", path)
+	if err := os.Rename(path+".new", path); err != nil {
+		return err
+	}
+	if f, err = os.Open(dir); err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -45,4 +45,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 data:
-  rollcall.yaml: | {{- merge $own $config | toYaml | nindent 4 }}
+  rollcall.yaml: |
+    {{- /* toYaml folds a long text over several lines, which a node refuses. */}}
+    {{- range $name, $value := merge $own $config }}
+    {{ $name }}: {{ toJson $value }}
+    {{- end }}
