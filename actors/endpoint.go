@@ -30,6 +30,7 @@ type endpoint struct {
 	number  uint32
 	ended   bool
 	leaving bool // the node goes away: no connection is taken any more
+	erased  bool // the user was erased: the endpoint does not outlive its connection
 
 	overflowed   atomic.Bool  // updates did not fit into the mailbox
 	disconnected atomic.Bool  // there is no connection, and none is taken any more
@@ -157,6 +158,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		m.run(e)
 	case evict:
 		e.onEvict(m)
+	case userErased:
+		e.onErased(m)
 	case endpointTick:
 		e.onTick()
 	case registrationLost:
@@ -227,7 +230,7 @@ func (e *endpoint) onShed(m dropQueue) {
 // Drained ends a turn: what the burst has led to is put in order, and written as
 // soon as nothing more urgent is waiting on this processor.
 func (e *endpoint) Drained() {
-	if e.ended {
+	if e.endIfErased(); e.ended {
 		return
 	}
 	if e.overflowed.Load() && e.overflowed.Swap(false) || e.queue.NeedsResync() && e.caughtUp() {

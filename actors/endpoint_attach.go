@@ -28,6 +28,11 @@ func (e *endpoint) onAttach(m *attach) {
 		m.done <- attachResult{err: errNewerConnection}
 		return
 	}
+	if e.erased {
+		e.client.disconnect(CloseSuperseded)
+		e.end() // Attach goes on with a new endpoint
+		return
+	}
 	now := e.sys.now()
 	if e.client.conn != nil {
 		e.client.conn.Close(CloseSuperseded)

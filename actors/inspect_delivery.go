@@ -162,6 +162,9 @@ func (c *trackedChange) inQueue(e *endpoint) Progress {
 }
 
 func (e *endpoint) unacknowledged(sent int) Progress {
+	if e.key.isSubscription() {
+		sent = min(sent, 1) // a repeated batch is no further call: only package webhooks can count those
+	}
 	switch sent {
 	case 0:
 		return e.lagging("queued, not sent yet")

@@ -99,7 +99,9 @@ func (r *record) commit(f *pendingCommit) {
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
 	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would show them to everybody
-	if f.announced || r.version == 0 && !onlyBlocks {
+	// Nor does a user become known by clearing what was never there.
+	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
+	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
 		f.version = r.clock.Next(u.sys.latest(now)) // not below the stamp of a policy, which viewers get as a version
 	}
 	r.pending = f
