@@ -64,10 +64,11 @@ type connectionsQuestion struct {
 }
 
 func readConnectionFilter(q *adminQuery) connectionsQuestion {
+	app := q.application()
 	f := connectionsQuestion{
-		ID: q.text("id"), Application: q.text("application"), Device: q.text("device"),
+		ID: q.text("id"), Application: app.ID, Device: q.text("device"),
 		Client: strings.ToLower(q.text("client")), Kind: strings.ToLower(q.text("kind")),
-		Tenant: parameter(q, "tenant", q.node.namedTenant), User: q.user("user"),
+		Tenant: app.Tenant, User: q.user("user"),
 		Networks: parameter(q, "address", parseNetworks),
 		MinAge:   q.duration("minAge"), MaxAge: q.duration("maxAge"), MinQueue: q.number("minQueue", math.MaxInt32), Limit: q.limit(),
 	}

@@ -36,6 +36,7 @@ type adminQuery struct {
 	values  url.Values
 	known   map[string]bool
 	users   []typedUser // that the parameters name
+	app     namedApplication
 	err     error
 }
 
@@ -179,6 +180,7 @@ func (q *adminQuery) moment(name string, now time.Time, past bool) time.Time {
 }
 
 func (q *adminQuery) user(name string) presence.UserID {
+	parameter(q, "tenant", q.node.namedTenant) // so that its mistake is not reported as the user's
 	tenant := q.text("tenant")
 	return parameter(q, name, func(text string) (presence.UserID, error) {
 		u, err := q.node.namedUser(text, tenant)
@@ -187,9 +189,10 @@ func (q *adminQuery) user(name string) presence.UserID {
 	})
 }
 
-// unseenWarnings has a sentence for each user in the parameters whom the cluster has never seen.
+// unseenWarnings has a sentence for each user or application in the parameters that the cluster has not seen.
 func (q *adminQuery) unseenWarnings() []string {
-	return q.node.unseenWarnings(q.request.Context(), q.users...)
+	ctx := q.request.Context()
+	return append(q.node.unseenWarnings(ctx, q.users...), q.node.unseenApplication(ctx, q.app)...)
 }
 
 func (n *Node) unseenWarnings(ctx context.Context, users ...typedUser) (warnings []string) {

@@ -84,18 +84,21 @@ func (n *Node) localRevocationSum(context.Context, struct{}) (uint64, error) {
 
 // readRevoked reads whose tokens a request is about.
 func readRevoked(q *adminQuery, now time.Time) *messages.Revocation {
-	u := q.user("user")
-	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(q.text("application")), From: now.UnixMilli()}
+	u, app := q.user("user"), q.application()
+	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(app.ID), From: now.UnixMilli()}
 	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // its mistakes are noted
 	if u.Application() {
-		q.fail("user", "that is an application: give its id as application")
+		q.fail("user", "that is an application: name it with --application (application=)")
 	}
 	if r.Application != "" && r.Mri != "" {
 		q.fail("application", "name either a user or an application")
 	}
 	if r.Application != "" {
+		u.Tenant = app.Tenant
+	}
+	if r.Application != "" && u.Tenant == (presence.TenantID{}) {
 		var err error
-		if u.Tenant, err = q.node.namedTenant(q.text("tenant")); err != nil {
+		if u.Tenant, err = q.node.namedTenant(""); err != nil {
 			q.fail("application", err.Error())
 		}
 	}
@@ -168,7 +171,11 @@ func (n *Node) liftRevocation(q *adminQuery) (report *RevokeReport, err error) {
 		return nil, err
 	}
 	key := addressKey(cmp.Or(n.currentRevocation(r), r))
-	lifts := slices.DeleteFunc(n.actors.Revocations().List(), func(old *messages.Revocation) bool { return addressKey(old) != key })
+	// The second release stores an application as it was typed, also as 28:id.
+	typed := (&messages.Revocation{Tenant: r.Tenant, Mri: r.Mri, Application: strings.ToLower(q.text("application"))}).Key()
+	lifts := slices.DeleteFunc(n.actors.Revocations().List(), func(old *messages.Revocation) bool {
+		return addressKey(old) != key && old.Key() != typed
+	})
 	if len(lifts) == 0 {
 		lifts = append(lifts, r) // a repeated lift is stored too, which orders it among the writes
 	}

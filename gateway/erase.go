@@ -2,11 +2,14 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/presence"
 )
 
@@ -30,7 +33,7 @@ func (s *server) eraseForClient(w http.ResponseWriter, r *http.Request) {
 		err = requireAdministrator(id, u, auth.PresenceReadWriteAll)
 	}
 	if err == nil {
-		report, err = s.node.erase(r.Context(), u)
+		report, err = s.node.erase(r.Context(), typedUser{u, r.PathValue("user")})
 	} else if tooOften := s.node.Front.TakeQuery(id); tooOften != nil { // refusals must not fill the log
 		front.WriteError(w, tooOften)
 		return
@@ -44,7 +47,7 @@ func (s *server) eraseForOperator(w http.ResponseWriter, r *http.Request) {
 	var report EraseReport
 	u, err := s.node.namedUser(r.URL.Query().Get("user"), r.URL.Query().Get("tenant"))
 	if err == nil {
-		report, err = s.node.erase(r.Context(), u)
+		report, err = s.node.erase(r.Context(), typedUser{u, r.URL.Query().Get("user")})
 	}
 	if err == nil {
 		report.Warnings = append(report.Warnings, s.node.stillConnected(r.Context(), u)...)
@@ -53,16 +56,37 @@ func (s *server) eraseForOperator(w http.ResponseWriter, r *http.Request) {
 	s.writeReport(w, report, err)
 }
 
-func (n *Node) erase(ctx context.Context, u presence.UserID) (EraseReport, error) {
+func (n *Node) erase(ctx context.Context, user typedUser) (EraseReport, error) {
+	u := user.id
 	if !u.Tracked() {
 		return EraseReport{}, errNoPresence
 	}
 	e, err := n.actors.Erase(ctx, u)
 	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
-	for _, id := range append(e.Silent, n.membersAway()...) {
+	away := append(e.Silent, n.membersAway()...)
+	for _, id := range away {
 		report.Warnings = append(report.Warnings, n.nameOrID(id)+" was not reached: its disk keeps what it has until it is back.")
 	}
-	return report, err
+	if err != nil {
+		return report, err
+	}
+	if !e.Found {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("Nothing was stored of %.255q: check the spelling.", user.text))
+		report.Warnings = append(report.Warnings, unseen.ListWarnings(user.text)...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has waited for the silent nodes already
+	defer cancel()
+	_, missing := survey[struct{}](ctx, n, "erased", u)
+	for _, m := range missing {
+		if !slices.Contains(away, m.ID) {
+			report.Warnings = append(report.Warnings, n.nameOrID(m.ID)+" may keep a device's watch list in memory until a minute after its connection: "+m.Reason+".")
+		}
+	}
+	return report, nil
+}
+
+func (n *Node) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
+	return struct{}{}, n.actors.EndErased(ctx, u)
 }
 
 // stillConnected warns if an erased user has connections, which store new data at once.

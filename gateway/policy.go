@@ -186,8 +186,13 @@ func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, er
 	if !ok || strings.Contains(name, "/") {
 		return nil, presence.TenantID{}, front.ErrNotFound
 	}
+	if own, found := a.front.Verifier.FindTenant(name); found && name != "" && own == id.Tenant {
+		return id, own, nil
+	}
 	tenant, err := presence.ParseTenant(name)
-	if err == nil && tenant != id.Tenant {
+	if err != nil { // the same for another tenant's name as for nobody's
+		err = messages.ErrBadID.With("the path must have the GUID or the name of the token's tenant")
+	} else if tenant != id.Tenant {
 		err = messages.ErrForbidden.With("the token is another tenant's")
 	}
 	return id, tenant, err

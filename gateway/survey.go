@@ -33,6 +33,8 @@ func (n *Node) surveyTopics() map[string]surveyTopic {
 		"connections": topic(n.localConnections),
 		"delivery":    topic(n.localDelivery),
 		"devices":     topic(n.localDevices),
+		"application": topic(n.localApplication),
+		"erased":      topic(n.localErased),
 		"revoke":      topic(n.localRevoke),
 		"revocations": topic(n.localRevocationSum),
 	}

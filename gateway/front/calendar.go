@@ -69,6 +69,8 @@ func (r *reading) calendar() (presence.Mutation, error) {
 		if err := r.Lost("entries"); err != nil {
 			return m, err
 		}
+		// It is not refused, because the Go SDK leaves out an empty list.
+		r.Warnings = append(r.Warnings, `The calendar was emptied, because the request has no field "entries".`)
 	}
 	c := presence.Calendar{Entries: []presence.Entry{}}
 	left := 0

@@ -12,6 +12,7 @@ import (
 	"rollcall/actors"
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/auth"
+	"rollcall/gateway/internal/applications"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/limit"
@@ -73,6 +74,8 @@ func (l Limits) defaults() Limits {
 // Front is the admission that all surfaces share. It is safe for concurrent use.
 type Front struct {
 	Config
+	Applications applications.Seen // whose tokens were accepted
+
 	Conns   *ConnLimiter
 	Panics  *panics.Log // of connections
 	seed    maphash.Seed

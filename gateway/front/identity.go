@@ -32,6 +32,7 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 		return nil, err
 	}
 	usage.From(ctx).Identify(&id)
+	f.Applications.Add(id.Tenant, id.App)
 	return &id, nil
 }
 

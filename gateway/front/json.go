@@ -42,15 +42,18 @@ func (most Bounds) decodeKnown(b []byte, into any) ([]unknownNames, error) {
 	if err := json.Unmarshal(b, into); err != nil {
 		return nil, badForm(err)
 	}
+	if source, ok := into.(interface{ findOmitted([]byte) }); ok {
+		source.findOmitted(b)
+	}
 	if len(unknown) == 0 {
 		return nil, nil
+	}
+	if named, ok := into.(interface{ hear([]unknownNames) }); ok {
+		named.hear(unknown)
 	}
 	if most.Unknown != nil {
 		listUnknown(unknown, most.Unknown)
 		return unknown, nil
-	}
-	if named, ok := into.(interface{ hear([]unknownNames) }); ok {
-		named.hear(unknown)
 	}
 	return unknown, misspelled(unknown, into)
 }

@@ -2,12 +2,14 @@ package front
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -38,6 +40,20 @@ type Source struct {
 
 	// Lasting is the duration of a client that sends it as a number, instead of Duration.
 	Lasting time.Duration `json:"-"`
+
+	// Warnings say what Publication has done that the publisher may not have meant.
+	Warnings []string `json:"-"`
+
+	noteOmitted bool // the JSON of a note has no field note, not even an empty one
+}
+
+// findOmitted is given the JSON that s was decoded from.
+func (s *Source) findOmitted(text []byte) {
+	if s.Note != "" || s.Clear || !strings.EqualFold(presence.PlainID(s.Source), "note") {
+		return
+	}
+	var fields struct{ Note json.RawMessage }
+	s.noteOmitted = json.Unmarshal(text, &fields) == nil && fields.Note == nil
 }
 
 // Origin is where a publish comes from: the endpoint whose session a "client"
@@ -105,6 +121,9 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 	}
 	if err := f.takePublish(user, now); err != nil {
 		return user, actors.Publish{}, err
+	}
+	if id.Application {
+		s.Warnings = append(s.Warnings, unseen.ListWarnings(s.User)...)
 	}
 	return user, actors.Publish{Device: device(id, o), Mutations: []presence.Mutation{m}, Received: now}, nil
 }
@@ -293,7 +312,7 @@ func (r *reading) note() (presence.Mutation, error) {
 		return m, nil
 	}
 	if r.Clear = r.Note == ""; r.Clear {
-		return m, r.Lost("note")
+		return m, cmp.Or(r.Lost("note"), r.checkOmittedNote())
 	}
 	if err := presence.CheckNote(r.Note); err != nil {
 		return m, fmt.Errorf("note: %w", err)
@@ -302,6 +321,18 @@ func (r *reading) note() (presence.Mutation, error) {
 	m.Value = presence.Note{Content: r.Note, Pinned: r.Pinned, Published: r.now.UnixMilli(), Expiry: until}
 	m.Expires = until
 	return m, err
+}
+
+// checkOmittedNote refuses a note that has properties but no text: it was not meant to be removed.
+func (r *reading) checkOmittedNote() error {
+	switch {
+	case !r.noteOmitted:
+	case r.Pinned || r.Duration != "":
+		return messages.ErrBadRequest.With(`note: is missing; send the text again, or remove the note with "clear":true`)
+	default:
+		r.Warnings = append(r.Warnings, `The note was removed, because the request has no field "note".`)
+	}
+	return nil
 }
 
 // maxCall is the longest time that a call counts without being published again.

@@ -42,3 +42,15 @@ func (c *call) lenient(b front.Bounds) front.Bounds {
 	b.Unknown = func(path string) { c.ignore(path) }
 	return b
 }
+
+// withUnknown lists in the answer the names of users who were never seen.
+func (ans answer) withUnknown(names []string) answer {
+	if len(names) == 0 {
+		return ans
+	}
+	if ans.header == nil {
+		ans.header = map[string]string{}
+	}
+	ans.header[unread.UnknownHeader] = unread.HeaderValue(names)
+	return ans
+}

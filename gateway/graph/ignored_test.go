@@ -91,7 +91,7 @@ func TestIgnoredHeader(t *testing.T) {
 	for _, c := range []struct{ action, body, want string }{
 		{"setPresence", busy, ""},
 		{"setPresence?_=1", busy, "_"},
-		{"setStatusMessage", `{"statusMessage":{"message":{"text":"x"}}}`, "statusMessage.message.text"},
+		{"setStatusMessage", `{"statusMessage":{"message":{"content":"y","text":"x"}}}`, "statusMessage.message.text"},
 		{"setStatusMessage", `{"statusMessage":{"message":{"content":"x"},"expireDateTime":{},"publishedDateTime":"x"}}`, "statusMessage.expireDateTime, statusMessage.publishedDateTime"},
 		{"setManualLocation", `{"workLocationType":"unspecified","building":"x"}`, "building"},
 		{"clearLocation", `{"a\r\nb, ä":1}`, "a%0D%0Ab%2C%20%C3%A4"},
@@ -207,5 +207,24 @@ func TestPagesOfACollection(t *testing.T) {
 	got := alice.get("/v1.0/me?$select=mail,department")
 	if me := decoded[object](t, got); len(me) != 2 || me["mail"] == nil || got.header.Get("Rollcall-Ignored") != "$select.department" {
 		t.Errorf("%s, ignored: %q", got.body, got.header.Get("Rollcall-Ignored"))
+	}
+}
+
+func TestARenewalNamesTheFieldsThatItCannotEmpty(t *testing.T) {
+	w, r := start(t), newReceiver(t)
+	alice, s := w.user("alice"), r.subscription("me/presence")
+	s["clientState"] = "secret"
+	path, _ := alice.subscribe(s)
+	for want, body := range map[string]object{
+		"":                             {"encryptionCertificate": nil},
+		"clientState":                  {"clientState": nil},
+		"notificationUrl, clientState": {"notificationUrl": "", "clientState": ""},
+	} {
+		w.pass(time.Second)
+		body["expirationDateTime"] = began.Add(time.Hour)
+		got := alice.send("PATCH", path, encode(t, body))
+		if got.status != http.StatusOK || got.header.Get("Rollcall-Ignored") != want || !strings.Contains(string(got.body), "secret") {
+			t.Errorf("%v: %d %s, ignored: %q", body, got.status, got.body, got.header.Get("Rollcall-Ignored"))
+		}
 	}
 }

@@ -2,6 +2,7 @@ package graph
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -114,7 +115,8 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if c.me() {
 		id, _ = u.GUID()
 	}
-	if unseen.Names(c, a.front.Actors, c.caller, []string{id}, s)[u] != "" {
+	names := unseen.Names(c, a.front.Actors, c.caller, []string{id}, s)
+	if names[u] != "" {
 		s = unknown
 	}
 	r := resourceOf(id, s)
@@ -122,7 +124,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if strings.HasPrefix(c.name, "communications/") {
 		r.Context = c.base + "/$metadata#communications/presences/$entity"
 	}
-	return answer{status: http.StatusOK, body: selected.of(r)}, nil
+	return answer{status: http.StatusOK, body: selected.of(r)}.withUnknown(slices.Collect(maps.Values(names))), nil
 }
 
 // unknown is the entry of an id that cannot be a user's, so that one bad id does not
@@ -179,7 +181,8 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	for _, s := range found {
 		snapshots[s.User] = s
 	}
-	for u := range unseen.Names(c, a.front.Actors, c.caller, ids, found...) {
+	names := unseen.Names(c, a.front.Actors, c.caller, ids, found...)
+	for u := range names {
 		snapshots[u] = unknown
 	}
 	value := make([]any, len(ids))
@@ -190,7 +193,8 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 		}
 		value[i] = selected.of(resourceOf(id, s))
 	}
-	return c.list(kind, value)
+	ans, err := c.list(kind, value)
+	return ans.withUnknown(slices.Sorted(maps.Values(names))), err
 }
 
 // users are those among the ids that can exist, each once.

@@ -15,8 +15,8 @@ func (a *API) renewSubscription(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	var in subscribing
-	if err := c.decode(&in); err != nil {
+	in, emptied, err := c.decodeRenewal()
+	if err != nil {
 		return answer{}, err
 	}
 	r, err := c.renewal(&in)
@@ -31,6 +31,7 @@ func (a *API) renewSubscription(c *call) (answer, error) {
 	if err := c.checkUnchanged(&in, stored); err != nil {
 		return answer{}, err
 	}
+	c.ignoreEmptied(emptied, stored)
 	if in.URL != "" && in.URL != stored.URL {
 		// A receiver may take longer than a request that is being read.
 		c.Context, r.URL = context.WithoutCancel(c.Context), in.URL
@@ -42,6 +43,38 @@ func (a *API) renewSubscription(c *call) (answer, error) {
 		return answer{}, err
 	}
 	return c.subscribed(u, e, http.StatusOK, selected), nil
+}
+
+// omitted is the value of a field before decoding. No JSON text has it, since it is not UTF-8.
+const omitted = "\xff"
+
+// decodeRenewal reads the body of a PATCH, and names the fields that it has with an empty value or null.
+func (c *call) decodeRenewal() (in subscribing, emptied []string, err error) {
+	in = subscribing{URL: omitted, ClientState: new(omitted), Lifecycle: new(omitted), Certificate: new(omitted)}
+	err = c.decode(&in)
+	for _, f := range []struct {
+		name string
+		text *string
+	}{
+		{"notificationUrl", &in.URL}, {"clientState", in.ClientState},
+		{"lifecycleNotificationUrl", in.Lifecycle}, {"encryptionCertificate", in.Certificate},
+	} {
+		switch value(f.text) {
+		case "":
+			emptied = append(emptied, f.name)
+		case omitted:
+			*f.text = ""
+		}
+	}
+	return in, emptied, err
+}
+
+// ignoreEmptied names the emptied fields that have a value, since a PATCH cannot remove one.
+func (c *call) ignoreEmptied(emptied []string, s *presence.Subscription) {
+	stored := map[string]string{
+		"notificationUrl": s.URL, "clientState": s.ClientState, "lifecycleNotificationUrl": s.Lifecycle, "encryptionCertificate": s.Certificate,
+	}
+	c.ignore(slices.DeleteFunc(emptied, func(name string) bool { return stored[name] == "" })...)
 }
 
 // renewal checks the new end and the new certificate.

@@ -13,7 +13,6 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unread"
 	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/parse"
@@ -124,10 +123,7 @@ func (a *API) subscribe(c *call) (answer, error) {
 	}
 	ans := c.subscribed(u, e, http.StatusCreated, selected)
 	ids, _ := resourceIDs(c.caller.Tenant, in.Resource) // me/presence names nobody
-	if unknown := unseen.Names(c, a.front.Actors, c.caller, ids, found...); len(unknown) > 0 {
-		ans.header = map[string]string{unread.UnknownHeader: unread.HeaderValue(slices.Sorted(maps.Values(unknown)))}
-	}
-	return ans, nil
+	return ans.withUnknown(slices.Sorted(maps.Values(unseen.Names(c, a.front.Actors, c.caller, ids, found...)))), nil
 }
 
 func (c *call) subscribed(u presence.UserID, e presence.Element, status int, selected selection) answer {

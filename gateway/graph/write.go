@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/usage"
 	"rollcall/internal/parse"
 	"rollcall/messages"
@@ -33,8 +34,9 @@ func (a *API) publish(c *call, ok int, s front.Source, adjust ...func(*actors.Pu
 		f(&p)
 	}
 	usage.From(c).Published(u)
+	unknown := unseen.List(c, a.front.Actors, c.caller, c.id) // before the publish makes the user known
 	_, err = a.front.Actors.Publish(c, u, p)
-	return answer{status: ok}, a.front.Actor(err)
+	return answer{status: ok}.withUnknown(unknown), a.front.Actor(err)
 }
 
 // params reads an action's body once it is known that the caller may act.
@@ -171,6 +173,7 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 		Expiry  *moment   `json:"expiryDateTime"`
 	}
 	in := struct {
+		front.Names
 		Status *status `json:"statusMessage"`
 	}{Status: &status{}}
 	if err := c.params(&in); err != nil {
@@ -182,6 +185,11 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 	m := in.Status.Message
 	if m == nil {
 		return answer{}, bad("statusMessage", "needs a message; null or an empty content clears it")
+	}
+	if m.Content == "" { // which removes the message, unless the text is under another name
+		if err := in.Lost("statusMessage.message.content"); err != nil {
+			return answer{}, err
+		}
 	}
 	if m.Type != "" && !strings.EqualFold(m.Type, "text") {
 		return answer{}, bad("statusMessage.message.contentType", "only text is supported")

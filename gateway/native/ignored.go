@@ -48,9 +48,10 @@ func (a *API) reportIgnored(w http.ResponseWriter, r *http.Request) error {
 
 // remarks are what the answer to a request or a frame says about it.
 type remarks struct {
-	refused []string // entries of a calendar
-	Ignored []string `json:"ignored,omitempty"` // fields without an effect
-	Unknown []string `json:"unknown,omitempty"` // names of users that were never seen
+	refused  []string // entries of a calendar
+	Ignored  []string `json:"ignored,omitempty"` // fields without an effect
+	Unknown  []string `json:"unknown,omitempty"` // names of users that were never seen
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // remarksOn returns the remarks about a request whose body has been decoded, and which names users.
@@ -60,7 +61,7 @@ func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identit
 
 // appendTo puts the remarks into the JSON object at the end of b. A binary welcome has no place for them.
 func (r remarks) appendTo(b []byte, op wsconn.Op) []byte {
-	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown) == 0 {
+	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown)+len(r.Warnings) == 0 {
 		return b
 	}
 	return append(append(b[:len(b)-1], ','), plain(r)[1:]...)
@@ -75,11 +76,12 @@ const welcomeID = 0
 
 // add is called only by the connection's reader, before the frame is handed on.
 func (p *pendingRemarks) add(id uint64, more remarks) {
-	if len(more.refused)+len(more.Ignored)+len(more.Unknown) == 0 {
+	if len(more.refused)+len(more.Ignored)+len(more.Unknown)+len(more.Warnings) == 0 {
 		return
 	}
 	r := p.take(id)
 	r.refused, r.Ignored, r.Unknown = append(r.refused, more.refused...), append(r.Ignored, more.Ignored...), append(r.Unknown, more.Unknown...)
+	r.Warnings = append(r.Warnings, more.Warnings...)
 	p.byID.CompareAndSwap(nil, new(sync.Map))
 	p.byID.Load().Store(id, r)
 }

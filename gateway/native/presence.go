@@ -63,7 +63,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 // asked are the users that a request names, in its query or in the body of a POST,
 // and its list as it was written.
 func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, []string, error) {
-	names := r.URL.Query()["user"]
+	names, how := r.URL.Query()["user"], "with the parameter user, as ?user=alice&user=bob"
 	if r.Method == http.MethodPost {
 		var body struct {
 			Users []string `json:"users"`
@@ -71,10 +71,10 @@ func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (
 		if err := front.DecodeJSON(w, r, &body); err != nil {
 			return nil, nil, err
 		}
-		names = body.Users
+		names, how = body.Users, `in the body, as {"users":["alice"]}`
 	}
 	if len(names) == 0 {
-		return nil, nil, messages.ErrBadRequest.With("name at least one user")
+		return nil, nil, messages.ErrBadRequest.With("name at least one user " + how)
 	}
 	if names = parse.List(names...); len(names) == 0 {
 		return nil, nil, messages.ErrBadID.With("every entry of the list is empty: name at least one user")

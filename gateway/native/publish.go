@@ -60,6 +60,7 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s 
 		return s, nil, err
 	}
 	*said = a.remarksOn(w, r, id, body.User)
+	said.Warnings = body.Warnings
 	ctx, cancel := a.context(r)
 	defer cancel()
 	usage.From(ctx).Published(user)

@@ -188,7 +188,7 @@ func (s *stream) publish(f *frame, w order.Write) error {
 		return err
 	}
 	if f.ID != 0 {
-		s.remarks.add(f.ID, remarks{refused: f.Refused, Unknown: s.unknownNames(f, f.User)})
+		s.remarks.add(f.ID, remarks{refused: f.Refused, Unknown: s.unknownNames(f, f.User), Warnings: f.Warnings})
 	}
 	if err := s.publishFor(user, f.ID, w, p); err != nil {
 		return err

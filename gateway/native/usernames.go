@@ -13,6 +13,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -26,50 +27,51 @@ type namedUser struct {
 
 // serveIDs tells the ids of names. It reads nobody's data, so it needs no scope.
 func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
-	items, err := a.ids(w, r)
+	items, warnings, err := a.ids(w, r)
 	if err != nil {
 		front.WriteError(w, err)
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
-		Items []namedUser `json:"items"`
-	}{items})
+		Items    []namedUser `json:"items"`
+		Warnings []string    `json:"warnings,omitempty"`
+	}{items, warnings})
 }
 
 // ids takes each text for one user, so that a name with a comma gets its id too.
-func (a *API) ids(w http.ResponseWriter, r *http.Request) ([]namedUser, error) {
+func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, warnings []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var body struct {
 		Users []string `json:"users"`
 	}
 	switch err := front.DecodeJSON(w, r, &body); {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case len(body.Users) == 0:
-		return nil, messages.ErrBadRequest.With("name at least one user")
+		return nil, nil, messages.ErrBadRequest.With("name at least one user")
 	case len(body.Users) > front.MaxRead:
-		return nil, front.ErrTooManyIDs
+		return nil, nil, front.ErrTooManyIDs
 	}
 	if err := a.front.TakeQuery(id); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	items := make([]namedUser, len(body.Users))
+	items = make([]namedUser, len(body.Users))
 	for i, text := range body.Users {
 		u, name, err := parse.User(text, id.Tenant, id.ByName)
 		switch {
 		case parse.Empty(text): // its item is empty too, so the others keep their places
 			continue
 		case errors.Is(err, parse.ErrNoNames):
-			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q names no user: those of this token's issuer have GUIDs, not names", text))
+			return nil, nil, messages.ErrBadID.With(fmt.Sprintf("%.64q names no user: those of this token's issuer have GUIDs, not names", text))
 		case err != nil:
-			return nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
+			return nil, nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
 		}
 		items[i] = namedUser{front.Name(u, id.Tenant), name}
 	}
-	return items, nil
+	return items, unseen.ListWarnings(body.Users...), nil
 }
 
 // maxUserNames leaves room, beside a full list, for names whose watch was refused.

@@ -135,9 +135,13 @@ func (a *API) ack(w http.ResponseWriter, r *http.Request) error {
 		return front.ErrNotFound
 	}
 	var body struct {
+		front.Names
 		Seq uint64 `json:"seq"`
 	}
 	if err := front.DecodeJSON(w, r, &body); err != nil {
+		return err
+	}
+	if err := body.Lost("seq"); err != nil {
 		return err
 	}
 	address, err := a.address(a.front.Base + r.URL.EscapedPath())

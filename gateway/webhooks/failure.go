@@ -83,7 +83,7 @@ func (n *Notifier) Failure(key actors.EndpointKey) string {
 	if k == nil || k.failure.calls == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the receiver %s %s", k.failure.host, k.failure.last)
+	return fmt.Sprintf("the receiver %s %s (failed calls in a row: %d)", k.failure.host, k.failure.last, k.failure.calls)
 }
 
 // failed records a call that the receiver has not taken.

@@ -193,3 +193,18 @@ func brokenReceiver(answer string, validates *atomic.Bool) http.HandlerFunc {
 		}
 	}
 }
+
+func TestRepeatedBatchesAreNotReportedAsCalls(t *testing.T) {
+	t.Parallel()
+	n, r := start(t, ""), newReceiver(t)
+	release := make(chan struct{})
+	defer close(release)
+	r.answers(func() int { <-release; return http.StatusAccepted })
+	n.ask(n.App(t), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
+	n.set("alice", "Busy", "InACall")
+	metrics := n.admin("/metrics")
+	eventually(t, func() string { return fmt.Sprint(strings.Contains(metrics(), "resends_total 0\n")) }, "false")
+	if got := n.admin("/admin/v1/delivery?user=" + id(t, "alice"))(); !strings.Contains(got, "sent, not acknowledged") {
+		t.Error(got)
+	}
+}

@@ -34,3 +34,15 @@ func LowerCaseAddress(tenant presence.TenantID, name string) (presence.UserID, b
 	u, err := presence.NamedUser(tenant, lower)
 	return u, err == nil
 }
+
+// Application reads the id of an application in the forms that commands print: alone or as the MRI
+// 28:id, each with or without a tenant's GUID and a slash in front. Without one the tenant is home.
+func Application(text string, home presence.TenantID) (id string, tenant presence.TenantID) {
+	id = strings.TrimFunc(text, func(c rune) bool { return Empty(string(c)) })
+	if head, rest, ok := strings.Cut(id, "/"); ok {
+		if t, err := presence.ParseTenant(head); err == nil {
+			home, id = t, rest
+		}
+	}
+	return strings.TrimPrefix(id, "28:"), home
+}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"rollcall/actors"
@@ -79,5 +80,20 @@ func List(ctx context.Context, sys *actors.System, id *auth.Identity, list ...st
 
 // Warning is the sentence about an unseen user, who is given as the caller wrote it.
 func Warning(user string) string {
-	return fmt.Sprintf("The cluster has never seen a presence of %.255q: check the spelling. Names are case-sensitive.", user)
+	text := fmt.Sprintf("The cluster has never seen a presence of %.255q: check the spelling. Names are case-sensitive.", user)
+	return strings.Join(append([]string{text}, ListWarnings(user)...), " ")
+}
+
+// maxListWarnings bounds the result of ListWarnings.
+const maxListWarnings = 16
+
+// ListWarnings has a sentence for each text that was read as one user, but would be several in a list.
+// A text that begins with "name:" is meant as one.
+func ListWarnings(texts ...string) (warnings []string) {
+	for _, text := range texts {
+		if len(warnings) < maxListWarnings && !strings.HasPrefix(text, "name:") && len(parse.List(text)) > 1 {
+			warnings = append(warnings, fmt.Sprintf("%.255q is read as the name of one user here, not as a list.", text))
+		}
+	}
+	return warnings
 }

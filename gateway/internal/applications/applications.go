@@ -1,0 +1,56 @@
+// Package applications remembers the applications whose tokens a node has accepted, so that an
+// operator who misspells an id can be warned.
+//
+// It keeps ids in memory only, up to a bound, and never decides about a token.
+package applications
+
+import (
+	"strings"
+	"sync"
+
+	"rollcall/presence"
+)
+
+// maxSeen bounds the set. A full set has every id, so that no correct one is called unknown.
+const maxSeen = 10_000
+
+// Seen is a set of applications. The zero value is empty, and it is safe for concurrent use.
+type Seen struct {
+	mu  sync.RWMutex
+	ids map[application]struct{}
+}
+
+type application struct {
+	tenant presence.TenantID
+	id     string
+}
+
+// Add notes an application of a tenant.
+func (s *Seen) Add(tenant presence.TenantID, id string) {
+	key := application{tenant, id}
+	s.mu.RLock()
+	_, known := s.ids[key]
+	full := len(s.ids) >= maxSeen
+	s.mu.RUnlock()
+	if known || full {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ids == nil {
+		s.ids = map[application]struct{}{}
+	}
+	s.ids[key] = struct{}{}
+}
+
+// Has reports whether an id was added in any letter case. The zero tenant stands for all tenants.
+func (s *Seen) Has(tenant presence.TenantID, id string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for a := range s.ids {
+		if (tenant == presence.TenantID{} || tenant == a.tenant) && strings.EqualFold(a.id, id) {
+			return true
+		}
+	}
+	return len(s.ids) >= maxSeen
+}
