@@ -250,3 +250,20 @@ func revokes(one, edge operated) {
 		one.has(one.run("revoke "+line), "failed.*"+want)
 	}
 }
+
+func TestEraseReachesTheEndpointsOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	one := operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
+	m, _ := one.Membership()
+	edge := operate(t, "", &gateway.ClusterConfig{
+		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
+	})
+	end := edge.socket("bob", "laptop")
+	one.says("devices bob", "watches 1 user")
+	one.run("disconnect bob")
+	end()
+	one.says("devices bob", "disconnected since.*watches 1 user")
+	_, erased := request(t, "POST", one.Admin+"/admin/v1/erase?user=bob", "", "")
+	one.has(erased, `"found":true,"warnings":\[\]`)
+	one.has(one.run("devices bob"), "^0 devices")
+}

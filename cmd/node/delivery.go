@@ -78,6 +78,9 @@ type Devices struct {
 
 // Run says what each device was told last, and what waits for it.
 func (d *Devices) Run(ctx context.Context) error {
+	if d.Limit == "0" {
+		d.Limit = "20" // the default, which is not the route's
+	}
 	p := parameters{"user": &d.User, "device": d.Device, "about": d.About, "limit": &d.Limit}
 	_, err := inquire(ctx, &d.Inquiry, http.MethodGet, "devices", p, d.draw)
 	return err

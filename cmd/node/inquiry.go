@@ -27,6 +27,9 @@ type parameters map[string]*string
 // inquire prints a node's answer; draw writes its lines, with tabs between columns.
 func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p parameters, draw func(io.Writer, *R)) (*R, error) {
 	p["tenant"] = q.Tenant
+	if limit := p["limit"]; limit != nil && *limit == "0" { // as in every command: the default
+		delete(p, "limit")
+	}
 	query := url.Values{}
 	for name, value := range p {
 		if value != nil {

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"rollcall/client"
 	"rollcall/cmd/serve"
@@ -20,13 +23,27 @@ type Publish struct {
 	Access       `embed:""`
 	Availability string `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
 	Activity     string `help:"Detail, as InACall; may be left out where the availability has a plain one."`
-	Note         string `help:"Status note, up to 280 characters."`
+	Note         string `help:"Status note, up to 280 characters. An empty one clears the note."`
 	Pinned       bool   `help:"Show the note to those who write to the user."`
 	Duration     string `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note."`
 	Source       string `enum:"auto,client,app,preferred,note" default:"auto" help:"Who says so: client (while this runs), app, preferred (shows while signed in somewhere), note. auto: what shows the state for the duration by itself."`
 	Key          string `default:"node-publish" help:"Session id of an app source."`
-	Clear        bool   `help:"Take back what the source said; auto: all that this command says."`
+	Clear        bool   `help:"Take back what the source said; auto: the state, with --note the note, with --note and --availability both."`
 	JSON         bool   `name:"json" help:"Print the result as JSON, one value a line."`
+
+	emptyNote bool // --note was given without a text
+}
+
+// AfterApply is called by kong. It tells an empty --note from none.
+func (p *Publish) AfterApply(k *kong.Context) error {
+	p.emptyNote = p.Note == "" && slices.ContainsFunc(k.Path, func(x *kong.Path) bool { return x.Flag != nil && x.Flag.Name == "note" })
+	return nil
+}
+
+// aboutNote reports whether the command publishes or clears the note. An empty --note beside a new
+// state does neither, since it may be a shell variable that is not set.
+func (p *Publish) aboutNote() bool {
+	return p.Note != "" || p.Source == "note" || p.emptyNote && (p.Clear || p.Availability == "")
 }
 
 // Run publishes and says what.
@@ -95,14 +112,14 @@ func (p *Publish) parse() (s publication, err error) {
 	if s.duration, err = parseDuration(p.Duration); err != nil {
 		return s, err
 	}
-	needs := p.Source != "note" && (p.Source != "auto" || p.Note == "")
+	needs := p.Source != "note" && (p.Source != "auto" || !p.aboutNote())
 	switch {
 	case p.Clear && p.Source == "client":
 		err = errors.New("--clear does not work with --source client: end the command that holds the state")
 	case p.Clear:
 	case needs && p.Availability == "":
 		err = errors.New("say what to publish: --availability Busy, or --note \"back at 3\", or --clear")
-	case p.Source == "note" && p.Note == "":
+	case p.Source == "note" && p.Note == "" && !p.emptyNote:
 		err = errors.New("--source note needs --note, or --clear")
 	}
 	return s, err
@@ -121,7 +138,8 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 		{p.Source == "client" && p.Note != "", "--note", withSource},
 		{p.Source == "note" && p.Availability != "", "--availability", withSource},
 		{p.Source != "app" && p.Source != "auto" && p.Key != "" && p.Key != defaultKey, "--key", withSource},
-		{p.Clear && p.Availability != "", "--availability", withClear},
+		{p.Clear && p.Availability != "" && (p.Source != "auto" || !p.aboutNote()), "--availability", withClear},
+		{p.emptyNote && !p.aboutNote(), "An empty --note", "beside --availability"},
 		{p.Clear && p.Duration != "", "--duration", withClear},
 		{p.Activity != "" && p.Availability == "", "--activity", "without --availability"},
 		{p.Pinned && (p.Note == "" || p.Clear), "--pinned", "without a note to publish"},
@@ -162,7 +180,11 @@ func (s publication) sources(p *Publish) []client.Source {
 	case "auto":
 		list = s.auto(p, app, preferred)
 	}
-	if p.Note != "" || p.Clear && p.Source == "note" {
+	switch {
+	case !p.aboutNote():
+	case p.Note == "" && !p.Clear:
+		list = append(list, client.Cleared{Source: note})
+	default:
 		list = append(list, note)
 	}
 	if p.Clear {
@@ -178,7 +200,7 @@ func (s publication) sources(p *Publish) []client.Source {
 // for as long.
 func (s publication) auto(p *Publish, app client.App, preferred client.Preferred) []client.Source {
 	switch {
-	case p.Clear:
+	case p.Clear && (p.Availability != "" || !p.aboutNote()):
 		return []client.Source{app, preferred}
 	case p.Availability == "":
 		return nil

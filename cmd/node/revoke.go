@@ -26,6 +26,20 @@ type Revoke struct {
 	Replace      bool    `xor:"action" help:"Replace an earlier revocation even if that accepts some of its tokens again."`
 	Lift         bool    `xor:"action" help:"Accept the tokens again."`
 	List         bool    `xor:"action" help:"List the revocations."`
+	Limit        int     `short:"n" placeholder:"N" help:"With --list: rows to show. Default: all."`
+}
+
+// Validate is called by kong.
+func (v *Revoke) Validate() error {
+	switch {
+	case v.List && (v.User != nil || v.Application != nil):
+		return errors.New("--list shows all revocations, or those of --tenant: leave out the user or application")
+	case (v.List || v.Lift) && (v.From != nil || v.IssuedBefore != nil || v.Reason != nil):
+		return errors.New("--from, --issued-before and --reason describe a new revocation: leave them out with --list and --lift")
+	case !v.List && v.Limit != 0:
+		return errors.New("--limit needs --list")
+	}
+	return nil
 }
 
 // backdating is by how much some identity providers, such as Entra, set back the time of issue.
@@ -43,7 +57,7 @@ func (v *Revoke) Run(ctx context.Context) error {
 		p["replace"] = new("true")
 	}
 	if v.List {
-		p["limit"] = new(strconv.Itoa(actors.MaxRevocations))
+		p["limit"] = new(strconv.Itoa(cmp.Or(v.Limit, actors.MaxRevocations)))
 		_, err := inquire(ctx, &v.Inquiry, http.MethodGet, "revocations", p, drawRevocations)
 		return err
 	}
@@ -115,5 +129,6 @@ func drawRevocations(w io.Writer, r *gateway.RevocationsReport) {
 	for _, x := range r.Revocations {
 		writeRow(w, x.Tenant, shortUser(x.User), x.Name, x.Application, timeCell(x.From), revokedTokens(&x), x.Reason)
 	}
+	writeLeftOut(w, len(r.Revocations), r.Total)
 	printMissing(w, r.Missing)
 }

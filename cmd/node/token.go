@@ -45,6 +45,9 @@ func (t *Token) Run(ctx context.Context) error {
 		}
 		return t.explain(ctx, os.Stdin, os.Stdout)
 	}
+	if t.Tenant != "" && !t.App {
+		warnOfFlag(os.Stderr, "--tenant", "with --user: a demo user has a fixed tenant")
+	}
 	token, err := t.fetch(ctx)
 	if err != nil {
 		return err

@@ -3,8 +3,10 @@
 package flagtypes
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -14,7 +16,25 @@ import (
 
 // Option is given to every parser of flags.
 func Option() kong.Option {
-	return kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration))
+	return kong.OptionFunc(func(k *kong.Kong) error {
+		return errors.Join(
+			kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)).Apply(k),
+			kong.KindMapper(reflect.String, kong.MapperFunc(decodeString)).Apply(k),
+		)
+	})
+}
+
+// decodeString reads the value of an enumeration in any letter case, and other text as it is.
+func decodeString(ctx *kong.DecodeContext, target reflect.Value) error {
+	if err := ctx.Scan.PopValueInto("string", target.Addr().Interface()); err != nil || ctx.Value.Enum == "" {
+		return err
+	}
+	for _, value := range ctx.Value.EnumSlice() {
+		if strings.EqualFold(value, target.String()) {
+			target.SetString(value)
+		}
+	}
+	return nil
 }
 
 func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
