@@ -18,8 +18,8 @@ const (
 )
 
 // handoffs move activations to new owners. The old activation ends its commit, gives its final
-// state and stops. The new owner merges that, stores the news and answers; then all watchers
-// register there. Stored records move by replication, so a crash at any point loses nothing.
+// state and stops. The new owner merges that, takes over the watchers, stores the news and answers.
+// Watchers that it has not taken over register there. Stored records move by replication, so a crash at any point loses nothing.
 type handoffs struct{ sys *System }
 
 // handoff asks an activation to stop and to send its final state.
@@ -35,7 +35,8 @@ type finalState struct {
 // states.
 func (h *handoffs) run(ctx context.Context, _ uint16, active []*cluster.Mailbox) (int, error) {
 	known, err := h.drain(ctx, active)
-	defer h.releaseAll(known)
+	registered := make(map[presence.UserID]bool, len(known))
+	defer h.release(known, registered)
 	if err != nil {
 		return 0, err
 	}
@@ -50,9 +51,10 @@ func (h *handoffs) run(ctx context.Context, _ uint16, active []*cluster.Mailbox)
 		wg.Go(func() {
 			defer h.sys.panics.All("the handover of users")
 			for u := range work {
-				err := h.move(ctx, u, known[u].known)
+				answer, err := h.move(ctx, u, known[u].known)
 				mu.Lock()
 				if err == nil {
+					registered[u] = answer.GetRegistered()
 					moved++
 				} else {
 					failed = err
@@ -103,9 +105,12 @@ func (h *handoffs) drain(ctx context.Context, active []*cluster.Mailbox) (map[pr
 	return known, nil
 }
 
-// releaseAll makes all watchers register with the new owner.
-func (h *handoffs) releaseAll(known map[presence.UserID]finalState) {
+// release makes the watchers register with the new owner, except where it has taken them over.
+func (h *handoffs) release(known map[presence.UserID]finalState, registered map[presence.UserID]bool) {
 	for u, f := range known {
+		if registered[u] {
+			continue
+		}
 		for i := range f.watching {
 			h.sys.endpoints.release(f.watching[i].gateway.name, u, f.watching[i].numbers())
 		}
@@ -115,24 +120,24 @@ func (h *handoffs) releaseAll(known map[presence.UserID]finalState) {
 // errHandoffPanicked ends the handoff of one user. The stored record moves all the same.
 var errHandoffPanicked = errors.New("actors: handing a user over has panicked")
 
-func (h *handoffs) move(ctx context.Context, u presence.UserID, known *messages.Adopt) (err error) {
+// move gives the new owner the final state of a user, and returns the answer to its last part.
+func (h *handoffs) move(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
 	err = errHandoffPanicked
 	defer h.sys.panics.One("a user who is handed over")
 	return h.send(ctx, u, known)
 }
 
-// send gives the new owner the final state of a user.
-func (h *handoffs) send(ctx context.Context, u presence.UserID, known *messages.Adopt) error {
+func (h *handoffs) send(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
 	for _, p := range split(known) {
-		if err := h.sendPart(ctx, u, p); err != nil {
-			return err
+		if answer, err = h.sendPart(ctx, u, p); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return answer, nil
 }
 
 // split keeps a message within the size that nodes take: the first part carries
-// all but the elements that do not fit.
+// all but the elements that do not fit, and the last one the registrations, which must follow all blocks.
 func split(a *messages.Adopt) []*messages.Adopt {
 	parts := []*messages.Adopt{a}
 	for i, elements := range limit.Pages(cluster.PageBytes, a.Elements, (*messages.Element).SizeVT) {
@@ -142,14 +147,18 @@ func split(a *messages.Adopt) []*messages.Adopt {
 		}
 		parts = append(parts, &messages.Adopt{Elements: elements})
 	}
+	registrations := a.Registrations
+	a.Registrations = nil
+	parts[len(parts)-1].Registrations = registrations
 	return parts
 }
 
 // sendPart gives the new owner one part and waits until it is stored there.
-func (h *handoffs) sendPart(ctx context.Context, u presence.UserID, part *messages.Adopt) error {
+func (h *handoffs) sendPart(ctx context.Context, u presence.UserID, part *messages.Adopt) (*messages.Adopted, error) {
+	var adopted *messages.Adopted
 	done := make(chan error, 1)
 	h.sys.node.HandOver(cluster.User(u), part, handoffTimeout, func(a any, err error) {
-		adopted, _ := a.(*messages.Adopted)
+		adopted, _ = a.(*messages.Adopted)
 		if err == nil {
 			err = adopted.GetError().Err()
 		}
@@ -157,8 +166,8 @@ func (h *handoffs) sendPart(ctx context.Context, u presence.UserID, part *messag
 	})
 	select {
 	case err := <-done:
-		return err
+		return adopted, err
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 }

@@ -14,7 +14,7 @@ import (
 // What one user has said ends no node: it is refused.
 func TestPanicOverOneUserIsItsOwn(t *testing.T) {
 	w := start(t)
-	if err := w.handoffs.move(t.Context(), alice, nil); !errors.Is(err, errHandoffPanicked) {
+	if _, err := w.handoffs.move(t.Context(), alice, nil); !errors.Is(err, errHandoffPanicked) {
 		t.Errorf("a user without anything to say was moved: %v", err)
 	}
 	if got := w.metric("rollcall_request_panics_total"); got != 1 {

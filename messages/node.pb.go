@@ -76,7 +76,7 @@ func (x TicketUse_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TicketUse_Operation.Descriptor instead.
 func (TicketUse_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{47, 0}
+	return file_node_proto_rawDescGZIP(), []int{48, 0}
 }
 
 // Status is an error in words that every surface maps from one table.
@@ -2223,6 +2223,43 @@ func (x *Serving) GetShards() []byte {
 	return nil
 }
 
+// Barrier is answered with itself when the work that was queued before it is done.
+type Barrier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Barrier) Reset() {
+	*x = Barrier{}
+	mi := &file_node_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Barrier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Barrier) ProtoMessage() {}
+
+func (x *Barrier) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
+func (*Barrier) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{30}
+}
+
 // HandoffState is the answer to HandoffBegin, HandoffEnd and Holdings.
 type HandoffState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2233,7 +2270,7 @@ type HandoffState struct {
 
 func (x *HandoffState) Reset() {
 	*x = HandoffState{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2282,7 @@ func (x *HandoffState) String() string {
 func (*HandoffState) ProtoMessage() {}
 
 func (x *HandoffState) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2295,7 @@ func (x *HandoffState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffState.ProtoReflect.Descriptor instead.
 func (*HandoffState) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HandoffState) GetState() uint32 {
@@ -2276,13 +2313,14 @@ type Adopt struct {
 	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
 	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that watchers were told and that is not stored
 	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"` // of all watchers, in the last part; none: they register again themselves
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Adopt) Reset() {
 	*x = Adopt{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2332,7 @@ func (x *Adopt) String() string {
 func (*Adopt) ProtoMessage() {}
 
 func (x *Adopt) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2345,7 @@ func (x *Adopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopt.ProtoReflect.Descriptor instead.
 func (*Adopt) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Adopt) GetElements() []*Element {
@@ -2345,6 +2383,13 @@ func (x *Adopt) GetHosts() []*Host {
 	return nil
 }
 
+func (x *Adopt) GetRegistrations() []*Register {
+	if x != nil {
+		return x.Registrations
+	}
+	return nil
+}
+
 // Host is the gateway that holds a device's connection.
 type Host struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2358,7 +2403,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2415,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2428,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Host) GetEndpoint() string {
@@ -2417,13 +2462,14 @@ func (x *Host) GetAttached() int64 {
 type Adopted struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	Registered    bool                   `protobuf:"varint,2,opt,name=registered,proto3" json:"registered,omitempty"` // the new owner has taken the registrations
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Adopted) Reset() {
 	*x = Adopted{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2481,7 @@ func (x *Adopted) String() string {
 func (*Adopted) ProtoMessage() {}
 
 func (x *Adopted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2494,7 @@ func (x *Adopted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopted.ProtoReflect.Descriptor instead.
 func (*Adopted) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Adopted) GetError() *Status {
@@ -2456,6 +2502,13 @@ func (x *Adopted) GetError() *Status {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *Adopted) GetRegistered() bool {
+	if x != nil {
+		return x.Registered
+	}
+	return false
 }
 
 // InterestDigest is what a gateway believes about its registrations with one
@@ -2471,7 +2524,7 @@ type InterestDigest struct {
 
 func (x *InterestDigest) Reset() {
 	*x = InterestDigest{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2536,7 @@ func (x *InterestDigest) String() string {
 func (*InterestDigest) ProtoMessage() {}
 
 func (x *InterestDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2549,7 @@ func (x *InterestDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDigest.ProtoReflect.Descriptor instead.
 func (*InterestDigest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InterestDigest) GetGateway() string {
@@ -2532,7 +2585,7 @@ type InterestDiff struct {
 
 func (x *InterestDiff) Reset() {
 	*x = InterestDiff{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2597,7 @@ func (x *InterestDiff) String() string {
 func (*InterestDiff) ProtoMessage() {}
 
 func (x *InterestDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2610,7 @@ func (x *InterestDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDiff.ProtoReflect.Descriptor instead.
 func (*InterestDiff) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InterestDiff) GetShards() []byte {
@@ -2593,7 +2646,7 @@ type InterestReset struct {
 
 func (x *InterestReset) Reset() {
 	*x = InterestReset{}
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +2658,7 @@ func (x *InterestReset) String() string {
 func (*InterestReset) ProtoMessage() {}
 
 func (x *InterestReset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +2671,7 @@ func (x *InterestReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestReset.ProtoReflect.Descriptor instead.
 func (*InterestReset) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{36}
+	return file_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *InterestReset) GetGateway() string {
@@ -2646,7 +2699,7 @@ type PolicyDigest struct {
 
 func (x *PolicyDigest) Reset() {
 	*x = PolicyDigest{}
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2711,7 @@ func (x *PolicyDigest) String() string {
 func (*PolicyDigest) ProtoMessage() {}
 
 func (x *PolicyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2724,7 @@ func (x *PolicyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDigest.ProtoReflect.Descriptor instead.
 func (*PolicyDigest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{37}
+	return file_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PolicyDigest) GetSum() uint64 {
@@ -2701,7 +2754,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2766,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2779,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{38}
+	return file_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Policies) GetPolicies() []*Policy {
@@ -2760,7 +2813,7 @@ type PoliciesStored struct {
 
 func (x *PoliciesStored) Reset() {
 	*x = PoliciesStored{}
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2825,7 @@ func (x *PoliciesStored) String() string {
 func (*PoliciesStored) ProtoMessage() {}
 
 func (x *PoliciesStored) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +2838,7 @@ func (x *PoliciesStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoliciesStored.ProtoReflect.Descriptor instead.
 func (*PoliciesStored) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{39}
+	return file_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PoliciesStored) GetError() *Status {
@@ -2810,7 +2863,7 @@ type EndpointWatch struct {
 
 func (x *EndpointWatch) Reset() {
 	*x = EndpointWatch{}
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +2875,7 @@ func (x *EndpointWatch) String() string {
 func (*EndpointWatch) ProtoMessage() {}
 
 func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2835,7 +2888,7 @@ func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatch.ProtoReflect.Descriptor instead.
 func (*EndpointWatch) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{40}
+	return file_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EndpointWatch) GetUser() *User {
@@ -2891,7 +2944,7 @@ type EndpointWatched struct {
 
 func (x *EndpointWatched) Reset() {
 	*x = EndpointWatched{}
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +2956,7 @@ func (x *EndpointWatched) String() string {
 func (*EndpointWatched) ProtoMessage() {}
 
 func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +2969,7 @@ func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatched.ProtoReflect.Descriptor instead.
 func (*EndpointWatched) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{41}
+	return file_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EndpointWatched) GetError() *Status {
@@ -2951,7 +3004,7 @@ type FindEndpoint struct {
 
 func (x *FindEndpoint) Reset() {
 	*x = FindEndpoint{}
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3016,7 @@ func (x *FindEndpoint) String() string {
 func (*FindEndpoint) ProtoMessage() {}
 
 func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3029,7 @@ func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEndpoint.ProtoReflect.Descriptor instead.
 func (*FindEndpoint) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{42}
+	return file_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FindEndpoint) GetUser() *User {
@@ -3005,7 +3058,7 @@ type EndpointFound struct {
 
 func (x *EndpointFound) Reset() {
 	*x = EndpointFound{}
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3070,7 @@ func (x *EndpointFound) String() string {
 func (*EndpointFound) ProtoMessage() {}
 
 func (x *EndpointFound) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3083,7 @@ func (x *EndpointFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointFound.ProtoReflect.Descriptor instead.
 func (*EndpointFound) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{43}
+	return file_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndpointFound) GetEndpoint() string {
@@ -3073,7 +3126,7 @@ type EndpointPublish struct {
 
 func (x *EndpointPublish) Reset() {
 	*x = EndpointPublish{}
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3138,7 @@ func (x *EndpointPublish) String() string {
 func (*EndpointPublish) ProtoMessage() {}
 
 func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3151,7 @@ func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointPublish.ProtoReflect.Descriptor instead.
 func (*EndpointPublish) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{44}
+	return file_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EndpointPublish) GetUser() *User {
@@ -3134,7 +3187,7 @@ type EndpointAck struct {
 
 func (x *EndpointAck) Reset() {
 	*x = EndpointAck{}
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3146,7 +3199,7 @@ func (x *EndpointAck) String() string {
 func (*EndpointAck) ProtoMessage() {}
 
 func (x *EndpointAck) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3159,7 +3212,7 @@ func (x *EndpointAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAck.ProtoReflect.Descriptor instead.
 func (*EndpointAck) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{45}
+	return file_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EndpointAck) GetUser() *User {
@@ -3191,7 +3244,7 @@ type EndpointAcked struct {
 
 func (x *EndpointAcked) Reset() {
 	*x = EndpointAcked{}
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3256,7 @@ func (x *EndpointAcked) String() string {
 func (*EndpointAcked) ProtoMessage() {}
 
 func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3269,7 @@ func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAcked.ProtoReflect.Descriptor instead.
 func (*EndpointAcked) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{46}
+	return file_node_proto_rawDescGZIP(), []int{47}
 }
 
 // TicketUse tells the gateway that issued a ticket what is done with it. Operations that a client
@@ -3232,7 +3285,7 @@ type TicketUse struct {
 
 func (x *TicketUse) Reset() {
 	*x = TicketUse{}
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3297,7 @@ func (x *TicketUse) String() string {
 func (*TicketUse) ProtoMessage() {}
 
 func (x *TicketUse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3310,7 @@ func (x *TicketUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketUse.ProtoReflect.Descriptor instead.
 func (*TicketUse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{47}
+	return file_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TicketUse) GetTicket() string {
@@ -3291,7 +3344,7 @@ type TicketHolder struct {
 
 func (x *TicketHolder) Reset() {
 	*x = TicketHolder{}
-	mi := &file_node_proto_msgTypes[48]
+	mi := &file_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3356,7 @@ func (x *TicketHolder) String() string {
 func (*TicketHolder) ProtoMessage() {}
 
 func (x *TicketHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[48]
+	mi := &file_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3369,7 @@ func (x *TicketHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketHolder.ProtoReflect.Descriptor instead.
 func (*TicketHolder) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{48}
+	return file_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TicketHolder) GetIdentity() []byte {
@@ -3345,7 +3398,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_node_proto_msgTypes[49]
+	mi := &file_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3410,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[49]
+	mi := &file_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3423,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{49}
+	return file_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Superseded) GetUser() *User {
@@ -3570,22 +3623,27 @@ const file_node_proto_rawDesc = "" +
 	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\x06R\x05table\"!\n" +
 	"\aServing\x12\x16\n" +
-	"\x06shards\x18\x01 \x01(\fR\x06shards\"$\n" +
+	"\x06shards\x18\x01 \x01(\fR\x06shards\"\t\n" +
+	"\aBarrier\"$\n" +
 	"\fHandoffState\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\rR\x05state\"\xba\x01\n" +
+	"\x05state\x18\x01 \x01(\rR\x05state\"\xf7\x01\n" +
 	"\x05Adopt\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04told\x18\x04 \x01(\x06R\x04told\x12'\n" +
-	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\"v\n" +
+	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\x12;\n" +
+	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\"v\n" +
 	"\x04Host\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1c\n" +
 	"\tpublished\x18\x03 \x01(\x04R\tpublished\x12\x1a\n" +
-	"\battached\x18\x04 \x01(\x03R\battached\"4\n" +
+	"\battached\x18\x04 \x01(\x03R\battached\"T\n" +
 	"\aAdopted\x12)\n" +
-	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"Z\n" +
+	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1e\n" +
+	"\n" +
+	"registered\x18\x02 \x01(\bR\n" +
+	"registered\"Z\n" +
 	"\x0eInterestDigest\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\x12\x16\n" +
@@ -3666,7 +3724,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -3699,91 +3757,93 @@ var file_node_proto_goTypes = []any{
 	(*HandoffEnd)(nil),          // 28: rollcall.v1.HandoffEnd
 	(*Holdings)(nil),            // 29: rollcall.v1.Holdings
 	(*Serving)(nil),             // 30: rollcall.v1.Serving
-	(*HandoffState)(nil),        // 31: rollcall.v1.HandoffState
-	(*Adopt)(nil),               // 32: rollcall.v1.Adopt
-	(*Host)(nil),                // 33: rollcall.v1.Host
-	(*Adopted)(nil),             // 34: rollcall.v1.Adopted
-	(*InterestDigest)(nil),      // 35: rollcall.v1.InterestDigest
-	(*InterestDiff)(nil),        // 36: rollcall.v1.InterestDiff
-	(*InterestReset)(nil),       // 37: rollcall.v1.InterestReset
-	(*PolicyDigest)(nil),        // 38: rollcall.v1.PolicyDigest
-	(*Policies)(nil),            // 39: rollcall.v1.Policies
-	(*PoliciesStored)(nil),      // 40: rollcall.v1.PoliciesStored
-	(*EndpointWatch)(nil),       // 41: rollcall.v1.EndpointWatch
-	(*EndpointWatched)(nil),     // 42: rollcall.v1.EndpointWatched
-	(*FindEndpoint)(nil),        // 43: rollcall.v1.FindEndpoint
-	(*EndpointFound)(nil),       // 44: rollcall.v1.EndpointFound
-	(*EndpointPublish)(nil),     // 45: rollcall.v1.EndpointPublish
-	(*EndpointAck)(nil),         // 46: rollcall.v1.EndpointAck
-	(*EndpointAcked)(nil),       // 47: rollcall.v1.EndpointAcked
-	(*TicketUse)(nil),           // 48: rollcall.v1.TicketUse
-	(*TicketHolder)(nil),        // 49: rollcall.v1.TicketHolder
-	(*Superseded)(nil),          // 50: rollcall.v1.Superseded
-	(*Element)(nil),             // 51: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 52: rollcall.v1.WriteStamp
-	(*State)(nil),               // 53: rollcall.v1.State
-	(*User)(nil),                // 54: rollcall.v1.User
-	(*UserRun)(nil),             // 55: rollcall.v1.UserRun
-	(*Policy)(nil),              // 56: rollcall.v1.Policy
+	(*Barrier)(nil),             // 31: rollcall.v1.Barrier
+	(*HandoffState)(nil),        // 32: rollcall.v1.HandoffState
+	(*Adopt)(nil),               // 33: rollcall.v1.Adopt
+	(*Host)(nil),                // 34: rollcall.v1.Host
+	(*Adopted)(nil),             // 35: rollcall.v1.Adopted
+	(*InterestDigest)(nil),      // 36: rollcall.v1.InterestDigest
+	(*InterestDiff)(nil),        // 37: rollcall.v1.InterestDiff
+	(*InterestReset)(nil),       // 38: rollcall.v1.InterestReset
+	(*PolicyDigest)(nil),        // 39: rollcall.v1.PolicyDigest
+	(*Policies)(nil),            // 40: rollcall.v1.Policies
+	(*PoliciesStored)(nil),      // 41: rollcall.v1.PoliciesStored
+	(*EndpointWatch)(nil),       // 42: rollcall.v1.EndpointWatch
+	(*EndpointWatched)(nil),     // 43: rollcall.v1.EndpointWatched
+	(*FindEndpoint)(nil),        // 44: rollcall.v1.FindEndpoint
+	(*EndpointFound)(nil),       // 45: rollcall.v1.EndpointFound
+	(*EndpointPublish)(nil),     // 46: rollcall.v1.EndpointPublish
+	(*EndpointAck)(nil),         // 47: rollcall.v1.EndpointAck
+	(*EndpointAcked)(nil),       // 48: rollcall.v1.EndpointAcked
+	(*TicketUse)(nil),           // 49: rollcall.v1.TicketUse
+	(*TicketHolder)(nil),        // 50: rollcall.v1.TicketHolder
+	(*Superseded)(nil),          // 51: rollcall.v1.Superseded
+	(*Element)(nil),             // 52: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 53: rollcall.v1.WriteStamp
+	(*State)(nil),               // 54: rollcall.v1.State
+	(*User)(nil),                // 55: rollcall.v1.User
+	(*UserRun)(nil),             // 56: rollcall.v1.UserRun
+	(*Policy)(nil),              // 57: rollcall.v1.Policy
 }
 var file_node_proto_depIdxs = []int32{
-	51, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	52, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	52, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	53, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	53, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	54, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	54, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	55, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	54, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	53, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	55, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	55, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	52, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	55, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	54, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	56, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	56, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	53, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	55, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	55, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	51, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	52, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	52, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	56, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	56, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	52, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	53, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	53, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	51, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	54, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	54, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	54, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	52, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	55, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	55, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	55, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	54, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	55, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	55, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	56, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	52, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	56, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	57, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	53, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	56, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	54, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	57, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	55, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	51, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	53, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	33, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	1,  // 38: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	56, // 39: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 40: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	54, // 41: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	55, // 42: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	55, // 43: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	52, // 44: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 45: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	54, // 46: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	54, // 47: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 48: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	54, // 49: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 50: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	54, // 51: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	52, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	54, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	34, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	14, // 38: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
+	1,  // 39: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	57, // 40: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 41: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	55, // 42: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	56, // 43: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	56, // 44: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	53, // 45: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 46: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	55, // 47: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	55, // 48: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 49: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	55, // 50: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 51: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	55, // 52: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3798,7 +3858,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
