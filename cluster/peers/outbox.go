@@ -237,6 +237,9 @@ func (o *outbox) acked(stream, seq uint64) {
 	o.unsent = max(o.unsent-n, 0)
 	now := o.peers.config.Now()
 	o.rtt.end(seq, now)
+	if o.hasAcked {
+		o.suspicion.patience.note(now.Sub(o.stalledSince)-o.rtt.least, now)
+	}
 	o.stalledSince, o.quietSince, o.failures, o.hasAcked = now, now, 0, true
 	if o.clearSuspicion(); o.queued() > 0 {
 		o.poke()

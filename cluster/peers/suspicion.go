@@ -16,6 +16,7 @@ type suspicion struct {
 	everAcked bool      // the process has acknowledged something
 	checked   time.Time // the last look; zero: there is nothing to acknowledge
 	countFrom time.Time // a wait before does not count: this process was stalled
+	patience  patience
 }
 
 // roundTrip measures how far the peer is: the shortest time from an envelope to its
@@ -73,7 +74,7 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 			s.countFrom = now
 		}
 		s.checked = now
-		timeout := suspectAfter + 2*o.rtt.least // a lost packet is sent again only after that
+		timeout := s.patience.timeout(now) + 2*o.rtt.least // a lost packet is sent again only after that
 		if !s.everAcked {
 			timeout = suspectFirst
 		}

@@ -260,3 +260,27 @@ func TestDeadAndStoppedProcessesAreSuspected(t *testing.T) {
 	a.eventually("the killed one is suspected", suspected("c", true))
 	t.Logf("a killed process was suspected after %v", time.Since(at))
 }
+
+// A peer whose answers have become slow has more time, until it has been quick for a while.
+func TestBusyPeerIsNotSuspected(t *testing.T) {
+	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
+		next := uint64(11)
+		answerAfter := func(d time.Duration) {
+			net.set(net.hang, a, b, true)
+			send(t, a, b, next, 1)
+			next++
+			sleep(d)
+			net.set(net.hang, a, b, false)
+			sleep(50 * time.Millisecond)
+		}
+		for _, ms := range []time.Duration{150, 500, 1500, 1800} {
+			answerAfter(ms * time.Millisecond)
+		}
+		wantSuspicions(t, a)
+		answerAfter(maxPatience + 100*time.Millisecond)
+		wantSuspicions(t, a, true, false)
+		sleep(patienceMemory)
+		answerAfter(suspectAfter + 100*time.Millisecond)
+		wantSuspicions(t, a, true, false, true, false)
+	})
+}
