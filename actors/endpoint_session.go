@@ -23,17 +23,6 @@ type deviceSession struct {
 	queue     publishes
 }
 
-// publishes sends the publishes of an endpoint one at a time, so that none overtakes another
-// while the user moves between nodes.
-type publishes struct {
-	lastID  uint64 // id of the newest
-	busy    bool
-	waiting []func()
-}
-
-// maxPublishes bounds those that wait.
-const maxPublishes = 64
-
 func (d *deviceSession) onPublish(m *publish) {
 	e := d.endpoint
 	if !e.takes(m.epoch) {
@@ -153,69 +142,6 @@ func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p Publis
 	d.send(w, p, d.endpoint.client.stillWaits(), func(a *messages.Published, err error) {
 		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, a, err})
 	})
-}
-
-// send sends a publish of the endpoint's own user when those before it have been
-// answered. done may run in any goroutine and must not block.
-func (d *deviceSession) send(w order.Write, p Publish, wanted func() bool, done func(*messages.Published, error)) {
-	e := d.endpoint
-	if len(d.queue.waiting) >= maxPublishes {
-		d.onOutcome(publishDone{session: p.session, refused: !p.republished})
-		p.span.Fail(messages.ErrOverloaded.Code)
-		done(nil, messages.ErrOverloaded.With("too many publishes of this endpoint wait for an answer"))
-		return
-	}
-	p.gateway, p.attached = e.sys.node.Name, e.client.openedAt
-	d.queue.lastID = max(d.queue.lastID+1, uint64(e.sys.now().UnixMicro()))
-	p.id = d.queue.lastID
-	send := func() {
-		d.queue.busy = true
-		if p.republished {
-			p.known = p.session.stamp
-		}
-		e.sys.sendWrite(w, cluster.User(e.key.User), p.message, wanted, func(a any, err error) {
-			answer, _ := a.(*messages.Published)
-			endSpan(p.span, answer, err)
-			done(answer, err)
-			e.mailbox.PostOwn(p.outcome(answer, err))
-		})
-	}
-	if d.queue.busy {
-		d.queue.waiting = append(d.queue.waiting, send)
-		return
-	}
-	send()
-}
-
-// publishDone is the outcome of a publish. The next one follows.
-type publishDone struct {
-	session *publishedSession // nil: it was about none
-	refused bool
-	stamp   presence.Stamp
-}
-
-// outcome is what an answer means for the session. After a timeout a change may be stored, so it
-// counts as such; a session that is published again was stored before.
-func (p *Publish) outcome(answer *messages.Published, err error) publishDone {
-	if err == nil {
-		err = answer.GetError().Err()
-	}
-	return publishDone{
-		session: p.session, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.republished,
-		stamp: presence.Stamp{Version: presence.Version(answer.GetStamp()), Node: answer.GetStampNode()},
-	}
-}
-
-func (d *deviceSession) onPublishDone(m publishDone) {
-	d.onOutcome(m)
-	d.queue.busy = false
-	if w := d.queue.waiting; len(w) > 0 {
-		d.queue.waiting = w[1:]
-		if len(w) == 1 {
-			d.queue.waiting = nil
-		}
-		w[0]()
-	}
 }
 
 func (d *deviceSession) onPublishAnswer(m publishAnswer) {
