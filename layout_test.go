@@ -28,6 +28,7 @@ var layers = map[string]int{
 	"tracing":              2,
 	"panics":               2,
 	"internal/skip":        2,
+	"internal/backlog":     2,
 	"internal/inbound":     2,
 	"internal/order":       2,
 	"internal/parse":       2,

@@ -164,6 +164,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.onTick()
 	case registrationLost:
 		e.watches.onRegistrationLost(m.publisher)
+	case registrationTurn:
+		e.watches.onRegistrationTurn()
 	case *shardsLost:
 		e.watches.onShardsLost(m)
 	case silence:

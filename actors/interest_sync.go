@@ -175,7 +175,7 @@ func (d *interestSync) askOwner(owner string, shards *shard.Set, then func(map[u
 		if err != nil || !ok {
 			return // the next one finds it
 		}
-		if diff.Unsettled {
+		if diff.Unsettled || d.sys.registrationPacer.busy() { // registrations are known to be missing
 			d.compareAfter(recheckAfter)
 			return
 		}

@@ -76,6 +76,8 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 			return
 		}
 		s.metrics.dropped.Inc()
+	case *messages.Barrier:
+		s.node.GoAfterFlushes(func() { reply(m) })
 	case *messages.Registers:
 		s.onRegisters(m)
 	case *messages.InterestDigest:

@@ -17,6 +17,7 @@ type registrationWave struct {
 	deadline   time.Time // when the next wave goes out without them
 	size       int       // of a wave; 0: waveSize
 	retries    uint8     // waves in a row that were not answered in time
+	held       bool      // the next wave waits for its turn at the registrationPacer
 }
 
 // afterOverflow makes the next waves smaller after one that did not fit through the queue. If
@@ -53,8 +54,8 @@ func (ws *endpointWatches) askNext() {
 		*a = registrationWave{}
 		return
 	}
-	if e.client.conn == nil || e.queue.Bytes() > waveQueueBytes || e.queue.NeedsResync() {
-		a.deadline = time.Time{} // an acknowledgement or a connection brings the next turn
+	if a.held || e.client.conn == nil || e.queue.Bytes() > waveQueueBytes || e.queue.NeedsResync() {
+		a.deadline = time.Time{} // the pacer, an acknowledgement or a connection brings the next turn
 		return
 	}
 	now := e.sys.now()

@@ -9,7 +9,7 @@ import (
 	"rollcall/wheel"
 )
 
-// registerAgainWithin spreads what all endpoints of a gateway ask of a new owner.
+// registerAgainWithin is the time in which a gateway's endpoints turn to a new owner, if it has no backlog.
 const registerAgainWithin = 500 * time.Millisecond
 
 // shardsLost says that the registrations with users of these shards are gone.
@@ -81,7 +81,8 @@ func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 			ws.wave.pending = append(ws.wave.pending, p)
 		}
 	}
-	if a := &ws.wave; len(a.pending) > 0 && (a.unanswered == 0 || soon.Before(a.deadline)) {
-		a.unanswered, a.deadline, a.retries = max(a.unanswered, 1), soon, 0
+	if a := &ws.wave; len(a.pending) > 0 && !a.held {
+		a.held = true
+		e.sys.registrationPacer.add(e)
 	}
 }

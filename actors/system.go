@@ -66,6 +66,7 @@ type System struct {
 	endpoints    endpoints
 	reregister   reregistration
 	listLimiter  watchListLimiter
+	barriers     barriers
 	watchedUsers watchedUsers
 	gateways     gateways
 	interest     interestSync
@@ -77,6 +78,8 @@ type System struct {
 	closing      sync.Once
 
 	policyCondition sync.Mutex // held by SetPolicyIf while an owner may be of an earlier release
+
+	registrationPacer registrationPacer
 
 	feedReads atomic.Pointer[FeedReads]
 	surveys   atomic.Pointer[Surveys]
@@ -129,6 +132,7 @@ func New(c Config) (*System, error) {
 	s.histories = startHistories(s)
 	s.stalls.start(s)
 	s.pings.start(s)
+	s.registrationPacer.start(s)
 	if s.replicator != nil {
 		s.replicator.Start(s.node.TellNode, s.merged)
 	}
@@ -167,6 +171,7 @@ func (s *System) Close() {
 		s.policySync.close()
 		s.stalls.close()
 		s.pings.close()
+		s.registrationPacer.close()
 		s.endpoints.closeAll()
 		s.node.Close()
 		s.endpoints.endAll()

@@ -14,6 +14,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/backlog"
 	"rollcall/messages"
 )
 
@@ -25,6 +26,7 @@ type API struct {
 	mux     *http.ServeMux
 	closes  closes
 	tickets *tickets.Office
+	logins  *backlog.Gate
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -43,6 +45,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.closes = newCloses(f.Registerer)
 	a.tickets = tickets.New(f.Actors.Cluster(), f.Now)
 	f.Actors.ServeTickets(a.tickets.Serve)
+	a.logins = backlog.NewGate(minLoginRate, f.Actors.Backlog)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
@@ -130,7 +133,10 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request) (slot front.ConnSlot
 	err := a.enter()
 	if err == nil {
 		if slot, err = a.front.Conns.Acquire(r.RemoteAddr); err == nil {
-			return slot, true
+			if err = a.awaitTurn(r.Context()); err == nil {
+				return slot, true
+			}
+			slot.Release()
 		}
 		a.live.Done()
 	}

@@ -56,6 +56,7 @@ func TestLimits(t *testing.T) {
 }
 
 var limitRows = map[string]limitRow{
+	"backlog": {cross: crossBacklog},
 	"token-size": {cross: func(t *testing.T, n *clocked) {
 		most := strings.Repeat("x", 16<<10)
 		hello(t, n, map[string]any{"token": most, "endpoint": "e"}).refused("token_invalid")

@@ -1,0 +1,112 @@
+package backlog
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// server works off one job after another, in virtual time.
+type server struct {
+	mu    sync.Mutex
+	free  time.Time // when the queued work is done
+	worst time.Duration
+}
+
+// add queues a job and returns how long it waits.
+func (s *server) add(cost time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wait := max(0, time.Until(s.free))
+	s.free, s.worst = time.Now().Add(wait+cost), max(s.worst, wait)
+	return wait
+}
+
+func (s *server) delay(context.Context) time.Duration {
+	wait := s.add(0)
+	time.Sleep(wait)
+	return wait
+}
+
+// A crowd is served at nearly the server's capacity, whatever that is, and the server's queue stays short.
+func TestGateFollowsCapacity(t *testing.T) {
+	const crowd = 5000
+	for _, cost := range []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 10 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var s server
+			g, began := NewGate(1, s.delay), time.Now()
+			var callers sync.WaitGroup
+			for range crowd {
+				callers.Go(func() {
+					if err := g.Wait(t.Context()); err != nil {
+						t.Error(err)
+					}
+					time.Sleep(20 * time.Millisecond) // the client's round trips
+					s.add(cost)
+				})
+			}
+			callers.Wait()
+			if took := time.Since(began); took > crowd*cost*5/4 || s.worst > 500*time.Millisecond {
+				t.Errorf("jobs of %v: %v for %v of work, and one waited %v", cost, took, crowd*cost, s.worst)
+			}
+		})
+	}
+}
+
+func TestGateKeepsItsMinimumRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rate = 50
+		g := NewGate(rate, func(context.Context) time.Duration { time.Sleep(time.Second); return time.Second })
+		admitted := 0
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); admitted++ {
+			if err := g.Wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if admitted < 58*rate || admitted > 62*rate {
+			t.Errorf("%d callers were admitted in a minute", admitted)
+		}
+	})
+}
+
+// A trickle of callers causes few measurements, and does not let the next crowd in at once.
+func TestQuietSavesUpNoBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		measured := 0
+		g := NewGate(1, func(context.Context) time.Duration { measured++; return 0 })
+		for range 100 * firstSize {
+			if err := g.Wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * minInterval)
+		}
+		if measured > 100 || g.size != firstSize {
+			t.Errorf("%d measurements, and a batch of %d", measured, g.size)
+		}
+	})
+}
+
+func TestCallersGiveUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(1, func(ctx context.Context) time.Duration { <-ctx.Done(); return 0 })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var callers sync.WaitGroup
+		var refused atomic.Int64
+		for range firstSize + 10 {
+			callers.Go(func() {
+				if errors.Is(g.Wait(ctx), context.DeadlineExceeded) {
+					refused.Add(1)
+				}
+			})
+		}
+		callers.Wait()
+		if refused.Load() != 10 {
+			t.Errorf("%d callers were refused, want 10", refused.Load())
+		}
+	})
+}
