@@ -124,9 +124,6 @@ func (r *record) onCommitted(ctx actor.Context, m commitDone) {
 		u.watchers.recheck() // a block holds by its answer, and for the changes that were stored with it
 	}
 	r.acknowledge(ctx, f, m.copies)
-	for _, a := range f.adopted {
-		r.adopted(ctx, a, nil)
-	}
 	if f.announced {
 		u.sys.metrics.visible.Inc()
 		u.watchers.announce(f.cause)
@@ -134,6 +131,9 @@ func (r *record) onCommitted(ctx actor.Context, m commitDone) {
 	if next := r.queued; next != nil {
 		r.queued = nil
 		r.commit(next)
+	}
+	for _, a := range f.adopted {
+		r.adopted(ctx, a, nil)
 	}
 	r.settle(u.sys.now())
 	u.tryHandoff()

@@ -107,7 +107,7 @@ func (r *record) onAdopt(ctx actor.Context, m *messages.Adopt, sender *actor.PID
 			return
 		}
 	}
-	f := &pendingCommit{adopted: []*adoption{{sender: sender}}}
+	f := &pendingCommit{adopted: []*adoption{{sender, m.Registrations}}}
 	alive := u.devices.aliveSessions(elements, m.Hosts, now)
 	r.noteUse()
 	for _, e := range elements {
@@ -119,7 +119,6 @@ func (r *record) onAdopt(ctx actor.Context, m *messages.Adopt, sender *actor.PID
 	f.elements = append(f.elements, u.devices.restoreSessions(alive, now)...)
 	u.devices.adopt(m.Hosts, now)
 	f.announceAlways = r.adoptState(m, now)
-	f.adopted[0].registered = u.watchers.adopt(m.Registrations)
 	if len(f.elements) == 0 && !f.announceAlways {
 		r.adopted(ctx, f.adopted[0], nil)
 	} else {
@@ -158,13 +157,14 @@ func (r *record) adoptState(m *messages.Adopt, now time.Time) (announce bool) {
 
 // adoption is a part of another owner's final state that is being stored.
 type adoption struct {
-	sender     *actor.PID
-	registered bool // its watchers were taken over
+	sender        *actor.PID
+	registrations []*messages.Register
 }
 
-// adopted ends an adoption.
+// adopted ends an adoption. The watchers are taken over only now: they may know better than the
+// state that was committed here before the merge.
 func (r *record) adopted(ctx actor.Context, a *adoption, err error) {
-	answer := &messages.Adopted{Registered: a.registered}
+	answer := &messages.Adopted{Registered: err == nil && r.user.watchers.adopt(a.registrations)}
 	if err != nil {
 		answer.Error = messages.StatusOf(persistence.ClientError(err))
 	}

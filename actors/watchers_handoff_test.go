@@ -2,6 +2,7 @@ package actors
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -78,5 +79,32 @@ func TestPacedChangeSurvivesAHandover(t *testing.T) {
 		if got, _ := d.get(u); got.Note.Content != fmt.Sprint(paceBurst) {
 			t.Errorf("the watcher has the note %q", got.Note.Content)
 		}
+	})
+}
+
+// During a cut the owner shows a user as offline whose device is on the other side. The watchers that
+// it takes over from that side afterwards must not be sent this state.
+func TestWatchersFromAcrossACutAreNotSentOffline(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		nodes := n.start(3)
+		u := n.ownedBy([]string{"n1", "n2", "n3"}, []string{"n2", "n1"})
+		nodes[0].connect(u, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[1].connect(bob, "desk")
+		d.add(u)
+		wait(time.Second)
+		d.forget()
+		n.cut(nodes)
+		wait(30 * time.Second)
+		if s := nodes[2].read(bob, u).State; s.Availability != presence.Offline {
+			t.Fatalf("the owner shows the user as %v", s.Availability)
+		}
+		n.losing(func(_, _ string, e *messages.Envelope) bool { // the handover is quicker than the repair
+			return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return strings.HasSuffix(r.Type, "Roots") })
+		})
+		n.members("n1", "n2", "n3")
+		n.settle()
+		n.mend(nodes)
+		d.neverSaw(presence.Offline)
+		d.wants(u, presence.Busy, presence.ActInACall)
 	})
 }
