@@ -237,7 +237,7 @@ func (o *outbox) acked(stream, seq uint64) {
 	o.unsent = max(o.unsent-n, 0)
 	now := o.peers.config.Now()
 	o.rtt.end(seq, now)
-	if o.hasAcked {
+	if o.hasAcked && !o.suspicion.suspected { // the wait for a suspect says nothing about its load
 		o.suspicion.patience.note(now.Sub(o.stalledSince)-o.rtt.least, now)
 	}
 	o.stalledSince, o.quietSince, o.failures, o.hasAcked = now, now, 0, true

@@ -18,8 +18,8 @@ type patience struct {
 	at      time.Time // of the slowest answer
 }
 
-// note records how long an acknowledgement took. A wait beyond maxPatience was a failure and
-// says nothing about the load.
+// note records how long an acknowledgement took. A wait beyond maxPatience says that this process
+// was stopped, and nothing about the peer.
 func (p *patience) note(waited time.Duration, now time.Time) {
 	if waited <= maxPatience && waited > p.recent(now) {
 		p.slowest, p.at = waited, now

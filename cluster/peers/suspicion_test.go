@@ -282,5 +282,7 @@ func TestBusyPeerIsNotSuspected(t *testing.T) {
 		sleep(patienceMemory)
 		answerAfter(suspectAfter + 100*time.Millisecond)
 		wantSuspicions(t, a, true, false, true, false)
+		answerAfter(suspectAfter + 100*time.Millisecond) // a silence that was a failure earns no more time
+		wantSuspicions(t, a, true, false, true, false, true, false)
 	})
 }
