@@ -44,12 +44,13 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 
 // withSentAt adds to a request the time at which its client has sent it, and tells such a client the
 // cluster's time.
-func (f *Front) withSentAt(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
+func (f *Front) withSentAt(w *recorder, r *http.Request) (*http.Request, error) {
 	text := r.Header.Get(headerSentAt)
 	if text == "" {
 		return r, nil
 	}
-	w.Header().Set(headerTime, strconv.FormatInt(f.Actors.ClusterTime().UnixMicro(), 10))
+	w.dated = f
+	f.tellTime(w) // for a handler that writes nothing
 	micros, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
 		return r, errSentAt
@@ -59,4 +60,10 @@ func (f *Front) withSentAt(w http.ResponseWriter, r *http.Request) (*http.Reques
 		return r, err
 	}
 	return r.WithContext(inbound.NewContext(r.Context(), request)), nil
+}
+
+// tellTime sets the cluster's time in an answer. The client's estimate lags by the age of that time, so
+// it is set again when the answer is written.
+func (f *Front) tellTime(w http.ResponseWriter) {
+	w.Header().Set(headerTime, strconv.FormatInt(f.Actors.ClusterTime().UnixMicro(), 10))
 }

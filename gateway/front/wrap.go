@@ -140,6 +140,7 @@ type recorder struct {
 	upgrade bool // was asked for
 	status  int
 	opened  time.Time // when the connection became a socket or stream
+	dated   *Front    // tells the time in the answer; nil unless the client dates its writes
 }
 
 // answered is now, or the time at which a socket or stream was opened: its life is no latency.
@@ -150,10 +151,18 @@ func (w *recorder) answered() time.Time {
 	return w.opened
 }
 
-func (w *recorder) WriteHeader(status int) {
-	if w.status == 0 {
-		w.status = status
+// begin is called before any part of the answer is written.
+func (w *recorder) begin(status int) {
+	if w.status != 0 {
+		return
 	}
+	if w.status = status; w.dated != nil {
+		w.dated.tellTime(w)
+	}
+}
+
+func (w *recorder) WriteHeader(status int) {
+	w.begin(status)
 	if status >= http.StatusBadRequest {
 		w.meter.Add(usage.Refusals, 1)
 	}
@@ -161,9 +170,7 @@ func (w *recorder) WriteHeader(status int) {
 }
 
 func (w *recorder) Write(b []byte) (int, error) {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
+	w.begin(http.StatusOK)
 	w.meter.Add(usage.Bytes, len(b))
 	return w.ResponseWriter.Write(b)
 }

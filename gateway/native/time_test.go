@@ -3,6 +3,7 @@ package native_test
 import (
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -106,5 +107,24 @@ func TestByeFollowsPipelinedRequests(t *testing.T) {
 	}
 	if r := call(t, http.MethodGet, n.URL+"/v1/presence?user="+gatewaytest.MRI(t, "alice"), n.User(t, "alice"), ""); !strings.Contains(r.body, `"third"`) {
 		t.Errorf("after the bye: %s", r.body)
+	}
+}
+
+// An answer tells the time at which it was written. With the time of its request, a client would date
+// its next write too early by as long as the request took.
+func TestASlowAnswerTellsTheTimeOfItsEnd(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	var ended int64
+	slow := n.Front.Wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(10 * time.Millisecond)
+		ended = n.Front.Actors.ClusterTime().UnixMicro()
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	request, answer := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/publish", nil), httptest.NewRecorder()
+	request.Header.Set("Rollcall-Sent-At", strconv.FormatInt(time.Now().UnixMicro(), 10))
+	slow.ServeHTTP(answer, request)
+	if told, _ := strconv.ParseInt(answer.Result().Header.Get("Rollcall-Time"), 10, 64); told < ended { //nolint:bodyclose // it is in memory
+		t.Errorf("the answer tells a time %d µs before its end", ended-told)
 	}
 }
