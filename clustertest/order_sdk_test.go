@@ -3,7 +3,9 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
+	"strings"
 
 	"rollcall/client"
 	"rollcall/presence"
@@ -32,20 +34,37 @@ func (w *orderWriter) sdkConfig() client.Config {
 	return cfg
 }
 
+// withAPI writes with one API object, since that is what dates a client's writes in their order.
 func withAPI(write func(context.Context, *orderWriter, *client.API, int) error) func(context.Context, *orderWriter, int) error {
 	return func(ctx context.Context, w *orderWriter, value int) error {
-		if w.apis == nil {
-			w.apis = map[*node]*client.API{}
-		}
-		if w.apis[w.at] == nil {
-			api, err := client.NewAPI(w.sdkConfig())
+		if w.api == nil {
+			cfg := w.sdkConfig()
+			cfg.HTTP = &http.Client{Transport: turningTransport{w, w.at}}
+			api, err := client.NewAPI(cfg)
 			if err != nil {
 				return notSent(err)
 			}
-			w.apis[w.at] = api
+			w.api = api
 		}
-		return write(ctx, w, w.apis[w.at], value)
+		return write(ctx, w, w.api, value)
 	}
+}
+
+// turningTransport rotates an API object's list of nodes, which begins with first, so that it begins with
+// the node that the writer has turned to.
+type turningTransport struct {
+	writer *orderWriter
+	first  *node
+}
+
+func (t turningTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := t.writer
+	named := slices.IndexFunc(w.nodes, func(n *node) bool { return n.url("") == "http://"+r.URL.Host })
+	to := w.nodes[(named+slices.Index(w.nodes, w.at)-slices.Index(w.nodes, t.first)+len(w.nodes))%len(w.nodes)]
+	r = r.Clone(r.Context())
+	r.URL.Host = strings.TrimPrefix(to.url(""), "http://")
+	r.Host = r.URL.Host
+	return w.http.Transport.RoundTrip(r)
 }
 
 func noteSource(value int) client.Source {

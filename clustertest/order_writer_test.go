@@ -58,7 +58,7 @@ type orderWriter struct {
 	socket       *orderSocket
 	etag         string
 	subscription string
-	apis         map[*node]*client.API
+	api          *client.API
 	client       *client.Client
 
 	mu         sync.Mutex
