@@ -50,7 +50,7 @@ func TestGateFollowsCapacity(t *testing.T) {
 				})
 			}
 			callers.Wait()
-			if took := time.Since(began); took > crowd*cost*5/4 || s.worst > 500*time.Millisecond {
+			if took := time.Since(began); took > crowd*cost*5/4 || s.worst > 6*targetDelay+4*firstSize*cost { // the first batches are unmeasured
 				t.Errorf("jobs of %v: %v for %v of work, and one waited %v", cost, took, crowd*cost, s.worst)
 			}
 		})
