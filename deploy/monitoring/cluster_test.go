@@ -47,7 +47,7 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
 	var seeds []string
 	for _, n := range secrets.Nodes {
 		m := startNode(t, &serve.Flags{
-			Listen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", Data: filepath.Join(dir, n.Name), Log: "json",
+			Listen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", Data: filepath.Join(dir, n.Name), Log: "json", Dev: true,
 			MaxSockets: 100, PerAddress: 100, Handshakes: 100, Ack: "2", MinCopies: 1,
 			TraceFlags: serve.TraceFlags{OTLPEndpoint: collector, TraceRatio: 1},
 			ClusterFlags: serve.ClusterFlags{
