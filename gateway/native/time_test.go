@@ -124,7 +124,7 @@ func TestASlowAnswerTellsTheTimeOfItsEnd(t *testing.T) {
 	request, answer := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/publish", nil), httptest.NewRecorder()
 	request.Header.Set("Rollcall-Sent-At", strconv.FormatInt(time.Now().UnixMicro(), 10))
 	slow.ServeHTTP(answer, request)
-	if told, _ := strconv.ParseInt(answer.Result().Header.Get("Rollcall-Time"), 10, 64); told < ended { //nolint:bodyclose // it is in memory
+	if told, _ := strconv.ParseInt(answer.Result().Header.Get("Rollcall-Time"), 10, 64); told < ended {
 		t.Errorf("the answer tells a time %d µs before its end", ended-told)
 	}
 }
