@@ -177,9 +177,7 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	case supersededElsewhere:
 		e.onSuperseded(m)
 	case *listRetry:
-		if m.session == e.resumeToken {
-			e.watches.read()
-		}
+		e.watches.onListRetry(m)
 	case dropQueue:
 		e.onShed(m)
 	case connectionMove:

@@ -142,6 +142,12 @@ type listRetry struct {
 // Fire is called by the wheel.
 func (r *listRetry) Fire(*wheel.Timer, time.Time) { r.endpoint.mailbox.PostOwn(r) }
 
+func (ws *endpointWatches) onListRetry(r *listRetry) {
+	if r.session == ws.endpoint.resumeToken {
+		ws.read()
+	}
+}
+
 func (ws *endpointWatches) reply(w *watch, a Answer) {
 	e := ws.endpoint
 	if w.done != nil {

@@ -42,6 +42,7 @@ var unsent = map[string]string{
 	"version":                      "of a policy: nodes set it",
 	"ignored":                      "of an answer: nodes set it",
 	"unknown":                      "the same",
+	"warnings":                     "the same",
 	"expirationDutaion":            "one library's name for expirationDuration, which is sent",
 
 	"GET /admin/v1/top":            "for operators",
