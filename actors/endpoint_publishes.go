@@ -103,7 +103,7 @@ type publishDone struct {
 	stamp   presence.Stamp
 }
 
-// outcome is what an answer means for the session. After a timeout a change may be stored, so it
+// outcome returns the effect of an answer on the session. After a timeout a change may be stored, so it
 // counts as such; a session that is published again was stored before.
 func (p *Publish) outcome(answer *messages.Published, err error) publishDone {
 	if err == nil {

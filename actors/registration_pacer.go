@@ -9,7 +9,7 @@ import (
 	"rollcall/internal/backlog"
 )
 
-// minRegistrationRate is how many endpoints a second register again under any backlog. Until they
+// minRegistrationRate is the minimum number of endpoints per second that register again. Until they
 // have, they miss the changes of some users.
 const minRegistrationRate = 250
 

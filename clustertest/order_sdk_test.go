@@ -34,7 +34,7 @@ func (w *orderWriter) sdkConfig() client.Config {
 	return cfg
 }
 
-// withAPI writes with one API object, since that is what dates a client's writes in their order.
+// withAPI writes with a single API object, because only the timestamps of one object are ordered.
 func withAPI(write func(context.Context, *orderWriter, *client.API, int) error) func(context.Context, *orderWriter, int) error {
 	return func(ctx context.Context, w *orderWriter, value int) error {
 		if w.api == nil {

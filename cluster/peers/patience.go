@@ -5,7 +5,7 @@ import "time"
 const (
 	// maxPatience is the longest silence of a busy peer that causes no suspicion.
 	maxPatience = 2 * time.Second
-	// patienceFactor is how many times longer than its slowest recent answer a peer may be silent.
+	// patienceFactor is the ratio of a peer's timeout to its slowest recent acknowledgement.
 	patienceFactor = 4
 	// patienceMemory is the time in which a slow answer is forgotten.
 	patienceMemory = 10 * time.Second

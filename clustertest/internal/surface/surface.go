@@ -17,7 +17,7 @@ import (
 	"strings"
 )
 
-// Surface is what the gateway's source says that clients can send.
+// Surface lists the routes and fields that the gateway's source accepts from clients.
 type Surface struct {
 	Routes  map[string]string // patterns of http.ServeMux, and where each stands
 	Fields  map[string]string // of bodies that are read

@@ -25,7 +25,7 @@ import (
 
 const fileName = "user-ids"
 
-// Scheme is how the tokens of one issuer become users' ids.
+// Scheme describes the mapping from one issuer's tokens to user ids.
 type Scheme struct {
 	Issuer      string `json:"issuer"`
 	Tenant      string `json:"tenant,omitempty"`
@@ -60,7 +60,7 @@ func (s Scheme) String() string {
 	return text
 }
 
-// Schemes are those of all issuers of a node.
+// Schemes holds the Scheme of each issuer of a node.
 type Schemes []Scheme
 
 // Compare finds the schemes whose users cannot sign in with next. The users of a changed scheme
