@@ -269,13 +269,10 @@ func TestCloseEndsChanges(t *testing.T) {
 		p.batch(1, item(alice, 1, presence.Busy))
 		synctest.Wait()
 		closed := async(c.Close)
-		for {
-			if _, _, err := p.ws.Read(t.Context()); err != nil {
-				if code := websocket.CloseStatus(err); code != websocket.StatusNormalClosure {
-					t.Errorf("the connection was closed with %v (%v)", code, err)
-				}
-				break
-			}
+		for range p.frames {
+		}
+		if code := websocket.CloseStatus(p.err); code != websocket.StatusNormalClosure {
+			t.Errorf("the connection was closed with %v (%v)", code, p.err)
 		}
 		if err := closed(); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 	where  = "http://node.test"
 )
 
-// node is a server that does nothing by itself: each test plays it, one
+// node is a server that does nothing by itself but answer pings: each test plays it, one
 // connection after the other. It lives on pipes, so that it works in virtual
 // time.
 type node struct {
@@ -94,7 +95,9 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		n.t.Errorf("accept: %v", err)
 		return
 	}
-	n.peers <- &peer{n.t, ws}
+	p := &peer{t: n.t, ws: ws, frames: make(chan *messages.ClientFrame, 1024)}
+	n.peers <- p
+	n.served.Go(p.receive)
 }
 
 // config connects to the node with its token t1 and no chance in the pauses.
@@ -122,9 +125,35 @@ func (n *node) start(cfg client.Config) *client.Client {
 
 // peer is the node's end of a connection.
 type peer struct {
-	t  *testing.T
-	ws *websocket.Conn
+	t      *testing.T
+	ws     *websocket.Conn
+	manual atomic.Bool // the test reads and answers pings
+	frames chan *messages.ClientFrame
+	err    error // set before frames is closed
 }
+
+// receive queues the client's frames and answers its pings, until the connection ends.
+func (p *peer) receive() {
+	defer close(p.frames)
+	for {
+		var b []byte
+		f := &messages.ClientFrame{}
+		if _, b, p.err = p.ws.Read(context.Background()); p.err != nil {
+			return
+		}
+		if p.err = f.UnmarshalVT(b); p.err != nil {
+			return
+		}
+		if f.GetPing() == nil || p.manual.Load() {
+			p.frames <- f
+			continue
+		}
+		b, _ = pong.MarshalVT()
+		_ = p.ws.Write(context.Background(), websocket.MessageBinary, b) // the next read fails too
+	}
+}
+
+var pong = &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}}
 
 // next waits for the next connection. Its silent end is seen to with the test.
 func (n *node) next() *peer {
@@ -161,24 +190,25 @@ func (p *peer) welcome(session string, resumed bool) {
 // read is the client's next frame.
 func (p *peer) read() *messages.ClientFrame {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), time.Hour)
-	defer cancel()
-	_, b, err := p.ws.Read(ctx)
-	if err != nil {
-		p.t.Fatalf("the node reads: %v", err)
+	select {
+	case f, ok := <-p.frames:
+		if !ok {
+			p.t.Fatalf("the node reads: %v", p.err)
+		}
+		return f
+	case <-time.After(time.Hour):
+		p.t.Fatal("no frame within an hour")
+		return nil
 	}
-	f := &messages.ClientFrame{}
-	if err := f.UnmarshalVT(b); err != nil {
-		p.t.Fatal(err)
-	}
-	return f
 }
 
 // readClose is the code with which the client ends the connection.
 func (p *peer) readClose() websocket.StatusCode {
 	p.t.Helper()
-	_, _, err := p.ws.Read(p.t.Context())
-	return websocket.CloseStatus(err)
+	if f, ok := <-p.frames; ok {
+		p.t.Fatalf("got %v, want the end of the connection", f)
+	}
+	return websocket.CloseStatus(p.err)
 }
 
 func (p *peer) send(f *messages.ServerFrame) {

@@ -260,31 +260,6 @@ func TestGarbageEndsTheConnection(t *testing.T) {
 	}
 }
 
-func TestSilentNodeIsLeft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t)
-		c, p := watchingAlice(t, n, n.config())
-		began := time.Now()
-		if f := p.read(); f.GetPing() == nil {
-			t.Fatalf("got %v, want a ping", f)
-		}
-		p.send(&messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
-		if d := time.Since(began); d != 31250*time.Millisecond {
-			t.Errorf("asked for life after %s", d)
-		}
-		heard := time.Now()
-		p.read()
-		synctest.Wait()
-		if c.State().Status != client.Connected {
-			t.Fatal("left too early")
-		}
-		n.welcomed("s1", true)
-		if d := time.Since(heard); d != 51*time.Second {
-			t.Errorf("back %s after the last sign of life, want 50 s of silence and the pause", d)
-		}
-	})
-}
-
 func TestUnansweredRequestsAreSentAgainInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

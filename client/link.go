@@ -31,12 +31,10 @@ type link struct {
 	hint     *hint // touched by the reader alone
 
 	// Guarded by c.mu.
-	heard     time.Time
-	heardWall time.Time // the same by the wall clock, which goes on while the machine sleeps
-	pinged    bool
-	refused   *Error // the last error about no request in particular
-	frames    limit.Bucket
-	acks      limit.Bucket
+	liveness
+	refused *Error // the last error about no request in particular
+	frames  limit.Bucket
+	acks    limit.Bucket
 }
 
 const (
@@ -47,7 +45,7 @@ const (
 )
 
 func newLink(c *Client, token string) *link {
-	l := &link{c: c, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1), heard: time.Now()}
+	l := &link{c: c, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1), liveness: liveness{heard: time.Now()}}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(c.ctx))
 	return l
 }
@@ -221,8 +219,7 @@ func (l *link) close(code websocket.StatusCode, text string) {
 func (l *link) hear() {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
-	l.heard, l.pinged = time.Now(), false
-	l.heardWall = l.heard.Round(0)
+	l.liveness.hear(time.Now())
 }
 
 func (l *link) handle(f *messages.ServerFrame) {

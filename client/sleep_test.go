@@ -40,6 +40,7 @@ func TestSleepWithoutConnection(t *testing.T) {
 		}
 		c.Wake()
 		p, _ := n.welcomed("s1", false)
+		p.manual.Store(true)
 		if f := p.read(); f.GetPing() == nil {
 			t.Errorf("got %v, want nothing but a ping", f)
 		}

@@ -77,7 +77,7 @@ func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	c := l.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wake := l.heard.Add(2 * l.ping)
+	wake := l.deadline(2 * l.ping)
 	if !now.Before(wake) || now.Sub(l.heardWall) >= 2*l.ping {
 		return nil, 0, ErrSilent
 	}
@@ -144,16 +144,16 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 	}
 }
 
-// nextPing asks for a sign of life when the node's own is overdue.
+// nextPing asks a silent node for a sign of life.
 func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
-	due := l.heard.Add(l.ping * 5 / 4)
-	if l.pinged {
+	due := l.heard.Add(min(pingAfter, l.ping*5/4))
+	if !l.pinged.IsZero() {
 		return nil, time.Time{}, nil
 	}
 	if due.After(now) {
 		return nil, due, nil
 	}
-	l.pinged = true
+	l.pinged = now
 	b, err := l.c.codec.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{}}})
 	return b, now, err
 }

@@ -9,6 +9,7 @@
 import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
+import { Liveness, PING_AFTER } from './liveness.js';
 import { Receiver } from './receiver.js';
 import { Budget, Requests } from './requests.js';
 import type { Servers } from './servers.js';
@@ -84,10 +85,9 @@ export class Stream {
   #deviceDue = false;
   #asleep = false;
   #timed = false; // the welcome had the node's time, so writes carry theirs
-  #heard = 0;
+  #liveness = new Liveness();
   #openedAt = 0;
   #lostAt = 0;
-  #pingMs = 25_000;
   #tries = 0;
   #refusals = 0;
   #refusal?: PresenceError; // the last error about no request in particular
@@ -130,10 +130,8 @@ export class Stream {
 
   /** The network is back, or the machine has slept: asks whether the node is there instead of waiting for it. */
   check(): void {
-    const silent = Date.now() - this.#heard;
     if (this.state.status === 'waiting') void this.#open();
-    else if (this.state.status === 'connected' && silent > GONE) this.#drop(0);
-    else if (this.state.status === 'connected' && silent > 5_000) this.#ping();
+    else if (this.state.status === 'connected' && this.#liveness.silence > PING_AFTER) this.#ping();
   }
 
   /** Signs out: the device's session ends at once, the list is forgotten. */
@@ -185,12 +183,11 @@ export class Stream {
     this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, ...resume });
   }
 
-  #welcome({ session, resumed, lazyAcks = false, pingMs, user, userName, endpoint, url }: Welcome): void {
+  #welcome({ session, resumed, lazyAcks = false, user, userName, endpoint, url }: Welcome): void {
     const now = Date.now();
     this.#openedAt = now;
     this.#session = session;
     this.#receiver.lazy = lazyAcks;
-    this.#pingMs = pingMs || this.#pingMs;
     this.#budget = new Budget();
     if (!resumed) {
       this.#receiver.restart();
@@ -207,9 +204,9 @@ export class Stream {
 
   #receive(text: string): void {
     const frame = JSON.parse(text) as ServerFrame;
-    this.#heard = Date.now();
+    this.#liveness.hear();
     this.#timers.clear('answer');
-    this.#timers.after('ping', this.#pingMs, () => (Date.now() - this.#heard > GONE ? this.#drop(0) : this.#ping()));
+    this.#timers.after('ping', PING_AFTER, () => this.#ping());
     const timed = 'time' in frame && this.#o.clock.observe(frame.time);
     switch (frame.type) { // a type that is not known is from a newer node and may be ignored
       case 'welcome':
@@ -298,12 +295,16 @@ export class Stream {
     if (this.#socket?.readyState !== 1) return;
     const sentAt = this.#timed && WRITES.includes(frame.type) ? this.#o.clock.next() : undefined;
     this.#socket.send(JSON.stringify({ ...frame, sentAt }));
-    if ('id' in frame || frame.type === 'ping' || frame.type === 'hello') this.#expect();
+    if ('id' in frame || frame.type === 'hello') this.#expect();
   }
 
   // A browser does not tell of the node's pings, nor of a peer that has vanished: so ask.
   #ping(): void {
+    if (this.#liveness.silence > GONE) return this.#drop(0);
+    const wait = this.#liveness.ping();
+    if (wait === undefined) return;
     this.#send({ type: 'ping' });
+    this.#timers.after('answer', wait, () => this.#drop());
   }
 
   #expect(): void {
@@ -380,6 +381,7 @@ export class Stream {
     const socket = this.#socket;
     this.#socket = undefined;
     this.#refusal = undefined;
+    this.#liveness = new Liveness();
     this.#timers.clearAll();
     this.#requests.lost();
     return socket;

@@ -241,10 +241,25 @@ test('tries the next address of a cluster when one does not answer', async () =>
   assert.deepEqual(script.urls, ['wss://one.test/v1/stream', 'wss://two.test/v1/stream']);
 });
 
-test('notices silence within the ping and ten seconds, and a sleep of the machine at once', async () => {
+test('stays with a node that grows slow, and expects quick answers again after a minute', async () => {
+  const { script } = await scripted();
+  script.silent = true;
+  for (const delay of [2_500, 9_000, 20_000]) {
+    await pass(5_000 + delay);
+    script.socket.say({ type: 'pong' });
+  }
+  script.silent = false;
+  await pass(60_000);
+  assert.equal(script.sockets.length, 1);
+  script.silent = true;
+  await pass(9_000);
+  assert.equal(script.sockets.length, 2);
+});
+
+test('leaves a hung node within ten seconds, and notices a sleep of the machine at once', async () => {
   const { client, script } = await scripted();
   script.silent = true;
-  await pass(34_000);
+  await pass(7_900);
   assert.equal(client.state.status, 'connected');
   await pass(1_500);
   assert.equal(script.sockets.length, 2);
