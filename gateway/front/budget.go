@@ -53,7 +53,11 @@ func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messa
 	if err != nil {
 		return nil, err
 	}
-	return users, f.TakeTargets(id, users)
+	refused, err := f.takeTargets(id, users)
+	if err != nil {
+		err = AboutUsers(err, parse.List(names...), refused)
+	}
+	return users, err
 }
 
 // ParseTargets reads the users that a caller names; more is the refusal of a
@@ -64,12 +68,17 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 		return nil, more.With(fmt.Sprintf("%d users in one request, at most %d", len(names), most))
 	}
 	users := make([]presence.UserID, len(names))
+	var invalid []int
 	for i, name := range names {
 		u, err := ParseUser(id, name)
 		if err != nil {
-			return nil, messages.ErrBadID.With(fmt.Sprintf("user %d of the list is not a valid id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", i))
+			invalid = append(invalid, i)
 		}
 		users[i] = u
+	}
+	if len(invalid) > 0 {
+		text := fmt.Sprintf("user %d of the list is not a valid id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", invalid[0])
+		return nil, AboutUsers(messages.ErrBadID.With(text), names, invalid)
 	}
 	return users, nil
 }
@@ -78,13 +87,19 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 // there are too many different ones. An application was given its whole tenant,
 // so that only users of other tenants count for it.
 func (f *Front) TakeTargets(id *auth.Identity, users []presence.UserID) error {
+	_, err := f.takeTargets(id, users)
+	return err
+}
+
+// takeTargets is TakeTargets that also returns the indexes of the refused users.
+func (f *Front) takeTargets(id *auth.Identity, users []presence.UserID) (refused []int, err error) {
 	now := f.Now()
 	policy := f.Actors.Policy(id.Tenant)
 	hour := limit.Quota{Max: policy.Quotas.TargetsHour, Per: time.Hour}
 	day := limit.Quota{Max: policy.Quotas.TargetsDay, Per: 24 * time.Hour}
-	var refused time.Duration
+	retryAfter := time.Second
 	f.callers.with(Viewer(id), now, func(c *caller) {
-		for _, u := range users {
+		for i, u := range users {
 			if u == id.User || id.Application && u.Tenant == id.Tenant {
 				continue
 			}
@@ -94,17 +109,16 @@ func (f *Front) TakeTargets(id *auth.Identity, users []presence.UserID) error {
 				ok, wait = c.day.Add(h, now, day)
 			}
 			if !ok {
-				refused = max(wait, time.Second)
-				return
+				refused, retryAfter = append(refused, i), max(retryAfter, wait)
 			}
 		}
 	})
-	if refused == 0 {
-		return nil
+	if len(refused) == 0 {
+		return nil, nil
 	}
 	f.metrics.enumeration.Inc()
 	f.Log.Warn("audit: a caller asks for too many different users", "tenant", id.Tenant.String(), "caller", Viewer(id).MRI)
-	return messages.ErrEnumeration.After(refused)
+	return refused, messages.ErrEnumeration.After(retryAfter)
 }
 
 // takePublish counts a publish against the tenant's budget: so many a minute

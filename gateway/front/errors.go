@@ -97,6 +97,33 @@ func Refusal(err error) *messages.Error {
 	return e
 }
 
+// usersError is a refusal that only some users of a request have caused.
+type usersError struct {
+	error
+	users []string
+}
+
+func (e usersError) Unwrap() error { return e.error }
+
+// AboutUsers wraps err with the entries of list that caused it, given by their indexes.
+// A client can then repeat its request without them.
+func AboutUsers(err error, list []string, indexes []int) error {
+	users := make([]string, len(indexes))
+	for i, index := range indexes {
+		users[i] = list[index]
+	}
+	return usersError{err, users}
+}
+
+// RefusedUsers returns the entries that AboutUsers has attached to err, or nil.
+func RefusedUsers(err error) []string {
+	var e usersError
+	if errors.As(err, &e) {
+		return e.users
+	}
+	return nil
+}
+
 // Status is the HTTP status of a code; 500 for an unknown one.
 func Status(code string) int {
 	if s, ok := statuses[code]; ok {
@@ -130,9 +157,13 @@ func Body(e *messages.Error) ErrorBody {
 func WriteError(w http.ResponseWriter, err error) {
 	e := Refusal(err)
 	Head(w, e)
+	type body struct {
+		ErrorBody
+		Users []string `json:"users,omitempty"`
+	}
 	WriteJSON(w, Status(e.Code), struct {
-		Error ErrorBody `json:"error"`
-	}{Body(e)})
+		Error body `json:"error"`
+	}{body{Body(e), RefusedUsers(err)}})
 }
 
 // Head sets the headers that belong to an error: Retry-After, and how to

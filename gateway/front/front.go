@@ -169,5 +169,8 @@ func (f *Front) Actor(err error) error {
 	if e.Code == messages.ErrInternal.Code && !errors.As(err, &own) {
 		f.Log.Error("request failed", "error", err)
 	}
+	if users := RefusedUsers(err); users != nil {
+		return usersError{e, users}
+	}
 	return e
 }

@@ -40,6 +40,8 @@ type message struct {
 	Resumed  bool                `json:"resumed"`
 	User     string              `json:"user"`
 	Time     int64               `json:"time"`
+	Users    []string            `json:"users"`
+	Rate     int                 `json:"watchRate"`
 }
 
 // client is a socket that speaks JSON.

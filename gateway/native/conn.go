@@ -51,7 +51,9 @@ func (s *stream) send(build func(b []byte) []byte) {
 // Welcome is of actors.Conn.
 func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
-		b = s.codec.welcome(b, newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User)))
+		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
+		w.WatchRate = watchRate.Count
+		b = s.codec.welcome(b, w)
 		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
 	})
 	s.welcomed.Store(true)

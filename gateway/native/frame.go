@@ -109,6 +109,7 @@ type welcome struct {
 	UserName   string `json:"userName,omitempty"`
 	PingMS     int64  `json:"pingMs"`
 	MaxMessage int    `json:"maxMessage"`
+	WatchRate  int    `json:"watchRate,omitempty"` // of a socket: watch frames a second that do not count as frames
 	LazyAcks   bool   `json:"lazyAcks,omitempty"`
 	Time       uint64 `json:"time"`
 }

@@ -14,6 +14,8 @@ import (
 var (
 	frameRate = limit.Rate{Count: 120, Per: time.Minute, Burst: 30}
 	ackRate   = limit.Rate{Count: 20, Per: time.Second, Burst: 20} // more count as frames
+	// A list that scrolls changes its watches many times a second. More count as frames.
+	watchRate = limit.Rate{Count: 20, Per: time.Second, Burst: 20}
 	// The burst covers the pings that wait in a socket while the node is paused.
 	controlRate = limit.Rate{Count: 5, Per: time.Second, Burst: 100}
 )
@@ -28,6 +30,7 @@ const (
 // frameLimits count what a connection has sent lately. They are used by its reader alone.
 type frameLimits struct {
 	frames, acks limit.Bucket
+	watches      limit.Bucket
 	controls     limit.Bucket
 	badFrames    violations
 	overRate     violations
@@ -46,8 +49,13 @@ func (v *violations) add(now time.Time) int {
 // admit counts a frame. A refusal is what to tell the client; after too many
 // the connection ends.
 func (l *frameLimits) admit(kind string, now time.Time) error {
-	if kind == typeAck {
+	switch kind {
+	case typeAck:
 		if ok, _ := l.acks.Take(now, ackRate); ok {
+			return nil
+		}
+	case typeWatch, typeUnwatch:
+		if ok, _ := l.watches.Take(now, watchRate); ok {
 			return nil
 		}
 	}

@@ -103,6 +103,17 @@ func (jsonCodec) failure(b []byte, id, now uint64, e *messages.Error) []byte {
 	}{id, front.Body(e), now})
 }
 
+// appendRefusedUsers adds the users that caused err to the error frame at the end of b. A binary
+// frame has no field for them.
+func appendRefusedUsers(b []byte, op wsconn.Op, err error) []byte {
+	users := front.RefusedUsers(err)
+	if op != wsconn.Text || len(users) == 0 {
+		return b
+	}
+	b = append(b[:len(b)-1], `,"users":`...)
+	return append(append(b, plain(users)...), '}')
+}
+
 func (jsonCodec) notice(b []byte, n notice) []byte { return appendTyped(b, "notice", n) }
 
 func (jsonCodec) pong(b []byte) []byte { return append(b, `{"type":"pong"}`...) }

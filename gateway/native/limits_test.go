@@ -3,6 +3,7 @@ package native_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -190,6 +191,7 @@ var limitRows = map[string]limitRow{
 		s.write(ws.NewPingFrame(nil))
 		s.closedWith(4429)
 	}},
+	"watch-rate": {cross: crossWatchRate},
 	"ack-rate": {cross: func(t *testing.T, n *clocked) {
 		n.stop()
 		c := connect(t, n.Node, "alice", "e")
@@ -330,8 +332,10 @@ var limitRows = map[string]limitRow{
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 		expect(t, call(t, http.MethodGet, url+"8:d", n.User(t, "alice"), ""), 429, "enumeration_guard")
-		c.send(map[string]any{"type": "watch", "id": 2, "add": []string{"8:d"}})
-		c.refused("enumeration_guard")
+		c.send(map[string]any{"type": "watch", "id": 2, "add": []string{"8:d", "8:c", "8:e"}})
+		if m := c.refused("enumeration_guard"); !slices.Equal(m.Users, []string{"8:d", "8:e"}) {
+			t.Errorf("the refusal names %q, want the two new users", m.Users)
+		}
 	}},
 	"watchers": {policy: func(p *presence.Policy) { p.Quotas.Watchers = 1 }, cross: func(t *testing.T, n *clocked) {
 		a, b := connect(t, n.Node, "alice", "e"), connect(t, n.Node, "bob", "e")

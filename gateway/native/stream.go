@@ -135,7 +135,10 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	if f.ID != welcomeID {
 		s.remarks.take(f.ID)
 	}
-	s.send(func(b []byte) []byte { return s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err)) })
+	s.send(func(b []byte) []byte {
+		b = s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err))
+		return appendRefusedUsers(b, s.codec.op(), err)
+	})
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -58,20 +59,33 @@ func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, wa
 	if err := a.front.TakeQuery(id); err != nil {
 		return nil, nil, err
 	}
-	items = make([]namedUser, len(body.Users))
-	for i, text := range body.Users {
+	items, err = namedUsers(id, body.Users)
+	return items, unseen.ListWarnings(body.Users...), err
+}
+
+// namedUsers returns an item for each text. Its error describes the first invalid text and lists all of them.
+func namedUsers(id *auth.Identity, texts []string) ([]namedUser, error) {
+	items := make([]namedUser, len(texts))
+	var invalid []int
+	var first error
+	for i, text := range texts {
 		u, name, err := parse.User(text, id.Tenant, id.ByName)
 		switch {
 		case parse.Empty(text): // its item is empty too, so the others keep their places
-			continue
-		case errors.Is(err, parse.ErrNoNames):
-			return nil, nil, messages.ErrBadID.With(fmt.Sprintf("%.64q names no user: those of this token's issuer have GUIDs, not names", text))
 		case err != nil:
-			return nil, nil, messages.ErrBadID.With(fmt.Sprintf("%.64q is neither an id nor a name of up to %d bytes", text, presence.MaxUserName))
+			invalid, first = append(invalid, i), cmp.Or(first, err)
+		default:
+			items[i] = namedUser{front.Name(u, id.Tenant), name}
 		}
-		items[i] = namedUser{front.Name(u, id.Tenant), name}
 	}
-	return items, unseen.ListWarnings(body.Users...), nil
+	if first == nil {
+		return items, nil
+	}
+	why := fmt.Sprintf("is neither an id nor a name of up to %d bytes", presence.MaxUserName)
+	if errors.Is(first, parse.ErrNoNames) {
+		why = "names no user: those of this token's issuer have GUIDs, not names"
+	}
+	return nil, front.AboutUsers(messages.ErrBadID.With(fmt.Sprintf("%.64q %s", texts[invalid[0]], why)), texts, invalid)
 }
 
 // maxUserNames leaves room, beside a full list, for names whose watch was refused.

@@ -136,6 +136,8 @@ export interface Welcome {
   userName?: string;
   pingMs: number;
   maxMessage: number;
+  /** Watch frames a second that do not count as frames; older nodes allow none. */
+  watchRate?: number;
   lazyAcks?: boolean;
   time?: number;
 }
@@ -162,6 +164,8 @@ export interface Failure {
   code: ErrorCode;
   message: string;
   retryAfterMs?: number;
+  /** The entries of a list that caused the refusal. */
+  users?: string[];
 }
 
 export type Notice =

@@ -90,6 +90,7 @@ async function play() {
   const { seq } = await wire.frame((f) => f.type === 'batch' && f.items.some((item) => item.note));
   wire.send({ type: 'ack', seq });
   wire.send({ type: 'ping' });
+  assert.deepEqual((await wire.ask({ type: 'watch', add: [ids.bob, 'no one'] })).users, ['no one']);
   await wire.ask({ type: 'activity', active: false, asleep: true });
   assert.equal((await wire.ask({ type: 'publish', source: 'note', note: 'x\u202ey' })).code, 'bad_note');
   while ((await wire.ask({ type: 'publish', source: 'note', note: 'quick', duration: 'PT1H' })).type !== 'done');
