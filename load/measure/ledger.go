@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -20,14 +21,18 @@ type Publish struct {
 	Due        time.Time
 	State      population.State
 	ClosedLoop bool // of a closed loop: its end lets the next one go
+	Replaced   int  // number of earlier states that State has replaced; Due is that of the first
+}
+
+// replace takes the state of a later publish and keeps the due time.
+func (p *Publish) replace(later Publish) {
+	p.State, p.ClosedLoop = later.State, p.ClosedLoop || later.ClosedLoop
+	p.Replaced += 1 + later.Replaced
 }
 
 // keptAnswers is how many answered publishes are kept of a user: a watcher further
 // behind than that is counted as this far behind.
 const keptAnswers = 8
-
-// maxQueue bounds what is due of a user while a publish is under way.
-const maxQueue = 8
 
 type publisher struct {
 	mu           sync.Mutex
@@ -37,7 +42,9 @@ type publisher struct {
 	open         bool // a publish is under way
 	inFlight     Publish
 	before       uint64 // newest, when inFlight began
-	queue        []Publish
+	waiting      bool   // next waits for the answer to inFlight
+	next         Publish
+	visible      visibleState
 }
 
 // answeredPublish is what is kept of one.
@@ -52,9 +59,9 @@ func NewLedger(users int, base time.Time) *Ledger {
 	return &Ledger{base: base, users: make([]publisher, users)}
 }
 
-// Begin says that a publish is due. True: it is under way from now on and is to
-// be sent. False: another one is, and it waits, or with dropped is given up.
-func (l *Ledger) Begin(user int32, p Publish) (send, dropped bool) {
+// Begin records that a publish is due. With send it is in flight and the caller must send it.
+// Otherwise it waits for the one in flight, and replaces the state of a publish that already waits.
+func (l *Ledger) Begin(user int32, p Publish) (send, replaced bool) {
 	u := &l.users[user]
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -62,11 +69,26 @@ func (l *Ledger) Begin(user int32, p Publish) (send, dropped bool) {
 		u.open, u.inFlight, u.before = true, p, u.newest
 		return true, false
 	}
-	if len(u.queue) >= maxQueue {
+	if u.waiting {
+		u.next.replace(p)
 		return false, true
 	}
-	u.queue = append(u.queue, p)
+	u.next, u.waiting = p, true
 	return false, false
+}
+
+// Collapse gives the publish in flight the state of the waiting one, before it is sent again.
+// It reports whether one was waiting.
+func (l *Ledger) Collapse(user int32) bool {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.waiting {
+		return false
+	}
+	u.inFlight.replace(u.next)
+	u.waiting = false
+	return true
 }
 
 // Open is the publish that is under way; false when none is.
@@ -91,7 +113,10 @@ func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publis
 	if version > u.answered() {
 		u.keep(answeredPublish{version, was.Due.Sub(l.base)})
 	}
-	u.newest = max(u.newest, version)
+	if version > u.newest {
+		u.visible.observe(version, StateOf([]byte(was.State.Availability()), []byte(was.State.Activity())))
+		u.newest = version
+	}
 	return was, u.advance(), true
 }
 
@@ -104,11 +129,7 @@ func (l *Ledger) Postpone(user int32, now time.Time) {
 	if u.open && u.inFlight.Due.Before(now) {
 		u.inFlight.Due = now
 	}
-	for i := range u.queue {
-		if p := &u.queue[i]; p.Due.Before(now) {
-			p.Due = now
-		}
-	}
+	u.next.Due = Later(u.next.Due, now)
 }
 
 // Note says that there is a version of a user, without anything to be timed.
@@ -135,11 +156,11 @@ func (l *Ledger) Refused(user int32) (was Publish, next *Publish, ok bool) {
 // advance ends the publish in flight and begins the next; u.mu is held.
 func (u *publisher) advance() *Publish {
 	u.open = false
-	if len(u.queue) == 0 {
+	if !u.waiting {
 		return nil
 	}
-	u.open, u.inFlight, u.before = true, u.queue[0], u.newest
-	u.queue = append(u.queue[:0], u.queue[1:]...)
+	u.open, u.inFlight, u.before = true, u.next, u.newest
+	u.waiting = false
 	p := u.inFlight
 	return &p
 }
@@ -216,6 +237,9 @@ func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Durat
 	u := &l.users[user]
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if has >= u.required() {
+		return 0
+	}
 	var oldest time.Duration
 	for i := range u.answeredRing {
 		if due := l.base.Add(u.answeredRing[i].due); u.answeredRing[i].version > has && due.After(since) {
@@ -233,15 +257,15 @@ func (l *Ledger) Lacking(user int32, has uint64, online time.Time) (due []time.T
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, p := range u.answeredRing {
-		if p.version > has {
+		if p.version > has && has < u.required() {
 			due = append(due, l.base.Add(p.due))
 		}
 	}
 	if u.open && has <= u.before {
 		due = append(due, Later(u.inFlight.Due, online))
 	}
-	for _, p := range u.queue {
-		due = append(due, Later(p.Due, online))
+	if u.waiting {
+		due = append(due, Later(u.next.Due, online))
 	}
 	return due
 }
@@ -262,16 +286,16 @@ func (l *Ledger) Stored(user int32) uint64 {
 	return u.answered()
 }
 
-// Unanswered is when the publishes were due that are under way or wait.
+// Unanswered returns the due times of the publishes that are in flight or waiting, with those they replaced.
 func (l *Ledger) Unanswered() (due []time.Time) {
 	for i := range l.users {
 		u := &l.users[i]
 		u.mu.Lock()
 		if u.open {
-			due = append(due, u.inFlight.Due)
-			for _, p := range u.queue {
-				due = append(due, p.Due)
-			}
+			due = append(due, slices.Repeat([]time.Time{u.inFlight.Due}, 1+u.inFlight.Replaced)...)
+		}
+		if u.waiting {
+			due = append(due, slices.Repeat([]time.Time{u.next.Due}, 1+u.next.Replaced)...)
 		}
 		u.mu.Unlock()
 	}

@@ -79,27 +79,27 @@ func TestBehind(t *testing.T) {
 	}
 }
 
-func TestWaitingIsBounded(t *testing.T) {
+func TestWaitingPublishesCollapseToTheNewest(t *testing.T) {
 	t.Parallel()
 	l := NewLedger(1, t0)
 	l.Begin(0, due(0, population.Busy))
-	dropped := 0
-	for i := range 20 {
-		if _, gone := l.Begin(0, due(i, population.Away)); gone {
-			dropped++
-		}
+	l.Begin(0, due(10, population.Away))
+	l.Begin(0, Publish{Due: at(20), State: population.InACall, ClosedLoop: true})
+	l.Begin(0, due(30, population.Presenting))
+	if n := len(l.Unanswered()); n != 4 {
+		t.Errorf("%d unanswered, want 4", n)
 	}
-	if dropped != 20-maxQueue || len(l.Unanswered()) != 1+maxQueue {
-		t.Errorf("%d given up, %d unanswered", dropped, len(l.Unanswered()))
+	_, next, _ := l.Answered(0, 1)
+	if want := (Publish{Due: at(10), State: population.Presenting, ClosedLoop: true, Replaced: 2}); next == nil || *next != want {
+		t.Fatalf("next is %+v, want %+v", next, want)
 	}
-	n := 0
-	for _, next, ok := l.Refused(0); ok; _, next, ok = l.Refused(0) {
-		if n++; next == nil {
-			break
-		}
+	l.Begin(0, due(40, population.Available))
+	if !l.Collapse(0) || l.Collapse(0) {
+		t.Error("Collapse must succeed exactly once")
 	}
-	if n != 1+maxQueue || len(l.Unanswered()) != 0 {
-		t.Errorf("%d refused, %d left", n, len(l.Unanswered()))
+	was, next, _ := l.Answered(0, 2)
+	if !was.Due.Equal(at(10)) || was.State != population.Available || was.Replaced != 3 || next != nil {
+		t.Errorf("answered %+v, next %+v", was, next)
 	}
 }
 
@@ -227,4 +227,32 @@ func TestNamesAreThoseOfObjectives(t *testing.T) {
 		}
 		seen[c.String()] = true
 	}
+}
+
+func TestAVersionWithoutAVisibleChangeIsNotRequired(t *testing.T) {
+	t.Parallel()
+	l := NewLedger(1, t0)
+	see := func(version uint64, availability, activity string) {
+		l.Observe(0, version, StateOf([]byte(availability), []byte(activity)))
+		l.Note(0, version)
+	}
+	upToDate := func(lacking, current uint64) {
+		t.Helper()
+		if got := l.Required(0); got <= lacking || got > current {
+			t.Errorf("version %d is required, want one above %d and at most %d", got, lacking, current)
+		}
+	}
+	see(10, "Available", "Available")
+	see(20, "Busy", "Busy")
+	see(30, "Busy", "Busy")
+	l.Begin(0, due(0, population.Busy))
+	l.Answered(0, 40)
+	upToDate(10, 20)
+	if l.Behind(0, 20, at(-1), at(500)) != 0 || l.Lacking(0, 20, t0) != nil || l.Lacking(0, 10, t0) == nil {
+		t.Error("only the watcher that shows another state is behind")
+	}
+	see(25, "Offline", "Offline")
+	upToDate(25, 30)
+	see(40, "Busy", "InACall")
+	upToDate(30, 40)
 }

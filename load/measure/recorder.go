@@ -22,7 +22,7 @@ const (
 	Staleness                 // how far behind a watcher was, of pairs looked at once a second
 	Lag                       // how late the load tester itself was with an event
 	Timer                     // how late a timer of the load tester was that waits for nothing else
-	Bystanders                // Received without the changes of hot users, where there are some
+	Bystanders                // Received between people who are not logging in, hot, or clients of a faulted node
 	latencies
 )
 
@@ -50,7 +50,7 @@ const (
 	Reordered                     // an older version after a newer one
 	Resent                        // batches that came again
 	Denied                        // requests that the node refused
-	Unsent                        // publishes given up because the ones before were not answered
+	Unsent                        // publishes of a user who is not logged in
 	Connected                     // connections that became ready
 	Resumes                       // of these, sessions that went on
 	Snapshots                     // of these, sessions that could not go on after a loss
@@ -64,12 +64,16 @@ const (
 	Batches
 	Acks
 	BytesIn
+	Replaced     // publishes whose state a newer one replaced before it was sent
+	Unchanged    // deliveries without a visible change that no publish explains
+	FalseOffline // people shown as Offline while they were connected or reconnecting
 	counters
 )
 
 var counterNames = [counters]string{
 	"published", "answered", "delivered", "coalesced", "other", "late", "duplicated", "reordered", "resent", "denied",
 	"unsent", "connected", "resumes", "snapshots", "disconnected", "failed_connects", "publish_errors", "repeated", "outdated", "renewed", "moves", "batches", "acks", "bytes_in",
+	"replaced", "unchanged", "false_offline",
 }
 
 func (c Counter) String() string { return counterNames[c] }
@@ -112,7 +116,7 @@ func NewRecorder(now time.Time) *Recorder {
 	r := &Recorder{began: now, last: now, spare: histogram(), codes: map[string]int64{}}
 	for l := range r.current {
 		n := 1
-		if Latency(l) == Acked || Latency(l) == Received {
+		if Latency(l) == Acked || Latency(l) == Received || Latency(l) == Bystanders {
 			n = stripes
 		}
 		r.current[l] = make([]stripe, n)
@@ -170,7 +174,7 @@ func (r *Recorder) Restart(now time.Time) {
 	for c := range r.base {
 		r.base[c] = r.counts[c].Load()
 		switch Counter(c) {
-		case Connected, FailedConnects, Denied, Reordered, Duplicated:
+		case Connected, FailedConnects, Denied, Reordered, Duplicated, Unchanged, FalseOffline:
 			r.base[c] = 0
 		}
 	}

@@ -33,6 +33,21 @@ func (a Activity) peakRate() (peak float64) {
 	return peak
 }
 
+// SurgeEnd returns the end of the last phase that reaches the highest rate. It is 0 if no phase follows.
+func (a Activity) SurgeEnd() time.Duration {
+	var at, end time.Duration
+	peak := a.peakRate()
+	for _, p := range a.Phases {
+		if at += p.For; max(p.Rate, p.To) == peak {
+			end = at
+		}
+	}
+	if end == at {
+		return 0
+	}
+	return end
+}
+
 // maxRate ends a ramp whose people need no pause, in publishes a second.
 const maxRate = 1e6
 

@@ -201,11 +201,11 @@ func (o *Outcome) latencyRows() []row {
 func (o *Outcome) countRows() []row {
 	var rows []row
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
-		first, _, _ := strings.Cut(name, ".")
+		first, which, _ := strings.Cut(name, ".")
 		if scenario.UnitOf(name) == scenario.Growth {
 			continue // has a table of its own
 		}
-		if !slices.Contains(scenario.Latencies, first) || name == "ready.rate" {
+		if _, quantile := scenario.Quantiles[which]; !slices.Contains(scenario.Latencies, first) || !quantile && which != "mean" {
 			rows = append(rows, row{name, []string{value(name, o.Values[name])}})
 		}
 	}

@@ -78,15 +78,17 @@ type Verdict struct {
 // Fault is something that was done to a node. Times are in seconds since the load
 // began.
 type Fault struct {
-	Text   string  `json:"text"`
-	Kind   string  `json:"kind"`
-	Node   int     `json:"node"` // from 1
-	At     float64 `json:"at"`
-	Back   float64 `json:"back,omitempty"`   // when the node was there again; 0: not in the test
-	Synced float64 `json:"synced,omitempty"` // of a wipe: how long after the node's start every node had all that it is to hold
-	Felt   Felt    `json:"felt"`             // from At on
-	Return Felt    `json:"return"`           // from Back on
-	Error  string  `json:"error,omitempty"`
+	Text      string  `json:"text"`
+	Kind      string  `json:"kind"`
+	Node      int     `json:"node"` // from 1
+	At        float64 `json:"at"`
+	Returning float64 `json:"returning,omitempty"` // when the node was started or resumed; 0: not in the test
+	Clients   float64 `json:"clients,omitempty"`   // how long after At the node's last client was back
+	Back      float64 `json:"back,omitempty"`      // when the node was there again; 0: not in the test
+	Synced    float64 `json:"synced,omitempty"`    // of a wipe: how long after the node's start every node had all that it is to hold
+	Felt      Felt    `json:"felt"`                // from At on
+	Return    Felt    `json:"return"`              // from Back on
+	Error     string  `json:"error,omitempty"`
 }
 
 // Away is how long the node was away, in seconds, if it came back.
@@ -126,6 +128,7 @@ type Moment struct {
 	Counts    map[string]int64             `json:"counts"`
 	Latencies map[string]measure.Quantiles `json:"latencies,omitempty"`
 	Connected int                          `json:"connected"`
+	Waiting   int                          `json:"waiting,omitempty"` // devices whose login has begun and not ended
 	Server    *Server                      `json:"server,omitempty"`
 	OwnCPU    float64                      `json:"ownCPU"` // of the load tester, in CPUs
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rollcall/load/measure"
@@ -68,6 +69,11 @@ type client struct {
 	user  int32       //
 	timer wheel.Timer // while away: of the next try; while connected: of an acknowledgement
 
+	// Watchers of the user read these without mu.
+	bystanderFrom atomic.Int64  // a moment: publishes due from then on count for measure.Bystanders; 0: none do
+	onlineVersion atomic.Uint64 // an Offline above this version is false; 0: the user may be offline
+	shownOffline  atomic.Bool   // counted in measure.FalseOffline
+
 	mu            sync.Mutex
 	transport     transport // nil while there is none
 	lostTransport transport // the one that was lost with the network, until that is back
@@ -78,9 +84,11 @@ type client struct {
 	onlineAt      moment // from when on the scenario gives it a network, so that its user waits for changes
 	welcomedAt    moment // of this connection's welcome
 	lastAck       moment
-	at            uint32 // of its versions in run.versions; never changed
-	snapshotsLeft int32  // snapshots to come
-	target        int32  // of the connection, or of the next try
+	at            uint32   // of its versions in run.versions; never changed
+	snapshotsLeft int32    // snapshots to come
+	target        int32    // of the connection, or of the next try
+	retryAt       []moment // by target: the end of its Retry-After; nil until a node has sent one
+	displacedBy   int16    // number of the fault, from 1, from which it is not back yet; 0: none
 	attempts      uint8
 	stage         stage
 	slow          slowness // not changed once the run has begun
@@ -148,6 +156,7 @@ func (c *client) login(due time.Time, s population.State) bool {
 	c.arriving = c.run.arriving != nil
 	c.stage, c.attemptAt, c.state, c.plannedLoss = dialling, c.run.moment(due), s, false
 	c.onlineAt, c.known = c.attemptAt, true
+	c.run.waiting.Add(1)
 	c.run.dials <- c // has room for all
 	return true
 }
@@ -167,6 +176,10 @@ func (c *client) logout() {
 	if c.transport != nil {
 		c.transport.bye()
 	}
+	if c.stage != absent && !c.wasReady {
+		c.run.waiting.Add(-1)
+	}
+	c.excuse()
 	c.disconnect(absent)
 	c.session, c.wasReady, c.publishSent = "", false, false
 	c.hasArrived()
@@ -196,6 +209,7 @@ func (c *client) drop(again time.Time) {
 	if c.transport == nil {
 		return
 	}
+	c.excuse()
 	c.noteLoss(time.Now(), again)
 	c.onlineAt = c.run.moment(again)
 	c.transport.lose()
@@ -238,12 +252,8 @@ func (c *client) closeLost() {
 	}
 }
 
-const (
-	dialTime   = 20 * time.Second
-	minBackoff = time.Second
-	maxBackoff = 30 * time.Second
-	settled    = 10 * time.Second // a connection that lasted so long was none of a series
-)
+// dialTime bounds a handshake, and the wait for the welcome, as in the Go SDK.
+const dialTime = 15 * time.Second
 
 // dial makes a connection and says hello.
 func (c *client) dial(ctx context.Context) {
@@ -279,7 +289,7 @@ func (c *client) dial(ctx context.Context) {
 		_ = conn.Close() // no longer wanted
 		return
 	}
-	w := &socketTransport{client: c, conn: conn, from: r.target(c.target)}
+	w := &socketTransport{client: c, conn: conn, from: r.target(c.target), unwelcomed: time.AfterFunc(dialTime, conn.Silence)}
 	c.transport, c.stage = w, helloSent
 	w.hello(token)
 	r.wg.Go(w.read)
@@ -298,18 +308,11 @@ func (c *client) failed(err error) {
 		return
 	}
 	c.run.recorder.Deny(measure.FailedConnects, code(err))
-	c.target = c.run.nextTarget(c.target)
-	c.retryLater(retryAfter(err))
-}
-
-// retryLater waits for the next attempt: as long as the node said, else as clients do;
-// c.mu is held.
-func (c *client) retryLater(told time.Duration) {
-	c.disconnect(backingOff)
-	most := min(minBackoff<<min(c.attempts, 10), maxBackoff)
-	c.attempts = min(c.attempts, 100) + 1
-	wait := time.Duration(rand.Int64N(int64(most))) // not part of the plan: it depends on the node
-	c.run.wheel.Schedule(&c.timer, time.Now().Add(max(wait, told)))
+	next := c.target
+	if !c.virtual() {
+		next = c.run.nextTarget(c.target)
+	}
+	c.retryLater(next, retryAfter(err))
 }
 
 // connectionEnded handles an end that the device did not want; c.mu is held.
@@ -327,10 +330,11 @@ func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 		return
 	}
 	c.noteLoss(now, now)
+	next := c.target
 	if !c.virtual() {
-		c.target = c.run.otherTarget(c.target, c.index)
+		next = c.run.otherTarget(c.target, c.index)
 	}
-	c.retryLater(told)
+	c.retryLater(next, told)
 }
 
 // redirect follows a node's request to connect to another node; c.mu is held.

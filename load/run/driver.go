@@ -29,6 +29,13 @@ func (r *Run) load(ctx context.Context, logins, events iter.Seq[population.Event
 			}
 		})
 	}
+	if end := s.Activity.SurgeEnd(); end > 0 {
+		parts = append(parts, func() {
+			if pause(ctx, time.Until(began.Add(end))) == nil {
+				r.faults.endSurge(began.Add(end))
+			}
+		})
+	}
 	for _, f := range s.Faults {
 		parts = append(parts, func() { r.faults.play(ctx, began, f) })
 	}

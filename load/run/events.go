@@ -144,7 +144,7 @@ func (s *eventTransport) onEvent(e socket.Event, now time.Time) error {
 		Watching                   int
 		DelayMS                    int64
 		Seq                        uint64
-		Items                      []struct{ User, Version, Availability string }
+		Items                      []struct{ User, Version, Availability, Activity string }
 	}
 	if e.Name == "close" {
 		return closing(e.Data)
@@ -163,7 +163,7 @@ func (s *eventTransport) onEvent(e socket.Event, now time.Time) error {
 				if err != nil {
 					return fmt.Errorf("%w: %w", socket.ErrFrame, err)
 				}
-				c.onItem(c.run.userByName([]byte(it.User)), uint64(version), []byte(it.Availability), now)
+				c.onItem(c.run.userByName([]byte(it.User)), uint64(version), []byte(it.Availability), []byte(it.Activity), now)
 			}
 		}
 		c.scheduleAck(now)

@@ -16,11 +16,13 @@ import (
 type faults struct {
 	run    *Run
 	nodes  []*target.Node
-	paused []atomic.Bool // by node
+	paused []atomic.Bool  // by node
+	active []atomic.Int32 // by node: number of its current fault, from 1; 0: none
 
-	mu     sync.Mutex
-	marks  []report.Fault // with moments as unix seconds until outcome
-	probes []probe
+	mu       sync.Mutex
+	marks    []report.Fault // with moments as unix seconds until outcome
+	probes   []probe
+	surgeEnd time.Time // zero until a surge has ended
 }
 
 // probe is what was wrong at a moment.
@@ -45,16 +47,21 @@ func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault)
 	}
 	n := f.nodes[what.Node-1]
 	i := f.note(what, time.Now())
+	f.active[what.Node-1].Store(int32(i + 1))
+	f.run.eachClient(func(c *client) { c.displace() })
 	err := f.inject(n, what)
 	if err == nil && pause(ctx, what.For) != nil && !isOver(ctx) {
 		_ = n.Resume() // it is not needed any more, but asked for its figures
 		return
 	}
 	returning := time.Now()
+	f.active[what.Node-1].Store(0)
 	if err == nil {
 		err = f.recover(n, what)
 	}
+	f.run.eachClient(func(c *client) { c.rejoin(time.Now()) }) // a paused node keeps its connections
 	f.mu.Lock()
+	f.marks[i].Returning = unix(returning)
 	if err != nil {
 		f.marks[i].Error = err.Error()
 	} else {
@@ -110,6 +117,20 @@ func (f *faults) note(what scenario.Fault, now time.Time) int {
 	return len(f.marks) - 1
 }
 
+// endSurge records the end of the highest rate.
+func (f *faults) endSurge(at time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.surgeEnd = at
+}
+
+// begun reports whether there is a fault or surge to recover from.
+func (f *faults) begun() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.marks) > 0 || !f.surgeEnd.IsZero()
+}
+
 // told are the faults up to now, in a few words each.
 func (f *faults) told() (texts []string) {
 	f.mu.Lock()
@@ -137,6 +158,9 @@ func (f *faults) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
+			if !f.begun() {
+				continue
+			}
 			bad := f.probe(now)
 			f.mu.Lock()
 			f.probes = append(f.probes, probe{now, bad})
@@ -146,22 +170,20 @@ func (f *faults) watch(ctx context.Context) {
 }
 
 func (f *faults) probe(now time.Time) (all symptoms) {
-	r := f.run
-	for d := range r.clients {
-		c := &r.clients[d]
-		c.mu.Lock()
-		bad := c.symptoms(now)
-		c.mu.Unlock()
+	overdue := f.run.ledger.StoredBefore(now.Add(-slack))
+	f.run.eachClient(func(c *client) {
+		bad := c.symptoms(overdue, now)
 		all.away += bad.away
 		all.unanswered += bad.unanswered
 		all.behind += bad.behind
-	}
+	})
 	return all
 }
 
 // symptoms are what is wrong for a device; c.mu is held. A device at a paused node
-// cannot know of the pause: it does not count until the node goes on.
-func (c *client) symptoms(now time.Time) (t symptoms) {
+// cannot know of the pause: it does not count until the node goes on. The ledger is asked
+// only about users of whom the device lacks the overdue version: there are millions of pairs.
+func (c *client) symptoms(overdue []uint64, now time.Time) (t symptoms) {
 	r := c.run
 	switch {
 	case c.slow != prompt || c.stage == absent || r.faults.paused[int(c.target)%len(r.faults.paused)].Load():
@@ -178,7 +200,7 @@ func (c *client) symptoms(now time.Time) (t symptoms) {
 	}
 	have := c.versions()
 	for i, u := range c.list() {
-		if r.ledger.Behind(u, have[i]&^seenBit, since, now) > slack {
+		if has := have[i] &^ seenBit; has < overdue[u] && r.ledger.Behind(u, has, since, now) > slack {
 			t.behind++
 		}
 	}
@@ -204,6 +226,9 @@ func (f *faults) judge(loaded time.Time) []report.Fault {
 		if m.Back > 0 {
 			m.Return = f.felt(at(m.Back), ends)
 			m.Back -= unix(loaded)
+		}
+		if m.Returning > 0 {
+			m.Returning -= unix(loaded)
 		}
 		m.At -= unix(loaded)
 	}
@@ -241,17 +266,18 @@ func recovery(o *report.Outcome) {
 	if len(o.Faults) == 0 {
 		return
 	}
-	var hit, back, synced float64
+	var hit, back, synced, clients float64
 	open := 0
 	for _, f := range o.Faults {
 		hit, back = max(hit, f.Felt.Seconds), max(back, f.Return.Seconds)
-		synced = max(synced, f.Synced)
+		synced, clients = max(synced, f.Synced), max(clients, f.Clients)
 		if f.Error != "" || !f.Felt.Over || f.Back == 0 || !f.Return.Over {
 			open++
 		}
 	}
 	o.Values["faults"], o.Values["unrecovered"] = float64(len(o.Faults)), float64(open)
 	o.Values["recovery.fault"], o.Values["recovery.return"] = hit*float64(time.Second), back*float64(time.Second)
+	o.Values["recovery.clients"] = clients * float64(time.Second)
 	if synced > 0 {
 		o.Values["recovery.sync"] = synced * float64(time.Second)
 	}

@@ -38,6 +38,10 @@ func Merge(parts []*report.Outcome) (*report.Outcome, error) {
 	}
 	setLatencies(o, sum)
 	setCosts(o)
+	worstMoments(o)
+	if _, measured := first.Values["ready.worst_share"]; measured {
+		loginRates(o)
+	}
 	trends(o)
 	objectives := make([]scenario.Objective, len(first.Verdicts))
 	for i, v := range first.Verdicts {
@@ -174,6 +178,7 @@ func mergeSeries(o *report.Outcome, parts []*report.Outcome) error {
 		m.T, m.Seconds, m.Connected = float64(n+1)*length, length, connected
 		for _, x := range seconds[n] {
 			m.Phase, m.Server = cmp.Or(m.Phase, x.Phase), cmp.Or(m.Server, x.Server)
+			m.Waiting += x.Waiting
 			m.OwnCPU += x.OwnCPU * x.Seconds / length
 		}
 		o.Series = append(o.Series, m)

@@ -64,13 +64,13 @@ func (r *Run) missing() (unanswered []time.Time, lost int) {
 }
 
 // lost counts the pairs of device and watched user of which the device does not
-// have the newest version. A device that is not there has nothing; one that is
+// show the newest state. A device that is not there has nothing; one that is
 // slow on purpose is not asked.
 func (r *Run) lost() int {
 	newest := make([]uint64, r.cfg.People.Config.Users)
 	for u := range newest {
 		if r.cfg.People.Plays(int32(u)) { // Merge judges the others
-			newest[u] = r.ledger.Newest(int32(u))
+			newest[u] = r.ledger.Required(int32(u))
 		}
 	}
 	n := 0
@@ -100,6 +100,7 @@ func (r *Run) overdue(unanswered []time.Time, lost int, now time.Time) {
 	for d := range r.clients {
 		c := &r.clients[d]
 		c.mu.Lock()
+		c.recordAbsence(now)
 		if took := c.since(c.attemptAt, now); c.stage != absent && c.stage != ready && took > 0 {
 			which := measure.Ready
 			if c.wasReady {
@@ -135,7 +136,7 @@ func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, cou
 	if !there || c.slow != prompt || since.After(now) || !r.cfg.People.Plays(user) {
 		return nil, false
 	}
-	publisher := &r.clients[r.cfg.People.First[user]]
+	publisher := r.desktop(user)
 	publisher.mu.Lock()
 	online := r.time(publisher.onlineAt)
 	publisher.mu.Unlock()

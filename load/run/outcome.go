@@ -27,7 +27,11 @@ func (r *Run) result(err error) *report.Outcome {
 func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}
 	if waited {
-		unanswered, lost := r.missing()
+		var unanswered []time.Time
+		var lost int
+		if !r.settled { // otherwise a new count would take changes in flight for lost
+			unanswered, lost = r.missing()
+		}
 		r.overdue(unanswered, lost, time.Now())
 		o.Values["lost"], o.Values["unanswered"] = float64(lost), float64(len(unanswered))
 	}
@@ -75,6 +79,13 @@ func (r *Run) complete(o *report.Outcome, err error) {
 	}
 	o.Faults = r.faults.judge(loaded)
 	recovery(o)
+	if !r.faults.surgeEnd.IsZero() {
+		o.Values["recovery.surge"] = r.faults.felt(r.faults.surgeEnd, nil).Seconds * float64(time.Second)
+	}
+	worstMoments(o)
+	if s.Connect.InFlight == 0 { // otherwise the people wait in the load tester, uncounted
+		loginRates(o)
+	}
 	trends(o)
 	r.note(o)
 	verdicts(o, s.Objectives)

@@ -33,8 +33,8 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 	t.Parallel()
 	s := series{moments: make([]report.Moment, 1)}
 	began := time.Now()
-	s.took(target.Sample{CPU: 1, Deliveries: 10}, began)
-	s.took(target.Sample{CPU: 2, Deliveries: 30, Memory: 200, Taken: 150, Returned: 50}, began.Add(2*time.Second))
+	s.took(target.Sample{CPU: 1, Deliveries: 10}, 0, began)
+	s.took(target.Sample{CPU: 2, Deliveries: 30, Memory: 200, Taken: 150, Returned: 50}, 0.5, began.Add(2*time.Second))
 	if want := (report.Server{CPU: 0.5, Deliveries: 10, Memory: 200, Private: 100}); s.latest == nil || *s.latest != want {
 		t.Errorf("%+v, want %+v", s.latest, want)
 	}

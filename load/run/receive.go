@@ -2,7 +2,6 @@ package run
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"rollcall/load/measure"
@@ -67,7 +66,8 @@ const graceLeft = 10 * time.Second
 // arrived is when the device knows all that it watches.
 func (c *client) arrived(now time.Time) {
 	r := c.run
-	c.stage, c.attempts = ready, 0
+	c.stage = ready
+	c.rejoin(now)
 	r.connected.Add(1)
 	r.recorder.Add(measure.Connected, 1)
 	anew := c.newSession
@@ -78,6 +78,7 @@ func (c *client) arrived(now time.Time) {
 		c.hasArrived()
 		r.recorder.Record(measure.Ready, c.index, c.since(c.attemptAt, now))
 		r.arrivals.Add(1)
+		r.waiting.Add(-1)
 		r.arrival.Store(int64(r.moment(now)))
 	case anew:
 		r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
@@ -88,8 +89,7 @@ func (c *client) arrived(now time.Time) {
 	if c.plannedLoss {
 		r.ledger.Postpone(c.user, r.time(c.attemptAt))
 	}
-	if p, open := r.ledger.Open(c.user); open {
-		c.sendPublish(p) // as whatever else it has stored, the node does not know
+	if c.resend() {
 		return
 	}
 	if anew || c.since(c.lostAt, now) > graceLeft { // the node may not know any more what the device shows
@@ -113,14 +113,26 @@ func (c *client) publishLocked(p measure.Publish) bool {
 		c.run.recorder.Add(measure.Unsent, 1)
 		return false
 	}
-	send, dropped := c.run.ledger.Begin(c.user, p)
+	send, replaced := c.run.ledger.Begin(c.user, p)
 	switch {
-	case dropped:
-		c.run.recorder.Add(measure.Unsent, 1)
+	case replaced:
+		c.run.recorder.Add(measure.Replaced, 1)
 	case send && c.stage == ready:
 		c.sendPublish(p)
 	}
-	return !dropped
+	return true
+}
+
+// resend sends the unanswered publish with the user's newest state. It returns false if there is none.
+func (c *client) resend() bool {
+	if c.run.ledger.Collapse(c.user) {
+		c.run.recorder.Add(measure.Replaced, 1)
+	}
+	p, open := c.run.ledger.Open(c.user)
+	if open {
+		c.sendPublish(p)
+	}
+	return open
 }
 
 func (c *client) sendPublish(p measure.Publish) {
@@ -156,7 +168,12 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 		}
 		c.publishSent = false
 		r.recorder.Add(measure.Answered, 1)
-		r.recorder.Record(measure.Acked, c.index, now.Sub(was.Due))
+		for range 1 + was.Replaced {
+			r.recorder.Record(measure.Acked, c.index, now.Sub(was.Due))
+		}
+		if c.slow == prompt {
+			c.onlineVersion.CompareAndSwap(0, version)
+		}
 		r.closed.answered(c.user, was)
 		c.sendNext(next)
 	}
@@ -224,7 +241,7 @@ func (r *Run) userByMRI(mri string) int32 {
 }
 
 // onItem is one user's presence.
-func (c *client) onItem(user int32, version uint64, availability []byte, now time.Time) {
+func (c *client) onItem(user int32, version uint64, availability, activity []byte, now time.Time) {
 	r := c.run
 	i, listed := c.indexOf(user)
 	if !listed {
@@ -239,10 +256,17 @@ func (c *client) onItem(user int32, version uint64, availability []byte, now tim
 	if version > had {
 		*have = version | seenBit
 		r.closed.received(user)
+		shown, state := &r.states[int(c.at)+i], measure.StateOf(availability, activity)
+		same := *shown == state && !snapshot
+		*shown = state
+		r.ledger.Observe(user, version, state)
+		if string(availability) == "Offline" {
+			r.checkOffline(user, version)
+		}
 		if snapshot && !c.wasReady {
 			r.ledger.Note(user, version) // how it was before the login
 		} else {
-			c.recordDelivery(user, had, version, availability, now)
+			c.recordDelivery(user, r.ledger.Delivered(user, had, version, availability), same, now)
 		}
 	}
 	if snapshot && c.snapshotsLeft > 0 {
@@ -276,10 +300,9 @@ func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
 }
 
 // recordDelivery records how long a change took. After a lost connection that is the time
-// since the first change that the device has missed.
-func (c *client) recordDelivery(user int32, had, version uint64, availability []byte, now time.Time) {
+// since the first change that the device has missed. With same, the device already showed the state.
+func (c *client) recordDelivery(user int32, s measure.Delivery, same bool, now time.Time) {
 	r := c.run
-	s := r.ledger.Delivered(user, had, version, availability)
 	r.recorder.Add(measure.Delivered, 1)
 	r.recorder.Add(measure.Coalesced, int64(s.Skipped))
 	switch {
@@ -288,14 +311,16 @@ func (c *client) recordDelivery(user int32, had, version uint64, availability []
 		r.recorder.Add(measure.Late, 1)
 		if c.slow == prompt {
 			r.recorder.Record(measure.Received, c.index, now.Sub(measure.Later(s.First, r.time(c.onlineAt))))
+			c.recordBystander(user, s.First, now)
 		}
 	case s.Due.IsZero():
 		r.recorder.Add(measure.Other, 1)
+		if catchingUp := c.reconnected && c.since(c.welcomedAt, now) < slack; same && s.Skipped == 0 && !catchingUp {
+			r.recorder.Add(measure.Unchanged, 1)
+		}
 	default:
 		r.recorder.Record(measure.Received, c.index, now.Sub(s.Due))
-		if hot := r.cfg.People.Hot; len(hot) > 0 && !slices.Contains(hot, user) {
-			r.recorder.Record(measure.Bystanders, c.index, now.Sub(s.Due))
-		}
+		c.recordBystander(user, s.Due, now)
 	}
 }
 

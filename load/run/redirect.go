@@ -176,7 +176,5 @@ func (p *retry) do() {
 	if c.transport != p.line || c.stage != ready {
 		return
 	}
-	if open, under := c.run.ledger.Open(c.user); under {
-		c.sendPublish(open)
-	}
+	c.resend()
 }

@@ -79,6 +79,7 @@ type Run struct {
 	names     map[string]int32 // users by their MRI
 	clients   []client         // by device
 	versions  []uint64         // what the devices have, see client.versions
+	states    []measure.State  // of these versions
 	wheel     *wheel.Wheel
 	dials     chan *client
 	acks      chan *client
@@ -97,10 +98,12 @@ type Run struct {
 	virtualDeliveries atomic.Int64 // items that virtual endpoints were sent for the first time
 	logins            moment       // when the first device was to come
 	loadEnded         atomic.Int64 // a moment; 0: not yet
+	waiting           atomic.Int64 // devices whose first login has begun and not ended
 	arrivals          atomic.Int64 // devices that were there for the first time
 	arrival           atomic.Int64 // the moment when the last one was
 
 	outdated sync.Map // by device and user: the version of its session, while an earlier session had a newer one
+	settled  bool     // the last settle found nothing missing
 	conflict conflict
 	ramp     ramp
 	series   series
@@ -129,6 +132,7 @@ func New(cfg Config) *Run {
 		names:    make(map[string]int32, len(users)),
 		clients:  make([]client, len(cfg.People.Devices)),
 		versions: make([]uint64, pairs),
+		states:   make([]measure.State, pairs),
 	}
 	for n, u := range users {
 		r.names[u.MRI] = int32(n)
@@ -147,7 +151,7 @@ func New(cfg Config) *Run {
 			r.clients[d].slow = stopped
 		}
 	}
-	r.faults = faults{run: r, paused: make([]atomic.Bool, max(len(cfg.Targets), 1))}
+	r.faults = faults{run: r, paused: make([]atomic.Bool, max(len(cfg.Targets), 1)), active: make([]atomic.Int32, len(cfg.Targets))}
 	var stores []string
 	if cfg.Fleet != nil {
 		r.faults.nodes, stores = cfg.Fleet.Nodes, cfg.Fleet.Stores()
@@ -191,7 +195,7 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	watching, unwatch := context.WithCancel(r.ctx)
 	var observers sync.WaitGroup
 	observers.Go(func() { r.observe(watching) })
-	if len(r.cfg.Scenario.Faults) > 0 {
+	if len(r.cfg.Scenario.Faults) > 0 || r.cfg.Scenario.Activity.SurgeEnd() > 0 {
 		observers.Go(func() { r.faults.watch(watching) })
 	}
 	observers.Go(func() { r.timeSelf(watching) })
@@ -315,6 +319,7 @@ func (r *Run) gathered(ctx context.Context) error {
 // settle waits until everybody knows the newest, as long as the scenario allows.
 func (r *Run) settle(ctx context.Context) error {
 	deadline := time.Now().Add(r.cfg.Scenario.Settle)
+	r.settled = false
 	for {
 		began := time.Now()
 		unanswered, lost := r.missing()
@@ -326,6 +331,7 @@ func (r *Run) settle(ctx context.Context) error {
 			if r.isPart() { // it cannot know what the others have on the way
 				return pause(ctx, time.Until(deadline))
 			}
+			r.settled = true
 			return nil
 		}
 		if err := pause(ctx, max(250*time.Millisecond, 4*time.Since(began))); err != nil {

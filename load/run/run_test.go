@@ -78,7 +78,7 @@ func TestASoundNode(t *testing.T) {
 	if err != nil || !o.Passed {
 		t.Fatalf("%v: %+v", err, o.Verdicts)
 	}
-	if o.Values["published"] != o.Values["answered"] || o.Latencies["acked"].Count != int64(o.Values["answered"]) {
+	if o.Values["published"] != o.Values["answered"] || o.Latencies["acked"].Count != int64(o.Values["answered"]+o.Values["replaced"]) {
 		t.Errorf("values %v", o.Values)
 	}
 	if o.Latencies["received"].Count != int64(o.Values["delivered"]) {
@@ -248,7 +248,7 @@ func TestWhatNeverCameCounts(t *testing.T) {
 	if err != nil || v["unanswered"] == 0 || v["acked.max"] < 1e9 || v["resumed.max"] < 1e9 {
 		t.Errorf("%v: %g without an answer, acked in %g ns at most, resumed in %g", err, v["unanswered"], v["acked.max"], v["resumed.max"])
 	}
-	if acked, back := o.Latencies["acked"].Count, o.Latencies["resumed"].Count; float64(acked) != v["answered"]+v["unanswered"] || back != 20 {
+	if acked, back := o.Latencies["acked"].Count, o.Latencies["resumed"].Count; float64(acked) < v["answered"]+v["unanswered"] || float64(acked) > v["answered"]+v["unanswered"]+v["replaced"] || back != 20 {
 		t.Errorf("%d publishes and %d returns were timed: %v", acked, back, v)
 	}
 }

@@ -111,9 +111,11 @@ func (s *series) scrape(ctx context.Context) {
 	tick := time.NewTicker(scrapeEvery)
 	defer tick.Stop()
 	for {
-		if sample, err := s.run.meter.Read(ctx); err == nil {
-			s.took(sample, time.Now())
+		sample, _ := s.run.meter.Read(ctx) // a node that is down must not hide the others
+		if ctx.Err() != nil {
+			return
 		}
+		s.took(sample, s.run.meter.CPU(), time.Now())
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -123,7 +125,7 @@ func (s *series) scrape(ctx context.Context) {
 }
 
 // took notes a sample in the last moment, as rates since the one before.
-func (s *series) took(now target.Sample, at time.Time) {
+func (s *series) took(now target.Sample, cpu float64, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, since := s.server, at.Sub(s.taken).Seconds()
@@ -135,7 +137,7 @@ func (s *series) took(now target.Sample, at time.Time) {
 		return
 	}
 	s.latest = &report.Server{
-		CPU: max(now.CPU-before.CPU, 0) / since, Memory: now.Memory, Heap: now.Heap, Private: now.Taken - now.Returned,
+		CPU: cpu, Memory: now.Memory, Heap: now.Heap, Private: now.Taken - now.Returned,
 		Goroutines: now.Goroutines, Sockets: now.Sockets, Deliveries: max(now.Deliveries-before.Deliveries, 0) / since,
 		Descriptors: now.Descriptors, Store: now.Store, StoreBatch: storeBatch(before, now),
 	}
@@ -175,7 +177,7 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 	s.mu.Lock()
 	m := report.Moment{
 		Seconds: p.Seconds, Phase: s.phase.String(), Counts: p.Counts, Latencies: p.Quant,
-		Connected: int(s.run.connected.Load()), OwnCPU: (cpu - cpuBefore) / max(p.Seconds, 1e-3),
+		Connected: int(s.run.connected.Load()), Waiting: int(s.run.waiting.Load()), OwnCPU: (cpu - cpuBefore) / max(p.Seconds, 1e-3),
 	}
 	if s.loading {
 		m.Phase = Load.String()

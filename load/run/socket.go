@@ -20,6 +20,7 @@ type socketTransport struct {
 	conn        *socket.Conn
 	from        socket.Target
 	redirection *redirection // where the node sends the device; nil: nowhere
+	unwelcomed  *time.Timer  // ends the connection if the welcome does not come
 }
 
 // send writes a frame. A failed write is found by the reader.
@@ -86,6 +87,7 @@ func (w *socketTransport) close() { _ = w.conn.Close() } // nothing is expected 
 // read takes what comes until the connection ends.
 func (w *socketTransport) read() {
 	c := w.client
+	defer w.unwelcomed.Stop()
 	readLoop(c, w, w.conn, w.onMessage, func() *redirection { return w.redirection })
 }
 
@@ -135,12 +137,17 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 	}
 	switch x := f.Frame.(type) {
 	case *messages.ServerFrame_Welcome:
+		w.unwelcomed.Stop()
 		c.rx.SetLazy(x.Welcome.LazyAcks)
 		c.onWelcome(x.Welcome.Session, x.Welcome.Resumed, int(x.Welcome.Watching), now)
 	case *messages.ServerFrame_Done:
 		c.onDone(f.Id, len(x.Done.Refused), x.Done.Version, now)
 	case *messages.ServerFrame_Error:
-		c.onError(f.Id, x.Error.Code, time.Duration(x.Error.RetryAfterMs)*time.Millisecond)
+		told := time.Duration(x.Error.RetryAfterMs) * time.Millisecond
+		if f.Id == 0 {
+			c.deferTarget(told, now)
+		}
+		c.onError(f.Id, x.Error.Code, told)
 	case *messages.ServerFrame_Notice:
 		w.notice(x.Notice)
 	}
@@ -150,7 +157,9 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 func (w *socketTransport) batch(b socket.Batch, now time.Time) error {
 	c := w.client
 	if c.onBatch(b.Seq, len(b.Items), now) {
-		err := b.Each(func(it socket.Item) { c.onItem(c.run.userByName(it.User), it.Version, it.Availability, now) })
+		err := b.Each(func(it socket.Item) {
+			c.onItem(c.run.userByName(it.User), it.Version, it.Availability, it.Activity, now)
+		})
 		if err != nil {
 			return err
 		}
@@ -196,6 +205,10 @@ func retryAfter(err error) time.Duration {
 	var refused *socket.Refused
 	if errors.As(err, &refused) {
 		return refused.RetryAfter
+	}
+	var closed *socket.Closed
+	if errors.As(err, &closed) && messages.CloseCodes[uint16(closed.Code)].Reconnect == messages.ReconnectWait {
+		return messages.CloseWait
 	}
 	return 0
 }

@@ -86,7 +86,7 @@ func TestTheSeriesHasEverySample(t *testing.T) {
 	var answered, timed int64
 	for _, m := range o.Series {
 		answered += m.Counts["answered"]
-		timed += m.Latencies["acked"].Count
+		timed += m.Latencies["acked"].Count - m.Counts["replaced"]
 	}
 	if want := 20 + int64(o.Values["answered"]); err != nil || answered != want || timed != want || o.Values["bytes_in"] == 0 {
 		t.Errorf("%d answers and %d latencies of %d, %g bytes, %v", answered, timed, want, o.Values["bytes_in"], err)

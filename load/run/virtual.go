@@ -153,7 +153,7 @@ func (h *virtualTransport) SendBatch(seq uint64, updates []*actors.Update) {
 	now := time.Now()
 	if c.onBatch(seq, 0, now) {
 		for _, u := range updates {
-			c.onItem(c.run.userByMRI(u.Publisher.MRI), uint64(u.Version), []byte(u.State.Availability.String()), now)
+			c.onItem(c.run.userByMRI(u.Publisher.MRI), uint64(u.Version), []byte(u.State.Availability.String()), []byte(u.State.Activity.String()), now)
 		}
 		c.run.virtualDeliveries.Add(int64(len(updates)))
 	}

@@ -68,13 +68,15 @@ var units = func() map[string]Unit {
 		"recovery.fault": Time, "recovery.return": Time, "recovery.max": Time,
 		"server.cpu_per_delivery": Time, "server.cpu": Count, "server.memory": Bytes, "server.memory_per_socket": Bytes,
 		"server.cpu_per_publish": Time, "server.live_per_socket": Bytes, "server.start": Time, "recovery.sync": Time,
+		"recovery.clients": Time, "recovery.surge": Time, "ready.peak_rate": PerSecond, "ready.worst_share": Count,
+		"bystanders.worst": Time, "bystanders.logins": Time, "bystanders.fault": Time, "bystanders.return": Time,
 		"limit.rate": PerSecond, "server.store_batch": Time, "tester.memory": Bytes,
 		"tester.cpu": Count, "tester.cpu_per_delivery": Time, "others.cpu": Count,
 	}
 	for _, name := range []string{
 		"lost", "duplicated", "reordered", "denied", "unanswered", "unsent", "resent", "coalesced", "published", "answered",
 		"delivered", "connected", "disconnected", "failed_connects", "resumes", "snapshots", "late", "outdated", "repeated",
-		"renewed", "moves", "publish_errors", "faults", "unrecovered",
+		"renewed", "moves", "publish_errors", "faults", "unrecovered", "replaced", "unchanged", "false_offline",
 	} {
 		m[name] = Count
 	}

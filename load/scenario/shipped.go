@@ -14,7 +14,7 @@ var order = []string{
 	"smoke", "steady", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "office-day",
 	"hospital", "call-centre", "school", "limit", "saturation", "million", "chaos", "soak",
 	"fanout", "overload", "durable", "reconnect", "idle", "cold-start", "replicated", "calendars", "resync",
-	"morning", "celebrity",
+	"morning", "celebrity", "morning-and-loss", "surge",
 }
 
 // Shipped are the names of the scenarios that come with the program.

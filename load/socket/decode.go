@@ -11,6 +11,7 @@ const (
 	frameAck, frameBatch                    = 5, 5
 	batchSeq, batchItems                    = 1, 2
 	itemUser, itemVersion, itemAvailability = 1, 2, 3
+	itemActivity                            = 4
 )
 
 // Item is one presence of a batch. Its bytes belong to the message.
@@ -18,6 +19,7 @@ type Item struct {
 	User         []byte
 	Version      uint64
 	Availability []byte
+	Activity     []byte
 }
 
 // Batch is a message's batch; Items is to be read with Each.
@@ -58,6 +60,8 @@ func (b Batch) Each(call func(Item)) error {
 				it.Version = number
 			case itemAvailability:
 				it.Availability = text
+			case itemActivity:
+				it.Activity = text
 			}
 		})
 		if broken == nil {

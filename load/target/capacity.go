@@ -37,7 +37,7 @@ type Machine struct {
 // times in a load tester with virtual endpoints.
 const (
 	perSocketHere    = 24 << 10
-	perPairHere      = 14
+	perPairHere      = 16
 	perPairElsewhere = 12  // every part makes up all lists
 	perStoredHere    = 320 // the names of somebody who does not come
 	perUserHere      = 1 << 10

@@ -20,13 +20,42 @@ type Meter struct {
 	reads  atomic.Uint64 // that have ended
 
 	mu   sync.Mutex
-	last []Sample // of each node's process
-	past []Sample // of its earlier processes
+	last []Sample  // of each node's process
+	past []Sample  // of its earlier processes
+	cpu  []cpuRate // by node
+}
+
+// cpuRate is a node's CPU use between two of its answers. Each node has its own times,
+// because a busy node answers seconds after the others.
+type cpuRate struct {
+	cpus float64
+	used float64 // CPU seconds of all its processes
+	at   time.Time
+}
+
+// update takes an answer. Answers less than a second apart are too close for a rate.
+func (r *cpuRate) update(used float64, at time.Time) {
+	if r.at.IsZero() {
+		r.used, r.at = used, at
+	} else if elapsed := at.Sub(r.at); elapsed >= time.Second {
+		*r = cpuRate{max(used-r.used, 0) / elapsed.Seconds(), used, at}
+	}
+}
+
+// CPU returns the number of CPUs that the answering nodes used before the last Read.
+func (m *Meter) CPU() (cpus float64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.cpu {
+		cpus += r.cpus
+	}
+	return cpus
 }
 
 // NewMeter asks nodes by the URLs of their admin listeners. stores may be empty.
 func NewMeter(admins, stores []string) *Meter {
-	return &Meter{admins: admins, stores: stores, last: make([]Sample, len(admins)), past: make([]Sample, len(admins))}
+	n := len(admins)
+	return &Meter{admins: admins, stores: stores, last: make([]Sample, n), past: make([]Sample, n), cpu: make([]cpuRate, n)}
 }
 
 // askTime bounds a question: a paused node takes connections and is silent.
@@ -38,13 +67,17 @@ func (m *Meter) Read(ctx context.Context) (Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	fresh, errs := make([]Sample, len(m.admins)), make([]error, len(m.admins))
+	answered := make([]time.Time, len(m.admins))
 	before := m.reads.Load()
 	var asking sync.WaitGroup
 	for i, admin := range m.admins {
-		asking.Go(func() { errs[i] = scrape(ctx, admin, &fresh[i]) })
+		asking.Go(func() {
+			errs[i] = scrape(ctx, admin, &fresh[i])
+			answered[i] = time.Now()
+		})
 	}
 	asking.Wait()
-	sum := m.add(fresh, errs, before)
+	sum := m.add(fresh, errs, answered, before)
 	for _, dir := range m.stores {
 		sum.Store += sizeOf(dir)
 	}
@@ -52,7 +85,7 @@ func (m *Meter) Read(ctx context.Context) (Sample, error) {
 }
 
 // add takes each node's answer and gives the sum. So many reads had ended before the nodes were asked.
-func (m *Meter) add(fresh []Sample, errs []error, before uint64) (sum Sample) {
+func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before uint64) (sum Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	overlapped := m.reads.Add(1) != before+1
@@ -67,6 +100,11 @@ func (m *Meter) add(fresh []Sample, errs []error, before uint64) (sum Sample) {
 			*last = fresh[i]
 		default:
 			*last = fresh[i]
+		}
+		if errs[i] == nil {
+			m.cpu[i].update(m.past[i].CPU+last.CPU, answered[i])
+		} else {
+			m.cpu[i] = cpuRate{}
 		}
 		sum.plus(m.past[i])
 		sum.plus(*last)

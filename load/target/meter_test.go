@@ -1,6 +1,7 @@
 package target
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // A node that is killed and comes back counts from nothing: what was before stays
@@ -82,6 +84,34 @@ func TestOvertakenAnswerIsNoRestart(t *testing.T) {
 	for _, want := range []float64{20, 30} {
 		if got, err := m.Read(t.Context()); err != nil || got.CPU != want {
 			t.Errorf("%g s of CPU, %v, want %g", got.CPU, err, want)
+		}
+	}
+}
+
+// The first node uses half a CPU and the second a quarter, whenever they answer.
+func TestCPUOfNodesThatAnswerLateOrNotAtAll(t *testing.T) {
+	t.Parallel()
+	m, began := NewMeter(make([]string, 2), nil), time.Now()
+	for i, step := range []struct {
+		at   [2]float64 // seconds; negative: no answer
+		want float64
+	}{
+		{[2]float64{2, 2}, 0},
+		{[2]float64{4, 7.5}, 0.75},
+		{[2]float64{8, 8}, 0.75},
+		{[2]float64{10, -1}, 0.5},
+		{[2]float64{12, 12}, 0.5},
+		{[2]float64{14, 14}, 0.75},
+	} {
+		fresh, errs, answered := make([]Sample, 2), make([]error, 2), make([]time.Time, 2)
+		for n, at := range step.at {
+			fresh[n].CPU, answered[n] = at/float64(2+2*n), began.Add(time.Duration(at*float64(time.Second)))
+			if at < 0 {
+				errs[n] = errors.New("connection refused")
+			}
+		}
+		if m.add(fresh, errs, answered, m.reads.Load()); m.CPU() != step.want {
+			t.Errorf("step %d: %g CPUs, want %g", i, m.CPU(), step.want)
 		}
 	}
 }

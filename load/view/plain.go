@@ -40,7 +40,7 @@ func joined(moments []report.Moment) report.Moment {
 	}
 	m, _ := report.Sum(moments) // they come from the recorder, not from a file
 	for _, x := range moments {
-		m.Seconds, m.Server = m.Seconds+x.Seconds, x.Server
+		m.Seconds, m.Server, m.Waiting = m.Seconds+x.Seconds, x.Server, x.Waiting
 	}
 	return m
 }
@@ -48,6 +48,9 @@ func joined(moments []report.Moment) report.Moment {
 func line(p run.Progress) string {
 	text := fmt.Sprintf("%-10s %5s", p.Phase, clock(p.Elapsed))
 	text += fmt.Sprintf("  %d/%d connected", p.Connected, p.Devices)
+	if p.Waiting > 0 {
+		text += fmt.Sprintf("  %d logging in", p.Waiting)
+	}
 	if p.Phase == run.Quiet {
 		text += fmt.Sprintf("  %d pairs not there yet", p.Behind)
 	}
@@ -57,8 +60,16 @@ func line(p run.Progress) string {
 			text += fmt.Sprintf("  %s %s/%s", name, Time(q.P50), Time(q.P99))
 		}
 	}
+	if q, ok := p.Latencies["bystanders"]; ok && (len(p.Faults) > 0 || p.Phase == run.Connecting) {
+		text += "  bystanders p99 " + Time(q.P99)
+	}
 	if n := p.Counts["denied"] + p.Counts["failed_connects"] + p.Counts["disconnected"]; n > 0 {
 		text += fmt.Sprintf("  %d problems", n)
+	}
+	for _, name := range []string{"unchanged", "false_offline"} {
+		if n := p.Counts[name]; n > 0 {
+			text += fmt.Sprintf("  %d %s", n, name)
+		}
 	}
 	if p.Server != nil {
 		text += fmt.Sprintf("  node %.2f CPU %s", p.Server.CPU, Size(p.Server.Memory))

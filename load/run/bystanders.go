@@ -1,0 +1,99 @@
+package run
+
+import (
+	"slices"
+	"time"
+
+	"rollcall/load/measure"
+)
+
+// A device is a bystander from the end of its login. It stops being one while the scenario
+// takes its network or its node away. A connection that a healthy node ends is no excuse.
+
+// recordBystander records a delivery if watcher and publisher have been bystanders since the
+// publish was due; c.mu is held.
+func (c *client) recordBystander(user int32, due, now time.Time) {
+	r := c.run
+	if at := r.moment(due); c.isBystander(at) && r.desktop(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
+		r.recorder.Record(measure.Bystanders, c.index, now.Sub(due))
+	}
+}
+
+func (c *client) isBystander(at moment) bool {
+	from := moment(c.bystanderFrom.Load())
+	return from != 0 && from <= at
+}
+
+// desktop returns the device that publishes for a user.
+func (r *Run) desktop(user int32) *client { return &r.clients[r.cfg.People.First[user]] }
+
+// excuse records that the scenario takes the device offline; c.mu is held.
+func (c *client) excuse() {
+	c.bystanderFrom.Store(0)
+	c.onlineVersion.Store(0)
+	c.displacedBy = 0
+}
+
+// displace marks the device if it is connected to a faulted node, and reports whether it is; c.mu is held.
+func (c *client) displace() bool {
+	active := c.run.faults.active
+	if c.transport == nil || c.virtual() || int(c.target) >= len(active) {
+		return false
+	}
+	fault := int16(active[c.target].Load())
+	if fault == 0 {
+		return false
+	}
+	if c.displacedBy == 0 {
+		c.displacedBy = fault
+	}
+	c.bystanderFrom.Store(0)
+	return true
+}
+
+// rejoin makes a ready device a bystander, unless its node is faulted; c.mu is held.
+func (c *client) rejoin(now time.Time) {
+	if c.stage != ready || c.displace() {
+		return
+	}
+	from := c.run.moment(now)
+	if c.displacedBy != 0 {
+		from++ // the state that it publishes again now is part of its return
+	}
+	c.bystanderFrom.CompareAndSwap(0, int64(from))
+	c.recordAbsence(now)
+	c.displacedBy = 0
+}
+
+// recordAbsence extends the time for which a fault has displaced its node's clients; c.mu is held.
+func (c *client) recordAbsence(now time.Time) {
+	if c.displacedBy == 0 {
+		return
+	}
+	f := &c.run.faults
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	m := &f.marks[c.displacedBy-1]
+	m.Clients = max(m.Clients, unix(now)-m.At)
+}
+
+// checkOffline counts a user who is shown as Offline without having left, once per run.
+func (r *Run) checkOffline(user int32, version uint64) {
+	if !r.cfg.People.Plays(user) {
+		return
+	}
+	c := r.desktop(user)
+	if online := c.onlineVersion.Load(); online != 0 && version > online && !c.shownOffline.Swap(true) {
+		r.recorder.Add(measure.FalseOffline, 1)
+	}
+}
+
+// eachClient calls do for every device, with its mu held.
+func (r *Run) eachClient(do func(*client)) {
+	for d := range r.clients {
+		c := &r.clients[d]
+		c.mu.Lock()
+		do(c)
+		c.mu.Unlock()
+	}
+}
