@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/net/idna"
 
+	"rollcall/cluster/ratelog"
 	"rollcall/gateway/internal/unread"
 )
 
@@ -76,18 +77,22 @@ const (
 
 // Pages lets pages of the named origins use next as the node's own do: their
 // browsers may send what they ask about, and show them the answer. A browser
-// asks without a token, so it is answered before next is. Where no origin is
-// named there is nothing but next.
+// asks without a token, so it is answered before next is. A page of any other
+// origin gets no CORS header, and its origin is logged.
 func (f *Front) Pages(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		page := r.Header.Get("Origin")
+		admitted := page != "" && f.Admits(page)
+		if page != "" && !admitted {
+			f.logForeignOrigin(page, r.Host)
+		}
 		if len(*f.pages.Load()) == 0 {
 			next.ServeHTTP(w, r)
 			return
 		}
 		h := w.Header()
 		h.Add("Vary", "Origin")
-		page := r.Header.Get("Origin")
-		if !f.Admits(page) {
+		if !admitted {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -105,4 +110,13 @@ func (f *Front) Pages(next http.Handler) http.Handler {
 		r.Header.Set("Sec-Fetch-Site", "same-origin") // the operator has said so
 		next.ServeHTTP(w, r)
 	})
+}
+
+// logForeignOrigin warns once a minute about a page that is not the node's own. A browser hides
+// the cause of a refused WebSocket from the page, so the log has to name it.
+func (f *Front) logForeignOrigin(page, host string) {
+	if u, err := url.Parse(page); err == nil && strings.EqualFold(u.Host, host) {
+		return
+	}
+	f.refused.Warn("clients", "a page's origin is not allowed: add it with --origin if the page is yours", "origin", ratelog.Truncate(page))
 }

@@ -2,8 +2,13 @@ package front
 
 import (
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
+
+	"rollcall/cluster/ratelog"
 )
 
 func TestOriginsAsTypedAndAsSent(t *testing.T) {
@@ -51,6 +56,36 @@ func TestOriginsThatNoPageHas(t *testing.T) {
 		}
 		if len(got) > 0 || strings.Count(log.String(), "opens nothing") != 1 {
 			t.Errorf("--origin %q: %v, log %q", typed, got, log.String())
+		}
+	}
+}
+
+func TestForeignOriginIsLogged(t *testing.T) {
+	for _, named := range [][]string{nil, {"https://app.example.com"}} {
+		var log strings.Builder
+		now := time.Unix(0, 0)
+		logger := slog.New(slog.NewTextHandler(&log, nil))
+		f := &Front{Config: Config{Log: logger, Base: "https://public.example.com"}, refused: ratelog.New(logger, func() time.Time { return now })}
+		f.SetOrigins(named)
+		request := func(origins ...string) string {
+			log.Reset()
+			for _, origin := range origins {
+				r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://node:8080/v1/stream", nil)
+				r.Header.Set("Origin", origin)
+				f.Pages(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+			}
+			return log.String()
+		}
+		if got := request(append(named, "", "http://node:8080", "https://public.example.com")...); got != "" {
+			t.Errorf("allowed origins are logged: %s", got)
+		}
+		got := request("http://localhost:3000", "http://localhost:3001")
+		if strings.Count(got, "\n") != 1 || !strings.Contains(got, "--origin") || !strings.Contains(got, "origin=http://localhost:3000") {
+			t.Errorf("want one line with the flag and the first origin, got %q", got)
+		}
+		now = now.Add(time.Minute)
+		if got := request("null"); !strings.Contains(got, "origin=null") {
+			t.Errorf("after a minute: %q", got)
 		}
 	}
 }
