@@ -1,11 +1,12 @@
 // Single requests, without a connection: for servers, scripts and applications, and what a connection does not carry.
 
 import { Clock } from './clock.js';
+import { unexpected } from './diagnosis.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { ExplainOptions, Explanation } from './explanation.js';
 import type { Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
-import { Tokens } from './tokens.js';
+import { Tokens, type TokenSource } from './tokens.js';
 import { isId, parts, spelled } from './users.js';
 import { type Send, Writes } from './writes.js';
 
@@ -22,7 +23,7 @@ export interface ApiOptions {
   /** The address that the node prints; several are nodes of one cluster. */
   server: string | readonly string[];
   /** Gives an access token with some life left; asked again before it ends. */
-  token: () => string | Promise<string>;
+  token: TokenSource;
   /** Called with the names in a watch, block or publish of which the cluster has never seen a presence: they may be misspelled. */
   onUnknown?: (names: string[]) => void;
 }
@@ -161,7 +162,8 @@ export class Api {
 
   async #json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
     const answer = await this.#request(method, path, options);
-    if (!bodies.has(answer)) bodies.set(answer, answer.status === 204 ? Promise.resolve({}) : answer.json());
+    const notJson = () => Promise.reject(new PresenceError({ code: 'no_answer', message: unexpected(answer.url, answer.status) }));
+    if (!bodies.has(answer)) bodies.set(answer, answer.status === 204 ? Promise.resolve({}) : answer.json().catch(notJson));
     return bodies.get(answer) as Promise<T>;
   }
 
@@ -212,7 +214,7 @@ export class Api {
       if (dated) headers['Rollcall-Sent-At'] = String(this.#clock.next());
       const answer = await this.#fetch(server + path, { method, headers, body: body && JSON.stringify(body), signal });
       if (answer.ok) return answer;
-      throw await refusal(answer, `${method} ${path}`);
+      throw this.#tokens.explain(await refusal(answer, `${method} ${path}`));
     };
     return send ? send(request) : request();
   }
@@ -239,7 +241,7 @@ export class Api {
       answer = await fetch(url, init);
     } catch (err) {
       this.#servers.next(0); // another node of the cluster may be there
-      throw errorOf(err, 'no_answer');
+      throw new PresenceError({ code: 'no_answer', message: `${url}: ${(err as Error).message}: check server, and the node's --origin` });
     }
     this.#clock.observe(Number(answer.headers.get('Rollcall-Time')));
     return answer;

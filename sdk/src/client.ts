@@ -1,13 +1,14 @@
 import { followInput, followLife } from './activity.js';
 import { Api, type ApiOptions } from './api.js';
 import { Clock } from './clock.js';
-import { endpointOf } from './endpoint.js';
-import { errorOf, PresenceError } from './errors.js';
+import { unreachable } from './diagnosis.js';
+import { endedAt, endpointOf, markEnded } from './endpoint.js';
+import { PresenceError } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
 import { Ids } from './ids.js';
 import type { DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
-import type { State } from './stream.js';
+import type { State } from './state.js';
 import { Tabs } from './tabs.js';
 import { Tokens } from './tokens.js';
 import { spelled } from './users.js';
@@ -46,6 +47,7 @@ export class Client {
   /** Requests that need no connection. */
   readonly api: Api;
   #o: ClientOptions;
+  #server: string;
   #tokens: Tokens;
   #clock = new Clock();
   #ids: Ids;
@@ -60,25 +62,28 @@ export class Client {
   #lastId = 0;
   #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set() };
   #ends: (() => void)[] = [];
+  #user?: string; // tenant and user of the first connection
+  #warned = new Set<string>(); // codes
+  #joinedAt?: number;
+  #joinAgain?: ReturnType<typeof setTimeout>;
 
   constructor(options: ClientOptions) {
     this.#o = options;
-    new Servers(options.server); // a wrong address is told at once
-    if (typeof options.token !== 'function') throw new PresenceError({ code: 'bad_option', message: 'token must be a function that gives an access token' });
+    this.#server = new Servers(options.server).present; // a wrong address is told at once
     if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws as WebSocket' });
-    this.#tokens = new Tokens(options.token);
+    this.#tokens = new Tokens(options.token, () => this.#end(otherUser()));
     this.api = new Api(options, this.#tokens, this.#clock);
     this.#ids = new Ids(this.api, {
       found: (ids) => this.#want(ids),
       named: (names) => void this.#checkNames(names),
-      error: (err) => this.#emit('error', err),
+      error: (err) => this.#report(err),
     });
     if (inPage) {
       const life = {
         sleep: () => this.#tabs?.sleep(),
         wake: () => this.#tabs?.wake(),
-        check: () => this.#tabs?.send({ do: 'check' }),
-        hide: () => this.#tabs?.close(),
+        check: () => this.retry(),
+        hide: () => this.#leave(),
         show: () => void this.#join(),
       };
       this.#ends.push(followLife(life), followInput(() => this.used()));
@@ -143,7 +148,8 @@ export class Client {
 
   /** Ends the wait for the next attempt to connect. */
   retry(): void {
-    this.#tabs?.send({ do: 'check' });
+    if (this.#tabs) this.#tabs.send({ do: 'check' });
+    else if (this.#state.status === 'waiting') void this.#join();
   }
 
   /** Listens to `state`, to `error` (what the node refuses without having been asked), or to `presence` of all watched users. */
@@ -154,42 +160,70 @@ export class Client {
 
   /** Ends the user's session in all tabs at once, and closes. */
   async signOut(): Promise<void> {
-    await this.#ask({}).catch(() => {});
+    // Without a first token the user's other tabs are unknown, and nobody would answer.
+    await (this.#tabs ? this.#ask({}) : this.#tokens.get().then(() => this.#ask({}))).catch(() => {});
     this.close();
   }
 
   /** Ends what this tab does; the user stays present for the tenant's grace, 15 s by default. */
   close(): void {
+    this.#end(new PresenceError({ code: 'ended', message: 'the client was closed' }));
+  }
+
+  // An ended client holds no lock, so it blocks no other tab.
+  #end(error: PresenceError): PresenceError {
     this.#ends.splice(0).forEach((end) => end());
-    this.#tabs?.close();
-    const error = new PresenceError({ code: 'ended', message: 'the client was closed' });
+    this.#leave();
     this.#asked.forEach(({ reject }) => reject(error));
     this.#asked.clear();
     this.#enter({ ...this.#state, status: 'ended', error });
+    return error;
+  }
+
+  #leave(): void {
+    clearTimeout(this.#joinAgain);
+    this.#tabs?.close();
+    this.#tabs = undefined;
   }
 
   // The first token says whose tabs these are.
-  async #join(): Promise<void> {
-    for (let tries = 0; ; tries++) {
-      try {
-        await this.#tokens.get();
-        break;
-      } catch (err) {
-        if (this.#state.status === 'ended') return;
-        const wait = backoff(tries);
-        this.#enter({ status: 'waiting', retryAt: Date.now() + wait, error: errorOf(err, 'no_token') });
-        await new Promise((resolve) => setTimeout(resolve, wait));
-      }
+  async #join(tries = 0): Promise<void> {
+    const error = await this.#tokens.get().then(() => undefined, (err: PresenceError) => err);
+    clearTimeout(this.#joinAgain);
+    if (this.#state.status === 'ended' || this.#tabs) return;
+    if (error) {
+      const wait = backoff(tries);
+      this.#joinAgain = setTimeout(() => this.#join(tries + 1), wait);
+      return this.#enter({ status: 'waiting', retryAt: Date.now() + wait, error });
     }
-    if (this.#state.status === 'ended') return;
     const { server, stay, endpoint, device = 'process' in globalThis ? 'Desktop' : 'Web', present = inPage } = this.#o;
-    const { id, another, shared } = endpointOf(endpoint, [server].flat()[0]!, this.#tokens.claims);
+    const { id, another, shared } = endpointOf(endpoint, this.#server, this.#tokens.owner);
     if (present) this.#memory.device ??= { source: 'client', availability: 'Available', activity: 'Available' };
     const options = {
       servers: server, stay, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
-    this.#tabs = new Tabs(shared, (tell) => new Hub(options, this.#memory, tell), (news) => this.#hear(news));
+    const lead = (tell: (news: News) => void) => new Hub(options, this.#memory, (news) => {
+      const fault = news.tell === 'state' && this.#ownFault(news.state);
+      if (fault) return this.#end(fault); // the other tabs go on with their own tokens
+      if (news.tell === 'state' && news.state.status === 'ended') markEnded(shared);
+      tell(news);
+    });
+    const joinedAt = (this.#joinedAt ??= Math.max(Date.now(), endedAt(shared))); // the clock may have been set back
+    this.#tabs = new Tabs(shared, lead, (news) => (news.tell === 'start' && endedAt(shared) > joinedAt ? this.close() : this.#hear(news)));
+  }
+
+  // Returns the error that ends this client alone: its token is refused, or the connection is another user's.
+  #ownFault({ status, error, tenant, user }: State): PresenceError | undefined {
+    if (status === 'connected' && (this.#user ??= `${tenant}/${user}`) !== `${tenant}/${user}`) return otherUser();
+    if (status === 'ended' && (error!.closeCode === 4401 || error!.code === 'forbidden')) return error;
+  }
+
+  #follow(state: State): void {
+    const end = state.status === 'ended' ? state.error : this.#ownFault(state);
+    if (end) return void this.#end(end);
+    this.#enter(state);
+    if (state.status === 'waiting' && state.error?.code === 'no_token') this.#tabs?.offer(() => this.#tokens.get());
   }
 
   #ask({ source }: { source?: Source }): Promise<Done> {
@@ -239,13 +273,13 @@ export class Client {
         news.items.forEach((item) => this.#show(item));
         break;
       case 'state':
-        this.#enter({ ...news.state, error: revive(news.state.error) });
+        this.#follow({ ...news.state, error: revive(news.state.error) });
         break;
       case 'device':
         this.#memory = news.memory;
         break;
       case 'error':
-        this.#emit('error', revive(news.error)!);
+        this.#report(revive(news.error)!);
         break;
       case 'answer': {
         const asked = this.#asked.get(news.id);
@@ -274,7 +308,20 @@ export class Client {
     this.#state = state;
     if (state.status === 'connected') this.#want(this.#ids.online(state.tenant ?? this.#tokens.claims.tid));
     else this.#ids.offline();
+    if (state.error && (state.status === 'ended' || !this.#user)) void this.#warn(state.error);
     this.#emit('state', state);
+  }
+
+  #report(error: PresenceError): void {
+    if (!this.#listeners.error.size) void this.#warn(error);
+    this.#emit('error', error);
+  }
+
+  // Writes the first error of each code to the console. Closing and signing out are no mistakes.
+  async #warn({ code, closeCode, message }: PresenceError): Promise<void> {
+    if (code === 'ended' || closeCode === 1000 || this.#warned.has(code)) return;
+    this.#warned.add(code);
+    console.warn(`rollcall: ${closeCode === 1006 ? await unreachable(this.#server) : message} (${code})`);
   }
 
   #emit<E extends keyof Events>(event: E, value: Events[E]): void {
@@ -283,6 +330,10 @@ export class Client {
 }
 
 const inPage = typeof document === 'object' && typeof window === 'object';
+
+function otherUser(): PresenceError {
+  return new PresenceError({ code: 'no_token', message: "token() gave another user's token: connect a new client for each user" });
+}
 
 function revive(error?: Failure): PresenceError | undefined {
   return error && (error instanceof PresenceError ? error : PresenceError.from(error));

@@ -4,7 +4,8 @@ import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { Device, DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';
-import { Stream, type State } from './stream.js';
+import type { State } from './state.js';
+import { Stream } from './stream.js';
 import type { Tokens } from './tokens.js';
 import { spelled } from './users.js';
 
@@ -101,6 +102,8 @@ export class Hub {
       case 'awake':
         of.awake = command.awake;
         this.#first.sleep(!this.othersAwake(''));
+        // The tab may be a replaced leader, whose last state has reached the others after this hub's.
+        if (of.awake && this.#tabs.size > 1) this.#tell({ tell: 'state', state: this.#first.state });
         break;
       case 'check':
         this.#streams.forEach(({ stream }) => stream.check());

@@ -3,5 +3,6 @@ export { Client, connect, type ClientOptions } from './client.js';
 export { PresenceError } from './errors.js';
 export type * from './explanation.js';
 export * from './protocol.js';
-export type { State, Status } from './stream.js';
+export type { State, Status } from './state.js';
+export type { TokenSource } from './tokens.js';
 export { version } from './version.js';

@@ -1,7 +1,7 @@
 import { createContext, createElement, useCallback, useContext, useSyncExternalStore, type ReactNode } from 'react';
 import type { Client } from './client.js';
 import type { Presence } from './protocol.js';
-import type { State } from './stream.js';
+import type { State } from './state.js';
 
 const Context = createContext<Client | undefined>(undefined);
 

@@ -5,6 +5,7 @@ import { PresenceError } from './errors.js';
 const FIRST_WAIT = 1_000;
 const LONGEST_WAIT = 30_000;
 const CHANGED = 30_000; // ms for which nodes may disagree about which of two connections is the newer one
+const NO_PATH = /^(undefined|null|localhost|[\w-]+\.[^/]*)(\/|$)/; // an unset variable, or a host without its scheme
 
 /** The wait before another attempt after so many in a row, in ms: anywhere up to 1, 2, 4 .. 30 s. */
 export function backoff(tries: number, random = Math.random): number {
@@ -86,7 +87,7 @@ function address(server: string): string {
   } catch {
     // told below
   }
-  if (!url || !/^https?:$/.test(url.protocol) || url.search || url.hash) {
+  if (!url || NO_PATH.test(server) || !/^https?:$/.test(url.protocol) || url.search || url.hash) {
     throw new PresenceError({ code: 'bad_option', message: `server must be an address such as https://presence.example.com, not "${server}"` });
   }
   return url.href.replace(/\/+$/, '');

@@ -13,6 +13,7 @@ import { Liveness, PING_AFTER } from './liveness.js';
 import { Receiver } from './receiver.js';
 import { Budget, Requests } from './requests.js';
 import type { Servers } from './servers.js';
+import type { State } from './state.js';
 import { Timers } from './timers.js';
 import type { Tokens } from './tokens.js';
 import { version } from './version.js';
@@ -26,28 +27,6 @@ const RENEW_AGAIN = 10_000;
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
 const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
-
-export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
-
-export interface State {
-  status: Status;
-  /** Of `connected`: nothing was missed. */
-  resumed?: boolean;
-  /** Of `waiting`: when the next attempt begins, in ms since 1970. */
-  retryAt?: number;
-  /** Why the last connection or attempt ended. */
-  error?: PresenceError;
-  /** Whose token it is, known after the first connection. */
-  user?: string;
-  /** That user's name, where the identity provider has names. */
-  userName?: string;
-  /** That user's tenant. */
-  tenant?: string;
-  /** The id under which operators find this device. */
-  endpoint?: string;
-  /** The address of the node. */
-  server?: string;
-}
 
 export interface StreamOptions {
   servers: Servers;
@@ -220,7 +199,7 @@ export class Stream {
         this.#requests.done(frame);
         break;
       case 'error':
-        this.#refused(new PresenceError(frame), frame.id);
+        this.#refused(this.#o.tokens.explain(new PresenceError(frame)), frame.id);
         break;
       case 'notice':
         if (frame.code === 'token_expiring') void this.#renew();
@@ -286,7 +265,10 @@ export class Stream {
     }
     if (this.#deviceDue && this.device && !this.#requests.tellsDevice) {
       const again = { type: 'publish', ...this.device, idleMs: this.#o.idle() } as const;
-      this.#requests.add(again, Infinity).catch((err: PresenceError) => (own(err) ? (this.#deviceDue = true) : this.#o.on.error(err)));
+      this.#requests.add(again, Infinity).catch((err: PresenceError) => {
+        if (own(err)) this.#deviceDue = true;
+        else this.#o.on.error(err.code === 'forbidden' ? new PresenceError({ ...err, message: `${err.message}; or pass present: false` }) : err);
+      });
     }
     this.#deviceDue = false;
   }
@@ -335,7 +317,8 @@ export class Stream {
   #closed(code: number, reason: string): void {
     const { end, fresh, waitMs = 0, why } = closeCodes[code] ?? { why: 'the connection was lost' };
     const { code: name = 'no_answer', retryAfterMs } = this.#refusal ?? {};
-    const err = new PresenceError({ code: name, message: reason ? `${why} (${reason})` : why, retryAfterMs }, code);
+    const message = name === reason ? this.#refusal!.message : reason ? `${why} (${reason})` : why;
+    const err = new PresenceError({ code: name, message, retryAfterMs }, code);
     if (fresh) this.#session = '';
     if (code === 4401) this.#o.tokens.spend();
     if (code === 4409 && this.#o.servers.changedLately) return this.#countRefusal(err);

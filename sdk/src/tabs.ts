@@ -1,8 +1,15 @@
 // The tabs of one person in one browser share a connection. Each tab waits for the lock of the hub; its holder runs the hub,
 // and the browser gives it to the next tab at once when that one is closed, crashes or goes to sleep. What tabs say to the hub
 // and back goes over a BroadcastChannel. Each tab holds a lock of its own, by which the hub sees it go.
+//
+// A leader that cannot serve is replaced: another tab steals the lock when the leader does not acknowledge a command, or when
+// the leader has no token and that tab has one.
 
 import type { Command, Hub, News } from './hub.js';
+
+const PATIENCE = 3_000; // ms in which the leader must acknowledge a command
+
+type Message = (Command & { at: number }) | News | { tell: 'ack'; tab: string };
 
 export class Tabs {
   readonly #tab = Math.random().toString(36).slice(2);
@@ -15,6 +22,8 @@ export class Tabs {
   #giveBack: () => void = () => {}; // the hub's lock
   #close: () => void = () => {}; // this tab's own lock
   #closed = false;
+  #asleep = false;
+  #overdue?: ReturnType<typeof setTimeout>;
 
   /** Without a name nothing is shared: the hub is this tab's own. */
   constructor(name: string | undefined, make: (tell: (news: News) => void) => Hub, hear: (news: News) => void) {
@@ -26,22 +35,31 @@ export class Tabs {
   }
 
   send(command: Command extends infer C ? (C extends Command ? Omit<C, 'tab'> : never) : never): void {
-    const whole = { ...command, tab: this.#tab } as Command;
-    if (this.#hub) this.#hub.take(whole);
-    else this.#channel?.postMessage(JSON.stringify(whole));
+    const whole = { ...command, tab: this.#tab, at: Date.now() };
+    if (this.#hub) return this.#hub.take(whole);
+    this.#post(whole);
+    if (this.#channel) this.#overdue ??= setTimeout(() => this.#takeOver(), PATIENCE);
+  }
+
+  /** The leader has no token. A follower takes over if `token` succeeds. */
+  offer(token: () => Promise<unknown>): void {
+    if (!this.#hub) token().then(() => this.#takeOver(), () => {});
   }
 
   /** This tab is about to be frozen: another one goes on. Where there is none the node is told. */
   sleep(): void {
+    this.#asleep = true;
     if (this.#hub && !(this.#name && this.#hub.othersAwake(this.#tab))) this.send({ do: 'awake', awake: false });
     else if (this.#hub) this.#step();
     else {
       this.send({ do: 'awake', awake: false });
       this.#out.abort();
+      this.#endWait();
     }
   }
 
   wake(): void {
+    this.#asleep = false;
     if (this.#name && !this.#hub) {
       this.#queue();
       this.#hear({ tell: 'start' }); // the hub may have changed meanwhile
@@ -54,22 +72,16 @@ export class Tabs {
     this.#closed = true;
     this.#step();
     this.#out.abort();
+    this.#endWait();
     this.#close();
     this.#channel?.close();
+    this.#channel = undefined;
   }
 
   async #hold(name: string): Promise<void> {
     const channel = new BroadcastChannel(name);
     this.#channel = channel;
-    channel.onmessage = ({ data }) => {
-      const message = JSON.parse(data as string) as Command | News;
-      if ('tell' in message) {
-        if (!message.tab || message.tab === this.#tab) this.#hear(message);
-      } else if (this.#hub) {
-        this.#meet(message.tab);
-        this.#hub.take(message);
-      }
-    };
+    channel.onmessage = ({ data }) => this.#receive(JSON.parse(data as string) as Message);
     await new Promise<void>((held) => {
       void navigator.locks.request(`${name}:${this.#tab}`, () => new Promise<void>((close) => {
         this.#close = close;
@@ -82,26 +94,60 @@ export class Tabs {
     this.#queue();
   }
 
+  #receive(message: Message): void {
+    if ('tell' in message) {
+      if (message.tab && message.tab !== this.#tab) return;
+      if (message.tell === 'ack' || message.tell === 'start') this.#endWait();
+      if (message.tell !== 'ack') this.#hear(message);
+    } else if (this.#hub) {
+      // The sender of an overdue command has taken over. Running the command again could undo a later one.
+      if (Date.now() - message.at > PATIENCE) return this.#resign();
+      this.#post({ tell: 'ack', tab: message.tab });
+      this.#meet(message.tab);
+      this.#hub.take(message);
+    }
+  }
+
+  #post(message: Message): void {
+    this.#channel?.postMessage(JSON.stringify(message));
+  }
+
+  #endWait(): void {
+    clearTimeout(this.#overdue);
+    this.#overdue = undefined;
+  }
+
   // Its lock is free when the tab has gone.
   #meet(tab: string): void {
     const hub = this.#hub!;
     if (!hub.knows(tab)) void navigator.locks.request(`${this.#name}:${tab}`, () => hub.gone(tab));
   }
 
-  #queue(): void {
+  #queue(steal = false): void {
     this.#out.abort();
-    this.#out = new AbortController();
-    const wait = { signal: this.#out.signal };
-    navigator.locks.request(`${this.#name}:hub`, wait, () => new Promise<void>((giveBack) => {
+    const { signal } = (this.#out = new AbortController());
+    navigator.locks.request(`${this.#name}:hub`, steal ? { steal } : { signal }, () => new Promise<void>((giveBack) => {
+      if (signal.aborted) return giveBack();
       this.#giveBack = giveBack;
       this.#lead();
-    })).catch(() => {}); // taken back
+    })).catch(() => !signal.aborted && this.#hub && this.#resign()); // the lock was stolen
+  }
+
+  #takeOver(): void {
+    this.#endWait();
+    if (!this.#hub && !this.#asleep && !this.#closed) this.#queue(true);
+  }
+
+  #resign(): void {
+    this.#step();
+    if (!this.#asleep) this.wake();
   }
 
   #lead(): void {
     if (this.#closed) return;
+    this.#endWait();
     const tell = (news: News) => {
-      if (news.tab !== this.#tab) this.#channel?.postMessage(JSON.stringify(news));
+      if (news.tab !== this.#tab) this.#post(news);
       if (!news.tab || news.tab === this.#tab) this.#hear(news);
     };
     this.#hub = this.#make(tell);

@@ -4,21 +4,35 @@ import { errorOf, PresenceError } from './errors.js';
 
 const AHEAD = 120_000; // ms before the end; of a short life the last quarter
 const TIMEOUT = 15_000;
+const TENANT_CLAIM = /^tid$|(org|tenant)_?(id)?$/i; // the usual values of the node's --tenant-claim
+
+type TokenText = string | { access_token: string } | { accessToken: string } | { token: string };
+
+/** An access token, with or without `Bearer`; an object or JSON text that holds one; or a response with either. */
+export type TokenSource = () => TokenText | Response | Promise<TokenText | Response>;
 
 interface Claims {
+  aud?: string | string[];
   exp?: number;
+  iss?: string;
   tid?: string;
   oid?: string;
   sub?: string;
 }
 
 export class Tokens {
-  #fetch: () => string | Promise<string>;
+  /** Identifies the subject of the first token that names one. */
+  owner?: string;
+  #foreign?: () => PresenceError;
+  #fetch: TokenSource;
   #token = '';
   #renewAt = 0;
   #under?: Promise<string>; // a fetch that is on its way serves everybody who asks
 
-  constructor(fetch: () => string | Promise<string>) {
+  /** With `foreign`, a token of anybody but `owner` is never used: `get` fails with the error that `foreign` returns. */
+  constructor(fetch: TokenSource, foreign?: () => PresenceError) {
+    if (typeof fetch !== 'function') throw new PresenceError({ code: 'bad_option', message: 'token must be a function that gives an access token' });
+    this.#foreign = foreign;
     this.#fetch = fetch;
   }
 
@@ -43,16 +57,29 @@ export class Tokens {
     return claimsOf(this.#token);
   }
 
+  /** Adds the likely cause to `token_invalid`: a node tells no client which check failed. */
+  explain(err: PresenceError): PresenceError {
+    const { iss, aud } = this.claims;
+    if (err.code !== 'token_invalid') return err;
+    const message = iss
+      ? `the node refused a token of ${iss} for "${aud}": check its --issuer and --audience with rollcall token explain`
+      : 'token() gave no JWT: it must give an access token';
+    return new PresenceError({ code: err.code, message });
+  }
+
   async #ask(): Promise<string> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
       timer = setTimeout(reject, TIMEOUT, new Error('the token did not come in time'));
     });
     try {
-      const token = await Promise.race([this.#fetch(), late]);
-      if (typeof token !== 'string' || !token) throw new PresenceError({ code: 'no_token', message: 'token() gave no text' });
+      const token = await Promise.race([tokenOf(this.#fetch), late]);
+      const claims = claimsOf(token);
+      const owner = ownerOf(claims);
+      this.owner ??= owner;
+      if (this.#foreign && owner && owner !== this.owner) throw this.#foreign();
       this.#token = token;
-      const left = (claimsOf(token).exp ?? Infinity) * 1000 - Date.now();
+      const left = (claims.exp ?? Infinity) * 1000 - Date.now();
       // One that has ended already tells of a wrong clock here: the node says when it wants another.
       this.#renewAt = left > 0 ? Date.now() + left - Math.min(AHEAD, left / 4) : Infinity;
       return token;
@@ -62,6 +89,29 @@ export class Tokens {
       clearTimeout(timer);
     }
   }
+}
+
+async function tokenOf(source: TokenSource): Promise<string> {
+  let given: unknown = await source();
+  const answer = given as Partial<Response> | undefined;
+  if (answer?.ok === false) throw new Error(`${answer.url} answered ${answer.status}`);
+  if (typeof answer?.text === 'function') given = await answer.text();
+  try {
+    given = JSON.parse(given as string);
+  } catch {
+    // It is an object or plain text.
+  }
+  const fields = given as Record<string, unknown> | undefined;
+  const token = fields?.access_token ?? fields?.accessToken ?? fields?.token ?? given;
+  if (typeof token !== 'string' || !token) throw new Error('token() gave no access token');
+  return token.trim().replace(/^bearer /i, '');
+}
+
+// An `oid` is the same under all aliases of an issuer. A `sub` is unique only within its issuer.
+function ownerOf(claims: Claims): string | undefined {
+  const { oid, iss, sub } = claims;
+  const tenant = Object.entries(claims).filter(([name]) => TENANT_CLAIM.test(name)).sort();
+  return (oid ?? sub) && JSON.stringify([oid ?? [iss, sub], tenant]);
 }
 
 // Nothing is verified: it only says when to ask for another token, and which tabs have the same person.

@@ -10,17 +10,18 @@ const home = new URL('..', import.meta.url).pathname;
 const types = { '.js': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
 const flags = ['--no-sandbox', '--disable-gpu', '--disable-software-rasterizer', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 
-/** Serves a folder and `pages`, by path; starts a node for their origin, and a browser. */
-export async function site(pages = {}, folder = home) {
-  const server = createServer(async ({ url }, answer) => {
-    const { pathname } = new URL(url, 'http://site');
+/** Serves a folder and `pages`, by path; starts a node for their origin with `nodeFlags`, and a browser. A page may be a handler. */
+export async function site(pages = {}, folder = home, nodeFlags = []) {
+  const server = createServer(async (request, answer) => {
+    const { pathname } = new URL(request.url, 'http://site');
+    if (typeof pages[pathname] === 'function') return pages[pathname](request, answer);
     const body = pages[pathname] ?? (await readFile(path.join(folder, path.normalize(pathname))).catch(() => undefined));
     answer.writeHead(body === undefined ? 404 : 200, { 'Content-Type': `${types[path.extname(pathname)] ?? 'text/html'}; charset=utf-8` }).end(body);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const origin = `http://127.0.0.1:${server.address().port}`;
   const [node, browser] = await Promise.all([
-    Node.start('--origin', origin),
+    Node.start('--origin', origin, ...nodeFlags),
     chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell', args: flags }),
   ]);
   return {
@@ -37,9 +38,11 @@ export async function site(pages = {}, folder = home) {
 export async function openPage(context, url) {
   const page = await context.newPage();
   page.problems = [];
+  page.warnings = [];
   page.sockets = 0;
   page.on('pageerror', (err) => page.problems.push(String(err)));
   page.on('console', (message) => message.type() === 'error' && page.problems.push(message.text()));
+  page.on('console', (message) => message.text().startsWith('rollcall:') && page.warnings.push(message.text()));
   page.on('websocket', () => page.sockets++);
   await page.goto(url);
   return page;

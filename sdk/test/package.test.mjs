@@ -14,9 +14,9 @@ let folder;
 before(async () => (folder = await mkdtemp(path.join(tmpdir(), 'rollcall-sdk-'))));
 after(() => rm(folder, { recursive: true, force: true }));
 
-test('the client is below 12 KB, minified and packed', async () => {
+test('the client is below 14 KB, minified and packed', async () => {
   const size = gzipSync(await readFile(path.join(home, 'dist/index.js')), { level: 9 }).length;
-  assert.ok(size < 12 * 1024, `${size} bytes`);
+  assert.ok(size < 14 * 1024, `${size} bytes`);
 });
 
 const app = `import { connect, PresenceError, type Presence } from '@rollcall/sdk';

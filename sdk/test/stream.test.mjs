@@ -8,6 +8,8 @@ import { item, pass, Script, scripted, settle, tokenFor, version } from './scrip
 beforeEach(() => {
   mock.timers.enable({ apis: ['setTimeout', 'Date'], now: 1_800_000_000_000 });
   mock.method(Math, 'random', () => 0.5);
+  mock.method(globalThis, 'fetch', () => Promise.reject(new Error('the scripted node has no HTTP')));
+  mock.method(console, 'warn', () => {});
 });
 afterEach(() => {
   mock.timers.reset();

@@ -37,6 +37,6 @@ export async function startIssuer() {
   const server = createServer((_, answer) => answer.end(JSON.stringify({ issuer: url, jwks_uri: `${url}/keys`, keys }))).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;
-  const token = (sub, scope) => signed(encode(head), { iss: url, aud: 'rollcall', client_id: 'app', sub, scope }, 3600, privateKey);
+  const token = (sub, scope, claims) => signed(encode(head), { iss: url, aud: 'rollcall', client_id: 'app', sub, scope, ...claims }, 3600, privateKey);
   return { url, token, close: () => server.close() };
 }

@@ -1,0 +1,226 @@
+// Tabs through sign-in, sign-out and changes of account. ROLLCALL_SEED and ROLLCALL_STEPS choose the random story.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { after, before, describe, test } from 'node:test';
+import { build } from 'esbuild';
+import { Api } from '../dist/index.js';
+import { SCOPES, startApp } from './account.mjs';
+import { until } from './node.mjs';
+
+const RELEASE = 'cb9ce71a1e7c04865ed5f4a0fa68ed37a5873bad';
+const run = (...command) => execFileSync(command[0], command.slice(1), { cwd: new URL('../..', import.meta.url), encoding: 'utf8' });
+
+// Bundles the SDK of the second release from the git history.
+async function releasedSdk() {
+  run('tools/buildrelease', RELEASE.slice(0, 7), '--fetch');
+  const setup = (bundler) => {
+    bundler.onResolve({ filter: /./ }, ({ path }) => ({ path: path.replace(/^\.\/(.*)js$/, '$1ts'), namespace: 'git' }));
+    bundler.onLoad({ filter: /./ }, ({ path }) => ({ contents: run('git', 'show', `${RELEASE}:sdk/src/${path}`), loader: 'ts' }));
+  };
+  const { outputFiles } = await build({ entryPoints: ['index.ts'], bundle: true, format: 'esm', write: false, plugins: [{ name: 'git', setup }] });
+  return outputFiles[0].text;
+}
+
+let app;
+before(async () => {
+  app = await startApp();
+  app.pages['/released.js'] = await releasedSdk();
+});
+after(() => app?.close());
+
+const application = () => new Api({ server: app.node.url, token: () => app.token('app', 'Presence.ReadWrite.All') });
+const read = async (user, claims) => (await new Api({ server: app.node.url, token: () => app.token(`reader of ${user}`, SCOPES, claims) }).read([user]))[0];
+const publish = (tab, note) => tab.page.evaluate((text) => client.publish({ source: 'note', note: text }), note);
+
+async function browser(t) {
+  const context = await app.browser.newContext();
+  t.after(() => context.close());
+  return context;
+}
+
+// Opens a tab for each token, in a browser of their own. The first tab leads.
+async function tabsOf(t, ...tokens) {
+  const context = await browser(t);
+  const tabs = [];
+  for (const token of tokens) {
+    tabs.push(await app.open(context, token));
+    await tabs.at(-1).reaches('connected');
+  }
+  return tabs;
+}
+
+// A story keeps a model of its tabs: `user`, `gives` (whose tokens token() gives), `out` (the client has ended) and `frozen`.
+class Story {
+  tabs = [];
+  log = [];
+  users = ['alice', 'bob'];
+  #draws = 0;
+
+  constructor(context, seed, steps) {
+    Object.assign(this, { context, seed });
+    this.colleagues = Array.from({ length: steps }, (_, i) => `5a3b1e00-6c1f-4f0e-a9be-${String(i).padStart(12, '0')}`);
+  }
+
+  pick(list) {
+    return list[createHash('sha256').update(`${this.seed} ${this.#draws++}`).digest().readUInt32BE() % list.length];
+  }
+
+  get awake() {
+    return this.tabs.filter(({ frozen }) => !frozen);
+  }
+
+  get able() {
+    return this.awake.filter(({ out, user, gives }) => !out && gives === user);
+  }
+
+  // Each action has the tabs to which it applies.
+  get actions() {
+    const { tabs, awake, able } = this;
+    const other = (user) => this.users.find((one) => one !== user);
+    return {
+      open: [tabs.length < 5 ? [undefined] : [], async () => tabs.push(await this.#signIn())],
+      close: [tabs.length > 2 ? tabs : [], (tab) => tabs.splice(tabs.indexOf(tab), 1)[0].page.close()],
+      freeze: [able, (tab) => Object.assign(tab, { frozen: true }).freeze()],
+      resume: [tabs.filter(({ frozen }) => frozen), (tab) => Object.assign(tab, { frozen: false }).resume()],
+      signOut: [able, (tab) => this.#signOut(tab)],
+      signIn: [awake.filter(({ out }) => out), (tab) => this.#signIn(tab)],
+      changeAccount: [able, (tab) => this.#give(tab, other(tab.user))],
+      loseToken: [able, (tab) => this.#give(tab, undefined)],
+      publish: [able, (tab) => this.#publish(tab)],
+    };
+  }
+
+  async step() {
+    const possible = Object.entries(this.actions).filter(([, [tabs]]) => tabs.length);
+    const [name, [tabs, act]] = this.pick(this.tabs.length < 3 ? possible.slice(0, 1) : possible);
+    const tab = this.pick(tabs);
+    this.log.push(tab ? `${name} ${tab.user}#${this.tabs.indexOf(tab)}` : name);
+    await act(tab);
+    await this.#check(this.colleagues[this.log.length - 1]);
+  }
+
+  async #signIn(tab) {
+    const user = this.pick([...this.users, this.users[0]]);
+    const login = [app.token(user), { watch: this.colleagues }];
+    if (tab) await tab.signIn(...login);
+    return Object.assign(tab ?? (await app.open(this.context, ...login)), { user, gives: user, out: false });
+  }
+
+  async #signOut(tab) {
+    await tab.page.evaluate(() => client.signOut());
+    for (const one of this.tabs) one.out ||= one.user === tab.user;
+    await until(async () => (await read(tab.user)).availability === 'Offline');
+  }
+
+  // A tab asks for a token only while it leads, so a follower may go on unchanged.
+  async #give(tab, user) {
+    tab.gives = user;
+    await tab.give(user && app.token(user));
+    await tab.expire();
+  }
+
+  async #publish(tab) {
+    const note = `${tab.user} in step ${this.log.length}`;
+    await publish(tab, note);
+    await until(async () => (await read(tab.user)).note?.content === note);
+  }
+
+  // Every tab is its own user. It sees a new change as long as some tab of that user has tokens.
+  async #check(colleague) {
+    await application().publish({ source: 'note', note: 'changed', user: colleague });
+    for (const tab of this.awake) {
+      const served = this.able.some(({ user }) => user === tab.user);
+      const changedAccount = tab.gives && tab.gives !== tab.user;
+      let state;
+      await until(async () => {
+        state = await tab.state();
+        if (state.status === 'ended' || tab.out) return state.status === 'ended' && (tab.out || changedAccount);
+        return !served || (state.status === 'connected' && tab.page.evaluate((user) => client.get(user)?.note, colleague));
+      }).catch(() => assert.fail(`tab ${this.tabs.indexOf(tab)} of ${tab.user}: ${JSON.stringify(state)}`));
+      assert.deepEqual(state.users.filter((user) => user !== tab.user), []);
+      assert.deepEqual(tab.page.problems, []);
+    }
+    for (const user of new Set(this.able.map((tab) => tab.user))) await until(async () => (await read(user)).availability === 'Available');
+  }
+}
+
+describe('tabs', { concurrency: true }, () => {
+  test('are themselves and show the truth after each step of a random story', async (t) => {
+    const [seed, steps] = [process.env.ROLLCALL_SEED ?? '1', Number(process.env.ROLLCALL_STEPS ?? 30)];
+    const story = new Story(await browser(t), seed, steps);
+    try {
+      for (let i = 0; i < steps; i++) await story.step();
+    } finally {
+      t.diagnostic(`ROLLCALL_SEED=${seed} ROLLCALL_STEPS=${steps}: ${story.log.join(', ')}`);
+    }
+  });
+
+  describe('of one user', { concurrency: false }, () => {
+    test('go on when the leader changes its account, loses its token, or has it refused', async (t) => {
+      const [changed, lost, refused, last] = await tabsOf(t, ...Array(4).fill(app.token('carol')));
+      await changed.give(app.token('dave'));
+      await changed.expire();
+      assert.match((await changed.reaches('ended')).error.message, /another user's token/);
+      await assert.rejects(changed.page.evaluate(() => client.api.publish({ source: 'note', note: 'x' })), /another user's token/);
+
+      await until(() => lost.page.sockets);
+      await lost.reaches('connected');
+      await refused.give(app.token('carol', 'Presence.Read'));
+      await Promise.all([lost.give(), last.page.evaluate(() => client.sleep())]);
+      await lost.expire();
+      await until(() => refused.page.sockets);
+      await refused.reaches('connected');
+      await last.page.evaluate(() => client.wake());
+      await refused.expire();
+      assert.equal((await refused.reaches('ended')).error.code, 'forbidden');
+
+      await publish(last, 'by carol');
+      await lost.reaches('connected');
+      assert.deepEqual([(await read('carol')).note.content, (await read('dave')).note], ['by carol', undefined]);
+    });
+
+    test('end when they wake after a sign-out', async (t) => {
+      const [first, frozen] = await tabsOf(t, app.token('ivan'), app.token('ivan'));
+      await frozen.freeze();
+      await first.page.evaluate(() => client.signOut());
+      await frozen.resume();
+      await frozen.reaches('ended');
+      assert.equal(frozen.page.sockets, 0);
+    });
+
+    test('are not those of the same subject in another tenant', async (t) => {
+      const [, second] = await tabsOf(t, app.token('erin'), app.token('erin', SCOPES, { org_id: 'other' }));
+      await publish(second, 'elsewhere');
+      assert.deepEqual([(await read('erin')).note, (await read('erin', { org_id: 'other' })).note.content], [undefined, 'elsewhere']);
+    });
+
+    test('are neither blocked nor taken over by a tab with the released SDK', async (t) => {
+      const context = await browser(t);
+      const old = await app.open(context, app.token('frank'), { sdk: '/released.js' });
+      await old.reaches('connected');
+      const fresh = await app.open(context, app.token('frank'));
+      assert.notEqual((await fresh.reaches('connected')).endpoint, (await old.state()).endpoint);
+      await old.give(app.token('grace'));
+      await old.expire();
+      await until(async () => (await old.state()).userName === 'grace'); // that release changes its user
+      await publish(fresh, 'by frank');
+      await old.page.evaluate(() => client.signOut());
+      assert.deepEqual([(await read('frank')).note.content, (await read('grace')).note], ['by frank', undefined]);
+      await old.signIn(app.token('frank'), { sdk: '/released.js' });
+      await old.reaches('connected');
+      assert.deepEqual([(await fresh.state()).status, fresh.page.sockets], ['connected', 1]);
+    });
+  });
+
+  test('replace a leader that hangs, which then repeats no old command', async (t) => {
+    const [hung, other] = await tabsOf(t, app.token('heidi'), app.token('heidi'));
+    await hung.hang();
+    await other.page.evaluate(() => client.signOut());
+    await other.signIn(app.token('heidi'));
+    await other.reaches('connected');
+    await hung.resume();
+    await hung.reaches('ended');
+    await publish(other, 'signed in again');
+  });
+});
