@@ -194,8 +194,14 @@ figures: ## measure a node built from the tree and rewrite the table of docs/per
 
 .PHONY: compare
 compare: ROUNDS := 3
-compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS and Centrifugo for docs/performance.md; 3 minutes for each of ROUNDS (3)
+compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS and Centrifugo for docs/performance.md; 5 minutes for each of ROUNDS (3), with compare-cluster
 	@tools/compare -rounds $(ROUNDS) -into docs/performance.md
+	@$(MAKE) --no-print-directory compare-cluster ROUNDS=$(ROUNDS)
+
+.PHONY: compare-cluster
+compare-cluster: ROUNDS := 3
+compare-cluster: bin/nats-server ## measure three nodes beside three NATS servers with a key-value bucket; 2 minutes for each of ROUNDS (3)
+	@tools/compare -cluster -rounds $(ROUNDS) -into docs/performance.md
 
 .PHONY: fuzz-short
 fuzz-short: ## each fuzz target for FUZZTIME (5s)

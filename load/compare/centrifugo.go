@@ -24,7 +24,7 @@ func startCentrifugo(ctx context.Context, r *run) (*server, error) {
 	post := func(user int, payload []byte) (path, header, body string) {
 		return "/api/publish", "X-API-Key: compare", fmt.Sprintf(`{"channel":%q,"data":%s}`, topic(user), payload)
 	}
-	return &server{Node: n, speak: func() protocol { return new(centrifuge) }, post: post, postsAll: true}, err
+	return &server{nodes: n, speak: func() protocol { return new(centrifuge) }, post: post, postsAll: true}, err
 }
 
 // centrifuge is Centrifugo's client protocol in protobuf.

@@ -25,28 +25,29 @@ type protocol interface {
 // client has all connections, on one thread.
 type client struct {
 	*ledger
-	port, poll int
-	conns      []*conn // by user; then those that only publish
-	ready      int
-	timers     *wheel.Wheel
-	now        time.Time // of the last read
-	in         []byte
-	events     []unix.EpollEvent
-	err        error // the first
+	ports  []int // of the nodes, which take connections in turn
+	poll   int
+	conns  []*conn // by user; then those that only publish
+	ready  int
+	timers *wheel.Wheel
+	now    time.Time // of the last read
+	in     []byte
+	events []unix.EpollEvent
+	err    error // the first
 }
 
 type conn struct {
 	*client
 	protocol
-	fd, user    int
-	unconfirmed int
-	rest, out   []byte
+	fd, port, user int
+	unconfirmed    int
+	rest, out      []byte
 }
 
-func newClient(l *ledger, port int) (*client, error) {
+func newClient(l *ledger, ports []int) (*client, error) {
 	poll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	return &client{
-		ledger: l, port: port, poll: poll, timers: wheel.New(time.Millisecond, 1<<14),
+		ledger: l, ports: ports, poll: poll, timers: wheel.New(time.Millisecond, 1<<14),
 		in: make([]byte, 1<<20), events: make([]unix.EpollEvent, 512),
 	}, err
 }
@@ -74,7 +75,8 @@ func (c *client) connect(ctx context.Context, n int, speak func() protocol) erro
 
 func (c *client) add(p protocol) {
 	one := &conn{client: c, protocol: p, user: len(c.conns), unconfirmed: 1 + len(c.watchedBy(len(c.conns)))}
-	if one.fd, c.err = dial(c.port); c.err != nil {
+	one.port = c.ports[one.user%len(c.ports)]
+	if one.fd, c.err = dial(one.port); c.err != nil {
 		return
 	}
 	c.conns = append(c.conns, one)

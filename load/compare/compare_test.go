@@ -57,3 +57,16 @@ func TestTableComparesMediansWithTheBestPeer(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterTableJudgesTheRatioToEachPeer(t *testing.T) {
+	got := results{
+		"a":  {{"steady.micros": 100, "connect": 50}},
+		"b":  {{"steady.micros": 80, "connect": 400}},
+		ours: {{"steady.micros": 50, "connect": 200}},
+	}.clusterTable([]system{{name: "a", version: []string{"true"}}, {name: "b", version: []string{"true"}}, {name: ours}})
+	for _, want := range []string{"| 100 µs (0.50) | 80 µs (0.62, missed) | 50 µs | 0.50 |", "| 50 (4.00) | 400 (0.50) | 200 |  |"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("want %q in:\n%s", want, got)
+		}
+	}
+}

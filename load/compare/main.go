@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,20 +28,23 @@ type options struct {
 	systems, loads       regexp.Regexp
 	node, before, commit string
 	into                 string
+	cluster, perContact  bool
 }
 
 func main() {
 	var o options
 	all := regexp.MustCompile(".")
 	flag.IntVar(&o.rounds, "rounds", 3, "runs of each system, taken in turn; the table has the medians")
-	flag.IntVar(&o.users, "users", 5000, "connections, each of one user")
-	flag.DurationVar(&o.duration, "duration", 4*time.Second, "measured time of each load")
+	flag.IntVar(&o.users, "users", 0, "connections, each of one user (default 5000, with -cluster 2000)")
+	flag.DurationVar(&o.duration, "duration", 0, "measured time of each load (default 4s, with -cluster 5s)")
+	flag.BoolVar(&o.cluster, "cluster", false, "compare three nodes with three NATS servers and a replicated key-value bucket")
+	flag.BoolVar(&o.perContact, "watcher-per-contact", false, "with -cluster: a NATS client has one watcher for each contact, not one for all")
 	flag.TextVar(&o.systems, "systems", all, "only the systems that match this `regexp`")
 	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: steady, busy, overload, hot")
 	flag.StringVar(&o.node, "node", "bin/node", "Rollcall's `program`; the others are looked for in PATH")
 	flag.StringVar(&o.before, "before", "", "another `program` of Rollcall, measured as the system \"before\"")
 	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the printed heading")
-	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers compare:begin and compare:end is rewritten")
+	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers of compare, or compare-cluster, is rewritten")
 	flag.Parse()
 	debug.SetGCPercent(800)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -53,7 +57,12 @@ func main() {
 }
 
 func (o *options) compare(ctx context.Context, out io.Writer) error {
-	chosen := slices.DeleteFunc(systems(o.node, o.before), func(s system) bool { return !o.systems.MatchString(s.name) })
+	c := o.singleServers()
+	if o.cluster {
+		c = o.clusters()
+	}
+	o.users, o.duration = cmp.Or(o.users, c.users), cmp.Or(o.duration, c.duration)
+	chosen := slices.DeleteFunc(c.systems, func(s system) bool { return !o.systems.MatchString(s.name) })
 	if o.rounds < 1 || o.users <= 2*contacts || o.duration <= 0 || len(chosen) == 0 {
 		return fmt.Errorf("want a round, a duration, a system and more than %d users", 2*contacts)
 	}
@@ -65,19 +74,23 @@ func (o *options) compare(ctx context.Context, out io.Writer) error {
 	for range o.rounds {
 		for _, s := range chosen {
 			r := run{options: o, system: s, cpus: cpus, log: out, figures: figures{}}
-			if err := r.play(ctx); err != nil {
+			if err := r.play(ctx, c.loads); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 			measured[s.name] = append(measured[s.name], r.figures)
 		}
 	}
-	text := fmt.Sprintf("%s. %d connections, medians of %d runs, in which other processes took at most %.2f CPUs.\n\n%s",
-		target.Describe(), o.users, o.rounds, measured.highest("others"), measured.table(chosen))
+	runs := "one run"
+	if o.rounds > 1 {
+		runs = fmt.Sprintf("medians of %d runs", o.rounds)
+	}
+	text := fmt.Sprintf("%s. %d connections, %s, in which other processes took at most %.2f CPUs.\n\n%s",
+		target.Describe(), o.users, runs, measured.highest("others"), c.table(measured, chosen))
 	_, err = fmt.Fprintf(out, "\ncommit %s, %s", o.commit, text)
-	return errors.Join(err, o.rewrite(text))
+	return errors.Join(err, o.rewrite(c.part, text))
 }
 
-func (o *options) rewrite(text string) error {
+func (o *options) rewrite(part, text string) error {
 	if o.into == "" {
 		return nil
 	}
@@ -85,7 +98,7 @@ func (o *options) rewrite(text string) error {
 	if err != nil {
 		return err
 	}
-	page, err := report.ReplacePart(string(old), "compare", text)
+	page, err := report.ReplacePart(string(old), part, text)
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.into, err)
 	}

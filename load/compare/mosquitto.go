@@ -16,7 +16,7 @@ const mosquittoConfig = "listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_no
 
 func startMosquitto(ctx context.Context, r *run) (*server, error) {
 	n, err := r.startPeer(ctx, mqttBroker, "mqtt.conf", mosquittoConfig)
-	return &server{Node: n, speak: func() protocol { return mqtt{} }}, err
+	return &server{nodes: n, speak: func() protocol { return mqtt{} }}, err
 }
 
 // mqtt is MQTT 3.1.1 at QoS 0.

@@ -8,9 +8,11 @@ import (
 	"fmt"
 )
 
+const natsServer = "nats-server"
+
 func startNATS(ctx context.Context, r *run) (*server, error) {
-	n, err := r.startPeer(ctx, "nats-server", "nats.conf", "listen: \"127.0.0.1:%d\"\nauthorization { token: compare }\n")
-	return &server{Node: n, speak: func() protocol { return nats{} }}, err
+	n, err := r.startPeer(ctx, natsServer, "nats.conf", "listen: \"127.0.0.1:%d\"\nauthorization { token: compare }\n")
+	return &server{nodes: n, speak: func() protocol { return nats{} }}, err
 }
 
 // nats is core NATS, without JetStream.

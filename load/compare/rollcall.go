@@ -49,11 +49,18 @@ func (r *run) startNode(ctx context.Context, c target.Config, issuer *identity.I
 	}
 	c.Command, c.Dir, c.Sockets, c.Issuer, c.Audience = r.cpus.pinned(c.Command...), r.dir, r.users, issuer.URL, issuer.Audience
 	c.Stored = &target.Stored{Policies: []presence.Policy{target.FreePolicy(tenant, target.Policy{Grace: presence.DefaultPolicy(tenant).Grace})}}
+	if c.Nodes > 1 {
+		secrets, err := r.writeSecrets()
+		if err != nil {
+			return nil, err
+		}
+		c.More = []string{"--secrets", secrets}
+	}
 	fleet, err := target.Start(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	s := &server{Node: fleet.Nodes[0], skips: !c.Floor}
+	s := &server{nodes: fleet.Nodes, skips: !c.Floor}
 	s.speak = func() protocol { return &native{users: users, tokens: tokens, acknowledges: !c.Floor} }
 	if !c.Floor { // a node takes two frames a second from a socket
 		s.post = func(user int, payload []byte) (path, header, body string) {
@@ -71,6 +78,7 @@ type native struct {
 	acknowledges bool
 
 	conn     *conn
+	known    map[string]bool // contacts whose state has arrived during the login
 	receiver trouter.Receiver
 	timer    wheel.Timer
 	nextAck  time.Time // at the earliest
@@ -86,7 +94,7 @@ func (p *native) encode(f *messages.ClientFrame) []byte {
 }
 
 func (p *native) open(c *conn) {
-	p.conn, p.timer.Target = c, p
+	p.conn, p.timer.Target, p.known = c, p, make(map[string]bool, contacts+1)
 	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop", LazyAcks: true}
 	p.upgrade(c, "/v1/stream", socket.Subprotocol, p.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: hello}}))
 }
@@ -127,9 +135,17 @@ func (p *native) onBatch(c *conn, b socket.Batch) error {
 	case !fresh:
 		return nil
 	case c.unconfirmed > 0:
-		return b.Each(func(socket.Item) { c.confirm(1) })
+		return b.Each(p.onFirstState)
 	}
 	return c.receive(c.user, b.Items, c.now)
+}
+
+// onFirstState confirms each contact once. A contact who logs in meanwhile is sent twice.
+func (p *native) onFirstState(item socket.Item) {
+	if !p.known[string(item.User)] {
+		p.known[string(item.User)] = true
+		p.conn.confirm(1)
+	}
 }
 
 func (p *native) acknowledge(now time.Time) {

@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/netip"
 	"os"
-	"strings"
 	"time"
 
 	"rollcall/load/measure"
@@ -25,10 +23,6 @@ type load struct {
 	hot      bool
 }
 
-var loads = []load{
-	{name: "steady", rate: 200}, {name: "busy", inFlight: 64}, {name: "overload", inFlight: 1024}, {name: "hot", inFlight: 8, hot: true},
-}
-
 // run is one system's turn in a round.
 type run struct {
 	*options
@@ -41,7 +35,7 @@ type run struct {
 	figures figures
 }
 
-func (r *run) play(ctx context.Context) (err error) {
+func (r *run) play(ctx context.Context, loads []load) (err error) {
 	scratch, err := target.NewScratch()
 	if err != nil {
 		return err
@@ -52,8 +46,7 @@ func (r *run) play(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.server.stop()) }()
-	address := netip.MustParseAddrPort(strings.TrimPrefix(r.server.URL, "http://"))
-	if r.client, err = newClient(newLedger(r.users, r.server.skips), int(address.Port())); err != nil {
+	if r.client, err = newClient(newLedger(r.users, r.server.skips), r.server.ports()); err != nil {
 		return err
 	}
 	defer r.client.close()
@@ -79,14 +72,15 @@ func (r *run) connect(ctx context.Context) error {
 	if err := r.during(ctx, time.Second, func() {}); err != nil {
 		return err
 	}
-	memory, from := resident(r.server.PID()), r.read()
+	from := r.read()
 	if err := r.client.connect(ctx, r.users+1, r.server.speak); err != nil {
 		return err
 	}
 	to, f := r.read(), r.figures
 	err := r.during(ctx, 2*time.Second, func() {})
 	f["connect"] = float64(r.users) / to.at.Sub(from.at).Seconds()
-	f["memory"] = (resident(r.server.PID()) - memory) / 1024 / float64(r.users)
+	f["memory"] = (r.read().memory - from.memory) / 1024 / float64(r.users)
+	f["connect.cpu"] = (to.cpu - from.cpu).Seconds() * 1000 / float64(r.users)
 	r.say("connect", "%8.0f/s  %s of CPU and %.1f KiB each", f["connect"], (to.cpu-from.cpu)/time.Duration(r.users), f["memory"])
 	return err
 }
@@ -95,13 +89,15 @@ func (r *run) connect(ctx context.Context) error {
 type reading struct {
 	at                  time.Time
 	cpu                 time.Duration
+	memory              float64 // resident bytes
 	others              float64 // seconds of CPU
 	delivered, received int
 }
 
 func (r *run) read() reading {
-	cpu := processTime(r.server.PID())
-	return reading{time.Now(), cpu, target.MachineUsage() - (cpu + processTime(os.Getpid())).Seconds(), r.client.delivered, r.client.received}
+	cpu, memory := r.server.usage()
+	others := target.MachineUsage() - (cpu + processTime(os.Getpid())).Seconds()
+	return reading{time.Now(), cpu, memory, others, r.client.delivered, r.client.received}
 }
 
 func (r *run) measure(ctx context.Context, l load) error {
@@ -131,6 +127,8 @@ func (r *run) measure(ctx context.Context, l load) error {
 	each := (to.cpu - from.cpu) / time.Duration(max(delivered, 1))
 	f[l.name+".cpu"], f[l.name+".p50"], f[l.name+".p99"] = float64(each)/float64(gauge), latency.P50/1e6, latency.P99/1e6
 	f[l.name+".rate"], f[l.name+".received"] = float64(delivered)/seconds/1000, float64(to.received-from.received)/seconds/1000
+	f[l.name+".micros"], f[l.name+".memory"] = each.Seconds()*1e6, to.memory/(1<<20)
+	f[l.name+".skipped"] = float64(c.delivered - c.received)
 	f["others"] = max(f["others"], (to.others-from.others)/seconds)
 	r.say(l.name, "%6.0f k/s  %s of CPU each = %.2f gauges of %s  server %.0f %% busy  p50 %.1f ms  p99 %.1f ms",
 		f[l.name+".rate"], each, f[l.name+".cpu"], gauge, 100*(to.cpu-from.cpu).Seconds()/seconds, latency.P50/1e6, latency.P99/1e6)
@@ -179,5 +177,5 @@ func (l load) posters() int {
 }
 
 func (r *run) say(what, format string, args ...any) {
-	_, _ = fmt.Fprintf(r.log, "%-12s %-9s %s\n", r.system.name, what, fmt.Sprintf(format, args...)) // the table's write tells
+	_, _ = fmt.Fprintf(r.log, "%-28s %-9s %s\n", r.system.name, what, fmt.Sprintf(format, args...)) // the table's write tells
 }

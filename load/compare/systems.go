@@ -6,10 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
+	"time"
 
 	"rollcall/load/identity"
 	"rollcall/load/target"
@@ -24,17 +27,40 @@ type system struct {
 
 const ours = "Rollcall"
 
-func systems(node, before string) []system {
-	all := []system{
-		{name: "floor", start: nodeOf(target.Config{Command: []string{node, "loadtest"}, Floor: true})},
+// comparison is what one table measures.
+type comparison struct {
+	part     string        // of the Markdown file, and the target of make
+	users    int           // unless a flag says otherwise
+	duration time.Duration // likewise
+	systems  []system
+	loads    []load
+	table    func(results, []system) string
+}
+
+// singleServers compares one node with servers that store nothing.
+func (o *options) singleServers() comparison {
+	others := []system{
+		{name: "floor", start: nodeOf(target.Config{Command: []string{o.node, "loadtest"}, Floor: true})},
 		{name: mqttBroker, start: startMosquitto, version: []string{mqttBroker, "-h"}},
-		{name: "NATS", start: startNATS, version: []string{"nats-server", "-v"}},
+		{name: "NATS", start: startNATS, version: []string{natsServer, "-v"}},
 		{name: "Centrifugo", start: startCentrifugo, version: []string{"centrifugo", "version"}},
 	}
-	if before != "" {
-		all = append(all, system{name: "before", start: nodeOf(target.Config{Command: []string{before}})})
+	return comparison{
+		part: "compare", users: 5000, duration: 4 * time.Second,
+		systems: append(others, o.builds(1)...),
+		loads: []load{
+			{name: "steady", rate: 200}, {name: "busy", inFlight: 64}, {name: "overload", inFlight: 1024}, {name: "hot", inFlight: 8, hot: true},
+		},
+		table: results.table,
 	}
-	return append(all, system{name: ours, start: nodeOf(target.Config{Command: []string{node}})})
+}
+
+// builds returns the builds of Rollcall to measure, each with the given number of nodes.
+func (o *options) builds(nodes int) (all []system) {
+	if o.before != "" {
+		all = append(all, system{name: "before", start: nodeOf(target.Config{Command: []string{o.before}, Nodes: nodes})})
+	}
+	return append(all, system{name: ours, start: nodeOf(target.Config{Command: []string{o.node}, Nodes: nodes})})
 }
 
 func (s *system) isPeer() bool { return s.version != nil }
@@ -53,7 +79,7 @@ func (s *system) title() string {
 
 // server is a system that runs.
 type server struct {
-	*target.Node
+	nodes    []*target.Node
 	keys     *identity.KeyServer
 	speak    func() protocol
 	post     poster // publishes for the hot user; nil: its own connection does
@@ -61,19 +87,42 @@ type server struct {
 	skips    bool   // states that a newer one has overtaken
 }
 
-func (s *server) stop() error {
-	if s.keys != nil {
-		return errors.Join(s.Kill(), s.keys.Close())
+func (s *server) stop() (err error) {
+	for _, n := range s.nodes {
+		err = errors.Join(err, n.Kill())
 	}
-	return s.Kill()
+	if s.keys != nil {
+		err = errors.Join(err, s.keys.Close())
+	}
+	return err
+}
+
+// usage returns the CPU time and the resident bytes of all nodes together.
+func (s *server) usage() (cpu time.Duration, memory float64) {
+	for _, n := range s.nodes {
+		cpu, memory = cpu+processTime(n.PID()), memory+resident(n.PID())
+	}
+	return cpu, memory
+}
+
+func (s *server) ports() (all []int) {
+	for _, n := range s.nodes {
+		all = append(all, int(address(n).Port()))
+	}
+	return all
+}
+
+func address(n *target.Node) netip.AddrPort {
+	return netip.MustParseAddrPort(strings.TrimPrefix(n.URL, "http://"))
 }
 
 // startPeer runs a program with a configuration file, in whose text %d stands for the port.
-func (r *run) startPeer(ctx context.Context, program, file, text string) (*target.Node, error) {
+func (r *run) startPeer(ctx context.Context, program, file, text string) ([]*target.Node, error) {
 	file = filepath.Join(r.dir, file)
-	return target.StartProgram(ctx, program, r.dir, func(port int) ([]string, error) {
+	n, err := target.StartProgram(ctx, program, r.dir, func(port int) ([]string, error) {
 		return r.cpus.pinned(program, "-c", file), os.WriteFile(file, fmt.Appendf(nil, text, port), 0o600)
 	})
+	return []*target.Node{n}, err
 }
 
 // topic is a user's name at the peers.

@@ -31,6 +31,21 @@ var rows = []row{
 	{"memory", "resident memory for each", "%.1f KiB", 8, false},
 }
 
+var clusterRows = []row{
+	{"steady.micros", "100 publishes/s: CPU of all nodes per delivery", "%.0f µs", 0.5, false},
+	{"steady.p50", "from a publish to a watcher, p50", "%.1f ms", 0, false},
+	{"steady.p99", "the same, p99", "%.1f ms", 1, false},
+	{"busy.micros", "256 publishes in flight: CPU per delivery", "%.1f µs", 0.5, false},
+	{"busy.rate", "deliveries/s", "%.0f k", 0, true},
+	{"busy.p50", "from a publish to a watcher, p50", "%.0f ms", 0, false},
+	{"busy.p99", "the same, p99", "%.0f ms", 1, false},
+	{"busy.skipped", "deliveries skipped for a newer state, in the whole run", "%.0f", 0, false},
+	{"connect", "logins/s", "%.0f", 0, true},
+	{"connect.cpu", "CPU per login", "%.1f ms", 0, false},
+	{"memory", "resident memory per connection", "%.0f KiB", 0, false},
+	{"busy.memory", "resident memory of all nodes at the end", "%.0f MiB", 0, false},
+}
+
 func (r results) median(system, figure string) (float64, bool) {
 	var all []float64
 	for _, run := range r[system] {
@@ -54,19 +69,52 @@ func (r results) highest(figure string) (v float64) {
 	return v
 }
 
-// table is in Markdown, without the rows that were not measured.
+// table sets Rollcall beside the best peer, and its goals are absolute.
 func (r results) table(systems []system) string {
-	text := "| |"
+	return r.markdown(systems, rows, r.cells, "times the best peer", "goal")
+}
+
+// clusterTable sets Rollcall beside each peer, and its goals are ratios.
+func (r results) clusterTable(systems []system) string {
+	return r.markdown(systems, clusterRows, r.ratioCells, "goal for the ratio")
+}
+
+// markdown renders the rows that were measured. The extra columns follow those of the systems.
+func (r results) markdown(systems []system, rows []row, cells func(row, []system) []string, extra ...string) string {
+	var titles []string
 	for _, s := range systems {
-		text += " " + s.title() + " |"
+		titles = append(titles, s.title())
 	}
-	text += " times the best peer | goal |\n" + strings.Repeat("| --- ", len(systems)+3) + "|\n"
+	titles = append(titles, extra...)
+	text := "| | " + strings.Join(titles, " | ") + " |\n" + strings.Repeat("| --- ", len(titles)+1) + "|\n"
 	for _, row := range rows {
 		if _, ok := r.median(systems[0].name, row.figure); ok {
-			text += "| " + strings.Join(r.cells(row, systems), " | ") + " |\n"
+			text += "| " + strings.Join(cells(row, systems), " | ") + " |\n"
 		}
 	}
 	return text
+}
+
+// ratioCells follows each peer's figure with Rollcall's divided by it.
+func (r results) ratioCells(row row, systems []system) []string {
+	cells := []string{row.title}
+	own, measured := r.median(ours, row.figure)
+	for _, s := range systems {
+		v, _ := r.median(s.name, row.figure)
+		cell := fmt.Sprintf(row.format, v)
+		if measured && s.isPeer() && v > 0 {
+			var verdict string
+			if row.goal != 0 && row.better(row.goal, own/v) {
+				verdict = ", missed"
+			}
+			cell += fmt.Sprintf(" (%.2f%s)", own/v, verdict)
+		}
+		cells = append(cells, cell)
+	}
+	if row.goal == 0 {
+		return append(cells, "")
+	}
+	return append(cells, fmt.Sprintf("%.2f", row.goal))
 }
 
 func (r results) cells(row row, systems []system) []string {
