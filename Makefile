@@ -151,6 +151,12 @@ fuzz-user: SECONDS := 600
 fuzz-user: ## anybody's legal calls, with faults between, for SECONDS (600), each time others; a failure says how to play it again
 	@$(STEP) fuzz-user tools/fuzzuser $(SECONDS)
 
+.PHONY: soak
+soak: MINUTES ?= 90
+soak: SEED ?= 1
+soak: ## three nodes under load for MINUTES (90), with faults by SEED (1), a rollback and an upgrade; needs root
+	@$(STEP) soak tools/clustertest upgrade -run='^TestSoak$$' -timeout=0 -clustertest.soak=$(MINUTES)m -clustertest.seed=$(SEED)
+
 .PHONY: upgrade-test
 upgrade-test: ## rolling upgrade from each release and rollback to it, with its data, backups and clients; three minutes
 	@$(STEP) upgrade-test tools/clustertest upgrade

@@ -22,6 +22,8 @@
 // The test of the order of writes has no scenarios. A seed chooses its faults and
 // what its writers do, and no acknowledged write may be undone: order_test.go.
 //
+// The soak plays seeded faults on one cluster for a long time, and also judges memory and disk: soak_test.go.
+//
 // Anybody makes the calls of package calls, which no scenario has thought of, and
 // looks at what they leave behind: anybody_test.go.
 //

@@ -38,10 +38,16 @@ type onceWriters struct {
 	unheard atomic.Int64 // writes that had no answer
 }
 
-func newOnceWriters(c *cluster, r *record) *onceWriters {
+// idleOnceWriters returns a set in which no writer runs yet.
+func idleOnceWriters(c *cluster, r *record) *onceWriters {
 	k := &onceWriters{cluster: c, record: r, ledger: newLedger()}
 	k.http = &http.Client{Timeout: onceWriteTime, Transport: &http.Transport{DisableKeepAlives: true}}
 	k.ctx, k.stop = context.WithCancel(context.Background())
+	return k
+}
+
+func newOnceWriters(c *cluster, r *record) *onceWriters {
+	k := idleOnceWriters(c, r)
 	for i := range onceWriterCount {
 		k.wg.Go(func() { k.live(onceWriterFirst+i, rand.New(rand.NewPCG(2, uint64(i)))) })
 	}

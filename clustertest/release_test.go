@@ -60,6 +60,7 @@ func testReleaseData(t *testing.T, commit string) {
 // inspects the nodes with the release's flags and admin routes.
 func TestReleaseClients(t *testing.T) {
 	needsReleases(t)
+	t.Parallel() // beside TestSoak
 	nodes, err := built()
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,8 @@ var (
 
 	orderSeeds    = flag.Int("clustertest.seeds", 0, "run the test of the order of writes with so many seeds, from -clustertest.seed on")
 	orderParallel = flag.Int("clustertest.parallel", 3, "how many of these seeds run at the same time")
+
+	soakFor = flag.Duration("clustertest.soak", 0, "run the soak for so long, with -clustertest.seed, instead of its short form")
 )
 
 // Bounds of waits that are no measurement of their own.
