@@ -48,7 +48,7 @@ test('both pages recover from a killed node and are right', async ({ node, open 
     await expect(link).not.toHaveAttribute('data-status', 'connected');
     await expect(page.locator('#stale-words')).toHaveText(/^Showing what was known at \d\d:\d\d:\d\d\./);
   }
-  await expect(bob.statusOf('alice'), 'what was known stays in sight').toHaveText('Do not disturb');
+  await expect(bob.statusOf('alice'), 'what was known stays in sight').toHaveText('Last known: Do not disturb');
   await expect(alice.page).toHaveTitle(/Status unknown/);
 
   await node.run();
@@ -74,7 +74,7 @@ test('what changed behind a short break of the line arrives by resuming', async 
   await expect(bob.page.locator('#stale')).toBeVisible();
   await alice.button('Busy').click();
   await expect(alice.status).toHaveText('Busy');
-  await expect(bob.statusOf('alice'), 'not known here yet').toHaveText('Available');
+  await expect(bob.statusOf('alice'), 'not known here yet').toHaveText('Last known: Available');
   proxy.restore();
   const retry = bob.button('Try now');
   await retry.click({ timeout: 2_000 }).catch(() => expect(retry, 'it was quicker by itself').toBeHidden());

@@ -10,9 +10,17 @@ if (!users.length || !process.env.ROLLCALL_TOKEN) {
 }
 const colours = { Available: 32, Busy: 31, BusyIdle: 31, DoNotDisturb: 31, Away: 33, AvailableIdle: 33, BeRightBack: 33 };
 const client = connect({ server, token: () => process.env.ROLLCALL_TOKEN });
-client.watch(users, ({ user, availability, activity }) => {
-  console.log(`\x1b[${colours[availability] ?? 90}m●\x1b[0m ${user} ${activity}`);
-});
+const shown = new Map();
+function show(watched) {
+  const presence = client.get(watched);
+  if (!presence) return;
+  const { availability, activity } = presence.stale ? { activity: 'PresenceUnknown' } : presence;
+  const line = `\x1b[${colours[availability] ?? 90}m●\x1b[0m ${presence.user} ${activity}`;
+  if (line !== shown.get(watched)) console.log(line);
+  shown.set(watched, line);
+}
+for (const user of users) client.watch(user, () => show(user));
+client.on('stale', () => users.forEach(show));
 client.on('state', ({ status, error }) => {
   if (status === 'ended' && error.code !== 'ended') {
     console.error(error.message);

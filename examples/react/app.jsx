@@ -1,10 +1,8 @@
-import { connect } from '@rollcall/sdk';
 import { PresenceProvider, useConnection, usePresence } from '@rollcall/sdk/react';
 import { createRoot } from 'react-dom/client';
 
 const server = new URLSearchParams(location.search).get('node') ?? 'http://127.0.0.1:8080';
 const token = async () => (await (await fetch(`${server}/dev/token?user=alice`)).json()).access_token;
-const client = connect({ server, token });
 
 function Colleague({ name, user }) {
   const presence = usePresence(user);
@@ -17,7 +15,7 @@ function Connection() {
 }
 
 createRoot(document.querySelector('#app')).render(
-  <PresenceProvider client={client}>
+  <PresenceProvider server={server} token={token}>
     <Connection />
     <ul>
       <Colleague name="Bob" user="b0b00000-6c1f-4f0e-a9be-000000000002" />

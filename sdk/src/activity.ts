@@ -27,7 +27,7 @@ export function followInput(used: () => void, target: Document = document): () =
 }
 
 /** Follows what the browser tells a page of its life. A page that is only hidden runs on, and is not asleep. */
-export function followLife(on: { sleep(): void; wake(): void; check(): void; hide(): void; show(): void }): () => void {
+export function followLife(on: { sleep(): void; wake(): void; check(): void; offline(): void; hide(): void; show(): void }): () => void {
   const ends = [
     listen(document, 'freeze', () => on.sleep()),
     listen(document, 'resume', () => on.wake()),
@@ -35,6 +35,7 @@ export function followLife(on: { sleep(): void; wake(): void; check(): void; hid
     listen(window, 'pagehide', () => on.hide()),
     listen(window, 'pageshow', (event) => (event as PageTransitionEvent).persisted && on.show()),
     listen(window, 'online', () => on.check()),
+    listen(window, 'offline', () => on.offline()),
   ];
   return () => ends.forEach((end) => end());
 }

@@ -1,5 +1,6 @@
 // Single requests, without a connection: for servers, scripts and applications, and what a connection does not carry.
 
+import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
 import { unexpected } from './diagnosis.js';
 import { errorOf, PresenceError } from './errors.js';
@@ -171,7 +172,7 @@ export class Api {
   async #write<T extends { unknown?: string[] }>(method: string, path: string, options?: RequestOptions): Promise<T> {
     const answer = await this.#json<T>(method, path, options);
     const { unknown } = answer;
-    if (unknown) queueMicrotask(() => this.#onUnknown?.(unknown));
+    if (unknown) notify(this.#onUnknown, unknown);
     return answer;
   }
 

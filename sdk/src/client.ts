@@ -1,17 +1,20 @@
 import { followInput, followLife } from './activity.js';
 import { Api, type ApiOptions } from './api.js';
+import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
+import { withStale, type WatchedPresence } from './current.js';
 import { unreachable } from './diagnosis.js';
 import { endedAt, endpointOf, markEnded } from './endpoint.js';
 import { PresenceError } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
 import { Ids } from './ids.js';
+import { Lingering } from './lingering.js';
 import type { DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import type { State } from './state.js';
 import { Tabs } from './tabs.js';
 import { Tokens } from './tokens.js';
-import { spelled } from './users.js';
+import { badId, parseUser, spelled } from './users.js';
 
 export interface ClientOptions extends ApiOptions {
   /** Whether the user of this page or program is shown as available while somebody is at it. In pages that is so unless it is false. */
@@ -30,7 +33,10 @@ interface Events {
   state: State;
   error: PresenceError;
   presence: Presence;
+  stale: undefined;
 }
+
+type MaybeUser = string | null | undefined;
 
 interface Asked {
   source?: Source; // none: to sign out
@@ -54,13 +60,14 @@ export class Client {
   #tabs?: Tabs;
   #state: State = { status: 'connecting' };
   #memory: Memory = { usedAt: Date.now() }; // to open a page is a sign of its user
-  #watchers = new Map<string, Set<(presence: Presence) => void>>();
-  #latest = new Map<string, Presence>();
+  #watchers = new Map<string, Set<(presence: WatchedPresence) => void>>();
+  #latest = new Map<string, WatchedPresence>();
+  #lingering = new Lingering((users) => this.#release(users));
   #add = new Set<string>();
   #remove = new Set<string>();
   #asked = new Map<number, Asked>();
   #lastId = 0;
-  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set() };
+  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set() };
   #ends: (() => void)[] = [];
   #user?: string; // tenant and user of the first connection
   #warned = new Set<string>(); // codes
@@ -83,6 +90,7 @@ export class Client {
         sleep: () => this.#tabs?.sleep(),
         wake: () => this.#tabs?.wake(),
         check: () => this.retry(),
+        offline: () => this.#tabs?.send({ do: 'offline' }),
         hide: () => this.#leave(),
         show: () => void this.#join(),
       };
@@ -96,20 +104,30 @@ export class Client {
     return this.#state;
   }
 
-  /** Calls `changed` with what each user's presence is and with all that becomes of it. Returns how to end that. */
-  watch(users: string | readonly string[], changed: (presence: Presence) => void): () => void {
-    const names = [...new Set([users].flat().map((user) => spelled(user)))];
-    const watcher = (presence: Presence) => changed(presence); // the same function may watch twice
+  /**
+   * Calls `changed` with each user's presence and with every change. Returns a function that ends the watch. `undefined` and `null`
+   * are nobody. A malformed user throws `bad_id`; in a list it is left out and reported as an `error` event.
+   */
+  watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void): () => void {
+    const given = typeof users === 'string' ? [spelled(users)] : [users].flat().filter((user) => user !== undefined && user !== null);
+    const parsed = given.map((user) => parseUser(user));
+    const malformed = given.filter((_, i) => !parsed[i]);
+    const names = new Set(parsed.filter((name) => name !== undefined));
+    const watcher = (presence: WatchedPresence) => notify(changed, presence); // the same function may watch twice
     for (const name of names) {
       const all = this.#watchers.get(name) ?? new Set();
       this.#watchers.set(name, all.add(watcher));
-      if (all.size === 1 && !this.#remove.delete(name)) this.#add.add(name);
+      if (all.size === 1 && !this.#remove.delete(name) && !this.#lingering.take(name)) this.#add.add(name);
     }
     this.#flush();
-    const known = new Map(names.map((name) => [name, this.#latest.get(name)]));
-    queueMicrotask(() => known.forEach((presence, name) => {
-      if (presence && presence === this.#latest.get(name) && this.#watchers.get(name)?.has(watcher)) watcher(presence);
-    }));
+    const known = new Map([...names].map((name) => [name, this.#latest.get(name)?.version]));
+    queueMicrotask(() => {
+      if (malformed.length) this.#report(badId(malformed));
+      known.forEach((version, name) => {
+        const presence = this.#latest.get(name);
+        if (presence && presence.version === version && this.#watchers.get(name)?.has(watcher)) watcher(presence);
+      });
+    });
     return () => {
       for (const name of names) {
         const all = this.#watchers.get(name);
@@ -121,9 +139,9 @@ export class Client {
     };
   }
 
-  /** The newest presence of a watched user. */
-  get(user: string): Presence | undefined {
-    return this.#latest.get(this.#watchers.has(user) ? user : spelled(user));
+  /** The newest presence of a watched user. It stays, with `stale` set, while the user's changes do not arrive. */
+  get(user: MaybeUser): WatchedPresence | undefined {
+    return this.#latest.get(user ?? '') ?? this.#latest.get(parseUser(user) ?? '');
   }
 
   /** Tells what a source says of the user, and resolves when the node has stored it. */
@@ -152,7 +170,7 @@ export class Client {
     else if (this.#state.status === 'waiting') void this.#join();
   }
 
-  /** Listens to `state`, to `error` (what the node refuses without having been asked), or to `presence` of all watched users. */
+  /** Listens to `state`, to `error` (what the node refuses without having been asked), to `presence` of all watched users, or to `stale` (that mark has changed for some users). */
   on<E extends keyof Events>(event: E, listener: (event: Events[E]) => void): () => void {
     this.#listeners[event].add(listener);
     return () => void this.#listeners[event].delete(listener);
@@ -243,12 +261,18 @@ export class Client {
   #flush(): void {
     queueMicrotask(() => {
       if (!this.#add.size && !this.#remove.size) return;
-      this.#remove.forEach((user) => this.#latest.delete(user));
-      const [add, remove] = [this.#ids.add(this.#add), this.#ids.remove(this.#remove)];
+      const [add, remove] = [[...this.#add], [...this.#remove]];
       this.#add.clear();
       this.#remove.clear();
-      this.#want(add, remove);
+      this.#lingering.keep(remove);
+      if (this.#state.status === 'ended') this.#lingering.clear(); // its timer would keep a program running
+      this.#want(this.#ids.add(add));
     });
+  }
+
+  #release(users: string[]): void {
+    users.forEach((user) => this.#latest.delete(user));
+    this.#want([], this.#ids.remove(users));
   }
 
   // A connection watches by id, so only a read tells which names are unknown. The watch does not depend on it.
@@ -256,7 +280,7 @@ export class Client {
     if (!this.#o.onUnknown) return;
     const items = await this.api.read(names).catch(() => []);
     const unknown = items.flatMap((item) => (item.unknown && item.userName) || []);
-    if (unknown.length && this.#state.status !== 'ended') this.#o.onUnknown(unknown);
+    if (unknown.length && this.#state.status !== 'ended') notify(this.#o.onUnknown, unknown);
   }
 
   #want(add: string[], remove: string[] = []): void {
@@ -266,11 +290,12 @@ export class Client {
   #hear(news: News): void {
     switch (news.tell) {
       case 'start': // the hub is a new one: it hears all again
+        this.#markStale();
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
         break;
       case 'items':
-        news.items.forEach((item) => this.#show(item));
+        if (news.items.filter((item) => this.#show(item)).length) this.#emit('stale', undefined);
         break;
       case 'state':
         this.#follow({ ...news.state, error: revive(news.state.error) });
@@ -279,28 +304,41 @@ export class Client {
         this.#memory = news.memory;
         break;
       case 'error':
-        this.#report(revive(news.error)!);
+        if (news.error.code === 'subscription_limit' && this.#lingering.clear()) this.#want(this.#ids.all); // they made room
+        else this.#report(revive(news.error)!);
         break;
       case 'answer': {
         const asked = this.#asked.get(news.id);
         this.#asked.delete(news.id);
         if (news.error) asked?.reject(revive(news.error)!);
         else asked?.resolve(news.done!);
-        if (asked && news.done?.unknown) this.#o.onUnknown?.(news.done.unknown);
+        if (asked && news.done?.unknown) notify(this.#o.onUnknown, news.done.unknown);
       }
     }
   }
 
-  // One person may be watched by id, by name and with the tenant in front.
-  #show(told: Presence): void {
+  // One person may be watched by id, by name and with the tenant in front. Reports whether only a mark `stale` has changed.
+  #show(told: WatchedPresence): boolean {
+    let marked = false;
     for (const [user, userName] of this.#ids.usersOf(told.user)) {
-      if (told.version <= (this.#latest.get(user)?.version ?? '')) continue;
-      const item = userName ? { ...told, userName } : told;
-      const watchers = this.#watchers.get(user);
-      this.#latest.set(user, item);
-      watchers?.forEach((watcher) => watcher(item));
-      if (watchers) this.#emit('presence', item);
+      const old = this.#latest.get(user);
+      if (!old || told.version > old.version) {
+        const item = userName ? { ...told, userName } : told;
+        const watchers = this.#watchers.get(user);
+        this.#latest.set(user, item);
+        watchers?.forEach((watcher) => watcher(item));
+        if (watchers) this.#emit('presence', item);
+      } else if (told.stale !== old.stale) {
+        this.#latest.set(user, withStale(old, !!told.stale));
+        marked = true;
+      }
     }
+    return marked;
+  }
+
+  #markStale(): void {
+    this.#latest.forEach((item, user) => this.#latest.set(user, withStale(item, true)));
+    if (this.#latest.size) this.#emit('stale', undefined);
   }
 
   #enter(state: State): void {
@@ -308,6 +346,10 @@ export class Client {
     this.#state = state;
     if (state.status === 'connected') this.#want(this.#ids.online(state.tenant ?? this.#tokens.claims.tid));
     else this.#ids.offline();
+    if (state.status === 'ended') {
+      this.#lingering.clear();
+      this.#markStale();
+    }
     if (state.error && (state.status === 'ended' || !this.#user)) void this.#warn(state.error);
     this.#emit('state', state);
   }
@@ -325,7 +367,7 @@ export class Client {
   }
 
   #emit<E extends keyof Events>(event: E, value: Events[E]): void {
-    this.#listeners[event].forEach((listener) => listener(value));
+    this.#listeners[event].forEach((listener) => notify(listener, value));
   }
 }
 

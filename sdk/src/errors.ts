@@ -9,18 +9,21 @@ export class PresenceError extends Error {
   readonly retryAfterMs?: number;
   /** The code with which the node closed the connection, if it did. */
   readonly closeCode?: number;
+  /** The users who caused the error, where the others of the same list did not. */
+  readonly users?: string[];
 
-  constructor({ code, message, retryAfterMs }: Failure, closeCode?: number) {
+  constructor({ code, message, retryAfterMs, users }: Failure, closeCode?: number) {
     super(message);
     this.code = code;
     if (retryAfterMs) this.retryAfterMs = retryAfterMs;
+    if (users) this.users = users;
     if (closeCode) this.closeCode = closeCode;
   }
 
   /** As it travels from tab to tab. */
   toJSON(): Failure & { closeCode?: number } {
-    const { code, message, retryAfterMs, closeCode } = this;
-    return { code, message, retryAfterMs, closeCode };
+    const { code, message, retryAfterMs, closeCode, users } = this;
+    return { code, message, retryAfterMs, closeCode, ...(users && { users }) };
   }
 
   static from(json: Failure & { closeCode?: number }): PresenceError {

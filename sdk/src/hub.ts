@@ -1,6 +1,7 @@
 // One person's connection for all tabs of a browser: who watches whom, spread over as many endpoints as that takes.
 
 import type { Clock } from './clock.js';
+import { withStale, type WatchedPresence } from './current.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { Device, DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';
@@ -18,14 +19,14 @@ export type Command = { tab: string } & (
   | { do: 'publish'; id: number; source: Source }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
-  | { do: 'check' }
+  | { do: 'check' | 'offline' }
   | { do: 'signOut'; id: number }
 );
 
 /** What the hub tells the tabs; `tab` names the only one that it is for. */
 export type News = { tab?: string } & (
   | { tell: 'start' }
-  | { tell: 'items'; items: Presence[] }
+  | { tell: 'items'; items: WatchedPresence[] }
   | { tell: 'state'; state: State }
   | { tell: 'answer'; id: number; done?: Done; error?: Failure }
   | { tell: 'device'; memory: Memory }
@@ -60,7 +61,7 @@ export class Hub {
   #memory: Memory;
   #tabs = new Map<string, Tab>();
   #streams: { stream: Stream; room: number }[] = [];
-  #latest = new Map<string, Presence>();
+  #latest = new Map<string, WatchedPresence>();
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(options: HubOptions, memory: Memory, tell: (news: News) => void) {
@@ -107,6 +108,9 @@ export class Hub {
         break;
       case 'check':
         this.#streams.forEach(({ stream }) => stream.check());
+        break;
+      case 'offline':
+        this.#streams.forEach(({ stream }) => stream.offline());
         break;
       case 'signOut':
         this.#answer(tab, command.id, Promise.all(this.#streams.map(({ stream }) => stream.signOut())).then(() => undefined));
@@ -193,7 +197,7 @@ export class Hub {
     const i = this.#streams.length;
     const { endpoint, another, ...options } = this.#o;
     const name = (id: string) => (i ? `${id}.${i + 1}` : id);
-    const stream = new Stream({
+    const stream: Stream = new Stream({
       ...options,
       endpoint: name(endpoint),
       another: another && (() => name(another())),
@@ -201,10 +205,12 @@ export class Hub {
       idle: () => Math.max(0, Date.now() - this.#memory.usedAt),
       on: {
         state: (state) => {
+          if (state.status !== 'connected') this.#markStale();
+          else if (state.resumed) this.#arrived([...this.#latest.values()].filter(({ user }) => stream.watching.covers(user)));
           if (!i) this.#tell({ tell: 'state', state });
         },
         items: (items) => this.#arrived(items),
-        removed: (users) => this.#forget(users),
+        listed: () => this.#forget(),
         refused: (users, err) => this.#refused(place, users, err),
         error: (err) => this.#error(err.toJSON()),
       },
@@ -216,18 +222,33 @@ export class Hub {
     return place;
   }
 
-  // A state is handed on once, and never an older one after a newer.
+  // A state is handed on once, and never an older one after a newer. Any state shows that its user is watched again.
   #arrived(items: Presence[]): void {
-    const fresh = items.filter(({ user, version }) => version > (this.#latest.get(user)?.version ?? ''));
-    fresh.forEach((item) => this.#latest.set(item.user, item));
-    if (fresh.length) this.#tell({ tell: 'items', items: fresh });
+    this.#update(items.flatMap((item) => {
+      const old = this.#latest.get(item.user);
+      if (!old || item.version > old.version) return item;
+      return old.stale ? withStale(old, false) : [];
+    }));
   }
 
-  // Not before the node has heard it: a user who is watched again until then gets no new snapshot.
-  #forget(users: string[]): void {
-    if (!users.length) return;
-    const wanted = this.#wanted();
-    for (const user of users) if (!wanted.has(user)) this.#latest.delete(user);
+  // Marks the users whose changes no connected stream receives.
+  #markStale(): void {
+    const live = this.#streams.filter(({ stream }) => stream.state.status === 'connected');
+    const lost = [...this.#latest.values()].filter(({ user, stale }) => !stale && !live.some(({ stream }) => stream.watching.covers(user)));
+    this.#update(lost.map((item) => withStale(item, true)));
+  }
+
+  #update(items: WatchedPresence[]): void {
+    items.forEach((item) => this.#latest.set(item.user, item));
+    if (items.length) this.#tell({ tell: 'items', items });
+  }
+
+  // A state is kept until the node has removed its user: a user who is watched again before that gets no new snapshot.
+  #forget(): void {
+    this.#markStale();
+    for (const [user, { stale }] of this.#latest) {
+      if (stale && !this.#streams.some(({ stream }) => stream.watching.covers(user))) this.#latest.delete(user);
+    }
   }
 
   // No room at this endpoint: the next one has it. Another refusal is told, and tried again when that may help.
@@ -237,6 +258,7 @@ export class Hub {
       this.#place(users);
       return;
     }
+    this.#markStale();
     this.#error(err.toJSON());
     if (!err.retryAfterMs) return;
     clearTimeout(this.#timer);

@@ -3,7 +3,7 @@
 import type { Api, UserId } from './api.js';
 import { errorOf, type PresenceError } from './errors.js';
 import { backoff } from './servers.js';
-import { isId, spelled } from './users.js';
+import { badId, isId, spelled } from './users.js';
 
 interface Listener {
   /** The ids of names that were looked up. */
@@ -91,11 +91,13 @@ export class Ids {
     this.#asking = false;
     if (Array.isArray(answer)) {
       this.#tries = 0;
+      const invisible = users.filter((user, i) => !answer[i]!.user && this.#missing.delete(user)); // the node gives such a name no id
+      if (invisible.length) this.#on.error(badId(invisible));
       this.#on.found(users.flatMap((user, i) => (this.#missing.has(user) ? this.#set(user, answer[i]!) : [])));
       this.#on.named(users.filter((_, i) => answer[i]!.userName));
       return this.#ask();
     }
-    if (answer.code === 'bad_id') users.forEach((user) => this.#missing.delete(user));
+    if (answer.code === 'bad_id') (answer.users ?? users).forEach((user) => this.#missing.delete(user));
     if (!this.#online) return;
     this.#timer = setTimeout(() => this.#ask(), Math.max(answer.retryAfterMs ?? 0, backoff(this.#tries++)));
     this.#on.error(answer);

@@ -1,32 +1,114 @@
-import { createContext, createElement, useCallback, useContext, useSyncExternalStore, type ReactNode } from 'react';
-import type { Client } from './client.js';
-import type { Presence } from './protocol.js';
-import type { State } from './state.js';
+'use client';
 
-const Context = createContext<Client | undefined>(undefined);
+import { createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useState, useSyncExternalStore, type ReactNode } from 'react';
+import type { DetailedHTMLProps, HTMLAttributes } from 'react';
+import { current, watchCurrent } from './current.js';
+import type { Person, PresenceBadge, PresenceList, PresencePicker, Shown } from './elements/index.js';
+import { connect, type Client, type ClientOptions, type PresenceError, type State, type WatchedPresence } from './index.js';
 
-/** Gives the hooks below it their client. */
-export function PresenceProvider({ client, children }: { client: Client; children?: ReactNode }): ReactNode {
-  return createElement(Context.Provider, { value: client }, children);
+interface Connection {
+  client?: Client;
+  /** The state while there is no client. */
+  state: State;
 }
 
-function useClient(): Client {
-  const client = useContext(Context);
-  if (!client) throw new Error('usePresence needs a <PresenceProvider client={...}> above it');
-  return client;
+const CONNECTING: State = { status: 'connecting' };
+const NONE: Connection = { state: CONNECTING };
+const Context = createContext<Connection | undefined>(undefined);
+
+export interface PresenceProviderProps extends Partial<Omit<ClientOptions, 'token'>> {
+  /** A client that the app connects and closes itself. The other options are ignored then. */
+  client?: Client | null;
+  /** The provider connects while it has a token. A new function does not reconnect: for another user, give the provider another `key`. */
+  token?: ClientOptions['token'] | null;
+  children?: ReactNode;
 }
 
-/** Somebody's presence, followed while the component is there; undefined before it is known. */
-export function usePresence(user: string): Presence | undefined {
-  const client = useClient();
-  const watch = useCallback((changed: () => void) => client.watch(user, changed), [client, user]);
-  const get = () => client.get(user);
-  return useSyncExternalStore(watch, get, () => undefined);
+/** Gives the hooks below it their client: `client`, or one that it connects with `server` and `token` after it has mounted. */
+export function PresenceProvider({ client, children, ...options }: PresenceProviderProps): ReactNode {
+  const own = useOwnClient(client ? {} : options);
+  const value = useMemo(() => (client ? { ...NONE, client } : own), [client, own]);
+  return createElement(Context.Provider, { value }, children);
 }
 
-/** How the connection is. */
+// Effects do not run on a server. StrictMode runs them twice, so each run has its own client.
+function useOwnClient(options: Omit<PresenceProviderProps, 'client' | 'children'>): Connection {
+  const [connection, setConnection] = useState(NONE);
+  const latest = useRef(options);
+  useEffect(() => {
+    latest.current = options;
+  });
+  const { token, onUnknown, WebSocket: _, ...plain } = options;
+  const settings = token ? JSON.stringify([plain, !!onUnknown]) : undefined;
+  useEffect(() => {
+    if (!settings) return;
+    let client: Client | undefined;
+    try {
+      client = connect(following(latest));
+      setConnection({ ...NONE, client });
+    } catch (err) { // an exception in an effect would unmount the whole app
+      console.error(err);
+      setConnection({ state: { status: 'ended', error: err as PresenceError } });
+    }
+    return () => {
+      client?.close();
+      setConnection(NONE);
+    };
+  }, [settings]);
+  return connection;
+}
+
+// Returns options whose callbacks are always those of the latest render.
+function following(latest: { current: PresenceProviderProps }): ClientOptions {
+  return {
+    ...(latest.current as ClientOptions),
+    token: () => {
+      const { token } = latest.current;
+      return typeof token === 'function' ? token() : token ?? '';
+    },
+    onUnknown: latest.current.onUnknown && ((names) => latest.current.onUnknown?.(names)),
+  };
+}
+
+function useProvided(): Connection {
+  const connection = useContext(Context);
+  if (!connection) throw new Error('the presence hooks need a <PresenceProvider> above them');
+  return connection;
+}
+
+/** The provider's client, to publish with; undefined while it has none. */
+export function usePresenceClient(): Client | undefined {
+  return useProvided().client;
+}
+
+/**
+ * A user's presence, watched while the component is mounted. It is undefined until it is known, and for a missing or malformed
+ * user. While it cannot be kept up to date it is `PresenceUnknown`, with `stale` and `lastKnown`.
+ */
+export function usePresence(user: string | null | undefined): WatchedPresence | undefined {
+  const { client } = useProvided();
+  const watch = useCallback((changed: () => void) => (client ? watchCurrent(client, [user], changed) : () => {}), [client, user]);
+  return useSyncExternalStore(watch, () => current(client, user), () => undefined);
+}
+
+/** The state of the connection; `connecting` on a server and while the provider has no client. */
 export function useConnection(): State {
-  const client = useClient();
-  const get = () => client.state;
-  return useSyncExternalStore(useCallback((changed: () => void) => client.on('state', changed), [client]), get, get);
+  const { client, state } = useProvided();
+  const watch = useCallback((changed: () => void) => client?.on('state', changed) ?? (() => {}), [client]);
+  return useSyncExternalStore(watch, () => client?.state ?? state, () => CONNECTING);
+}
+
+type ElementProps<E, Own> = DetailedHTMLProps<HTMLAttributes<E>, E> & Own & { client?: Client };
+
+/** The elements of `@rollcall/sdk/elements` in JSX. Objects and `onchoose` need React 19. */
+export interface PresenceElements {
+  'presence-badge': ElementProps<PresenceBadge, { user?: string | null; name?: string; text?: boolean; presence?: Shown }>;
+  'presence-list': ElementProps<PresenceList, { people?: readonly Person[]; onchoose?: (event: CustomEvent<Person>) => void }>;
+  'presence-picker': ElementProps<PresencePicker, { expanded?: boolean }>;
+}
+
+declare module 'react' {
+  namespace JSX {
+    interface IntrinsicElements extends PresenceElements {}
+  }
 }

@@ -9,6 +9,7 @@ const LONGEST_WAIT = 30_000; // ms that a refusal may ask for, to be waited for 
 const MINUTE = 60_000;
 const RATE = 100; // frames a minute, of the 120 that the node takes
 const BURST = 20;
+const WATCH_BURST = 10; // half of the node's, for frames that the network delays and delivers together
 
 export type Asking = Extract<ClientFrame, { id?: number }>;
 
@@ -27,9 +28,18 @@ export class Requests {
   #waiting = new Map<number, Request>();
   #lastId = 0;
   #byeSent = false; // and not refused. A write after it has the later timestamp, and would bring back what the bye has ended
+  #frames = new Budget(MINUTE / RATE, BURST);
+  #watches = this.#frames;
 
-  get pending(): boolean {
-    return this.#waiting.size > 0;
+  /** Begins the budgets of a new connection. Without `watchRate`, watch frames count like all others. */
+  connected(watchRate?: number): void {
+    this.#frames = new Budget(MINUTE / RATE, BURST);
+    this.#watches = watchRate ? new Budget(1000 / watchRate, WATCH_BURST) : this.#frames;
+  }
+
+  /** Returns the ms until a watch frame may be sent. */
+  watchWait(now: number): number {
+    return this.#watches.wait(now);
   }
 
   /** A publish that is waiting says what the device shows: nothing older may follow it. */
@@ -57,12 +67,15 @@ export class Requests {
       const held = request.sent || (publish && publishing);
       publishing ||= publish;
       if (held) continue;
-      if (request.after <= now) {
+      const budget = request.frame.type === 'watch' ? this.#watches : this.#frames;
+      const wait = Math.max(request.after - now, budget.wait(now));
+      if (wait <= 0) {
+        budget.take();
         request.sent = true;
         this.#byeSent = request.frame.type === 'bye';
         return { ...request.frame, id: request.id };
       }
-      soonest = Math.min(soonest, request.after - now);
+      soonest = Math.min(soonest, wait);
     }
     return soonest;
   }
@@ -76,7 +89,8 @@ export class Requests {
     const request = this.#waiting.get(id);
     if (!request) return false;
     if (request.frame.type === 'bye') this.#byeSent = false;
-    const wait = err.retryAfterMs ?? Infinity;
+    if (err.code === 'enumeration_guard') this.#watches = this.#frames; // the node logs each such refusal
+    const wait = err.users ? Infinity : err.retryAfterMs ?? Infinity; // the other users of the frame must not wait
     const again = Date.now() + wait;
     if (wait <= LONGEST_WAIT && again < request.until) Object.assign(request, { sent: false, after: again });
     else this.#settle(id)?.reject(err);
@@ -109,21 +123,26 @@ function noAnswer(message: string): PresenceError {
 }
 
 /** Keeps a connection within the frames that the node takes. */
-export class Budget {
+class Budget {
   #spent = 0;
   #at = 0;
+  #each: number;
+  #burst: number;
 
-  /** Takes a frame and returns 0, or says in how many ms there is room for one. */
-  take(now: number): number {
-    const each = MINUTE / RATE;
-    this.#spent = Math.max(0, this.#spent - (now - this.#at) / each);
-    this.#at = now;
-    if (this.#spent > BURST - 1) return (this.#spent - BURST + 1) * each;
-    this.#spent++;
-    return 0;
+  /** Allows `burst` frames at once, and one more every `each` ms. */
+  constructor(each: number, burst: number) {
+    this.#each = each;
+    this.#burst = burst;
   }
 
-  giveBack(): void {
-    this.#spent--;
+  /** Returns the ms until there is room for a frame; 0 if there is room now. */
+  wait(now: number): number {
+    this.#spent = Math.max(0, this.#spent - Math.max(0, now - this.#at) / this.#each);
+    this.#at = now;
+    return Math.max(0, this.#spent - this.#burst + 1) * this.#each;
+  }
+
+  take(): void {
+    this.#spent++;
   }
 }

@@ -11,7 +11,7 @@ import { errorOf, PresenceError } from './errors.js';
 import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
 import { Liveness, PING_AFTER } from './liveness.js';
 import { Receiver } from './receiver.js';
-import { Budget, Requests } from './requests.js';
+import { Requests } from './requests.js';
 import type { Servers } from './servers.js';
 import type { State } from './state.js';
 import { Timers } from './timers.js';
@@ -42,8 +42,8 @@ export interface StreamOptions {
   on: {
     state(state: State): void;
     items(items: Presence[]): void;
-    /** The node does not tell of these users any more. */
-    removed(users: string[]): void;
+    /** The node has taken a change of the list. */
+    listed(): void;
     /** The node has no room for these users at this endpoint, or refuses them for another reason. */
     refused(users: string[], err: PresenceError | undefined): void;
     error(err: PresenceError): void;
@@ -58,7 +58,6 @@ export class Stream {
   #socket?: WebSocket;
   #receiver = new Receiver();
   #requests = new Requests();
-  #budget = new Budget();
   #timers = new Timers<'answer' | 'ping' | 'pump' | 'renew' | 'retry'>();
   #session = '';
   #deviceDue = false;
@@ -113,6 +112,11 @@ export class Stream {
     else if (this.state.status === 'connected' && this.#liveness.silence > PING_AFTER) this.#ping();
   }
 
+  /** The browser has lost its network. Attempts go on, since a node on this machine is still there. */
+  offline(): void {
+    if (this.state.status === 'connected') this.#drop(undefined, 'the browser is offline');
+  }
+
   /** Signs out: the device's session ends at once, the list is forgotten. */
   async signOut(): Promise<void> {
     if (this.state.status === 'connected') {
@@ -162,12 +166,12 @@ export class Stream {
     this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, ...resume });
   }
 
-  #welcome({ session, resumed, lazyAcks = false, user, userName, endpoint, url }: Welcome): void {
+  #welcome({ session, resumed, lazyAcks = false, watchRate, user, userName, endpoint, url }: Welcome): void {
     const now = Date.now();
     this.#openedAt = now;
     this.#session = session;
     this.#receiver.lazy = lazyAcks;
-    this.#budget = new Budget();
+    this.#requests.connected(watchRate);
     if (!resumed) {
       this.#receiver.restart();
       this.watching.restart();
@@ -231,38 +235,37 @@ export class Stream {
       this.#send({ type: 'ack', seq: this.#receiver.acknowledge(now) });
       return this.#pump();
     }
-    this.#plan();
-    let wait = this.#requests.pending ? this.#budget.take(now) : Infinity;
-    if (wait <= 0) {
-      const next = this.#requests.next(now);
-      if (typeof next === 'object') {
-        this.#send(next);
-        return this.#pump();
-      }
-      this.#budget.giveBack();
-      wait = next;
+    const listWait = this.#requests.watchWait(now); // a change that is planned late has the newest users
+    if (!listWait) this.#planList();
+    this.#planDevice();
+    const next = this.#requests.next(now);
+    if (typeof next === 'object') {
+      this.#send(next);
+      return this.#pump();
     }
-    wait = Math.min(wait, due);
+    const wait = Math.min(next, due, listWait || Infinity);
     if (wait < Infinity) this.#timers.after('pump', Math.max(wait, 1), () => this.#pump());
   }
 
-  // Makes requests of what the node is to know: whom this endpoint watches, what the device shows.
-  #plan(): void {
+  #planList(): void {
     const change = this.watching.next();
-    if (change) {
-      this.#requests.add({ type: 'watch', ...change }, Infinity).then(
-        (done) => {
-          this.#o.on.removed(this.watching.done(done));
-          if (done.refused?.length) this.#o.on.refused(done.refused, undefined);
-          this.#pump();
-        },
-        (err: PresenceError) => {
-          if (own(err)) return this.watching.restart(); // also a resumed session may lack the change
-          this.#o.on.refused(this.watching.failed(), err);
-          this.#pump();
-        },
-      );
-    }
+    if (!change) return;
+    this.#requests.add({ type: 'watch', ...change }, Infinity).then(
+      (done) => {
+        this.watching.done(done);
+        if (done.refused?.length) this.#o.on.refused(done.refused, undefined);
+        this.#o.on.listed();
+        this.#pump();
+      },
+      (err: PresenceError) => {
+        if (own(err)) return this.watching.restart(); // also a resumed session may lack the change
+        this.#o.on.refused(this.watching.failed(err.users), err);
+        this.#pump();
+      },
+    );
+  }
+
+  #planDevice(): void {
     if (this.#deviceDue && this.device && !this.#requests.tellsDevice) {
       const again = { type: 'publish', ...this.device, idleMs: this.#o.idle() } as const;
       this.#requests.add(again, Infinity).catch((err: PresenceError) => {
@@ -339,11 +342,11 @@ export class Stream {
   }
 
   // The node does not answer.
-  #drop(waitMs?: number): void {
+  #drop(waitMs?: number, message = 'the node does not answer'): void {
     const socket = this.#socket;
     this.#socket = undefined;
     socket?.close();
-    this.#later(new PresenceError({ code: 'no_answer', message: 'the node does not answer' }), 0, waitMs);
+    this.#later(new PresenceError({ code: 'no_answer', message }), 0, waitMs);
   }
 
   #later(err: PresenceError, atLeast = 0, exactly?: number): void {

@@ -24,13 +24,24 @@ function idOf(text: string, home?: string): string | undefined {
 
 export const isId = (user: string): boolean => !!idOf(user);
 
-/** An id as the node says it, or an identity provider's name as it is. */
-export function spelled(user: string, home?: string): string {
+/** Returns an id as the node writes it, a name as it is, and undefined for anything else. */
+export function parseUser(user: unknown, home?: string): string | undefined {
+  if (typeof user !== 'string') return undefined;
   const text = user.trim();
-  const id = idOf(text, home);
-  if (id) return id;
-  if (!NO_NAME.test(text) && bytes(text.replace(MARKS, '')) <= NAME_BYTES) return text;
-  throw new PresenceError({ code: 'bad_id', message: `"${user}" names no user: use a GUID, 8:orgid:<guid>, <tenant>/8:orgid:<guid>, or a name of up to 255 bytes without comma or semicolon` });
+  return idOf(text, home) ?? (!NO_NAME.test(text) && bytes(text.replace(MARKS, '')) <= NAME_BYTES ? text : undefined);
+}
+
+/** Like `parseUser`, but throws `bad_id`. */
+export function spelled(user: string, home?: string): string {
+  const text = parseUser(user, home);
+  if (!text) throw badId([user]);
+  return text;
+}
+
+export function badId(values: unknown[]): PresenceError {
+  const users = values.map(String);
+  const message = `"${users[0]}" names no user: use a GUID, 8:orgid:<guid>, <tenant>/8:orgid:<guid>, or a name of up to 255 bytes without comma or semicolon`;
+  return new PresenceError({ code: 'bad_id', message, users });
 }
 
 /** Cuts a list into parts of at most so many users and bytes. */

@@ -24,6 +24,11 @@ export class Watching {
     return this.#wanted;
   }
 
+  /** Reports whether the node watches the user for this endpoint, or is about to. */
+  covers(user: string): boolean {
+    return this.#wanted.has(user) || this.#told.has(user);
+  }
+
   want(users: Iterable<string>): void {
     this.#settled = false;
     for (const user of users) this.#wanted.add(user);
@@ -53,22 +58,24 @@ export class Watching {
     return this.#under;
   }
 
-  /** The node has it; returns the users who are no longer watched. Refused users are dropped. */
-  done({ refused = [] }: Done): string[] {
+  /** The node has taken the change. Users for whom it had no room are dropped. */
+  done({ refused = [] }: Done): void {
     const { add = [], remove = [] } = this.#under ?? {};
     this.#under = undefined;
     this.#whole = false;
     for (const user of add) this.#told.add(user);
     for (const user of [...remove, ...refused]) this.#told.delete(user);
     this.drop(refused);
-    return remove;
   }
 
-  /** The node did not take it: the users who were to be added are dropped. */
-  failed(): string[] {
+  /** The node has refused the change. Drops and returns the users whom it names as the cause, or else all who were to be added. */
+  failed(named: string[] = []): string[] {
     const { add = [] } = this.#under ?? {};
-    this.restart();
-    this.drop(add);
-    return add;
+    const causes = add.filter((user) => named.includes(user));
+    if (causes.length) this.#under = undefined; // the node's list is unchanged
+    else this.restart();
+    const dropped = causes.length ? causes : add;
+    this.drop(dropped);
+    return dropped;
   }
 }

@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
+import { build } from 'esbuild';
 import { chromium } from 'playwright-core';
 import { Node } from './node.mjs';
 
 const home = new URL('..', import.meta.url).pathname;
 const types = { '.js': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
 const flags = ['--no-sandbox', '--disable-gpu', '--disable-software-rasterizer', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
+
+export const launch = () => chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell', args: flags });
 
 /** Serves a folder and `pages`, by path; starts a node for their origin with `nodeFlags`, and a browser. A page may be a handler. */
 export async function site(pages = {}, folder = home, nodeFlags = []) {
@@ -22,7 +25,7 @@ export async function site(pages = {}, folder = home, nodeFlags = []) {
   const origin = `http://127.0.0.1:${server.address().port}`;
   const [node, browser] = await Promise.all([
     Node.start('--origin', origin, ...nodeFlags),
-    chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell', args: flags }),
+    launch(),
   ]);
   return {
     origin, node, browser,
@@ -32,6 +35,13 @@ export async function site(pages = {}, folder = home, nodeFlags = []) {
       await node.stop();
     },
   };
+}
+
+/** Bundles an app that is written in JSX. Without `minify` it gets React's development build. */
+export async function bundle(contents, options) {
+  const stdin = { contents, loader: 'jsx', resolveDir: home };
+  const { outputFiles } = await build({ stdin, bundle: true, write: false, format: 'esm', jsx: 'automatic', nodePaths: [path.join(home, 'node_modules')], ...options });
+  return outputFiles[0].text;
 }
 
 /** Opens a page, and keeps what it complains about. */

@@ -51,9 +51,10 @@ test('the status light prints a line for each change', async () => {
   const light = spawn(process.execPath, ['--experimental-websocket', path('../../examples/dist/light.mjs'), at.node.url, ids.bob], { env });
   let text = '';
   light.stdout.on('data', (more) => (text += more));
-  const ended = once(light, 'exit');
+  const ended = once(light, 'close');
   await say('InACall');
   await until(() => text.endsWith(`\x1b[31m●\x1b[0m ${ids.bob} InACall\n`));
   light.kill('SIGINT');
   assert.deepEqual(await ended, [0, null]);
+  assert.ok(text.endsWith(`\x1b[90m●\x1b[0m ${ids.bob} PresenceUnknown\n`), text);
 });

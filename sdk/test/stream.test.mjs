@@ -302,7 +302,7 @@ test('somebody who is watched again before the node has heard of the end is know
   client.watch(ids.carol, () => {}); // its answer is on the way, and nothing else is sent until then
   await settle();
   stop();
-  await settle();
+  await pass(6000); // he no longer lingers
   script.socket.say({ type: 'batch', seq: 2, items: [item(ids.bob, 11, 'Away')] });
   const seen = [];
   client.watch(ids.bob, ({ availability }) => seen.push(availability));

@@ -14,7 +14,9 @@ export function showMe(client: Client, me: Contact): void {
   for (const id of ['you-face', 'you-open']) $(id).replaceChildren(h('presence-badge', { user, name }));
   write($('you-name'), name);
   write($('you-title'), detail);
-  client.watch(user, (presence) => write($('you-words'), words(presence)));
+  const showWords = () => write($('you-words'), words(client.get(user) ?? { availability: 'PresenceUnknown' }));
+  client.watch(user, showWords);
+  client.on('stale', showWords);
   $('leave').onclick = () => client.signOut().then(() => location.assign(pageAs()));
   matchMedia('(width < 52rem)').onchange = () => $('you').togglePopover(false);
   showInTab(client, me);

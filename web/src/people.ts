@@ -34,6 +34,7 @@ class Card {
   constructor(private readonly client: Client, why: ExplainPanel, private readonly blocksChanged: (blocked: string[]) => void) {
     whenConnected(client, () => this.#readBlocks());
     client.on('presence', ({ user }) => user === this.#contact?.user && this.#paint());
+    client.on('stale', () => this.#paint());
     setInterval(() => this.#paint(), AGE_EVERY);
     $('person-close').onclick = () => this.#dialog.close();
     $('person-why').onclick = () => {

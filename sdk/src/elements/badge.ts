@@ -1,4 +1,5 @@
 import type { Client } from '../client.js';
+import { current, watchCurrent } from '../current.js';
 import { avatar, avatarStyle } from './avatar.js';
 import { PresenceElement } from './base.js';
 import { h, part } from './dom.js';
@@ -11,6 +12,7 @@ const style = `:host { display: inline-flex; align-items: center; gap: 0.4em; }$
 export class PresenceBadge extends PresenceElement {
   static observedAttributes = ['user', 'text', 'name'];
   #presence?: Shown;
+  #painted?: Shown;
 
   /** What a badge without `user` shows: a state in a legend or a history. */
   get presence(): Shown | undefined {
@@ -23,16 +25,20 @@ export class PresenceBadge extends PresenceElement {
   }
 
   protected render(): void {
-    const user = this.getAttribute('user');
-    this.#paint((user ? this.client?.get(user) : this.#presence) ?? unknown);
+    this.#painted = undefined;
+    this.#paint();
   }
 
   protected follow(client: Client): (() => void)[] {
     const user = this.getAttribute('user');
-    return user ? [client.watch(user, (presence) => this.#paint(presence))] : [];
+    return user ? [watchCurrent(client, [user], () => this.#paint())] : [];
   }
 
-  #paint(presence: Shown): void {
+  #paint(): void {
+    const user = this.getAttribute('user');
+    const presence = (user ? current(this.client, user) : this.#presence) ?? unknown;
+    if (presence === this.#painted) return;
+    this.#painted = presence;
     const said = words(presence, this.texts);
     const name = this.getAttribute('name');
     const picture = name ? h('span', { class: 'face' }, avatar(name), sign(presence)) : sign(presence);

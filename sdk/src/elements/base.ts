@@ -10,13 +10,16 @@ const common = `${signStyle}[hidden], :host([hidden]) { display: none !important
 const page: { client?: Client; texts: Texts; elements: Set<PresenceElement> } = { texts: english, elements: new Set() };
 
 /** Gives the elements of this page their client, and texts in the page's language. */
-export function use(client: Client, { texts }: { texts?: Partial<Texts> } = {}): void {
+export function use(client: Client | undefined, { texts }: { texts?: Partial<Texts> } = {}): void {
   page.client = client;
   if (texts) page.texts = { ...english, ...texts };
   page.elements.forEach((element) => element.refresh());
 }
 
-export abstract class PresenceElement extends HTMLElement {
+// A server that renders a page imports this module too, and has no DOM.
+const Base: typeof HTMLElement = globalThis.HTMLElement ?? Object;
+
+export abstract class PresenceElement extends Base {
   #client?: Client;
   #ends: (() => void)[] = [];
   /** The language around the element, for the order of names, numbers and times. */

@@ -10,7 +10,9 @@ export { lastSeen } from './time.js';
 export { PresenceBadge, PresenceList, PresencePicker };
 
 const elements = { 'presence-badge': PresenceBadge, 'presence-list': PresenceList, 'presence-picker': PresencePicker };
-for (const [name, element] of Object.entries(elements)) if (!customElements.get(name)) customElements.define(name, element);
+if (typeof customElements === 'object') { // not on a server
+  for (const [name, element] of Object.entries(elements)) if (!customElements.get(name)) customElements.define(name, element);
+}
 
 declare global {
   interface HTMLElementTagNameMap {

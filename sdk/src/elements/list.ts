@@ -1,4 +1,5 @@
 import type { Client } from '../client.js';
+import { current, watchCurrent } from '../current.js';
 import { PresenceElement } from './base.js';
 import { h, part, write } from './dom.js';
 import { groups, People, type Person } from './people.js';
@@ -20,7 +21,8 @@ const style = `${rowStyle}
 .rows[aria-activedescendant] { outline: none; }
 .rows:focus-visible [aria-selected=true] { outline: 2px solid var(--presence-focus, currentColor); outline-offset: -2px; }
 .ruler { visibility: hidden; inset-block-start: -100vh; position: absolute; block-size: var(--presence-row, 4.25rem); }
-.nobody:empty { display: none; }
+.nobody:empty, .connection:empty { display: none; }
+.connection { font-size: 0.86em; font-weight: 600; }
 `;
 
 /**
@@ -33,7 +35,8 @@ export class PresenceList extends PresenceElement {
   #shown: Person[] = [];
   #rows = new Map<Person, Row>(); // only what can be seen is in the page; the rest is height
   #selected?: Person;
-  #loading = true; // the presence of some has not arrived
+  #missing = Infinity; // people whose presence has not arrived
+  #loading = true; // their number is still falling
   #unsorted = true;
   #sortedAt = 0;
   #timer?: ReturnType<typeof setTimeout>;
@@ -45,11 +48,12 @@ export class PresenceList extends PresenceElement {
   #content = h('div');
   #list = h('div', { part: 'list', class: 'rows', role: 'listbox', tabindex: '0' }, this.#ruler, this.#content);
   #nobody = h('div', part('nobody', { role: 'status' }));
+  #connection = h('div', part('connection', { role: 'status' }));
   #sizes = new ResizeObserver(() => this.#soon());
 
   constructor() {
     super();
-    this.draw(style, h('div', part('head'), this.#search, h('div', part('counts'), ...this.#counts)), this.#nobody, this.#list);
+    this.draw(style, h('div', part('head'), this.#search, this.#connection, h('div', part('counts'), ...this.#counts)), this.#nobody, this.#list);
     this.#search.oninput = () => {
       this.#list.scrollTop = 0;
       this.#sortSoon();
@@ -65,9 +69,9 @@ export class PresenceList extends PresenceElement {
     return this.#given;
   }
 
-  set people(people: readonly Person[]) {
-    this.#given = people;
-    this.#selected = people.find(({ user }) => user === this.#selected?.user);
+  set people(people: readonly Person[] | null | undefined) {
+    this.#given = people?.every(Boolean) ? people : people?.filter(Boolean) ?? [];
+    this.#selected &&= this.#given.find(({ user }) => user === this.#selected?.user);
     this.refresh();
   }
 
@@ -75,29 +79,38 @@ export class PresenceList extends PresenceElement {
     this.#search.placeholder = this.#search.ariaLabel = this.texts.search;
     this.#list.ariaLabel = this.texts.people;
     this.#people = new People(this.#given, this.locale);
+    this.#missing = Infinity;
     this.#rows.clear();
     this.#content.replaceChildren();
+    this.#showConnection();
     this.#sortSoon();
   }
 
   protected follow(client: Client): (() => void)[] {
-    const watching = client.watch(this.#given.map(({ user }) => user), () => this.#changed());
+    const watching = watchCurrent(client, this.#given.map(({ user }) => user), () => this.#changed());
     const ageing = setInterval(() => this.#soon(), AGE_EVERY);
-    return [watching, () => clearInterval(ageing)];
+    return [watching, client.on('stale', () => this.#sortSoon()), () => clearInterval(ageing)];
   }
 
   #presenceOf({ user }: Person): Shown {
-    return this.client?.get(user) ?? unknown;
+    return current(this.client, user) ?? unknown;
   }
 
   // Rows in sight say at once what has changed; order and counts follow.
   #changed(): void {
+    this.#showConnection();
     if (this.#loading || this.#unsorted) return this.#sortSoon();
     if (!this.#frame && [...this.#rows.values()].some((row) => row.presence !== this.#presenceOf(row.person))) this.#soon();
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       this.#sortSoon();
     }, this.#sortedAt + SORT_EVERY - performance.now());
+  }
+
+  // The first attempt to connect is no fault.
+  #showConnection(): void {
+    const { status, error } = this.client?.state ?? {};
+    write(this.#connection, (status !== 'connected' && error && this.texts.disconnected) || '');
   }
 
   #sortSoon(): void {
@@ -116,9 +129,10 @@ export class PresenceList extends PresenceElement {
 
   #sort(): void {
     if (!this.#unsorted) return;
-    const { found, counts, missing } = this.#people.find(this.#search.value, ({ user }) => this.client?.get(user));
+    const { found, counts, missing } = this.#people.find(this.#search.value, ({ user }) => current(this.client, user));
     this.#shown = found;
-    this.#loading = missing > 0;
+    this.#loading = missing > 0 && missing !== this.#missing; // that of a malformed or refused user never arrives
+    this.#missing = missing;
     this.#unsorted = false;
     this.#sortedAt = performance.now();
     groups.forEach((group, i) => {

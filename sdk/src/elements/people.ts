@@ -1,6 +1,7 @@
 // Order, search and counts of a list of people. Pure.
 
-import type { Availability, Presence } from '../protocol.js';
+import type { WatchedPresence } from '../current.js';
+import type { Availability } from '../protocol.js';
 
 export interface Person {
   /** A GUID, an MRI, or the identity provider's name. */
@@ -11,6 +12,9 @@ export interface Person {
   /** A word beside the name, such as "external". */
   tag?: string;
 }
+
+/** A person's name as text, also where an app's data has none. */
+export const nameOf = ({ name }: Person): string => String(name ?? '');
 
 /** What people are counted as. */
 export const groups = ['Available', 'Busy', 'Away', 'Offline', 'PresenceUnknown'] as const;
@@ -39,22 +43,23 @@ export class People {
 
   constructor(people: readonly Person[], locale?: string) {
     const { compare } = new Intl.Collator(locale, { numeric: true });
-    this.#all = [...new Set(people)].sort((a, b) => compare(a.name, b.name))
+    this.#all = [...new Set(people)].sort((a, b) => compare(nameOf(a), nameOf(b)))
       .map((person) => ({ person, text: plain([person.name, person.detail, person.tag].join(' ')) }));
   }
 
-  /** The people who match every word, the available ones first, then by name. */
-  find(search: string, presenceOf: (person: Person) => Presence | undefined): Result {
+  /** The people who match every word, the available ones first, then by name. A stale person keeps their place, and counts as unknown. */
+  find(search: string, presenceOf: (person: Person) => WatchedPresence | undefined): Result {
     const wanted = plain(search).split(/\s+/).filter(Boolean);
     const ranks = new Map(Object.keys(groupOf).map((availability) => [availability, [] as Person[]]));
     const counts = { Available: 0, Busy: 0, Away: 0, Offline: 0, PresenceUnknown: 0 };
     let missing = 0;
     for (const { person, text } of this.#all) {
       if (!wanted.every((word) => text.includes(word))) continue;
-      const told = presenceOf(person)?.availability;
+      const presence = presenceOf(person);
+      const told = (presence?.lastKnown ?? presence)?.availability;
       const availability = told && ranks.has(told) ? told : 'PresenceUnknown';
       ranks.get(availability)!.push(person);
-      counts[groupOf[availability]]++;
+      counts[presence?.stale ? 'PresenceUnknown' : groupOf[availability]]++;
       if (!told) missing++;
     }
     return { found: [...ranks.values()].flat(), counts, missing };

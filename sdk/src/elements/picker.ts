@@ -1,4 +1,5 @@
 import type { Client } from '../client.js';
+import { current, watchCurrent } from '../current.js';
 import type { Source } from '../protocol.js';
 import { PresenceElement } from './base.js';
 import { h, part, write } from './dom.js';
@@ -78,14 +79,17 @@ export class PresencePicker extends PresenceElement {
   protected follow(client: Client): (() => void)[] {
     let stop: (() => void) | undefined;
     let connected = false;
+    let painted: Shown | undefined;
     const meet = () => {
       const { user, status } = client.state;
       if (stop && !connected && status === 'connected') void this.#readOwn();
       connected = status === 'connected';
       if (!user) return;
-      stop ??= client.watch(user, (presence) => {
-        this.#paint(presence);
-        void this.#readOwn();
+      stop ??= watchCurrent(client, [user], () => {
+        const presence = current(client, user);
+        if (!presence || presence === painted) return;
+        this.#paint((painted = presence));
+        if (!presence.stale) void this.#readOwn();
       });
     };
     meet();
@@ -106,7 +110,7 @@ export class PresencePicker extends PresenceElement {
   #paint(presence: Shown): void {
     this.#sign.replaceChildren(sign(presence));
     this.#status.options[0]!.text = `${this.texts.automatic} (${words(presence, this.texts)})`;
-    this.#note.show(presence.note?.content ?? '');
+    this.#note.show((presence.lastKnown ?? presence).note?.content ?? '');
   }
 
   #paintOwn(own: Shown): void {

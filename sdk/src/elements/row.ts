@@ -2,7 +2,7 @@
 
 import { avatar, avatarStyle } from './avatar.js';
 import { h, part, write } from './dom.js';
-import type { Person } from './people.js';
+import { nameOf, type Person } from './people.js';
 import { sign } from './sign.js';
 import { noteOf, placeOf, words, type Shown, type Texts } from './texts.js';
 import { lastSeen } from './time.js';
@@ -42,7 +42,7 @@ export class Row {
   #seen = h('div', part('seen'));
 
   constructor(readonly person: Person) {
-    const { name, tag = '', detail = '' } = person;
+    const [name, tag, detail] = [nameOf(person), person.tag ?? '', person.detail ?? ''];
     const title = h('div', { class: 'title' }, h('div', part('name', { title: name }), name), h('span', part('tag'), tag));
     this.element = h('div', part('row', { role: 'option' }),
       h('span', { class: 'face' }, avatar(name), this.#sign),
@@ -64,12 +64,13 @@ export class Row {
   }
 
   show(presence: Shown, texts: Texts, locale?: string): void {
+    const known = presence.lastKnown ?? presence;
     write(this.#seen, lastSeen(presence, Date.now(), texts, locale));
     if (presence === this.presence) return;
     this.presence = presence;
     this.#sign.replaceChildren(sign(presence));
     write(this.#status, words(presence, texts));
-    write(this.#note, noteOf(presence));
-    write(this.#location, placeOf(presence, texts));
+    write(this.#note, noteOf(known));
+    write(this.#location, placeOf(known, texts));
   }
 }

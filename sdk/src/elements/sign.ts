@@ -1,8 +1,10 @@
 // The sign of a presence: a colour and a shape, so that it can be told without the colour.
 
-import type { Availability, Presence } from '../protocol.js';
+import type { WatchedPresence } from '../current.js';
+import type { Availability } from '../protocol.js';
 import { svg } from './dom.js';
 
+type Signed = Pick<WatchedPresence, 'availability' | 'outOfOffice' | 'stale'>;
 type Tone = 'available' | 'busy' | 'away' | 'offline' | 'out';
 interface Look {
   tone: Tone;
@@ -27,21 +29,22 @@ const looks: Record<Availability, Look> = {
 
 const out: Look = { tone: 'out', path: 'M11 8H5.2m2.3-2.4L5.2 8l2.3 2.4', hollow: true };
 
-function lookOf({ availability, outOfOffice }: Pick<Presence, 'availability' | 'outOfOffice'>): Look {
+function lookOf({ availability, outOfOffice, stale }: Signed): Look {
+  if (stale) return looks.PresenceUnknown;
   const base = looks[availability] ?? looks.PresenceUnknown;
   if (!outOfOffice) return base;
   return base.tone === 'available' || base.tone === 'busy' ? { ...base, hollow: true } : out;
 }
 
 /** The sign as SVG; it says nothing to a screen reader, the words beside it do. */
-export function sign(presence: Pick<Presence, 'availability' | 'outOfOffice'>): SVGElement {
+export function sign(presence: Signed): SVGElement {
   const { tone, path, hollow } = lookOf(presence);
   return svg('svg', { part: `sign ${tone}`, class: `sign ${tone}${hollow ? ' hollow' : ''}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' },
     svg('circle', { cx: '8', cy: '8', r: '7' }), svg('path', { d: path }));
 }
 
 /** The sign as a `data:` address, for the icon of a tab. */
-export function icon(presence: Pick<Presence, 'availability' | 'outOfOffice'>): string {
+export function icon(presence: Signed): string {
   const style = `<style>${signStyle}:root { --presence-size: 100%; color-scheme: light dark; }</style>`;
   return `data:image/svg+xml,${encodeURIComponent(new XMLSerializer().serializeToString(sign(presence)).replace('>', `>${style}`))}`;
 }

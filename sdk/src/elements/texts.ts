@@ -1,6 +1,7 @@
 // What the elements say. An app replaces any of it: use(client, { texts: { Busy: 'Beschäftigt' } }). {} stands for a
-// number or a time.
+// number, a time or a status.
 
+import type { WatchedPresence } from '../current.js';
 import type { Activity, Presence } from '../protocol.js';
 
 export const english = {
@@ -13,6 +14,7 @@ export const english = {
   Away: 'Away',
   Offline: 'Offline',
   PresenceUnknown: 'Status unknown',
+  lastKnown: 'Last known: {}',
   InACall: 'In a call',
   InAConferenceCall: 'In a conference call',
   InAMeeting: 'In a meeting',
@@ -34,6 +36,7 @@ export const english = {
   search: 'Search',
   people: 'People',
   nobody: 'Nobody found',
+  disconnected: 'Not connected',
   status: 'Status',
   automatic: 'Automatic',
   appearAway: 'Appear away',
@@ -60,10 +63,11 @@ export const english = {
   share: 'Share note',
 };
 
-export type Texts = typeof english;
+type Added = 'lastKnown' | 'disconnected'; // optional, so that an app's complete table from an earlier release still compiles
+export type Texts = Omit<typeof english, Added> & Partial<Pick<typeof english, Added>>;
 
 /** As much of a presence as it takes to show it. */
-export type Shown = Pick<Presence, 'availability'> & Partial<Presence>;
+export type Shown = Pick<Presence, 'availability'> & Partial<WatchedPresence>;
 export const unknown: Shown = { availability: 'PresenceUnknown' };
 
 type Doing = Activity & keyof Texts;
@@ -73,8 +77,13 @@ const details = new Set<Activity>([
   'InACall', 'InAConferenceCall', 'InAMeeting', 'Presenting', 'Focusing', 'UrgentInterruptionsOnly', 'OutOfOffice',
 ]);
 
-/** What somebody is doing, in a few words. */
-export function words({ availability, activity, outOfOffice }: Shown, texts: Texts = english): string {
+/** What somebody is doing, in a few words. The words of a stale presence say that it is the last known one. */
+export function words(presence: Shown, texts: Texts = english): string {
+  const said = statusWords(presence.lastKnown ?? presence, texts);
+  return presence.stale ? (texts.lastKnown ?? english.lastKnown).replace('{}', said) : said;
+}
+
+function statusWords({ availability, activity, outOfOffice }: Shown, texts: Texts): string {
   const detail = activity && details.has(activity) ? texts[activity as Doing] : undefined;
   const base = detail && availability === 'BusyIdle' ? `${detail}, ${texts.idle}` : detail ?? texts[availability] ?? texts.PresenceUnknown;
   if (!outOfOffice || activity === 'OutOfOffice') return base;

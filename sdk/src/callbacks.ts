@@ -1,0 +1,8 @@
+/** Calls a function of the app. An exception is reported, and does not reach the caller. */
+export function notify<T>(callback: ((value: T) => void) | undefined, value: T): void {
+  try {
+    callback?.(value);
+  } catch (err) {
+    (globalThis.reportError ?? console.error)(err);
+  }
+}

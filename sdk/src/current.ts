@@ -1,0 +1,46 @@
+// Whether a watched presence is up to date, and what the elements and hooks show when it is not.
+
+import type { Client } from './client.js';
+import type { Presence } from './protocol.js';
+
+export interface WatchedPresence extends Presence {
+  /** Changes of this user do not arrive at the moment, so the presence may be out of date. */
+  stale?: true;
+  /** Only from `usePresence`, which gives a stale presence as `PresenceUnknown`: the presence that arrived last. */
+  lastKnown?: Presence;
+}
+
+export function withStale({ stale: _, ...presence }: WatchedPresence, stale: boolean): WatchedPresence {
+  return stale ? { ...presence, stale } : presence;
+}
+
+// React and the list compare presences by identity.
+const substitutes = /* @__PURE__ */ new WeakMap<Presence, WatchedPresence>();
+
+/** Returns the presence to show: `PresenceUnknown` in place of a stale one. */
+export function current(client: Client | undefined, user: string | null | undefined): WatchedPresence | undefined {
+  const presence = client?.get(user);
+  if (!presence || (!presence.stale && client?.state.status === 'connected')) return presence;
+  if (!substitutes.has(presence)) {
+    const { user: id, userName, version } = presence;
+    const unknown = 'PresenceUnknown';
+    substitutes.set(presence, { user: id, userName, version, availability: unknown, activity: unknown, stale: true, lastKnown: presence });
+  }
+  return substitutes.get(presence);
+}
+
+/** Watches users and calls `changed` whenever `current` may have a new result for one of them. Returns a function that ends the watch. */
+export function watchCurrent(client: Client, users: readonly (string | null | undefined)[], changed: () => void): () => void {
+  let { status } = client.state;
+  const listener = () => changed(); // `on` keeps one entry for each function
+  const ends = [
+    client.watch(users, listener),
+    client.on('stale', listener),
+    client.on('state', (state) => {
+      if (state.status === status) return;
+      status = state.status;
+      changed();
+    }),
+  ];
+  return () => ends.forEach((end) => end());
+}
