@@ -120,7 +120,7 @@ acceptance: ## Microsoft's Graph clients against a running node
 	@$(STEP) acceptance tools/acceptance
 
 .PHONY: sdk
-sdk: build sdk/node_modules/.package-lock.json ## build the TypeScript SDK and test it, against a running node and in Chromium
+sdk: build sdk/node_modules/.package-lock.json examples/next/node_modules/.package-lock.json ## build the TypeScript SDK and test it, against a running node and in Chromium
 	@tools/browser
 	@cd sdk && ROLLCALL_NODE="$(CURDIR)/bin/node" ../$(STEP) sdk npm test
 
@@ -225,7 +225,7 @@ generate-check: $(GENERATORS) ## fail when the generated code is not up to date
 
 .PHONY: clean
 clean: ## remove what was built, installed and printed by tests; keeps Go's own caches
-	rm -rf bin dist e2e/node_modules e2e/test-results examples/dist sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
+	rm -rf bin dist e2e/node_modules e2e/test-results examples/dist examples/next/.next examples/next/node_modules sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
 
 # Tools: built or installed only when missing or when their pins changed.
 
@@ -266,4 +266,8 @@ e2e/node_modules/.package-lock.json: e2e/package.json e2e/package-lock.json
 
 sdk/node_modules/.package-lock.json: sdk/package.json sdk/package-lock.json
 	@cd sdk && ../$(STEP) "npm packages of sdk" $(NPM_CI)
+	@touch $@
+
+examples/next/node_modules/.package-lock.json: examples/next/package.json examples/next/package-lock.json
+	@cd examples/next && ../../$(STEP) "npm packages of the Next.js example" ../$(NPM_CI)
 	@touch $@

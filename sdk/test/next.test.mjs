@@ -1,0 +1,56 @@
+// The Next.js example, built with the SDK in dist/ and run against a node.
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import path from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { Api } from '../dist/index.js';
+import { launch, openPage } from './browser.mjs';
+import { Node, until } from './node.mjs';
+
+const home = new URL('..', import.meta.url).pathname;
+const cwd = path.join(home, '../examples/next');
+
+// npm has installed a copy of the SDK, which is older than this build.
+async function build() {
+  const installed = path.join(cwd, 'node_modules/@rollcall/sdk');
+  await rm(installed, { recursive: true, force: true });
+  for (const name of ['package.json', 'dist']) await cp(path.join(home, name), path.join(installed, name), { recursive: true });
+  await promisify(execFile)('npm', ['run', 'build'], { cwd }).catch(({ stdout, stderr }) => assert.fail(stdout + stderr));
+}
+
+async function freePort() {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address();
+  await once(server.close(), 'close');
+  return port;
+}
+
+test('the Next.js app renders its names on the server, and presence follows in the browser', async (t) => {
+  await build();
+  const port = await freePort();
+  const origin = `http://127.0.0.1:${port}`;
+  const node = await Node.start('--origin', origin);
+  t.after(() => node.stop());
+  const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', ROLLCALL_SERVER: node.url };
+  const args = ['node_modules/next/dist/bin/next', 'start', '--hostname', '127.0.0.1', '--port', port];
+  const next = spawn(process.execPath, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] });
+  t.after(() => next.kill('SIGKILL'));
+  const browser = await launch();
+  t.after(() => browser.close());
+
+  const answer = await until(() => fetch(origin).catch(() => undefined), 60_000);
+  assert.match((await answer.text()).replace(/<.*?>/g, ''), /connecting Bob: \.\.\. Carol: \.\.\. Guest: \.\.\./);
+
+  const page = await openPage(browser, origin);
+  const bob = new Api({ server: node.url, token: () => node.token('--user', 'bob') });
+  await bob.publish({ source: 'app', key: 'tests', availability: 'Busy', activity: 'InACall' });
+  await page.getByText('Bob: InACall').getByRole('img', { name: 'In a call' }).waitFor();
+  await page.getByText('Guest: ...').waitFor();
+  await page.getByRole('option', { name: 'Automatic (Available)' }).waitFor({ state: 'attached' });
+  assert.deepEqual(page.problems, [], 'hydration has found the markup that the server sent');
+});
