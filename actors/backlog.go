@@ -5,13 +5,37 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/backlog"
 	"rollcall/messages"
 )
 
 // barrierTimeout bounds the wait for another member's queues.
 const barrierTimeout = 500 * time.Millisecond
+
+// The minimum rates of background work at one node, per second.
+const (
+	minHandoffRate      = 20  // shards with active users that are handed over
+	minPullRate         = 20  // pages that are fetched to repair copies
+	minRegistrationRate = 100 // endpoints that register again
+)
+
+// BackgroundGate returns a gate for work that nobody waits for. It yields to publishes and logins,
+// but admits minRate callers a second under any backlog.
+func (s *System) BackgroundGate(minRate int) *backlog.Gate {
+	return backlog.NewGate(backlog.Config{Target: backlog.Background, MinRate: minRate, Delay: s.Backlog})
+}
+
+// onBarrier answers when the work that is queued now is done.
+func (s *System) onBarrier(m *messages.Barrier, reply func(proto.Message)) {
+	if m.LoginsWait {
+		s.logins.noteQueued(s.now())
+	}
+	s.node.GoAfterFlushes(func() { reply(m) })
+}
 
 // barriers measure how long new work waits in the queues of this node and of the other owners.
 type barriers struct {
@@ -27,7 +51,7 @@ func (s *System) Backlog(ctx context.Context) time.Duration {
 	delays := make(chan time.Duration, 2)
 	s.node.GoAfterFlushes(func() { delays <- time.Since(began) })
 	if id, ok := s.barriers.next(s.node); ok {
-		s.node.AskNode(id, &messages.Barrier{}, barrierTimeout, func(any, error) {
+		s.node.AskNode(id, &messages.Barrier{LoginsWait: s.logins.queuedHere(s.now())}, barrierTimeout, func(any, error) {
 			delays <- s.barriers.excess(id, time.Since(began))
 		})
 	} else {

@@ -51,6 +51,10 @@ func (t *endpoints) onNotify(n *messages.Notify) {
 		t.sys.metrics.dropped.Inc()
 		return
 	}
+	if n.Released && len(n.Endpoints) == 0 {
+		t.onAlert(publisher)
+		return
+	}
 	if n.Released {
 		t.post(registrationLost{publisher}, publisher, n.Endpoints)
 		return

@@ -184,6 +184,36 @@ func (d *devices) extendLeases(now time.Time) {
 	}
 }
 
+const (
+	// loginWaitStep is the time by which a lease is extended while logins are queued.
+	loginWaitStep = 2 * time.Second
+	// maxLoginWait bounds the sum of these extensions.
+	maxLoginWait = time.Minute
+)
+
+// awaitLogins extends the leases that have run out while gateways keep logins waiting. The device
+// may be among them, and its Offline and return would add two fan-outs to the overload.
+func (d *devices) awaitLogins(now time.Time) {
+	u := d.user
+	if !u.sys.logins.queued(now) {
+		d.overdueAt = 0
+		return
+	}
+	for _, e := range u.record.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); !ok || !s.Leased || e.Live(now) {
+			continue
+		}
+		if d.overdueAt == 0 {
+			d.overdueAt = now.UnixMilli()
+		}
+		if now.Sub(time.UnixMilli(d.overdueAt)) >= maxLoginWait {
+			d.overdueAt = 0
+			return
+		}
+		u.record.GraceLease(e.Key, now.Add(loginWaitStep).UnixMilli())
+	}
+}
+
 // shortenLease ends the lease of a session whose gateway is gone at until (unix ms) at the
 // latest.
 func (d *devices) shortenLease(endpoint string, now time.Time, until int64) {

@@ -15,6 +15,7 @@ type devices struct {
 	user      *user
 	connected []deviceGateway // in the order in which they came
 	ended     *[]endedSession // in the order in which they ended; nil: there was none
+	overdueAt int64           // unix ms at which a lease was first kept for a queued login; 0: none is
 	rates     *rates          // nil until the user publishes
 }
 
@@ -113,7 +114,9 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 		}
 	}
 	h = d.put(m.Endpoint, m.Gateway)
-	h.attachedAt = max(h.attachedAt, m.Attached)
+	if m.Attached > h.attachedAt {
+		h.attachedAt, d.overdueAt = m.Attached, 0
+	}
 }
 
 // onGatewaysGone drops the registrations of dead gateways and gives their devices the tenant's

@@ -92,7 +92,7 @@ func TestSnapshotOfAUserWhoIsWatchedAnew(t *testing.T) {
 }
 
 func TestWatchKeepsItsVersionBesideItsMark(t *testing.T) {
-	for _, v := range []presence.Version{0, 1<<32 - 1, 1 << 32, 1<<63 - 1} {
+	for _, v := range []presence.Version{0, 1<<32 - 1, 1 << 32, 1<<62 - 1} {
 		plain, registered := watchEntry{}, watchEntry{high: registeredBit}
 		plain.setVersion(v)
 		registered.setVersion(v)

@@ -23,6 +23,9 @@ type stranger struct {
 func (g *stranger) Notify(_ string, n *messages.Notify) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if len(n.Endpoints) == 0 { // an alert has no state
+		return nil
+	}
 	var s messages.State
 	if err := s.UnmarshalVT(n.State); err != nil {
 		return err

@@ -19,6 +19,7 @@ type endpointWatches struct {
 	wave           registrationWave
 	changes        *listChanges                         // nil: none is under way
 	clientVersions map[presence.UserID]presence.Version // that the client has, until the list is known
+	awaitsTurn     bool                                 // the endpoint is queued at the registrationPacer
 	renewAt        int64                                // unix seconds, when the durable list is renewed
 }
 
@@ -234,21 +235,27 @@ func (ws *endpointWatches) end(gone []watchEntry) {
 // last.
 type watchEntry struct {
 	number    uint32 // of the publisher
-	high, low uint32 // the version in halves, which need no padding; high has registeredBit too
+	high, low uint32 // the version in halves, which need no padding; high has the flags too
 }
 
-// registeredBit is a bit that no version has before the year 6429.
-const registeredBit = 1 << 31
+// The flags of a watchEntry are bits that no version has before the year 4199.
+const (
+	registeredBit = 1 << 31
+	lostBit       = 1 << 30 // the owner may not know the registration, which waits for the registrationPacer
+	watchFlags    = registeredBit | lostBit
+)
 
 func (w *watchEntry) version() presence.Version {
-	return presence.Version(w.high&^registeredBit)<<32 | presence.Version(w.low)
+	return presence.Version(w.high&^watchFlags)<<32 | presence.Version(w.low)
 }
 
 func (w *watchEntry) setVersion(v presence.Version) {
-	w.high, w.low = w.high&registeredBit|uint32(v>>32), uint32(v)
+	w.high, w.low = w.high&watchFlags|uint32(v>>32), uint32(v)
 }
 
 func (w *watchEntry) registered() bool { return w.high&registeredBit != 0 }
+
+func (w *watchEntry) lost() bool { return w.high&lostBit != 0 }
 
 func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	if p == nil {

@@ -77,7 +77,7 @@ func (s *System) control(from string, msg proto.Message, reply func(proto.Messag
 		}
 		s.metrics.dropped.Inc()
 	case *messages.Barrier:
-		s.node.GoAfterFlushes(func() { reply(m) })
+		s.onBarrier(m, reply)
 	case *messages.Registers:
 		s.onRegisters(m)
 	case *messages.InterestDigest:

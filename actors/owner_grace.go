@@ -10,9 +10,10 @@ import (
 // ownerGrace is the time in which the new owner of a shard waits for devices and other nodes
 // before it calls a user offline.
 type ownerGrace struct {
-	sys    *System
-	until  [shard.Count]atomic.Int64 // unix ms
-	lostAt [shard.Count]atomic.Int64 // unix ms
+	sys     *System
+	until   [shard.Count]atomic.Int64 // unix ms
+	lostAt  [shard.Count]atomic.Int64 // unix ms
+	movedAt [shard.Count]atomic.Int64 // unix ms at which gateways may last have lost registrations
 }
 
 // ownerGraceTime is that time after the death of the old owner, of which gateways learn within
@@ -26,9 +27,18 @@ const (
 
 // extend begins the grace of shards.
 func (g *ownerGrace) extend(shards shard.Set) {
+	g.noteMoved(shards)
 	until := g.sys.now().Add(ownerGraceTime).UnixMilli()
 	for shard := range shards.All() {
 		g.until[shard].Store(until)
+	}
+}
+
+// noteMoved notes that another node may serve the shards now.
+func (g *ownerGrace) noteMoved(shards shard.Set) {
+	now := g.sys.now().UnixMilli()
+	for shard := range shards.All() {
+		g.movedAt[shard].Store(now)
 	}
 }
 

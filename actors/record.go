@@ -93,6 +93,7 @@ func (r *record) become(l persistence.Loaded, now time.Time) {
 func (r *record) endLeases(now time.Time) {
 	u := r.user
 	u.devices.extendLeases(now)
+	u.devices.awaitLogins(now)
 	over := false
 	for _, e := range r.Kind(presence.KindSession) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) {

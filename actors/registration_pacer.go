@@ -2,18 +2,32 @@ package actors
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"rollcall/internal/backlog"
+	"rollcall/cluster/topology"
+	"rollcall/messages"
+	"rollcall/presence"
 )
 
-// minRegistrationRate is the minimum number of endpoints per second that register again. Until they
-// have, they miss the changes of some users.
-const minRegistrationRate = 250
+// After the loss of a node, every endpoint has registrations to repeat, but only those with users
+// who change are urgent. So a new owner tells all gateways of a user's first change, the gateways
+// repeat that user's registrations at once, and the others follow in the background.
 
-// registrationTurn lets an endpoint send the registrations that it has held back.
+const (
+	// alertTime is how long after a change of owners the first change of a user is told to all
+	// gateways. At the minimum rate, it covers 30,000 endpoints of one gateway.
+	alertTime = 5 * time.Minute
+	// undeliveredTime is how long before a change of owners the old one may have stored a change
+	// without delivering it.
+	undeliveredTime = 5 * time.Second
+	// urgentTime is how long a gateway remembers such an alert. It may learn of the loss after the change.
+	urgentTime = 10 * time.Second
+)
+
+// registrationTurn lets an endpoint repeat its lost registrations.
 type registrationTurn struct{}
 
 // registrationPacer lets the endpoints of a gateway register again only as fast as the owners handle
@@ -24,17 +38,20 @@ type registrationPacer struct {
 	running sync.WaitGroup
 	owed    atomic.Int64 // turns that were asked for and not given yet
 
-	mu      sync.Mutex
-	waiting []*endpoint // each at most once for each of its waves
+	mu        sync.Mutex
+	waiting   []*endpoint               // each at most once
+	lost      map[*watchedUser][]uint32 // numbers of the endpoints that lost their registration with a user
+	lostEarly map[*watchedUser][]uint32 // the same for the endpoints that are being given their turns
+	changedAt map[*watchedUser]time.Time
 }
 
 func (p *registrationPacer) start(s *System) {
 	ctx, stop := context.WithCancel(context.Background())
 	p.wake, p.stop = make(chan struct{}, 1), stop
-	gate := backlog.NewGate(minRegistrationRate, s.Backlog)
+	p.lost, p.changedAt = map[*watchedUser][]uint32{}, map[*watchedUser]time.Time{}
 	p.running.Go(func() {
 		defer s.panics.All("the pace of registrations")
-		p.run(ctx, gate)
+		p.run(ctx, s)
 	})
 }
 
@@ -43,38 +60,76 @@ func (p *registrationPacer) close() {
 	p.running.Wait()
 }
 
-// add gives the endpoint a turn after those that wait.
-func (p *registrationPacer) add(e *endpoint) {
+// add notes that an endpoint has lost its registrations with some users, and queues it for a turn
+// if enqueue is set. It returns the users who have just changed, whose registrations must not wait.
+func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []*watchedUser, now time.Time) (urgent []*watchedUser) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiting = append(p.waiting, e)
-	p.owed.Add(1)
-	select {
-	case p.wake <- struct{}{}:
-	default: // it is awake
+	for _, u := range lost {
+		if at, changed := p.changedAt[u]; changed && now.Sub(at) < urgentTime {
+			urgent = append(urgent, u)
+		} else {
+			p.lost[u] = append(p.lost[u], e.number)
+		}
 	}
+	if enqueue {
+		p.waiting = append(p.waiting, e)
+		p.owed.Add(1)
+		select {
+		case p.wake <- struct{}{}:
+		default: // it is awake
+		}
+	}
+	return urgent
+}
+
+// changed notes that a user has changed, and returns the endpoints that may have missed it.
+func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	endpoints := append(p.lostEarly[u], p.lost[u]...)
+	delete(p.lost, u)
+	delete(p.lostEarly, u)
+	p.changedAt[u] = now
+	return endpoints
 }
 
 // busy reports whether endpoints wait for their turn.
 func (p *registrationPacer) busy() bool { return p.owed.Load() > 0 }
 
+// take begins a pass over the endpoints that wait. Those of the last pass have had their turns.
 func (p *registrationPacer) take() (waiting []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	waiting, p.waiting = p.waiting, nil
+	p.lostEarly, p.lost = p.lost, map[*watchedUser][]uint32{}
 	return waiting
 }
 
-func (p *registrationPacer) run(ctx context.Context, gate *backlog.Gate) {
+// prune drops the notes that are no longer needed.
+func (p *registrationPacer) prune(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.busy() {
+		p.lostEarly, p.lost = nil, map[*watchedUser][]uint32{}
+	}
+	maps.DeleteFunc(p.changedAt, func(_ *watchedUser, at time.Time) bool { return now.Sub(at) >= urgentTime })
+}
+
+func (p *registrationPacer) run(ctx context.Context, s *System) {
+	gate := s.BackgroundGate(minRegistrationRate)
+	prune := time.NewTicker(urgentTime)
+	defer prune.Stop()
 	for {
 		select {
 		case <-p.wake:
+		case <-prune.C:
+			p.prune(s.now())
+			continue
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(registerAgainWithin / 2): // the other members learn of the loss meanwhile
-		case <-ctx.Done():
+		if !sleepUnlessDone(ctx, registerAgainWithin/2) { // the other members learn of the loss meanwhile
 			return
 		}
 		for _, e := range p.take() {
@@ -87,9 +142,39 @@ func (p *registrationPacer) run(ctx context.Context, gate *backlog.Gate) {
 	}
 }
 
-// onRegistrationTurn sends the next wave without waiting for answers that may be lost.
+// onRegistrationTurn repeats the registrations that are still lost.
 func (ws *endpointWatches) onRegistrationTurn() {
-	if a := &ws.wave; a.held {
-		a.held, a.deadline, a.retries = false, time.Time{}, 0
+	ws.awaitsTurn = false
+	for i := range ws.list {
+		if w := &ws.list[i]; w.lost() {
+			ws.wave.pending = append(ws.wave.pending, ws.endpoint.sys.watchedUsers.at(w.number))
+		}
+	}
+}
+
+// alertGateways tells every gateway of the user's first change since the shard changed hands.
+func (w *watchers) alertGateways() {
+	u := w.user
+	moved := u.sys.ownerGrace.movedAt[u.id.Shard()].Load()
+	after := time.Duration(u.record.version.Millis()-moved) * time.Millisecond
+	if moved == w.alertedFor || after < -undeliveredTime || after > alertTime {
+		return
+	}
+	w.alertedFor = moved
+	members := u.sys.node.Table().Members
+	for i := range members {
+		switch m := &members[i]; {
+		case m.ID == u.sys.node.ID:
+			u.sys.endpoints.onAlert(u.id)
+		case m.Roles&topology.Gateway != 0:
+			u.sys.node.Notify(m.Name(), &messages.Notify{Publisher: messages.FromUser(u.id), Released: true})
+		}
+	}
+}
+
+// onAlert makes the endpoints that have lost their registration with a user repeat it now.
+func (t *endpoints) onAlert(publisher presence.UserID) {
+	if u := t.sys.watchedUsers.find(publisher); u != nil {
+		t.post(registrationLost{publisher}, publisher, t.sys.registrationPacer.changed(u, t.sys.now()))
 	}
 }

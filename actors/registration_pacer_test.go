@@ -5,34 +5,48 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/messages"
 	"rollcall/presence"
 )
+
+// measuring starts three nodes that answer barriers and know their round trips.
+func (n *network) measuring() []*peerNode {
+	nodes := []*peerNode{n.add("n1", 1, nil), n.add("n2", 1, nil), n.add("n3", 1, nil)}
+	for _, node := range nodes {
+		node.self.Protocol = ForwardProtocol
+	}
+	n.members("n1", "n2", "n3")
+	n.settle()
+	for _, node := range nodes {
+		for range 2 {
+			node.Backlog(n.t.Context())
+		}
+	}
+	return nodes
+}
+
+// watchedByMany has count endpoints of n1 watch a user whom n3 owns, and n2 without n3.
+func (n *network) watchedByMany(count int) (nodes []*peerNode, u presence.UserID, devices []*device) {
+	nodes = n.measuring()
+	u = n.ownedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
+	nodes[0].publish(u, nodes[0].away())
+	for i := range count {
+		d := nodes[0].connect(userAt(home, fmt.Sprint("viewer", i)), "desk")
+		d.add(u)
+		devices = append(devices, d)
+	}
+	wait(2 * urgentTime)
+	return nodes, u, devices
+}
 
 // After the loss of a node, endpoints register again at once with owners that keep up, and at the
 // least rate with one that is behind.
 func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
-	const endpoints = 2 * minRegistrationRate
+	const endpoints = 4 * minRegistrationRate
 	for name, backlog := range map[string]time.Duration{"idle": 0, "behind": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
-				nodes := []*peerNode{n.add("n1", 1, nil), n.add("n2", 1, nil), n.add("n3", 1, nil)}
-				for _, node := range nodes {
-					node.self.Protocol = ForwardProtocol
-				}
-				n.members("n1", "n2", "n3")
-				n.settle()
-				u := n.ownedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
-				nodes[0].publish(u, nodes[0].away())
-				var devices []*device
-				for i := range endpoints {
-					d := nodes[0].connect(userAt(home, fmt.Sprint("viewer", i)), "desk")
-					d.add(u)
-					devices = append(devices, d)
-				}
-				for range 2 {
-					nodes[0].Backlog(t.Context()) // learns the round trips
-				}
-				wait(5 * time.Second)
+				nodes, u, devices := n.watchedByMany(endpoints)
 				n.Delay("n2", backlog)
 				registers, _ := n.countSent("Registers")
 				n.kill("n3")
@@ -42,6 +56,9 @@ func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
 					t.Errorf("%d of %d endpoints have registered after a second", sent, endpoints)
 				}
 				wait(5 * time.Second)
+				if sent := registers.Load(); sent < endpoints {
+					t.Errorf("%d of %d endpoints have registered in the end", sent, endpoints)
+				}
 				nodes[0].publish(u, nodes[0].busy())
 				wait(6 * time.Second)
 				for _, d := range devices {
@@ -53,4 +70,65 @@ func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A change reaches its watchers although their turns to register again are many seconds away.
+func TestChangesOvertakeLostRegistrations(t *testing.T) {
+	dead := func(n *network) { n.kill("n3"); n.members("n1", "n2") }
+	for name, story := range map[string]func(n *network, nodes []*peerNode, u presence.UserID){
+		"after the death": func(n *network, nodes []*peerNode, u presence.UserID) {
+			dead(n)
+			wait(time.Second)
+			nodes[1].publish(u, nodes[1].busy())
+		},
+		"at the stand-in, before the gateway suspects the owner": func(n *network, nodes []*peerNode, u presence.UserID) {
+			n.kill("n3")
+			nodes[1].Cluster().Suspect("n3", true)
+			nodes[1].publish(u, nodes[1].busy())
+			wait(time.Second)
+			nodes[0].Cluster().Suspect("n3", true)
+		},
+		"stored but not delivered by the dead owner": func(n *network, nodes []*peerNode, u presence.UserID) {
+			n.losing(func(from, _ string, e *messages.Envelope) bool { return from == "n3" && len(e.Notifies) > 0 })
+			nodes[2].publish(u, nodes[2].busy())
+			dead(n)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inNetwork(t, func(t *testing.T, n *network) {
+				nodes, u, devices := n.watchedByMany(6 * minRegistrationRate)
+				n.Delay("n2", 100*time.Millisecond)
+				story(n, nodes, u)
+				wait(3 * time.Second) // a user without a device is announced after the owner's grace
+				if !nodes[0].registrationPacer.busy() {
+					t.Fatal("all endpoints have had their turns")
+				}
+				for _, d := range devices {
+					d.wants(u, presence.Busy, presence.ActInACall)
+				}
+			})
+		})
+	}
+}
+
+// An endpoint whose lost registrations wait can still watch somebody new.
+func TestNewWatchesDoNotWaitForLostOnes(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		nodes, _, devices := n.watchedByMany(4 * minRegistrationRate)
+		other := n.userOn("n1", "other")
+		nodes[0].publish(other, nodes[0].busy())
+		n.Delay("n2", 100*time.Millisecond)
+		n.kill("n3")
+		n.members("n1", "n2")
+		wait(time.Second)
+		for _, d := range devices {
+			if err := d.link.Watch(9, WatchChange{Add: []presence.UserID{other}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wait(time.Second)
+		for _, d := range devices {
+			d.wants(other, presence.Busy, presence.ActInACall)
+		}
+	})
 }

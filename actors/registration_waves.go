@@ -17,7 +17,6 @@ type registrationWave struct {
 	deadline   time.Time // when the next wave goes out without them
 	size       int       // of a wave; 0: waveSize
 	retries    uint8     // waves in a row that were not answered in time
-	held       bool      // the next wave waits for its turn at the registrationPacer
 }
 
 // afterOverflow makes the next waves smaller after one that did not fit through the queue. If
@@ -27,6 +26,21 @@ func (a *registrationWave) afterOverflow(now time.Time) registrationWave {
 		return registrationWave{size: 1, unanswered: 1, deadline: now.Add(waveTimeout)}
 	}
 	return registrationWave{size: max(1, cmp.Or(a.size, waveSize)/4)}
+}
+
+// askAgain repeats the registrations with users whose answers may be lost. The wave under way is
+// waited for until deadline at the latest. The users are sorted by number.
+func (a *registrationWave) askAgain(users []*watchedUser, deadline time.Time) {
+	if len(users) == 0 {
+		return
+	}
+	a.pending = append(slices.DeleteFunc(a.pending, func(p *watchedUser) bool {
+		_, found := slices.BinarySearchFunc(users, p, func(a, b *watchedUser) int { return cmp.Compare(a.number, b.number) })
+		return found
+	}), users...)
+	if a.deadline.After(deadline) {
+		a.deadline, a.retries = deadline, 0
+	}
 }
 
 func (a *registrationWave) answered() {
@@ -54,8 +68,8 @@ func (ws *endpointWatches) askNext() {
 		*a = registrationWave{}
 		return
 	}
-	if a.held || e.client.conn == nil || e.queue.Bytes() > waveQueueBytes || e.queue.NeedsResync() {
-		a.deadline = time.Time{} // the pacer, an acknowledgement or a connection brings the next turn
+	if e.client.conn == nil || e.queue.Bytes() > waveQueueBytes || e.queue.NeedsResync() {
+		a.deadline = time.Time{} // an acknowledgement or a connection brings the next turn
 		return
 	}
 	now := e.sys.now()
@@ -156,6 +170,7 @@ func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) 
 	e := ws.endpoint
 	at, _ := ws.find(p)
 	w := &ws.list[at]
+	w.high &^= lostBit
 	if !w.registered() {
 		w.high |= registeredBit
 		e.sys.watchedUsers.setRegistered(p, e.number, true)

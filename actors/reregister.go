@@ -1,19 +1,27 @@
 package actors
 
 import (
-	"slices"
 	"sync"
 	"time"
 
 	"rollcall/shard"
-	"rollcall/wheel"
 )
 
 // registerAgainWithin is the time in which a gateway's endpoints turn to a new owner, if it has no backlog.
 const registerAgainWithin = 500 * time.Millisecond
 
 // shardsLost says that the registrations with users of these shards are gone.
-type shardsLost struct{ shards shard.Set }
+type shardsLost struct {
+	shards shard.Set
+	spread time.Duration // over which devices renew their leases
+}
+
+// Each renewal makes the new owner load a user, so a gateway spreads them by its number of
+// endpoints. The longest spread is well within the shortest grace of a lease.
+const (
+	renewalSpacing   = 500 * time.Microsecond
+	maxRenewalSpread = 3 * time.Second
+)
 
 // reregistration tells a gateway's endpoints of lost shards. A round costs a look at every watch, and losses
 // come in bursts when nodes are overloaded, so all losses during one round share the next.
@@ -27,6 +35,7 @@ type reregistration struct {
 
 // add makes the endpoints register again with the users of some shards.
 func (r *reregistration) add(shards shard.Set) {
+	r.sys.ownerGrace.noteMoved(shards)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waiting.Join(&shards); !r.running && shards.Len() > 0 {
@@ -47,7 +56,8 @@ func (r *reregistration) take() *shardsLost {
 	if r.running = r.waiting.Len() > 0; !r.running {
 		return nil
 	}
-	m := &shardsLost{r.waiting}
+	spread := time.Duration(r.sys.endpoints.count()) * renewalSpacing
+	m := &shardsLost{shards: r.waiting, spread: min(max(spread, registerAgainWithin/2), maxRenewalSpread)}
 	r.waiting = shard.Set{}
 	return m
 }
@@ -65,24 +75,36 @@ func (r *reregistration) tell(m *shardsLost, to []*endpoint) {
 	r.sys.node.Go(func() { r.tell(m, to[n:]) })
 }
 
-// onShardsLost registers again with the users of shards whose owner knows of no registrations,
-// and renews the lease of the device's session. The session itself is published again only if
-// the owner does not know it: its record has copies, and the client may have left this endpoint.
+// onShardsLost handles shards whose owner knows of no registrations. It renews the lease of the
+// device's session. The session itself is published again only if the owner does not know it: its
+// record has copies, and the client may have left this endpoint.
+//
+// Users whose state the client still lacks are asked for again soon. The other registrations wait
+// for the registrationPacer.
 func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 	e := ws.endpoint
-	soon := e.sys.now().Add(wheel.Jitter(registerAgainWithin/2, uint64(e.number)))
+	now := e.sys.now()
+	soon := now.Add(registerAgainWithin/4 + time.Duration(shard.SplitMix(uint64(e.number))%uint64(m.spread)))
 	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) && soon.Before(e.client.checkAt) {
 		e.client.checkAt, e.session.renewAt = soon, time.Time{}
 	}
-	lost := func(p *watchedUser) bool { return m.shards.Has(p.shard()) && p.id.Tracked() }
-	ws.wave.pending = slices.DeleteFunc(ws.wave.pending, lost) // of an earlier loss
+	var lost, unanswered []*watchedUser
 	for i := range ws.list {
-		if p := e.sys.watchedUsers.at(ws.list[i].number); lost(p) {
-			ws.wave.pending = append(ws.wave.pending, p)
+		w := &ws.list[i]
+		p := e.sys.watchedUsers.at(w.number)
+		switch {
+		case !m.shards.Has(p.shard()) || !p.id.Tracked():
+		case w.version() == 0:
+			unanswered = append(unanswered, p)
+		case !w.lost():
+			w.high |= lostBit
+			lost = append(lost, p)
 		}
 	}
-	if a := &ws.wave; len(a.pending) > 0 && !a.held {
-		a.held = true
-		e.sys.registrationPacer.add(e)
+	ws.wave.askAgain(unanswered, now.Add(registerAgainWithin/2))
+	if len(lost) == 0 {
+		return
 	}
+	ws.wave.pending = append(ws.wave.pending, e.sys.registrationPacer.add(e, !ws.awaitsTurn, lost, now)...)
+	ws.awaitsTurn = true
 }

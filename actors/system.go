@@ -67,6 +67,7 @@ type System struct {
 	reregister   reregistration
 	listLimiter  watchListLimiter
 	barriers     barriers
+	logins       logins
 	watchedUsers watchedUsers
 	gateways     gateways
 	interest     interestSync
@@ -102,6 +103,7 @@ func New(c Config) (*System, error) {
 	s.endpoints.init(s)
 	s.handoffs.sys, s.ownerGrace.sys, s.reregister.sys = s, s, s
 	s.watchedUsers.init()
+	s.logins.init(s)
 	s.interest.init(s)
 	s.policySync.init(s)
 	if err := s.policies.load(c.Store); err != nil {
@@ -127,6 +129,7 @@ func New(c Config) (*System, error) {
 		},
 		Hooks: cluster.Hooks{
 			Notify: s.endpoints.onNotify, Control: s.control, Changed: s.changed, Reregister: s.reregister.add, Handoff: s.handoffs.run,
+			PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
 		},
 	})
 	s.histories = startHistories(s)
@@ -134,6 +137,7 @@ func New(c Config) (*System, error) {
 	s.pings.start(s)
 	s.registrationPacer.start(s)
 	if s.replicator != nil {
+		s.replicator.PacePulls(s.BackgroundGate(minPullRate).Wait)
 		s.replicator.Start(s.node.TellNode, s.merged)
 	}
 	if !c.Joining {

@@ -21,6 +21,7 @@ type watchers struct {
 	// blocksUnknown says that other nodes may know of blocks that are not known here. Nobody
 	// but the user is shown anything new meanwhile.
 	blocksUnknown bool
+	alertedFor    int64 // the move of the shard (unix ms) after which the gateways were alerted
 	pace          *pacing
 }
 

@@ -24,6 +24,7 @@ type pacing struct {
 // comes up in the meantime does not wait.
 func (w *watchers) announce(c cause) {
 	u := w.user
+	w.alertGateways()
 	if len(w.gateways) == 0 {
 		return
 	}

@@ -67,6 +67,13 @@ func (l *watchListLimiter) leave() (next func()) {
 	return next
 }
 
+// unanswered returns the number of requests that are under way or wait for their turn.
+func (l *watchListLimiter) unanswered() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.active + len(l.waiting)
+}
+
 // count is how many wait for their turn.
 func (l *watchListLimiter) count() int {
 	l.mu.Lock()

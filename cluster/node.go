@@ -65,6 +65,9 @@ type Hooks struct {
 	// blocks until all is there or the context ends, and returns the number of
 	// users handed over.
 	Handoff func(ctx context.Context, shard uint16, active []*Mailbox) (int, error)
+	// PaceHandoff blocks until the handoff of a shard with activations may begin, or the
+	// context ends. A node that leaves does not call it.
+	PaceHandoff func(context.Context) error
 }
 
 // Change is what another list of members means for this node.

@@ -212,6 +212,11 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	if n.dir.active(shard) {
 		r.busy <- struct{}{}
 		defer func() { <-r.busy }()
+		if n.hooks.PaceHandoff != nil && !n.leaving() {
+			if err := n.hooks.PaceHandoff(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	begun, err := r.ask(ctx, to, &messages.HandoffBegin{Shard: uint32(shard), Epoch: t.Epoch})
 	if err != nil {

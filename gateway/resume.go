@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 const (
@@ -16,12 +17,10 @@ const (
 
 // resume has the receivers of subscriptions told of changes again whose makers' shards
 // this node has come to own.
-func (n *Node) resume(ctx context.Context, gained func(shard uint16) bool) {
+func (n *Node) resume(ctx context.Context, gained *shard.Set) {
 	var due []presence.UserID
-	err := n.store.Subscribers(ctx, func(u presence.UserID) error {
-		if gained(u.Shard()) {
-			due = append(due, u)
-		}
+	err := n.store.SubscribersIn(ctx, gained, func(u presence.UserID) error {
+		due = append(due, u)
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {

@@ -14,6 +14,9 @@ import (
 // that clients who come back are served meanwhile.
 const wakeRate = 2000
 
+// minWakeRate is the number of users per second that are activated under any backlog.
+const minWakeRate = 200
+
 // inSyncEvery is how often the node looks for shards that have come to be in sync.
 const inSyncEvery = 5 * time.Second
 
@@ -45,20 +48,24 @@ func (n *Node) wakeUp(ctx context.Context) {
 			}
 		}
 		if due.Len() > 0 {
-			n.resume(ctx, due.Has)
-			n.wakeShards(ctx, due.Has)
+			n.resume(ctx, &due)
+			n.wakeShards(ctx, &due)
 		}
 		had, wasInSync, handled = owned, inSync, handles
 	}
 }
 
-func (n *Node) wakeShards(ctx context.Context, gained func(shard uint16) bool) {
+func (n *Node) wakeShards(ctx context.Context, gained *shard.Set) {
 	began, woken := time.Now(), 0
 	tick := time.NewTicker(time.Second / 20)
 	defer tick.Stop()
-	err := n.store.Wakeups(ctx, func(u presence.UserID, _ time.Time) error {
-		if !gained(u.Shard()) {
+	gate := n.actors.BackgroundGate(minWakeRate)
+	err := n.store.WakeupsIn(ctx, gained, func(u presence.UserID, _ time.Time) error {
+		if n.actors.Awake(u) {
 			return nil
+		}
+		if err := gate.Wait(ctx); err != nil {
+			return err
 		}
 		if woken++; woken%(wakeRate/20) == 0 {
 			select {

@@ -1572,7 +1572,7 @@ type Notify struct {
 	State         []byte                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // an encoded State, rendered once for all gateways
 	Endpoints     []uint32               `protobuf:"varint,4,rep,packed,name=endpoints,proto3" json:"endpoints,omitempty"`
 	Received      int64                  `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"` // unix ns when the publish that caused it came in, 0 if by time
-	Released      bool                   `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"` // no state: the owner's list of endpoints is gone, register again
+	Released      bool                   `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"` // no state: the owner's list of endpoints is gone, register again. Without endpoints: the user has changed, so lost registrations are urgent
 	Due           int64                  `protobuf:"varint,8,opt,name=due,proto3" json:"due,omitempty"`           // received, plus the time for which pacing has held the state back; 0: not known
 	Trace         string                 `protobuf:"bytes,9,opt,name=trace,proto3" json:"trace,omitempty"`        // W3C traceparent; empty: it is not traced
 	unknownFields protoimpl.UnknownFields
@@ -2226,6 +2226,7 @@ func (x *Serving) GetShards() []byte {
 // Barrier is answered with itself when the work that was queued before it is done.
 type Barrier struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	LoginsWait    bool                   `protobuf:"varint,1,opt,name=logins_wait,json=loginsWait,proto3" json:"logins_wait,omitempty"` // new connections are queued at the sender, perhaps of devices that come back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2258,6 +2259,13 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
 	return file_node_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Barrier) GetLoginsWait() bool {
+	if x != nil {
+		return x.LoginsWait
+	}
+	return false
 }
 
 // HandoffState is the answer to HandoffBegin, HandoffEnd and Holdings.
@@ -3623,8 +3631,10 @@ const file_node_proto_rawDesc = "" +
 	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\x06R\x05table\"!\n" +
 	"\aServing\x12\x16\n" +
-	"\x06shards\x18\x01 \x01(\fR\x06shards\"\t\n" +
-	"\aBarrier\"$\n" +
+	"\x06shards\x18\x01 \x01(\fR\x06shards\"*\n" +
+	"\aBarrier\x12\x1f\n" +
+	"\vlogins_wait\x18\x01 \x01(\bR\n" +
+	"loginsWait\"$\n" +
 	"\fHandoffState\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\"\xf7\x01\n" +
 	"\x05Adopt\x120\n" +

@@ -11,6 +11,7 @@ import (
 
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // Loaded is what the store holds about one user.
@@ -97,25 +98,20 @@ func (s *Store) scan(txn *badger.Txn, prefix []byte, each func(key, payload []by
 // no useful order. It reads in the caller's goroutine, from one moment's view,
 // and ends with each's first error or the context's.
 func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Time) error) error {
-	return s.view(func(txn *badger.Txn) error {
-		o := badger.DefaultIteratorOptions
-		o.PrefetchValues = false
-		o.Prefix = []byte{byte(kindPresence)}
-		it := txn.NewIterator(o)
-		defer it.Close()
-		for it.Rewind(); it.Valid() && ctx.Err() == nil; it.Next() {
-			if it.Item().UserMeta()&metaWake == 0 && !short(it.Item()) {
-				continue
-			}
-			u, at, err := wakeup(it.Item())
-			if err == nil {
-				err = each(u, at)
-			}
-			if err = s.skipUnreadable(err); err != nil {
-				return err
-			}
+	return s.WakeupsIn(ctx, allShards(), each)
+}
+
+// WakeupsIn is Wakeups for some shards. It does not read the others.
+func (s *Store) WakeupsIn(ctx context.Context, shards *shard.Set, each func(presence.UserID, time.Time) error) error {
+	return s.eachKey(ctx, kindPresence, shards, func(item *badger.Item) error {
+		if item.UserMeta()&metaWake == 0 && !short(item) {
+			return nil
 		}
-		return ctx.Err()
+		u, at, err := wakeup(item)
+		if err == nil {
+			err = each(u, at)
+		}
+		return s.skipUnreadable(err)
 	})
 }
 

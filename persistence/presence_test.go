@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 func TestCommittedUserIsThereAfterReopen(t *testing.T) {
@@ -126,6 +127,17 @@ func TestWakeupsShowsOnlyUsersThatWillChange(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("wakeups (-want +got):\n%s", diff)
+	}
+
+	one := user(contoso, 5)
+	shards := shard.SetOf([]uint16{one.Shard(), user(contoso, 6).Shard()})
+	var some []presence.UserID
+	err = s.WakeupsIn(t.Context(), &shards, func(u presence.UserID, _ time.Time) error {
+		some = append(some, u)
+		return nil
+	})
+	if err != nil || len(some) != 1 || some[0] != one {
+		t.Errorf("the wakeups of two shards are %v, %v; want %v", some, err, one)
 	}
 
 	enough := errors.New("enough")

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // subscriptionPart begins the last part of the keys under which subscriptions lie.
@@ -42,25 +43,20 @@ func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, e
 // by calls. It reads keys only, in the caller's goroutine, and ends with each's first
 // error or the context's.
 func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) error) error {
-	return s.view(func(txn *badger.Txn) error {
-		o := badger.DefaultIteratorOptions
-		o.PrefetchValues = false
-		o.Prefix = []byte{byte(kindWatch)}
-		it := txn.NewIterator(o)
-		defer it.Close()
-		var last []byte
-		for it.Rewind(); it.Valid() && ctx.Err() == nil; it.Next() {
-			key := it.Item().Key()
-			owner := ownerIn(key)
-			part := key[min(userKeyHead-tenantSize+len(owner)+1, len(key)):]
-			if !bytes.HasPrefix(part, []byte(subscriptionPart)) || bytes.Equal(owner, last) {
-				continue
-			}
-			last = bytes.Clone(owner)
-			if err := each(ownerID(last)); err != nil {
-				return err
-			}
+	return s.SubscribersIn(ctx, allShards(), each)
+}
+
+// SubscribersIn is Subscribers for some shards. It does not read the others.
+func (s *Store) SubscribersIn(ctx context.Context, shards *shard.Set, each func(presence.UserID) error) error {
+	var last []byte
+	return s.eachKey(ctx, kindWatch, shards, func(item *badger.Item) error {
+		key := item.Key()
+		owner := ownerIn(key)
+		part := key[min(userKeyHead-tenantSize+len(owner)+1, len(key)):]
+		if !bytes.HasPrefix(part, []byte(subscriptionPart)) || bytes.Equal(owner, last) {
+			return nil
 		}
-		return ctx.Err()
+		last = bytes.Clone(owner)
+		return each(ownerID(last))
 	})
 }

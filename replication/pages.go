@@ -52,7 +52,7 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 			m.Receive(now, to, protocol.Page{ID: p.ID, Shard: p.Shard})
 		})
 	}
-	if !c.readers.later(func() {
+	ask := func() {
 		have, err := c.cfg.Disk.Have(p.Shard)
 		if err != nil {
 			c.cfg.Log.Error("a shard could not be read", "shard", p.Shard, "err", err)
@@ -67,7 +67,13 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 		}
 		c.metrics.pulls.Inc()
 		c.post(to, m)
-	}) {
+	}
+	start := func() {
+		if !c.readers.later(ask) {
+			failed()
+		}
+	}
+	if !c.pullPacer.add(start) {
 		failed()
 	}
 }

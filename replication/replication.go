@@ -47,6 +47,7 @@ type Replicator struct {
 	panics         *panics.Log
 	sender         sender
 	readers        readers
+	pullPacer      pullPacer
 	view           atomic.Pointer[view]
 	onRemoteChange func(persistence.Commit)
 	running        sync.WaitGroup
@@ -259,6 +260,7 @@ func (c *Replicator) Close() {
 	}
 	c.cfg.Wheel.Stop(&c.timer)
 	c.diskFull.stop()
+	c.pullPacer.close()
 	c.readers.close()
 	c.sender.close()
 	c.running.Wait()

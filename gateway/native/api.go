@@ -14,7 +14,6 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/backlog"
 	"rollcall/messages"
 )
 
@@ -26,7 +25,6 @@ type API struct {
 	mux     *http.ServeMux
 	closes  closes
 	tickets *tickets.Office
-	logins  *backlog.Gate
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -45,7 +43,6 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.closes = newCloses(f.Registerer)
 	a.tickets = tickets.New(f.Actors.Cluster(), f.Now)
 	f.Actors.ServeTickets(a.tickets.Serve)
-	a.logins = backlog.NewGate(minLoginRate, f.Actors.Backlog)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
@@ -128,20 +125,20 @@ func (a *API) leave(c connection) {
 }
 
 // admit takes a place for a new connection, or answers why there is none. give
-// gives it back.
-func (a *API) admit(w http.ResponseWriter, r *http.Request) (slot front.ConnSlot, ok bool) {
+// gives it back. greeted is that of awaitTurn.
+func (a *API) admit(w http.ResponseWriter, r *http.Request) (slot front.ConnSlot, greeted func(), ok bool) {
 	err := a.enter()
 	if err == nil {
 		if slot, err = a.front.Conns.Acquire(r.RemoteAddr); err == nil {
-			if err = a.awaitTurn(r.Context()); err == nil {
-				return slot, true
+			if greeted, err = a.awaitTurn(r.Context()); err == nil {
+				return slot, greeted, true
 			}
 			slot.Release()
 		}
 		a.live.Done()
 	}
 	front.WriteError(w, err)
-	return slot, false
+	return slot, nil, false
 }
 
 func (a *API) give(slot front.ConnSlot) {

@@ -48,10 +48,11 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", feedType)
 		return
 	}
-	slot, ok := a.admit(w, r)
+	slot, greeted, ok := a.admit(w, r)
 	if !ok {
 		return
 	}
+	greeted() // the request is the hello
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(a.ctx, func() { cancel(nil) })()

@@ -54,11 +54,12 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", eventType)
 		return
 	}
-	slot, ok := a.admit(w, r)
+	slot, greeted, ok := a.admit(w, r)
 	if !ok {
 		e.ticket.Release()
 		return
 	}
+	greeted() // the request is the hello
 	out, err := wsconn.HijackStream(w, r, http.Header{"Content-Type": {eventType}})
 	if err != nil {
 		e.ticket.Release()

@@ -9,27 +9,23 @@ import (
 	"rollcall/messages"
 )
 
-const (
-	// maxTurnWait is how long a new connection waits for the cluster's backlog. Clients give a
-	// handshake 15 s, and the server gives a request 10 s.
-	maxTurnWait = 8 * time.Second
-	// minLoginRate is how many connections a second a node admits under any backlog.
-	minLoginRate = 10
-)
+// maxTurnWait is how long a new connection waits for the cluster's backlog. Clients give a
+// handshake 15 s, and the server gives a request 10 s.
+const maxTurnWait = 8 * time.Second
 
-// awaitTurn holds a new connection back while its login would slow down those who are connected.
-func (a *API) awaitTurn(ctx context.Context) error {
+// awaitTurn is actors.System.AdmitLogin with a limit, and with the errors that a client gets.
+func (a *API) awaitTurn(ctx context.Context) (greeted func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()
 	defer context.AfterFunc(a.ctx, func() {
 		defer a.front.Panics.One("a connection")
 		cancel()
 	})()
-	switch err := a.logins.Wait(ctx); {
+	switch greeted, err = a.front.Actors.AdmitLogin(ctx); {
 	case err == nil:
-		return nil
+		return greeted, nil
 	case a.ctx.Err() != nil:
-		return messages.ErrClosing
+		return nil, messages.ErrClosing
 	}
-	return front.ErrConnections.With("the cluster is too busy for new connections, try again").After(time.Second + rand.N(4*time.Second))
+	return nil, front.ErrConnections.With("the cluster is too busy for new connections, try again").After(time.Second + rand.N(4*time.Second))
 }

@@ -38,9 +38,10 @@ type stream struct {
 	meter usage.Meter
 
 	// Touched by the reading goroutine alone.
-	limits frameLimits
-	link   *actors.Link // nil until the hello was taken
-	opened int64        // unix ms of the cluster's time, before the client got the answer to its handshake
+	limits  frameLimits
+	link    *actors.Link // nil until the hello was taken
+	opened  int64        // unix ms of the cluster's time, before the client got the answer to its handshake
+	greeted func()       // that of API.awaitTurn; nil after the hello
 
 	key      actors.EndpointKey // set before the endpoint knows the connection
 	device   presence.Device
@@ -54,17 +55,18 @@ type stream struct {
 
 // serveStream makes the request a socket and lets net/http go.
 func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
-	slot, ok := a.admit(w, r)
+	slot, greeted, ok := a.admit(w, r)
 	if !ok {
 		return
 	}
 	opened := a.front.Actors.ClusterTime().UnixMilli()
 	ws, err := a.sockets.Upgrade(w, r)
 	if err != nil {
+		greeted()
 		a.give(slot)
 		return
 	}
-	s := &stream{api: a, ws: ws, slot: slot, opened: opened}
+	s := &stream{api: a, ws: ws, slot: slot, opened: opened, greeted: greeted}
 	s.remarks.add(welcomeID, remarks{Ignored: unread.Reported(w)})
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
@@ -88,6 +90,7 @@ func (s *stream) onEnd(why error) {
 	defer s.meter.Close()
 	defer s.api.front.Panics.One("a connection")
 	defer func() {
+		s.endLogin()
 		s.lease.end()
 		if s.link != nil {
 			s.link.Closed()
@@ -262,10 +265,19 @@ func (s *stream) hello(f *frame) error {
 		return &wsconn.CloseError{Code: messages.CloseToken, Reason: "the first frame must be hello"}
 	}
 	err := s.attach(f)
+	s.endLogin()
 	if err == nil {
 		return nil
 	}
 	return s.refuse(f.ID, err)
+}
+
+// endLogin makes room for the next new connection.
+func (s *stream) endLogin() {
+	if s.greeted != nil {
+		s.greeted()
+		s.greeted = nil
+	}
 }
 
 // refuse answers with an error that ends the connection.

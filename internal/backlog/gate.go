@@ -6,24 +6,41 @@ import (
 	"time"
 )
 
+// Config describes a Gate. Only Unfinished is optional.
+type Config struct {
+	// Target is how long work may wait in the queues before the window shrinks.
+	Target time.Duration
+	// MinRate is the number of callers per second that are admitted under any backlog.
+	MinRate int
+	// Delay waits until the work that is queued now is done, or its context is, and returns how long
+	// the work has waited.
+	Delay func(context.Context) time.Duration
+	// Unfinished returns the number of admitted callers whose work waits outside the queues, such as
+	// for a client or a disk.
+	Unfinished func() int
+}
+
 // Gate admits callers in batches, in the order of their arrival. It is safe for concurrent use.
 type Gate struct {
-	delay   func(context.Context) time.Duration
-	minRate int
+	config  Config
 	waiting atomic.Int64
 
 	// turn is held by the first caller in line. It guards the fields below.
 	turn   chan struct{}
-	size   int       // of the current batch
+	window int       // bounds a batch and the unfinished work together
+	open   int       // the current batch and the work that was unfinished when it began
+	batch  int       // size of the current batch
 	credit int       // callers that the current batch still admits
 	began  time.Time // of the current batch
+	owed   float64   // the fraction of a caller by which the batches are below the minimum rate
 }
 
-// NewGate returns a gate that follows delay. That function waits until the work that is queued now
-// is done, or its context is, and returns how long the work has waited. However long that is, the
-// gate admits minRate callers a second.
-func NewGate(minRate int, delay func(context.Context) time.Duration) *Gate {
-	return &Gate{delay: delay, minRate: minRate, turn: make(chan struct{}, 1)}
+// NewGate returns a gate that follows the backlog.
+func NewGate(c Config) *Gate {
+	if c.Unfinished == nil {
+		c.Unfinished = func() int { return 0 }
+	}
+	return &Gate{config: c, turn: make(chan struct{}, 1)}
 }
 
 // Wait returns nil when the caller may begin, or the error of ctx.
@@ -38,7 +55,8 @@ func (g *Gate) Wait(ctx context.Context) error {
 	defer func() { <-g.turn }()
 	switch age := time.Since(g.began); {
 	case age > idleTime:
-		g.size, g.credit, g.began = firstSize, firstSize, time.Now()
+		g.window, g.open = firstSize, firstSize
+		g.batch, g.credit, g.began = firstSize, firstSize, time.Now()
 	case g.credit == 0:
 		if err := g.nextBatch(ctx, age); err != nil {
 			return err
@@ -51,21 +69,35 @@ func (g *Gate) Wait(ctx context.Context) error {
 // nextBatch waits until the next batch may begin. The current one was used up after the given time.
 func (g *Gate) nextBatch(ctx context.Context, usedIn time.Duration) error {
 	asked := time.Now()
-	if usedIn < minInterval {
-		timer := time.NewTimer(minInterval - usedIn)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
+	for rest := minInterval - usedIn; g.credit == 0; rest = minInterval {
+		sleep(ctx, rest)
+		m := measurement{delay: g.config.Delay(ctx)}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		unfinished := g.config.Unfinished()
+		m.finished, m.wanted = g.open-unfinished, usedIn < minInterval || g.waiting.Load() > int64(g.batch)
+		g.window = nextWindow(g.window, g.config.Target, m)
+		g.began = time.Now()
+		owed := g.owed + g.began.Sub(asked).Seconds()*float64(g.config.MinRate)
+		g.batch = max(g.window-unfinished, int(owed))
+		g.credit, g.open = g.batch, g.batch+unfinished
+		if g.batch > 0 {
+			g.owed = max(0, owed-float64(g.batch))
 		}
 	}
-	delay := g.delay(ctx)
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	now := time.Now()
-	wanted := usedIn < minInterval || g.waiting.Load() > int64(g.size)
-	g.size = max(nextSize(g.size, delay, wanted), int(now.Sub(asked).Seconds()*float64(g.minRate)))
-	g.credit, g.began = g.size, now
 	return nil
+}
+
+// sleep returns after d, or when ctx is done.
+func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
 }

@@ -38,7 +38,7 @@ func TestGateFollowsCapacity(t *testing.T) {
 	for _, cost := range []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 10 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			var s server
-			g, began := NewGate(1, s.delay), time.Now()
+			g, began := NewGate(Config{Target: Foreground, MinRate: 1, Delay: s.delay}), time.Now()
 			var callers sync.WaitGroup
 			for range crowd {
 				callers.Go(func() {
@@ -50,17 +50,71 @@ func TestGateFollowsCapacity(t *testing.T) {
 				})
 			}
 			callers.Wait()
-			if took := time.Since(began); took > crowd*cost*5/4 || s.worst > 6*targetDelay+4*firstSize*cost { // the first batches are unmeasured
+			if took := time.Since(began); took > crowd*cost*5/4 || s.worst > 6*Foreground+4*firstSize*cost { // the first batches are unmeasured
 				t.Errorf("jobs of %v: %v for %v of work, and one waited %v", cost, took, crowd*cost, s.worst)
 			}
 		})
 	}
 }
 
+// While clients or a disk stand still the queues are empty. That must not admit the crowd, whose work
+// would then arrive all at once.
+func TestStalledWorkHoldsTheCrowdBack(t *testing.T) {
+	const crowd, cost = 2000, 5 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		var s server
+		var unfinished atomic.Int64
+		g := NewGate(Config{Target: Foreground, MinRate: 10, Delay: s.delay, Unfinished: func() int { return int(unfinished.Load()) }})
+		began := time.Now()
+		var callers sync.WaitGroup
+		for range crowd {
+			callers.Go(func() {
+				if err := g.Wait(t.Context()); err != nil {
+					t.Error(err)
+				}
+				unfinished.Add(1)
+				time.Sleep(20 * time.Millisecond)
+				if age := time.Since(began); age > 2*time.Second {
+					time.Sleep(3*time.Second - age) // the stall
+				}
+				s.add(cost)
+				unfinished.Add(-1)
+			})
+		}
+		callers.Wait()
+		if took := time.Since(began); took > time.Second+crowd*cost*5/4 || s.worst > 6*Foreground {
+			t.Errorf("%v for %v of work, and one job waited %v", took, crowd*cost, s.worst)
+		}
+	})
+}
+
+// Background work gets little more than its minimum rate beside foreground work that could use the whole server.
+func TestBackgroundYields(t *testing.T) {
+	const cost, duration = 2 * time.Millisecond, 20 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		var s server
+		ctx, cancel := context.WithTimeout(t.Context(), duration)
+		defer cancel()
+		var workers sync.WaitGroup
+		var foreground, background int
+		for target, done := range map[time.Duration]*int{Foreground: &foreground, Background: &background} {
+			workers.Go(func() {
+				for g := NewGate(Config{Target: target, MinRate: 20, Delay: s.delay}); g.Wait(ctx) == nil; *done++ {
+					s.add(cost)
+				}
+			})
+		}
+		workers.Wait()
+		if capacity := int(duration / cost); foreground < capacity*4/5 || background < 20*19 {
+			t.Errorf("%d foreground and %d background jobs, of %d", foreground, background, capacity)
+		}
+	})
+}
+
 func TestGateKeepsItsMinimumRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rate = 50
-		g := NewGate(rate, func(context.Context) time.Duration { time.Sleep(time.Second); return time.Second })
+		g := NewGate(Config{Target: Foreground, MinRate: rate, Delay: func(context.Context) time.Duration { time.Sleep(time.Second); return time.Second }})
 		admitted := 0
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); admitted++ {
 			if err := g.Wait(t.Context()); err != nil {
@@ -77,22 +131,22 @@ func TestGateKeepsItsMinimumRate(t *testing.T) {
 func TestQuietSavesUpNoBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		measured := 0
-		g := NewGate(1, func(context.Context) time.Duration { measured++; return 0 })
+		g := NewGate(Config{Target: Foreground, MinRate: 1, Delay: func(context.Context) time.Duration { measured++; return 0 }})
 		for range 100 * firstSize {
 			if err := g.Wait(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * minInterval)
 		}
-		if measured > 100 || g.size != firstSize {
-			t.Errorf("%d measurements, and a batch of %d", measured, g.size)
+		if measured > 100 || g.window != firstSize {
+			t.Errorf("%d measurements, and a batch of %d", measured, g.window)
 		}
 	})
 }
 
 func TestCallersGiveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := NewGate(1, func(ctx context.Context) time.Duration { <-ctx.Done(); return 0 })
+		g := NewGate(Config{Target: Foreground, MinRate: 1, Delay: func(ctx context.Context) time.Duration { <-ctx.Done(); return 0 }})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var callers sync.WaitGroup
