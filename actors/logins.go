@@ -39,7 +39,9 @@ func (l *logins) init(s *System) {
 // It returns the error of ctx, or a function to call when the connection's hello has been handled.
 func (s *System) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 	l, began := &s.logins, time.Now()
+	s.metrics.loginsWaiting.Inc()
 	err = l.gate.Wait(ctx)
+	s.metrics.loginsWaiting.Dec()
 	if time.Since(began) >= longLoginWait {
 		l.queuedHereAt.Store(s.now().UnixMilli())
 		l.noteQueued(s.now())

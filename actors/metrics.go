@@ -11,6 +11,7 @@ type metrics struct {
 	committed, delivered, acknowledged                     prometheus.Histogram
 	connected, endpoints                                   prometheus.Gauge
 	queued, inFlight                                       prometheus.Gauge
+	loginsWaiting, registrationsWaiting                    prometheus.Gauge
 }
 
 var latency = []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 15, 60}
@@ -56,5 +57,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		endpoints:       gauge("endpoints", "Endpoints, connected or within their grace."),
 		queued:          gauge("queue_items", "Items waiting in endpoint queues."),
 		inFlight:        gauge("inflight_batches", "Batches sent and not yet acknowledged."),
+
+		loginsWaiting:        gauge("logins_waiting", "New connections that wait for the cluster's backlog."),
+		registrationsWaiting: gauge("reregistrations_waiting", "Endpoints that wait to repeat registrations that an owner has lost."),
 	}
 }

@@ -75,6 +75,7 @@ func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []*watchedUser, 
 	if enqueue {
 		p.waiting = append(p.waiting, e)
 		p.owed.Add(1)
+		e.sys.metrics.registrationsWaiting.Inc()
 		select {
 		case p.wake <- struct{}{}:
 		default: // it is awake
@@ -138,6 +139,7 @@ func (p *registrationPacer) run(ctx context.Context, s *System) {
 			}
 			e.mailbox.PostOwn(registrationTurn{})
 			p.owed.Add(-1)
+			s.metrics.registrationsWaiting.Dec()
 		}
 	}
 }
