@@ -32,6 +32,7 @@ var layers = map[string]int{
 	"internal/inbound":     2,
 	"internal/order":       2,
 	"internal/parse":       2,
+	"internal/rawsocket":   2,
 	"presence":             1,
 	"trouter":              1,
 	"replication/protocol": 1,

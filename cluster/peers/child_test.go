@@ -38,6 +38,7 @@ type childSettings struct {
 	Cluster     string
 	Bind        string
 	Secrets     string
+	Protocol    uint32 // that the others are told of it
 }
 
 // childReport is what a node has seen.
@@ -195,12 +196,13 @@ func (c *child) command(words []string) string {
 		return n
 	}
 	switch words[0] {
-	case "members": // id=incarnation=address ...
+	case "members": // id=incarnation=address=protocol ...
 		list := []topology.Member{{ID: c.settings.ID, Incarnation: c.settings.Incarnation, Roles: topology.Presence}}
 		for _, w := range words[1:] {
 			f := strings.Split(w, "=")
 			inc, _ := strconv.ParseUint(f[1], 10, 64)
-			list = append(list, topology.Member{ID: f[0], Incarnation: inc, Addr: f[2], Roles: topology.Presence})
+			version, _ := strconv.ParseUint(f[3], 10, 32)
+			list = append(list, topology.Member{ID: f[0], Incarnation: inc, Addr: f[2], Roles: topology.Presence, Protocol: uint32(version)})
 		}
 		c.peers.SetMembers(list)
 		return "ok"

@@ -1,6 +1,8 @@
-// Package peers is the way to the other nodes of the cluster: protoactor's
-// remote with a guard that lets in one message type only, a queue per peer that
-// is bounded, and a window of unacknowledged envelopes.
+// Package peers is the way to the other nodes of the cluster: a bounded queue
+// per peer, a window of unacknowledged envelopes, and one connection per peer and
+// direction. That connection is a link, which is TCP with a length before each
+// envelope. Members of earlier releases use protoactor's remote on the same port,
+// behind a guard that lets in one message type only.
 //
 //	Send, Return, Notify                                     Receive
 //	   |                                                        ^
@@ -8,7 +10,7 @@
 //	   |  when there is something to send                       |
 //	envelope (<= 1 MiB): header, messages, acknowledgement      | seq: once
 //	   |  window: 64 envelopes, 4 MiB                           |
-//	remote: one gRPC stream per peer and direction  ------->  guard -> ingress
+//	link, or gRPC stream  ---------------------------------> reader
 //
 // Promise: what is sent to a peer process arrives in the order it was given,
 // at most once, and it arrives unless that process ends, is no longer a member,

@@ -67,13 +67,24 @@ func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 // A peer that is killed and comes back on its address as another process gets
 // nothing of what was meant for the old one.
 func TestKilledPeerIsReplaced(t *testing.T) {
-	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
+	for name, versions := range map[string][2]uint32{
+		"link": {Protocol, Protocol}, "gRPC": {grpcOnly, grpcOnly}, "upgrade": {grpcOnly, Protocol}, "rollback": {Protocol, grpcOnly},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			replaceKilledPeer(t, versions[0], versions[1])
+		})
+	}
+}
+
+func replaceKilledPeer(t *testing.T, before, after uint32) {
+	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b", Protocol: before})
 	meet(a, b)
 	a.do("send b 1000 100 wait")
 	a.eventually("a quiet link", acknowledged)
 	b.kill()
 	a.do("send b 8000 1000 drop") // more than may be in flight
-	b2 := startProcess(t, childSettings{ID: "b", Bind: b.addr, Incarnation: 2000})
+	b2 := startProcess(t, childSettings{ID: "b", Bind: b.addr, Incarnation: 2000, Protocol: after})
 	b2.members(a)
 	a.eventually("the connection is tried again", func(r childReport) bool { return r.Status[0].State != "connected" })
 	b2.logged("a stream for another process was refused")
@@ -124,7 +135,7 @@ func TestMembersComeAndGo(t *testing.T) {
 // What a peer may not send is dropped and counted; its stream lives.
 func TestOnlyFramesPass(t *testing.T) {
 	t.Parallel()
-	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
+	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b", Protocol: grpcOnly})
 	meet(a, b)
 	a.do("send b 1 100 drop")
 	b.eventually("the first message arrives", routed(1))

@@ -22,6 +22,12 @@ import (
 // name of the member. Another process may have taken its address.
 const addressee = "rollcall-to"
 
+// The warning and the answer for a stream or link that is meant for another process.
+const (
+	refusedAddressee = "a stream for another process was refused"
+	wrongAddressee   = "this is not the process that the stream is for"
+)
+
 const receiveMethod = "/remote.Remoting/Receive"
 
 var frameType = string((&messages.Frame{}).ProtoReflect().Descriptor().FullName())
@@ -51,8 +57,8 @@ func (g *guard) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInf
 	}
 	if to := metadata.ValueFromIncomingContext(ss.Context(), addressee); len(to) != 1 || to[0] != g.name {
 		g.peers.metrics.refuse("addressee")
-		g.peers.warnings.Warn(from, "a stream for another process was refused")
-		return status.Error(codes.FailedPrecondition, "this is not the process that the stream is for")
+		g.peers.warnings.Warn(from, refusedAddressee)
+		return status.Error(codes.FailedPrecondition, wrongAddressee)
 	}
 	if err := checkVersion(ss.Context(), Oldest); err != nil {
 		g.peers.metrics.refuse("protocol")

@@ -76,7 +76,7 @@ func trickle(t *testing.T, conn net.Conn, send bool) {
 // before and after it arrives.
 func TestHugeFrames(t *testing.T) {
 	t.Parallel()
-	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
+	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b", Protocol: grpcOnly})
 	meet(a, b)
 	a.do("send b 10 100 wait")
 	b.eventually("messages arrive", routed(10))

@@ -62,6 +62,7 @@ func (t *transport) remoteConfig(host string, port int) *remote.Config {
 type handshaker struct {
 	credentials.TransportCredentials
 	peers *Peers
+	links acceptedLinks
 	once  sync.Once
 	used  chan struct{} // closed with the first connection
 }
@@ -71,7 +72,7 @@ func newHandshaker(p *Peers) *handshaker {
 	if c := p.config.Credentials; c != nil {
 		inner = c.transport()
 	}
-	return &handshaker{TransportCredentials: inner, peers: p, used: make(chan struct{})}
+	return &handshaker{TransportCredentials: inner, peers: p, links: acceptedLinks{peers: p, name: p.config.Self.Name()}, used: make(chan struct{})}
 }
 
 // ServerHandshake is called by gRPC, which gives it handshakeTime. The first
@@ -83,10 +84,13 @@ func (h *handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		close(h.used)
 	})
 	h.resendSoon(raw)
-	conn, info, err := h.TransportCredentials.ServerHandshake(raw)
+	conn, info, err := h.TransportCredentials.ServerHandshake(newSocket(raw))
 	if err != nil && !errors.Is(err, io.EOF) {
 		h.peers.metrics.refuse("handshake")
 		h.peers.warnings.Warn(hostOf(raw.RemoteAddr()), "a connection was refused", "err", ratelog.Truncate(err.Error()))
+	}
+	if err == nil {
+		conn, err = h.links.dispatch(conn)
 	}
 	return conn, info, err
 }
@@ -94,6 +98,11 @@ func (h *handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 // ClientHandshake is called by gRPC for a connection to a peer.
 func (h *handshaker) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	h.resendSoon(raw)
+	return h.secure(ctx, authority, raw)
+}
+
+// secure does the client's part of the handshake.
+func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
 		h.peers.metrics.refuse("handshake")

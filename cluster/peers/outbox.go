@@ -47,6 +47,7 @@ type outbox struct {
 	peers *Peers
 	to    topology.Member
 	name  string // of the process
+	link  *link  // nil: frames go by the wire of Peers
 
 	wake chan struct{}
 	done chan struct{}
@@ -111,6 +112,9 @@ func newOutbox(p *Peers, to topology.Member) *outbox {
 		stream: p.streams.Add(1), stalledSince: now, retryAt: now,
 	}
 	o.timer.Target = o
+	if p.transport != nil && to.Protocol >= linkProtocol {
+		o.link = &link{out: o, transport: p.transport}
+	}
 	return o
 }
 
@@ -306,6 +310,9 @@ func (o *outbox) close() []*messages.Routed {
 	o.poke()
 	o.mu.Unlock()
 	<-o.done
+	if o.link != nil {
+		o.link.close()
+	}
 	o.peers.config.Wheel.Stop(&o.timer)
 	return queued
 }

@@ -12,10 +12,10 @@ import (
 
 // Protocol is the version of the envelopes that this node writes, which all
 // members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes,
-// 6 forwards requests for endpoints and tickets. It reads those from Oldest up and skips what newer ones add. Raising Oldest shuts the releases before
-// out of the cluster.
+// 6 forwards requests for endpoints and tickets, 7 accepts links. It reads those from Oldest up and skips what newer
+// ones add. Raising Oldest shuts the releases before out of the cluster.
 const (
-	Protocol = 6
+	Protocol = 7
 	Oldest   = 2
 )
 
@@ -36,6 +36,9 @@ func checkVersion(ctx context.Context, oldest uint64) error {
 	if version >= oldest {
 		return nil
 	}
-	return status.Error(codes.FailedPrecondition, fmt.Sprintf(
-		"this node reads version %d and later of the protocol between nodes, and not %d: see how to upgrade", oldest, version))
+	return status.Error(codes.FailedPrecondition, tooOld(version, oldest))
+}
+
+func tooOld(version, oldest uint64) string {
+	return fmt.Sprintf("this node reads version %d and later of the protocol between nodes, and not %d: see how to upgrade", oldest, version)
 }

@@ -30,6 +30,7 @@ func TestLostPacketsAreSentAgainSoon(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = accepted.Close() }()
+	_, _ = dialled.Write([]byte("P")) // the handshake reads the first byte
 	_, _, server := d.ServerHandshake(accepted)
 	_, _, client := d.ClientHandshake(t.Context(), "", dialled)
 	if err := errors.Join(server, client); err != nil {

@@ -20,6 +20,24 @@ func (o *outbox) run() {
 	}
 }
 
+// deliver gives a frame to the connection, and starts one if there is none. It never blocks.
+func (o *outbox) deliver(f *messages.Frame) {
+	if o.link != nil {
+		o.link.deliver(f.Envelope)
+		return
+	}
+	o.peers.wire.deliver(o.to.Addr, f)
+}
+
+// cut ends the connection.
+func (o *outbox) cut() {
+	if o.link != nil {
+		o.link.cut()
+		return
+	}
+	o.peers.wire.cut(o.to.Addr)
+}
+
 func (o *outbox) ended() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -49,7 +67,7 @@ func (o *outbox) step() bool {
 	}
 	o.state, o.helloAt = connecting, now.Add(helloEvery)
 	o.mu.Unlock()
-	o.peers.wire.deliver(o.to.Addr, o.headerOnly())
+	o.deliver(o.headerOnly())
 	return true
 }
 
@@ -93,7 +111,7 @@ func (o *outbox) giveUp(now time.Time) bool {
 	o.mu.Unlock()
 	o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing, what was sent to it is given up", "messages", lost)
 	if cut {
-		o.peers.wire.cut(o.to.Addr)
+		o.cut()
 	}
 	o.peers.config.Node.Lost(o.to.ID)
 	return true
@@ -105,14 +123,14 @@ func (o *outbox) sendNext(now time.Time) bool {
 		o.quietSince = now
 		o.mu.Unlock()
 		o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing, the connection is made anew")
-		o.peers.wire.cut(o.to.Addr)
+		o.cut()
 		return true
 	}
 	if o.unsent < len(o.unacked) {
 		f := o.unacked[o.unsent].frame
 		o.unsent++
 		o.mu.Unlock()
-		o.peers.wire.deliver(o.to.Addr, f)
+		o.deliver(f)
 		return true
 	}
 	if len(o.unacked) < maxUnacked && o.unackedBytes < maxUnackedBytes && (o.queued() > 0 || o.needsProbe()) {
@@ -124,7 +142,7 @@ func (o *outbox) sendNext(now time.Time) bool {
 	}
 	if at := o.ackDue.at; !at.IsZero() && !now.Before(at) {
 		o.mu.Unlock()
-		o.peers.wire.deliver(o.to.Addr, o.headerOnly())
+		o.deliver(o.headerOnly())
 		return true
 	}
 	if !o.ackDue.at.IsZero() {

@@ -18,7 +18,7 @@ import (
 	"rollcall/messages"
 )
 
-// transport is protoactor's remote with what was put around it.
+// transport owns the data port: protoactor's remote with what was put around it, and the links that share its port.
 type transport struct {
 	peers      *Peers
 	addr       string
@@ -115,7 +115,7 @@ func (t *transport) terminate(addr string) {
 
 func (t *transport) opened(addr string) {
 	t.peers.metrics.connections.WithLabelValues("opened").Inc()
-	if n := t.peers.roster.Load().byAddr[addr]; n != nil {
+	if n := t.peers.roster.Load().byAddr[addr]; n != nil && n.out.link == nil {
 		n.out.opened()
 	}
 }
@@ -127,7 +127,7 @@ func (t *transport) failed(addr string, err error) {
 
 func (t *transport) event(e any) {
 	if gone, ok := e.(*remote.EndpointTerminatedEvent); ok {
-		if n := t.peers.roster.Load().byAddr[gone.Address]; n != nil {
+		if n := t.peers.roster.Load().byAddr[gone.Address]; n != nil && n.out.link == nil {
 			n.out.broken()
 		}
 	}
@@ -188,6 +188,7 @@ func (t *transport) close() {
 	if err := t.cluster.close(); err != nil {
 		t.peers.config.Log.Warn("connections to other nodes did not end in time", "err", err)
 	}
+	t.handshaker.links.close()
 	t.system.ProcessRegistry.Remove(actor.NewPID(t.addr, ingressName))
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"rollcall/internal/rawsocket"
 )
 
 // pollable returns the descriptor of a plain socket. A tls.Conn has
@@ -36,7 +38,7 @@ func tryNow(fd int32, call func(uintptr, []byte) (int, error), b []byte) (int, e
 // writeNow writes what the kernel takes without waiting and returns how much
 // that was. A full socket is not an error.
 func writeNow(fd int32, b []byte) (int, error) {
-	n, err := tryNow(fd, sysWrite, b)
+	n, err := tryNow(fd, rawsocket.Write, b)
 	if errors.Is(err, unix.EAGAIN) {
 		return 0, nil
 	}
@@ -45,7 +47,7 @@ func writeNow(fd int32, b []byte) (int, error) {
 
 // readNow reads what is there. An empty socket is not an error.
 func readNow(fd int32, b []byte) (int, error) {
-	n, err := tryNow(fd, sysRead, b)
+	n, err := tryNow(fd, rawsocket.Read, b)
 	if errors.Is(err, unix.EAGAIN) {
 		return 0, nil
 	}
@@ -76,7 +78,7 @@ func (s *socket) readReady(fd uintptr, on func(chunk []byte) bool) (bool, error)
 	buf := getBuffer(readSize)
 	defer putBuffer(buf)
 	for {
-		n, err := sysRead(fd, (*buf)[:readSize])
+		n, err := rawsocket.Read(fd, (*buf)[:readSize])
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return false, nil

@@ -1,6 +1,6 @@
 //go:build !race
 
-package wsconn
+package rawsocket
 
 import (
 	"unsafe"
@@ -8,12 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These calls never block, so Go's scheduler is not told of them: it would wake its monitor thread for the first
-// after each pause, which then polls every 20 µs. Unlike read and write they skip the kernel's checks of files.
+// Read receives what has arrived, or returns EAGAIN. Unlike read, recvfrom skips the kernel's checks of files.
+func Read(fd uintptr, b []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, b, 0) }
 
-func sysRead(fd uintptr, b []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, b, 0) }
-
-func sysWrite(fd uintptr, b []byte) (int, error) {
+// Write sends as much as the socket takes, or returns EAGAIN.
+func Write(fd uintptr, b []byte) (int, error) {
 	return transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
 }
 

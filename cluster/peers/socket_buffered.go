@@ -1,0 +1,75 @@
+package peers
+
+import (
+	"errors"
+	"sync"
+
+	"rollcall/panics"
+)
+
+// maxBuffered is a full window and one more envelope, with room for their framing.
+const maxBuffered = maxUnackedBytes + maxEnvelope + 1<<20
+
+var errNotRead = errors.New("peers: the peer does not read")
+
+// bufferedSocket is a socket whose Write never blocks. A goroutine runs only while the socket is full.
+type bufferedSocket struct {
+	*socket
+	panics   *panics.Log
+	draining sync.WaitGroup
+
+	mu       sync.Mutex
+	pending  []byte
+	buffered int // bytes in pending and in the write under way
+	closed   bool
+}
+
+// Write is part of net.Conn. A failure of the socket closes it, which its reader notices.
+func (s *bufferedSocket) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rest := b
+	if s.buffered == 0 {
+		if rest = b[s.tryWrite(b):]; len(rest) == 0 {
+			return len(b), nil
+		}
+	}
+	if s.closed || s.buffered+len(rest) > maxBuffered {
+		return 0, errNotRead
+	}
+	if s.buffered == 0 {
+		s.draining.Go(s.drain)
+	}
+	s.pending = append(s.pending, rest...)
+	s.buffered += len(rest)
+	return len(b), nil
+}
+
+func (s *bufferedSocket) drain() {
+	defer s.panics.All("the connection to another node")
+	for b := s.next(0); b != nil; b = s.next(len(b)) {
+		if _, err := s.socket.Write(b); err != nil {
+			_ = s.socket.Close()
+			return
+		}
+	}
+}
+
+// next counts written bytes and returns the pending ones.
+func (s *bufferedSocket) next(written int) (b []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.buffered -= written
+	b, s.pending = s.pending, nil
+	return b
+}
+
+// Close discards what is buffered and waits for the goroutine.
+func (s *bufferedSocket) Close() error {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	err := s.socket.Close()
+	s.draining.Wait()
+	return err
+}
