@@ -117,6 +117,17 @@ test('tabs of one browser follow each other, tell how long a change took, and si
   await expect(bob.statusOf('alice')).toHaveText('Do not disturb');
 });
 
+test('a new sign-in connects while a tab that was signed out stays open', async ({ open }) => {
+  const first = await open('alice');
+  await connected(first);
+  const second = await open('alice', { beside: first });
+  await connected(second);
+  await second.button('Sign out').click();
+  await second.page.getByRole('link', { name: /Alice/ }).click();
+  await connected(second);
+  await expect(first.link).toHaveText(/^Disconnected: signed out/);
+});
+
 test('the keyboard alone is enough', async ({ open }) => {
   const alice = await open('');
   const { page } = alice;
