@@ -71,7 +71,8 @@ test-go: bin/dex ## the Go tests alone
 
 .PHONY: test-norace
 test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
-	@PATH=$$PATH:/usr/sbin tools/need haproxy || true # without it clustertest/balancer is skipped, or fails in CI
+	@PATH=$$PATH:/usr/sbin tools/need haproxy /usr/lib/python3/dist-packages/websockets=python3-websockets \
+		|| true # without them two tests in clustertest are skipped, or fail in CI
 	@$(STEP) test-norace tools/norace $(TESTFLAGS)
 
 SEEDS ?= 20000

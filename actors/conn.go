@@ -46,4 +46,5 @@ type Answer struct {
 	Copies   int    // of a publish: nodes that had stored it, 0 if nothing had to be stored
 	Refused  []string
 	Watching int
+	OfWatch  bool // the request was a change of the list, so Watching is its length
 }

@@ -70,6 +70,7 @@ type (
 	publishAnswer struct {
 		epoch  uint32
 		id     uint64
+		touch  bool // of a sign of activity
 		answer *messages.Published
 		err    error
 	}

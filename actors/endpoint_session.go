@@ -139,19 +139,25 @@ func (d *deviceSession) onActivity(m activity) {
 }
 
 func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p Publish) {
+	touch := len(p.Mutations) == 1 && p.Mutations[0].Op == presence.Touch
 	d.send(w, p, d.endpoint.client.stillWaits(), func(a *messages.Published, err error) {
-		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, a, err})
+		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, touch, a, err})
 	})
 }
 
+// onPublishAnswer answers the client. A request without an id is answered only if it has failed, and
+// a sign of activity only if the device must publish its session again. Epoch 0 is the endpoint's own request.
 func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e := d.endpoint
-	if e.client.conn == nil || !e.client.isCurrent(m.epoch) || m.id == 0 {
+	if e.client.conn == nil || !e.client.isCurrent(m.epoch) {
 		return
 	}
 	err := m.err
 	if err == nil {
 		err = m.answer.GetError().Err()
+	}
+	if m.id == 0 && (err == nil || m.epoch == 0 || m.touch && !errors.Is(err, messages.ErrNoSession)) {
+		return
 	}
 	e.client.conn.Answer(m.id, Answer{Err: err, Version: m.answer.GetVersion(), Copies: int(m.answer.GetCopies())})
 	e.client.unwritten = true

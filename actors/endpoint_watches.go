@@ -100,7 +100,7 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		return
 	}
 	if m.watch != nil {
-		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused)})
+		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
 	if m.watch == nil && m.answer.Session && !e.session.alive { // it was published at another gateway
 		e.session.alive = true

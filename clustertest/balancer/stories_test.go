@@ -62,6 +62,8 @@ func page(c *client) {
 	}
 	c.tokens["new"] = c.field("access_token", c.call(200, "", "GET", "/dev/token?user="+c.login, ""))
 	c.find(c.guid, c.call(200, "new", "GET", "/v1.0/me", ""))
+	c.call(200, "", "GET", "/v1/openapi.json", "")
+	c.call(200, "", "GET", "/v1/frames.schema.json", "")
 	c.call(200, "", "GET", "/livez", "")
 	c.call(200, "", "GET", "/readyz", "")
 }

@@ -36,6 +36,8 @@ var unsent = map[string]string{
 	"POST /admin/v1/erase":         "it deletes what the judge expects to be kept",
 	"DELETE /v1/users/{user}":      "the same",
 	"/":                            "the page",
+	"GET /v1/openapi.json":         "a fixed document: clustertest/contract asks for it",
+	"GET /v1/frames.schema.json":   "the same",
 	"rollcall.v1.Note.published":   "nodes set it",
 	"rollcall.v1.Note.expiry":      "nodes set it",
 	"rollcall.v1.Call.application": "nodes set it",

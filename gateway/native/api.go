@@ -12,6 +12,7 @@ import (
 	"rollcall/actors"
 	"rollcall/changefeed"
 	"rollcall/gateway/front"
+	"rollcall/gateway/internal/apispec"
 	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
@@ -50,6 +51,8 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("GET /v1/stream", a.serveStream)
 	a.mux.HandleFunc("GET /v1/events", a.serveEvents)
 	a.mux.HandleFunc("GET /v1/time", f.ServeTime)
+	a.mux.HandleFunc("GET /v1/openapi.json", apispec.ServeOpenAPI)
+	a.mux.HandleFunc("GET /v1/frames.schema.json", apispec.ServeFrames)
 	a.mux.HandleFunc("POST /v1/ticket", a.serveTicket)
 	a.mux.HandleFunc("POST /v1/publish", a.servePublish)
 	a.mux.HandleFunc("POST /v1/watch", a.serveWatch)

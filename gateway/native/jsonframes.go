@@ -87,9 +87,10 @@ func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []b
 		Time       uint64   `json:"time,omitempty"`
 		remarks
 	}{ID: id, Time: now, Refused: a.Refused, Durability: a.Copies, remarks: r}
-	if a.Version != 0 {
+	if a.Version != 0 || a.Copies != 0 { // a user who has never shown anything has the version 0
 		d.Version = presence.Version(a.Version).String()
-	} else {
+	}
+	if a.OfWatch {
 		d.Watching = &a.Watching
 	}
 	return appendTyped(b, "done", d)

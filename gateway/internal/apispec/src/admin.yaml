@@ -1,0 +1,233 @@
+# The routes of the admin listener.
+paths:
+  /admin/v1/cluster:
+    get:
+      operationId: getCluster
+      summary: Get the cluster as this node sees it.
+      tags: [admin]
+      security: []
+      parameters:
+        - {name: of, in: query, description: Also locate this user., schema: &string {type: string}}
+        - &tenant {name: tenant, in: query, description: A GUID or name. Needed if the node serves several tenants., schema: *string}
+      responses:
+        "200": {description: The report., content: {application/json: {schema: {$ref: "#/components/schemas/ClusterReport"}}}}
+        default: &error {$ref: "#/components/responses/Error"}
+  /metrics:
+    get:
+      operationId: getMetrics
+      summary: Get the metrics in the text format of Prometheus.
+      tags: [admin]
+      security: []
+      responses:
+        "200": {description: The metrics., content: {text/plain: {schema: *string}}}
+  /admin/v1/config:
+    get:
+      operationId: getConfig
+      summary: List the settings in effect.
+      <<: &admin {tags: [admin], security: [{adminToken: []}, {}]}
+      responses:
+        "200": {description: The settings., content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/SettingReport"}}}}}
+        default: *error
+  /admin/v1/reload:
+    post:
+      operationId: reload
+      summary: Read the configuration again.
+      <<: *admin
+      responses:
+        "200": {description: The settings that have changed., content: {application/json: {schema: {$ref: "#/components/schemas/ReloadReport"}}}}
+        default: *error
+  /admin/v1/drain:
+    post:
+      operationId: drain
+      summary: Hand the node's users and clients over to other nodes.
+      <<: *admin
+      parameters: [{name: wait, in: query, description: Report the progress until the drain is over., schema: &boolean {type: boolean}}]
+      responses:
+        "200":
+          description: With wait. One JSON object a second, each on its own line.
+          content: {application/x-ndjson: {schema: *string, x-lines: &drainStatus {$ref: "#/components/schemas/DrainStatus"}}}
+        "202": {description: The drain has begun., content: {application/json: {schema: *drainStatus}}}
+        default: *error
+  /admin/v1/forget:
+    post:
+      operationId: forgetMember
+      summary: Forget a member that will not come back.
+      <<: *admin
+      parameters: [{name: member, in: query, required: true, description: Its name or id., schema: *string}]
+      responses:
+        "200": {description: The member is forgotten., content: {application/json: {schema: {$ref: "#/components/schemas/ForgetReport"}}}}
+        default: *error
+  /admin/v1/erase:
+    post:
+      operationId: eraseAsOperator
+      summary: Erase all that is stored of a user.
+      <<: *admin
+      parameters:
+        - &requiredUser {name: user, in: query, required: true, description: "A GUID, an MRI or a name.", schema: *string}
+        - *tenant
+        - &sentAt {$ref: "#/components/parameters/SentAt"}
+      responses:
+        "200": {description: The user is erased., content: {application/json: {schema: {$ref: "#/components/schemas/EraseReport"}}}}
+        default: *error
+  /admin/v1/explain:
+    get:
+      operationId: explainAsOperator
+      summary: Explain why any user is shown as they are.
+      <<: *admin
+      parameters:
+        - *requiredUser
+        - *tenant
+        - $ref: "#/components/parameters/Viewer"
+        - $ref: "#/components/parameters/At"
+        - $ref: "#/components/parameters/If"
+        - $ref: "#/components/parameters/TimeZone"
+        - $ref: "#/components/parameters/Offsets"
+      responses:
+        "200": {description: The explanation., content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
+        default: *error
+  /admin/v1/token:
+    post:
+      operationId: explainToken
+      summary: Explain why a token is accepted or refused.
+      <<: *admin
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/TokenQuestion"}}}}
+      responses:
+        "200": {description: The result of each check., content: {application/json: {schema: {$ref: "#/components/schemas/TokenExplanation"}}}}
+        default: *error
+  /admin/v1/top:
+    get:
+      operationId: getTop
+      summary: List the users, tenants, applications and addresses that cause the most load.
+      <<: *admin
+      parameters:
+        - {name: by, in: query, schema: {type: string, enum: [publishes, deliveries, refusals, bytes, fanout, watchers]}}
+        - {name: minutes, in: query, description: How far to look back. The default is 5., schema: &positive {type: integer, minimum: 1}}
+        - &limit {name: limit, in: query, description: The largest number of rows., schema: *positive}
+      responses:
+        "200": {description: The tables., content: {application/json: {schema: {$ref: "#/components/schemas/TopReport"}}}}
+        default: *error
+  /admin/v1/diagnose:
+    get:
+      operationId: diagnose
+      summary: Collect settings, metrics, logs and profiles of all nodes. The answer is not anonymised.
+      <<: *admin
+      parameters: [{name: seconds, in: query, description: The length of the CPU profile., schema: {type: integer, minimum: 0, maximum: 30}}]
+      responses:
+        "200": {description: One part for each node., content: {application/json: {schema: {$ref: "#/components/schemas/DiagnosisReport"}}}}
+        default: *error
+  /admin/v1/delivery:
+    get:
+      operationId: getDelivery
+      summary: Show which watchers have received a change of a user.
+      <<: *admin
+      parameters:
+        - *requiredUser
+        - *tenant
+        - {name: viewer, in: query, description: Only this watcher., schema: *string}
+        - {name: version, in: query, description: The default is the last change., schema: {$ref: "#/components/schemas/Version"}}
+        - *limit
+      responses:
+        "200": {description: The report., content: {application/json: {schema: {$ref: "#/components/schemas/DeliveryReport"}}}}
+        default: *error
+  /admin/v1/devices:
+    get:
+      operationId: getDevices
+      summary: Show what the devices of a user have been told.
+      <<: *admin
+      parameters:
+        - *requiredUser
+        - *tenant
+        - {name: about, in: query, description: Only the states of this watched user., schema: *string}
+        - &device {name: device, in: query, description: An endpoint id or a kind of device., schema: *string}
+        - *limit
+      responses:
+        "200": {description: The report., content: {application/json: {schema: {$ref: "#/components/schemas/DevicesReport"}}}}
+        default: *error
+  /admin/v1/connections:
+    get:
+      operationId: listConnections
+      summary: List the connections of the cluster that match all parameters.
+      <<: *admin
+      parameters:
+        - &id {name: id, in: query, description: The id of a connection., schema: *string}
+        - &user {name: user, in: query, description: "A GUID, an MRI or a name.", schema: *string}
+        - &application {name: application, in: query, description: The id of an application., schema: *string}
+        - *tenant
+        - *device
+        - &client {name: client, in: query, description: A part of the program's name., schema: *string}
+        - &kind {name: kind, in: query, schema: {$ref: "#/components/schemas/ConnectionKind"}}
+        - &address {name: address, in: query, description: "Addresses or networks, separated by commas.", schema: *string}
+        - &minAge {name: minAge, in: query, description: "A duration, such as 90s.", schema: *string}
+        - &maxAge {name: maxAge, in: query, description: "A duration, such as 2h.", schema: *string}
+        - &minQueue {name: minQueue, in: query, description: The least number of unacknowledged states., schema: *positive}
+        - *limit
+      responses: &connections
+        "200": {description: The connections., content: {application/json: {schema: {$ref: "#/components/schemas/ConnectionsReport"}}}}
+        default: *error
+    delete:
+      operationId: closeConnections
+      summary: Close the connections that match all parameters. One of id, user and application is required.
+      <<: *admin
+      parameters: [*id, *user, *application, *tenant, *device, *client, *kind, *address, *minAge, *maxAge, *minQueue, *limit,
+        {name: reconnect, in: query, description: Tell the clients to connect again., schema: *boolean}]
+      responses: *connections
+  /admin/v1/revocations:
+    get:
+      operationId: listRevocations
+      summary: List the revocations of tokens.
+      <<: *admin
+      parameters: [*tenant, *limit]
+      responses:
+        "200": {description: The revocations., content: {application/json: {schema: {$ref: "#/components/schemas/RevocationsReport"}}}}
+        default: *error
+    put:
+      operationId: revoke
+      summary: Refuse the tokens of a user or of an application. One of the two is required.
+      <<: *admin
+      parameters:
+        - *user
+        - *application
+        - *tenant
+        - {name: reason, in: query, schema: *string}
+        - {name: from, in: query, description: The time at which the revocation begins. The default is now., schema: *string}
+        - {name: issuedBefore, in: query, description: Refuse only tokens issued before this time., schema: *string}
+        - {name: replace, in: query, description: Replace a stricter revocation., schema: *boolean}
+        - *sentAt
+      responses: &revoked
+        "200": {description: The change is stored., content: {application/json: {schema: {$ref: "#/components/schemas/RevokeReport"}}}}
+        default: *error
+    delete:
+      operationId: liftRevocation
+      summary: Accept the tokens of a user or of an application again. One of the two is required.
+      <<: *admin
+      parameters: [*user, *application, *tenant, *sentAt]
+      responses: *revoked
+  /admin/v1/backup:
+    get:
+      operationId: getBackup
+      summary: Get this node's part of a backup.
+      <<: *admin
+      parameters:
+        - {name: part, in: query, description: The number of this part. The default is 1., schema: *positive}
+        - {name: of, in: query, description: The number of parts. The default is 1., schema: *positive}
+      responses:
+        "200": {description: The backup. The connection is cut if it fails., content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        default: *error
+  /admin/v1/check:
+    get:
+      operationId: checkStore
+      summary: Read and check this node's whole store.
+      <<: *admin
+      responses:
+        "200":
+          description: One JSON object a second, each on its own line. The last has report or error.
+          content: {application/x-ndjson: {schema: *string, x-lines: {$ref: "#/components/schemas/CheckLine"}}}
+        default: *error
+  /admin/v1/digests:
+    get:
+      operationId: getDigests
+      summary: Get the digests of this node's shards.
+      <<: *admin
+      responses:
+        "200": {description: The digests., content: {application/json: {schema: {$ref: "#/components/schemas/DigestReport"}}}}
+        default: *error

@@ -1,0 +1,313 @@
+# The document's head, and the routes of the public listener.
+openapi: 3.1.0
+info:
+  title: Rollcall
+  version: "1"
+  summary: Presence of users, published by their devices and applications and pushed to watchers.
+  description: >-
+    The native and the admin routes of a node. The frames of the WebSocket are the schemas ClientFrame and
+    ServerFrame. Requests are described in their canonical form; a node also reads other spellings. Ignore unknown
+    fields in answers, because a newer node may add some. Microsoft Graph's routes are described by /v1.0/$metadata.
+servers:
+  - {url: "http://127.0.0.1:8080", description: The public listener of a node in development mode.}
+  - {url: "http://127.0.0.1:8081", description: "Its admin listener, for the operations with the tag admin."}
+security: [{accessToken: []}]
+tags:
+  - {name: presence, description: Publishing and reading.}
+  - {name: streams, description: Connections that receive changes.}
+  - {name: me, description: The caller's own blocks and settings.}
+  - {name: tenant, description: For an application that administers its tenant.}
+  - {name: node, description: Routes that need no token.}
+  - {name: admin, description: For operators. These routes are on the admin listener.}
+paths:
+  /v1/publish:
+    post:
+      operationId: publish
+      tags: [presence]
+      summary: Set or clear one source of a user's presence.
+      parameters: [&sentAt {$ref: "#/components/parameters/SentAt"}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PublishRequest"}}}}
+      responses:
+        "200": {description: The source is stored., content: {application/json: {schema: {$ref: "#/components/schemas/PublishResult"}}}}
+        default: &error {$ref: "#/components/responses/Error"}
+  /v1/presence:
+    get:
+      operationId: getPresence
+      tags: [presence]
+      summary: Read the presence of some users.
+      parameters:
+        - {name: user, in: query, required: true, description: About 300 users fit into a URL., schema: &users {type: array, items: {type: string}}}
+      responses: &presences
+        "200": {description: "One item for each user, in their order.", content: {application/json: {schema: {$ref: "#/components/schemas/PresenceList"}}}}
+        default: *error
+    post:
+      operationId: readPresence
+      tags: [presence]
+      summary: Read the presence of up to 650 users.
+      requestBody: &userList {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/UserList"}}}}
+      responses: *presences
+  /v1/ids:
+    post:
+      operationId: lookUpIds
+      tags: [presence]
+      summary: Map up to 650 names to user ids.
+      requestBody: *userList
+      responses:
+        "200": {description: "One item for each name, in their order.", content: {application/json: {schema: {$ref: "#/components/schemas/NamedUserList"}}}}
+        default: *error
+  /v1/explain:
+    get:
+      operationId: explain
+      tags: [presence]
+      summary: Explain why a user is shown as they are.
+      parameters:
+        - {name: user, in: query, description: The default is the caller., schema: {type: string}}
+        - $ref: "#/components/parameters/Viewer"
+        - $ref: "#/components/parameters/At"
+        - $ref: "#/components/parameters/If"
+        - $ref: "#/components/parameters/TimeZone"
+        - $ref: "#/components/parameters/Offsets"
+      responses:
+        "200": {description: The explanation., content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
+        default: *error
+  /v1/stream:
+    get:
+      operationId: openStream
+      tags: [streams]
+      summary: Open a WebSocket.
+      description: >-
+        Use a WebSocket library and the subprotocol rollcall.v1.json. The client sends ClientFrame, beginning with a
+        hello that carries the token, and receives ServerFrame.
+      security: []
+      parameters:
+        - &client {name: client, in: query, description: The program's name for operators. The default is the User-Agent., schema: {type: string}}
+      responses:
+        "101": {description: The connection is a WebSocket now.}
+        default: *error
+  /v1/events:
+    get:
+      operationId: openEvents
+      tags: [streams]
+      summary: Open a stream of server-sent events.
+      security: [{accessToken: []}, {ticket: []}]
+      parameters:
+        - {name: endpoint, in: query, description: Required unless watch is given., schema: {$ref: "#/components/schemas/EndpointId"}}
+        - {name: device, in: query, schema: {$ref: "#/components/schemas/ClientDevice"}}
+        - {name: watch, in: query, description: Replaces the endpoint's list. Batches then need no acknowledgement., schema: *users}
+        - *client
+        - {name: Last-Event-ID, in: header, description: "The id of the last event, to resume.", schema: {type: string}}
+      responses:
+        "200":
+          description: The events. x-events has the schema of each event's data.
+          content:
+            text/event-stream:
+              schema: {type: string}
+              x-events:
+                welcome: {$ref: "#/components/schemas/WelcomeEvent"}
+                batch: {$ref: "#/components/schemas/BatchEvent"}
+                done: {$ref: "#/components/schemas/DoneEvent"}
+                notice: {$ref: "#/components/schemas/NoticeEvent"}
+                error: {$ref: "#/components/schemas/Refusal"}
+                close: {$ref: "#/components/schemas/CloseEvent"}
+        default: *error
+  /v1/ticket:
+    post:
+      operationId: createTicket
+      tags: [streams]
+      summary: Get a ticket with which a browser's EventSource opens /v1/events.
+      responses:
+        "200": {description: The ticket., content: {application/json: {schema: {$ref: "#/components/schemas/Ticket"}}}}
+        default: *error
+  /v1/watch:
+    post:
+      operationId: watch
+      tags: [streams]
+      summary: Change the list of users that an endpoint watches.
+      parameters: [*sentAt]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/WatchRequest"}}}}
+      responses:
+        "200": {description: The list is stored. The states go to the endpoint., content: {application/json: {schema: {$ref: "#/components/schemas/WatchResult"}}}}
+        default: *error
+  /trouter/{org}/{tenant}/{node}/{endpoint}/ack:
+    post:
+      operationId: acknowledge
+      tags: [streams]
+      summary: Acknowledge the batches of an event stream.
+      description: The address is the url of the welcome, followed by ack.
+      parameters:
+        - {name: org, in: path, required: true, schema: {type: string}}
+        - {name: tenant, in: path, required: true, schema: {type: string}}
+        - {name: node, in: path, required: true, schema: {type: string}}
+        - {name: endpoint, in: path, required: true, schema: {type: string}}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Acknowledgement"}}}}
+      responses:
+        "204": {description: The batches are acknowledged.}
+        default: *error
+  /v1/changes:
+    get:
+      operationId: getChanges
+      tags: [streams]
+      summary: Read the change feed of the application's tenant.
+      parameters:
+        - &after {name: after, in: query, description: "The token of a line, or start. The default is now.", schema: {type: string}}
+        - &follow {name: follow, in: query, description: Keep the answer open for further changes., schema: {type: boolean}}
+        - &checkpoints {name: checkpoints, in: query, description: Also send lines that have only a token., schema: {type: boolean}}
+        - {name: user, in: query, description: Only the changes of these users., schema: *users}
+        - *client
+      responses: &changes
+        "200":
+          description: One JSON object on each line, described by x-lines. An empty line means that there is nothing newer.
+          content: {application/x-ndjson: {schema: {type: string}, x-lines: {$ref: "#/components/schemas/ChangeLine"}}}
+        default: *error
+    post:
+      operationId: readChanges
+      tags: [streams]
+      summary: Read the change feed of up to 650 users.
+      parameters: [*after, *follow, *checkpoints, *client]
+      requestBody: *userList
+      responses: *changes
+  /v1/me/blocks:
+    get:
+      operationId: listBlocks
+      tags: [me]
+      summary: List the users whom the caller has blocked.
+      responses:
+        "200": {description: Their ids., content: {application/json: {schema: {$ref: "#/components/schemas/UserList"}}}}
+        default: *error
+  /v1/me/blocks/{user}:
+    put:
+      operationId: block
+      tags: [me]
+      summary: Block a user, who then sees the caller as Offline.
+      parameters: &userWrite [{name: user, in: path, required: true, schema: {type: string}}, *sentAt]
+      responses: &blocked
+        "200": {description: "The change is stored, but the name has never been seen.", content: {application/json: {schema: {$ref: "#/components/schemas/UnknownName"}}}}
+        "204": {description: The change is stored.}
+        default: *error
+    delete:
+      operationId: unblock
+      tags: [me]
+      summary: Remove a block.
+      parameters: *userWrite
+      responses: *blocked
+  /v1/me/settings:
+    get:
+      operationId: getSettings
+      tags: [me]
+      summary: Read the caller's settings.
+      responses: &settings
+        "200": {description: The settings., content: {application/json: {schema: {$ref: "#/components/schemas/Settings"}}}}
+        default: *error
+    put:
+      operationId: setSettings
+      tags: [me]
+      summary: Replace the caller's settings.
+      parameters: [*sentAt]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Settings"}}}}
+      responses: *settings
+  /v1/users/{user}:
+    delete:
+      operationId: eraseUser
+      tags: [tenant]
+      summary: Erase all that is stored of a user.
+      parameters: *userWrite
+      responses:
+        "200": {description: The user is erased., content: {application/json: {schema: {$ref: "#/components/schemas/EraseReport"}}}}
+        default: *error
+  /admin/v1/tenants/{tenant}/policy:
+    get:
+      operationId: getPolicy
+      tags: [tenant]
+      summary: Read the tenant's policy. Both listeners serve this route.
+      parameters: [&tenant {name: tenant, in: path, required: true, description: The GUID or name of the token's tenant., schema: {type: string}}]
+      responses: &policy
+        "200":
+          description: The policy as stored.
+          headers: {ETag: {description: "The version, for If-Match.", schema: {type: string}}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}
+        default: *error
+    put:
+      operationId: setPolicy
+      tags: [tenant]
+      summary: Replace the tenant's policy. Missing fields get their defaults.
+      parameters:
+        - *tenant
+        - {name: If-Match, in: header, description: The ETag that the stored policy must still have., schema: {type: string}}
+        - *sentAt
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}}
+      responses: *policy
+  /v1/time:
+    get:
+      operationId: getTime
+      tags: [node]
+      summary: Read the cluster's time. Both listeners serve this route.
+      security: []
+      responses:
+        "200": {description: The time., content: {application/json: {schema: {$ref: "#/components/schemas/ClusterTime"}}}}
+        default: *error
+  /livez:
+    get:
+      operationId: getLiveness
+      tags: [node]
+      summary: Check that the process answers. Both listeners serve this route.
+      security: []
+      responses:
+        "200": {description: The process answers., content: &health {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
+  /readyz:
+    get:
+      operationId: getReadiness
+      tags: [node]
+      summary: Check that the node should get traffic. Both listeners serve this route.
+      security: []
+      responses:
+        "200": {description: The node is ready., content: *health}
+        "503": {description: The node is not ready., content: *health}
+  /v1/openapi.json:
+    get:
+      operationId: getOpenApi
+      tags: [node]
+      summary: Get this document.
+      security: []
+      responses: &document
+        "200": {description: The document., content: {application/json: {schema: {type: object}}}}
+  /v1/frames.schema.json:
+    get:
+      operationId: getFrameSchema
+      tags: [node]
+      summary: Get the frames of the WebSocket as a JSON Schema of their own.
+      security: []
+      responses: *document
+  /dev/token:
+    get:
+      operationId: getDevelopmentToken
+      tags: [node]
+      summary: Get a token of a demo user or of the demo application. Only a node in development mode serves this route.
+      security: []
+      parameters:
+        - {name: user, in: query, description: "A demo user, such as alice. Give either user or app.", schema: {type: string}}
+        - {name: app, in: query, schema: {type: integer, enum: [1]}}
+        - {name: tenant, in: query, description: The GUID of the application's tenant., schema: {type: string}}
+      responses:
+        "200": {description: The token., content: {application/json: {schema: {$ref: "#/components/schemas/DevelopmentToken"}}}}
+        default: {description: The request is refused., content: {application/json: {schema: {$ref: "#/components/schemas/OAuthError"}}}}
+components:
+  securitySchemes:
+    accessToken: {type: http, scheme: bearer, bearerFormat: JWT, description: An access token of a configured issuer. It decides tenant and user.}
+    adminToken: {type: http, scheme: bearer, description: A token of the node's --admin-token-file. Callers on loopback need none.}
+    ticket: {type: apiKey, in: query, name: ticket, description: A ticket from /v1/ticket.}
+  parameters:
+    SentAt:
+      name: Rollcall-Sent-At
+      in: header
+      description: The cluster's time at which the write was sent. A delayed write then cannot replace a later one.
+      schema: {$ref: "#/components/schemas/Microseconds"}
+    Viewer: {name: viewer, in: query, description: Also explain what this user sees., schema: {type: string}}
+    At: {name: at, in: query, description: "A time, such as 2026-11-22T09:00:00Z or 10m ago. The default is now.", schema: {type: string}}
+    If: {name: if, in: query, description: "Suppositions, as for rollcall explain --if.", schema: {type: array, maxItems: 16, items: {type: string}}}
+    TimeZone: {name: tz, in: query, description: The time zone of the sentences. The default is UTC., schema: {type: string}}
+    Offsets: {name: offsets, in: query, description: "A zone without a name, such as 7200,1792890000:3600.", schema: {type: string}}
+  responses:
+    Error:
+      description: The request is refused, or has failed.
+      headers: {Retry-After: {description: "Seconds to wait, if waiting helps.", schema: {type: integer}}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}

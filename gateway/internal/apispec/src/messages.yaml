@@ -1,0 +1,340 @@
+# The bodies of the native routes, and the frames and events of streams.
+components:
+  schemas:
+    Availability:
+      type: string
+      enum: [Available, AvailableIdle, Busy, BusyIdle, DoNotDisturb, BeRightBack, Away, Offline, PresenceUnknown]
+    Activity:
+      type: string
+      enum: [Available, Away, BeRightBack, Busy, DoNotDisturb, InACall, InAConferenceCall, Inactive, InAMeeting, Offline, OffWork,
+        OutOfOffice, Presenting, UrgentInterruptionsOnly, Focusing, PresenceUnknown]
+    Device: {type: string, enum: [Desktop, Web, Mobile, App]}
+    ClientDevice: {type: string, enum: [Desktop, Web, Mobile]}
+    LocationType: {type: string, enum: [Unspecified, Office, Remote, TimeOff]}
+    LocationSource: {type: string, enum: [Manual, Scheduled, Automatic]}
+    SourceKind: {type: string, enum: [client, app, preferred, note, calendar, call, location]}
+    NoticeCode: {type: string, enum: [token_expiring, going_away]}
+    ErrorCode:
+      type: string
+      description: A stable name of the cause. A newer node may add codes.
+      x-extensible-enum: [bad_duration, bad_id, bad_json, bad_note, bad_request, bad_state, enumeration_guard, feed_partial, forbidden,
+        going_away, internal, issuer_unavailable, memory_low, method_not_allowed, min_copies, moved, no_gateway, no_session, not_found,
+        older_member, outcome_unknown, overloaded, publish_rate, publisher_full, rate_limited, resync, storage_failed, storage_low,
+        subscription_limit, token_expired, token_invalid, token_missing, token_too_large, too_large, too_many_blocks,
+        too_many_connections, too_many_endpoints, too_many_from_address, too_many_headers, too_many_ids, too_many_subscriptions,
+        too_slow, unsupported_encoding, version_conflict]
+    Version: {type: string, pattern: "^A[0-9]{20}$", description: Compare versions of one user as text. A higher one is newer.}
+    EndpointId: {type: string, pattern: "^[A-Za-z0-9._:-]{1,64}$", description: "Chosen by the client, one for each device or tab."}
+    Microseconds: {type: integer, format: int64, minimum: 0, description: The cluster's time in unix microseconds.}
+
+    Presence:
+      type: object
+      description: A user's presence as the caller may see it.
+      required: [user, version, availability, activity]
+      properties:
+        user: {type: string, description: "8:orgid:<guid>, or <tenant>/8:orgid:<guid> for a user of another tenant."}
+        userName: {type: string, description: The name by which the caller has asked for the user.}
+        version: &version {$ref: "#/components/schemas/Version"}
+        availability: &availability {$ref: "#/components/schemas/Availability"}
+        activity: &activity {$ref: "#/components/schemas/Activity"}
+        device: {$ref: "#/components/schemas/Device"}
+        lastActive: &time {type: string, format: date-time}
+        note: {$ref: "#/components/schemas/Note"}
+        outOfOffice: {$ref: "#/components/schemas/OutOfOffice"}
+        location: {$ref: "#/components/schemas/Location"}
+        forced: {$ref: "#/components/schemas/Forced"}
+        unknown: {type: boolean, description: In a read only. The name has never had a presence.}
+    Note:
+      type: object
+      description: The times are present only when users read their own presence.
+      required: [content]
+      properties: {content: {type: string}, pinned: {type: boolean}, published: *time, expiry: *time}
+    OutOfOffice: {type: object, properties: {message: {type: string}}}
+    Location:
+      type: object
+      required: [type, source]
+      properties:
+        type: {$ref: "#/components/schemas/LocationType"}
+        source: {$ref: "#/components/schemas/LocationSource"}
+        placeId: {type: string}
+    Forced: {type: object, description: The user has chosen the status. Present only when users read their own presence., properties: {until: *time}}
+    PresenceList:
+      type: object
+      required: [items]
+      properties: {items: &items {type: array, items: {$ref: "#/components/schemas/Presence"}}}
+    UserList: {type: object, required: [users], properties: {users: &strings {type: array, items: {type: string}}}}
+    NamedUser:
+      type: object
+      required: [user]
+      properties: {user: {type: string, description: Empty for an empty entry of the request.}, userName: {type: string}}
+    NamedUserList:
+      type: object
+      required: [items]
+      properties: {items: {type: array, items: {$ref: "#/components/schemas/NamedUser"}}, warnings: *strings}
+    UnknownName: {type: object, required: [unknown, warning], properties: {unknown: *strings, warning: {type: string}}}
+    Settings:
+      type: object
+      required: [lastSeen]
+      properties: {lastSeen: {type: boolean, description: Others are shown when the user was last active.}}
+    ClusterTime: {type: object, required: [time], properties: {time: &micros {$ref: "#/components/schemas/Microseconds"}}}
+    Ticket:
+      type: object
+      required: [ticket, url, validMs]
+      properties: {ticket: {type: string}, url: {type: string, description: The address of /v1/events with the ticket.}, validMs: &long {type: integer, format: int64}}
+    Health:
+      type: object
+      required: [status]
+      properties: {status: {type: string, enum: [live, ready, not ready]}, reason: {type: string}}
+    DevelopmentToken:
+      type: object
+      required: [access_token, token_type, expires_in]
+      properties: {access_token: {type: string}, token_type: {type: string}, expires_in: {type: integer, description: Seconds.}}
+    OAuthError: {type: object, required: [error, error_description], properties: {error: {type: string}, error_description: {type: string}}}
+    Refusal:
+      type: object
+      required: [code, message]
+      properties: &refusal
+        code: {$ref: "#/components/schemas/ErrorCode"}
+        message: {type: string, description: For people. It may change.}
+        retryAfterMs: {<<: *long, description: Present if waiting helps.}
+        users: {<<: *strings, description: The entries of the request's list that caused the refusal. Send it again without them.}
+    ErrorResponse: {type: object, required: [error], properties: {error: &error {$ref: "#/components/schemas/Refusal"}}}
+    ChangeLine:
+      type: object
+      description: A change has token and item, and a checkpoint has only token. A last line may have only error.
+      properties:
+        token: {type: string, description: The value of after that continues behind this line.}
+        item: {$ref: "#/components/schemas/Presence"}
+        late: {type: boolean, description: A newer change of the user came before.}
+        error: *error
+
+    CalendarEntry:
+      type: object
+      required: [kind, start, end]
+      properties:
+        kind: {type: string, enum: [meeting, focus, outOfOffice]}
+        start: *time
+        end: *time
+        message: {type: string, description: The automatic reply of an outOfOffice entry.}
+    PublishRequest:
+      type: object
+      required: [source]
+      properties:
+        <<: &source
+          source: {$ref: "#/components/schemas/SourceKind"}
+          user: {type: string, description: Required with an application's token.}
+          clear: {type: boolean, description: Remove what the source has said.}
+          key: {type: string, description: "Required for app (a session id) and call (its id). For location: manual (the default), automatic or scheduled."}
+          availability: {<<: *availability, description: "Required for client, app and preferred, unless clear is set."}
+          activity: {<<: *activity, description: The default is the activity with the name of the availability.}
+          duration: {type: string, description: "ISO 8601, such as PT30M. For app, preferred, note, call and location."}
+          idleMs: {<<: *long, description: For client. The time since the device was last used.}
+          note: {type: string, description: For note. Up to 280 characters. An empty text removes the note.}
+          pinned: {type: boolean, description: For note.}
+          entries: {type: array, maxItems: 256, items: {$ref: "#/components/schemas/CalendarEntry"}, description: For calendar. Replaces all entries.}
+          parties: {type: integer, minimum: 0, maximum: 10000, description: For call.}
+          presenting: {type: boolean, description: For call.}
+          locationType: {type: string, enum: [office, remote, timeOff, unspecified], description: "Required for location, unless clear is set."}
+          placeId: {type: string, description: For location.}
+        endpoint: {$ref: "#/components/schemas/EndpointId", description: Required for client. The id of a connected endpoint.}
+        device: &clientDevice {$ref: "#/components/schemas/ClientDevice"}
+    PublishResult:
+      type: object
+      required: [version, durability]
+      properties:
+        version: *version
+        durability: &durability {type: integer, description: The number of nodes that have stored the write so far.}
+        refused: {<<: *strings, description: "Calendar entries that were skipped, each with the reason."}
+        <<: &remarks
+          ignored: &ignored {<<: *strings, description: Fields and parameters that had no effect.}
+          unknown: &unknown {<<: *strings, description: Names in the request that have never had a presence.}
+          warnings: *strings
+    WatchRequest:
+      type: object
+      required: [url]
+      properties:
+        url: {type: string, description: The url of the endpoint's welcome.}
+        <<: &listChange
+          add: &watchUsers {<<: *strings, maxItems: 200}
+          remove: *watchUsers
+          replace: {type: boolean, description: Empty the list first.}
+    WatchResult:
+      type: object
+      required: [watching, refused]
+      properties:
+        watching: &watching {type: integer, description: The length of the list after the change.}
+        refused: &refusedUsers {<<: *strings, description: Users that were not added.}
+        <<: *remarks
+    Acknowledgement:
+      type: object
+      required: [seq]
+      properties: {seq: &acknowledged {<<: *long, minimum: 0, description: Every batch up to this number has arrived.}}
+
+    ClientFrame:
+      description: A text frame that a client sends.
+      oneOf:
+        - $ref: "#/components/schemas/HelloFrame"
+        - $ref: "#/components/schemas/PublishFrame"
+        - $ref: "#/components/schemas/WatchFrame"
+        - $ref: "#/components/schemas/UnwatchFrame"
+        - $ref: "#/components/schemas/AckFrame"
+        - $ref: "#/components/schemas/ActivityFrame"
+        - $ref: "#/components/schemas/TokenFrame"
+        - $ref: "#/components/schemas/PingFrame"
+        - $ref: "#/components/schemas/ByeFrame"
+      discriminator:
+        propertyName: type
+        mapping:
+          hello: "#/components/schemas/HelloFrame"
+          publish: "#/components/schemas/PublishFrame"
+          watch: "#/components/schemas/WatchFrame"
+          unwatch: "#/components/schemas/UnwatchFrame"
+          ack: "#/components/schemas/AckFrame"
+          activity: "#/components/schemas/ActivityFrame"
+          token: "#/components/schemas/TokenFrame"
+          ping: "#/components/schemas/PingFrame"
+          bye: "#/components/schemas/ByeFrame"
+    HelloFrame:
+      type: object
+      description: The first frame. It is answered by welcome, or by error and the end of the connection.
+      required: [type, token, endpoint]
+      properties:
+        type: {type: string, enum: [hello]}
+        token: {type: string}
+        endpoint: {$ref: "#/components/schemas/EndpointId"}
+        device: *clientDevice
+        session: {type: string, description: "The session of the last welcome, to resume."}
+        ack: {<<: *long, minimum: 0, description: The seq of the last batch of that session.}
+        lazyAcks: {type: boolean, description: Ask for lazy acknowledgements.}
+    PublishFrame:
+      type: object
+      required: [type, source]
+      properties:
+        type: {type: string, enum: [publish]}
+        id: &id {<<: *long, minimum: 1, description: Repeated in the answer. A request without it is answered only on error.}
+        sentAt: &sentAt {<<: *micros, description: The cluster's time at which the write was sent.}
+        <<: *source
+    WatchFrame:
+      type: object
+      required: [type]
+      properties: {type: {type: string, enum: [watch]}, id: *id, sentAt: *sentAt, <<: *listChange}
+    UnwatchFrame:
+      type: object
+      required: [type, users]
+      properties: {type: {type: string, enum: [unwatch]}, id: *id, sentAt: *sentAt, users: *watchUsers}
+    AckFrame:
+      type: object
+      required: [type, seq]
+      properties: {type: {type: string, enum: [ack]}, seq: *acknowledged}
+    ActivityFrame:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: [activity]}
+        id: *id
+        active: {type: boolean, description: "True or missing: the user is active. False: the device is only awake."}
+        asleep: {type: boolean, description: The device is about to sleep.}
+    TokenFrame:
+      type: object
+      description: A fresh token of the same user or application.
+      required: [type, token]
+      properties: {type: {type: string, enum: [token]}, id: *id, token: {type: string}}
+    PingFrame: {type: object, required: [type], properties: {type: {type: string, enum: [ping]}}}
+    ByeFrame:
+      type: object
+      description: Ends the device's session, and forgets its list.
+      required: [type]
+      properties: {type: {type: string, enum: [bye]}, id: *id, sentAt: *sentAt}
+
+    WelcomeEvent:
+      type: object
+      required: [endpoint, session, url, resumed, watching, user, pingMs, maxMessage, time]
+      properties: &welcome
+        endpoint: {type: string}
+        session: {type: string, description: For the next hello.}
+        url: {type: string, description: The endpoint's Trouter URL.}
+        resumed: {type: boolean, description: "True: unacknowledged batches follow. False: seq begins again at 1, and all states follow."}
+        watching: {type: integer, description: The length of the endpoint's list. It is 0 if a stored list could not be read at once.}
+        user: {type: string, description: "The caller's id, or 28:<application id>."}
+        userName: {type: string}
+        pingMs: {<<: *long, description: The node sends something at least this often.}
+        maxMessage: {type: integer, description: "The size of the largest frame that a client may send, in bytes."}
+        lazyAcks: {type: boolean, description: The node has agreed to lazy acknowledgements.}
+        time: *micros
+    BatchEvent:
+      type: object
+      required: [seq, items]
+      properties: &batch
+        seq: {<<: *long, minimum: 1, description: The number to acknowledge. A batch that is sent again keeps it.}
+        items: {<<: *items, maxItems: 100}
+    DoneEvent:
+      type: object
+      description: The list of the parameter watch is stored.
+      required: [watching]
+      properties: {watching: *watching, refused: *refusedUsers, unknown: *unknown}
+    NoticeEvent:
+      type: object
+      required: [code, afterMs]
+      properties: &notice
+        code: {$ref: "#/components/schemas/NoticeCode"}
+        afterMs: {<<: *long, description: The time until the node ends the connection.}
+        url: {type: string, description: Of going_away. The address of the node to connect to.}
+        delayMs: {<<: *long, description: Of going_away. The time to wait before connecting.}
+    CloseEvent:
+      type: object
+      required: [code, reason]
+      properties: {code: {type: integer, description: A close code of the WebSocket.}, reason: {type: string}}
+
+    ServerFrame:
+      description: A text frame that a node sends.
+      oneOf:
+        - $ref: "#/components/schemas/WelcomeFrame"
+        - $ref: "#/components/schemas/BatchFrame"
+        - $ref: "#/components/schemas/DoneFrame"
+        - $ref: "#/components/schemas/ErrorFrame"
+        - $ref: "#/components/schemas/NoticeFrame"
+        - $ref: "#/components/schemas/PongFrame"
+      discriminator:
+        propertyName: type
+        mapping:
+          welcome: "#/components/schemas/WelcomeFrame"
+          batch: "#/components/schemas/BatchFrame"
+          done: "#/components/schemas/DoneFrame"
+          error: "#/components/schemas/ErrorFrame"
+          notice: "#/components/schemas/NoticeFrame"
+          pong: "#/components/schemas/PongFrame"
+    WelcomeFrame:
+      type: object
+      required: [type, endpoint, session, url, resumed, watching, user, pingMs, maxMessage, time]
+      properties: {type: {type: string, enum: [welcome]}, <<: *welcome, ignored: *ignored,
+        watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.}}
+    BatchFrame:
+      type: object
+      required: [type, seq, items]
+      properties: {type: {type: string, enum: [batch]}, <<: *batch}
+    DoneFrame:
+      type: object
+      description: The request with this id is carried out.
+      required: [type, id]
+      properties:
+        type: {type: string, enum: [done]}
+        id: *long
+        version: {<<: *version, description: Of a publish or of activity.}
+        durability: *durability
+        watching: {type: integer, description: Of watch and unwatch. The length of the list after the change.}
+        refused: {<<: *strings, description: "Of watch: users that were not added. Of a calendar: entries that were skipped."}
+        time: &answerTime {<<: *micros, description: Present once the client has sent a sentAt.}
+        <<: *remarks
+    ErrorFrame:
+      type: object
+      required: [type, code, message]
+      properties:
+        type: {type: string, enum: [error]}
+        id: {<<: *long, description: Missing if the refused frame had none or could not be read.}
+        <<: *refusal
+        time: *answerTime
+    NoticeFrame:
+      type: object
+      required: [type, code, afterMs]
+      properties: {type: {type: string, enum: [notice]}, <<: *notice}
+    PongFrame: {type: object, required: [type], properties: {type: {type: string, enum: [pong]}}}

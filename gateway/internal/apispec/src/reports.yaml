@@ -1,0 +1,326 @@
+# Policies, explanations, and the answers of the admin routes.
+components:
+  schemas:
+    Policy:
+      type: object
+      description: An answer has every field. Durations are ISO 8601.
+      properties:
+        version: {$ref: "#/components/schemas/Version", description: Ignored in a request. Use If-Match.}
+        org: {type: string, description: The name in the URLs of endpoints.}
+        federation: {type: string, enum: [open, allowList, blockList]}
+        tenants: {type: array, items: {type: string}, description: The GUIDs on the allow list or block list.}
+        privacyMode: {type: boolean, description: Hides the tenant's users from everyone outside.}
+        lastSeen: {type: boolean, description: Others are shown when a user was last active.}
+        idleAfter: &string {type: string}
+        awayAfter: *string
+        grace: {type: string, description: How long a device that lost its connection still counts.}
+        changeInterval: {type: string, description: The least time between two visible changes of one user.}
+        history: {type: string, description: How long the causes of changes are kept.}
+        quotas: {$ref: "#/components/schemas/Quotas"}
+    Quotas:
+      type: object
+      properties: {endpoints: &int {type: integer}, watchesPerEndpoint: *int, watchers: *int, coalesceAt: *int, devicePublishPerMinute: *int,
+        devicePublishBurst: *int, userPublishPerMinute: *int, userPublishBurst: *int, tenantPublishPerUser: *int, targetsPerHour: *int,
+        targetsPerDay: *int}
+    EraseReport:
+      type: object
+      required: [user, found, warnings]
+      properties:
+        user: *string
+        found: {type: boolean, description: Something was stored of the user.}
+        warnings: &strings {type: array, items: *string}
+
+    Explanation:
+      type: object
+      description: Its sentences are for people and may change.
+      required: [summary, user, now, at, presence, rule, sources, history, node, stale, warnings]
+      properties:
+        summary: *string
+        user: *string
+        userName: *string
+        now: &time {type: string, format: date-time}
+        at: *time
+        since: *time
+        presence: &presence {$ref: "#/components/schemas/Presence"}
+        rule: {type: string, enum: [noSession, preferred, call, focus, meeting, session, idle]}
+        sources: {type: array, items: {$ref: "#/components/schemas/ExplainedSource"}}
+        next: &change {$ref: "#/components/schemas/ExplainedChange"}
+        viewer: {$ref: "#/components/schemas/ExplainedViewer"}
+        if: *strings
+        history: {$ref: "#/components/schemas/History"}
+        node: *string
+        stale: {type: boolean, description: The answer may be old. The warnings say why.}
+        warnings: *strings
+    ExplainedSource:
+      type: object
+      required: [key, kind, name, said, saidAt, outcome, reason]
+      properties:
+        key: *string
+        kind: {type: string, enum: [device, app, preferred, note, calendar, call, location]}
+        name: *string
+        said: *string
+        saidAt: *time
+        until: *time
+        lastActive: *time
+        node: *string
+        outcome: {type: string, enum: [won, lost, shown, upcoming, ended]}
+        reason: *string
+    ExplainedViewer:
+      type: object
+      required: [user, view, rule, reason, presence]
+      properties:
+        user: *string
+        view: {type: string, enum: [Full, Hidden, Unknown]}
+        rule: {type: string, enum: [self, sameTenant, federated, block, privacy, federation, viewerFederation, unknown]}
+        reason: *string
+        presence: *presence
+    ExplainedChange:
+      type: object
+      required: [at, availability, activity, kind, cause]
+      properties:
+        at: *time
+        availability: &availability {$ref: "#/components/schemas/Availability"}
+        activity: &activity {$ref: "#/components/schemas/Activity"}
+        kind: {type: string, enum: [publish, lost, fade, expiry, calendar, policy, block, erase, merge, start]}
+        cause: *string
+        node: *string
+        gap: {type: boolean, description: Changes before this one are missing.}
+    History: {type: object, required: [retention, entries], properties: {retention: *string, entries: {type: array, items: *change}}}
+
+    ClusterReport:
+      type: object
+      required: [self, epoch, tableHash, members, shards, moves, copies, interest, peers]
+      properties:
+        cluster: {type: string, description: Missing if the node is alone.}
+        self: {type: string, description: This node's id.}
+        epoch: {type: integer, format: int64, description: Of the shard table. It rises and may differ between nodes.}
+        tableHash: {type: string, description: Equal on nodes that assign shards alike.}
+        members: &members {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
+        shards: {$ref: "#/components/schemas/ShardReport"}
+        moves: {$ref: "#/components/schemas/MoveReport"}
+        copies: {$ref: "#/components/schemas/CopyReport"}
+        interest: {$ref: "#/components/schemas/InterestReport"}
+        peers: {type: array, items: {$ref: "#/components/schemas/PeerReport"}}
+        gossip: {$ref: "#/components/schemas/GossipReport"}
+        user: {$ref: "#/components/schemas/UserReport"}
+    MemberReport:
+      type: object
+      required: [id, name, version, gossipKeys, state, since, incarnation, zone, roles, leaving, protocol, addr, url, admitted, shards]
+      properties:
+        id: *string
+        name: *string
+        version: *string
+        gossipKeys: {<<: *strings, description: Fingerprints. The first key encrypts.}
+        state: {type: string, enum: [alive, suspect, dead, left]}
+        since: *time
+        incarnation: {type: integer, format: int64, description: "The start of its process, in unix milliseconds."}
+        zone: *string
+        roles: {type: array, items: {type: string, enum: [gateway, presence]}}
+        leaving: &bool {type: boolean}
+        protocol: *int
+        addr: {type: string, description: Its data port.}
+        url: *string
+        admitted: {type: boolean, description: It is in this node's shard table.}
+        shards: {type: integer, description: The number of shards that it owns.}
+    ShardReport:
+      type: object
+      required: [total, served, awaited, taking, held, yielding, settled, handles, activations, imbalance]
+      properties:
+        <<: {total: *int, served: *int, awaited: *int, taking: *int, held: *int, yielding: *int, activations: *int}
+        settled: {type: boolean, description: No shard is being handed over or taken.}
+        handles: {type: string, contentEncoding: base64, description: A bitmap of the shards that are served or held.}
+        imbalance: {type: number, description: The largest share of shards divided by the average.}
+    MoveReport:
+      type: object
+      required: [underWay, done, users, conflicts]
+      properties: {underWay: *int, done: *int, users: *int, conflicts: *int}
+    CopyReport:
+      type: object
+      required: [durability, unsettled, pulls, extra]
+      properties: {durability: *int, unsettled: *int, pulls: *int, extra: *int}
+    InterestReport:
+      type: object
+      required: [endpoints, publishers, registrations, digests, differences]
+      properties: {endpoints: *int, publishers: *int, registrations: *int, digests: &long {type: integer, format: int64}, differences: *long}
+    PeerReport:
+      type: object
+      required: [id, state, queued, queuedBytes, inFlight, sent, shed, coalesced, suspected, suspicions, lost]
+      properties: {id: *string, state: *string, queued: *int, queuedBytes: *int, inFlight: *int, sent: *long, shed: *long, coalesced: *long,
+        suspected: *bool, suspicions: *long, lost: *long}
+    GossipReport:
+      type: object
+      required: [addr, seeds, lastJoin, joined, expect, health, notReady]
+      properties:
+        <<: {addr: *string, seeds: *strings, joined: *bool, expect: *int}
+        lastJoin: {type: string, description: "Why the last attempt to join failed, or empty."}
+        health: {type: integer, description: Above 0 if this node is late with its own work.}
+        notReady: {type: string, description: "Why the node is not ready, or empty."}
+    UserReport:
+      type: object
+      required: [id, shard, owner, replicas]
+      properties: {id: *string, shard: *int, owner: *string, replicas: *strings}
+    ForgetReport:
+      type: object
+      required: [forgotten, untold]
+      properties: {forgotten: *members, untold: {<<: *members, description: Live members that were not reached.}}
+    DrainStatus:
+      type: object
+      required: [shardsLeft, usersHandedOver, endpointsLeft, endpointsMoved, elapsedMs, done]
+      properties: {shardsLeft: *int, usersHandedOver: *int, endpointsLeft: *int, endpointsMoved: *int, elapsedMs: *long, done: *bool,
+        note: *string, error: *string}
+    MissingNode:
+      type: object
+      description: A member whose part is not in the answer.
+      required: [id, name, reason]
+      properties: {id: *string, name: *string, reason: *string}
+
+    SettingReport:
+      type: object
+      required: [name, value, source]
+      properties: {name: *string, value: {description: Any JSON value.}, source: *string}
+    ReloadReport: {type: object, required: [applied, needsRestart], properties: {applied: *strings, needsRestart: *strings}}
+    TokenQuestion: {type: object, required: [token], properties: {token: *string}}
+    TokenExplanation:
+      type: object
+      required: [accepted, findings]
+      properties:
+        accepted: *bool
+        findings: {type: array, items: {$ref: "#/components/schemas/TokenFinding"}}
+        proposals: {type: array, items: {$ref: "#/components/schemas/TokenProposal"}}
+    TokenFinding: {type: object, required: [check, ok, text], properties: {check: *string, ok: *bool, text: *string}}
+    TokenProposal:
+      type: object
+      description: A setting with which the token would be accepted.
+      required: [flag, value, note]
+      properties: {flag: *string, value: *string, replaces: *string, note: *string}
+    TopReport:
+      type: object
+      required: [since, tables, nodes, missing]
+      properties:
+        since: *time
+        tables: {type: object, additionalProperties: {$ref: "#/components/schemas/TopTable"}, description: "The keys are users, tenants, applications and addresses."}
+        nodes: *int
+        missing: &missing {type: array, items: {$ref: "#/components/schemas/MissingNode"}}
+    TopTable:
+      type: object
+      required: [rows, error]
+      properties:
+        rows: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
+        error: {type: object, additionalProperties: *long, description: "For each measure, how much too low a count may be."}
+    TopRow:
+      type: object
+      required: [id, counts]
+      properties: {id: *string, name: *string, counts: {type: object, additionalProperties: *long}}
+    DiagnosisReport:
+      type: object
+      required: [nodes, missing]
+      properties: {nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/Diagnosis"}}, missing: *missing}
+    Diagnosis:
+      type: object
+      required: [id, name, program, time, settings, cluster, metrics, log, profiles, problems]
+      properties:
+        <<: {id: *string, name: *string, program: *string, time: *time, metrics: *string}
+        settings: {type: [array, "null"], items: {$ref: "#/components/schemas/SettingReport"}}
+        cluster: {$ref: "#/components/schemas/ClusterReport"}
+        log: {type: [array, "null"], items: {type: object}}
+        profiles: {type: object, additionalProperties: {type: string, contentEncoding: base64}}
+        problems: {type: [array, "null"], items: *string}
+
+    DeliveryStatus: {type: string, enum: [acknowledged, lagging, untold, unknown]}
+    DeliveryReport:
+      type: object
+      required: [user, counts, devices, missing]
+      properties:
+        user: *string
+        <<: &state {version: {$ref: "#/components/schemas/Version"}, at: *time, availability: *availability, activity: *activity}
+        counts: {type: object, additionalProperties: *int, description: The number of devices with each DeliveryStatus.}
+        devices: {type: array, items: {$ref: "#/components/schemas/DeviceDelivery"}}
+        missing: *missing
+        warnings: *strings
+    DeviceDelivery:
+      type: object
+      required: [node, user, status, lagMs]
+      properties:
+        <<:
+          - &device {node: *string, user: *string, name: *string, endpoint: *string, device: {$ref: "#/components/schemas/Device"}}
+          - &progress {status: {$ref: "#/components/schemas/DeliveryStatus"}, why: *string, lagMs: *long}
+    DevicesReport:
+      type: object
+      required: [user, devices, missing]
+      properties: {user: *string, devices: {type: array, items: {$ref: "#/components/schemas/DeviceReport"}}, missing: *missing, warnings: *strings}
+    DeviceReport:
+      type: object
+      required: [node, user, watching, queue, lagMs, watches]
+      properties:
+        <<:
+          - *device
+          - &queue
+            watching: *int
+            queue: {type: integer, description: The number of unacknowledged states.}
+            lagMs: {<<: *long, description: The age of the oldest of them.}
+        disconnected: *time
+        watches: {type: array, items: {$ref: "#/components/schemas/WatchReport"}}
+    WatchReport: {type: object, required: [user, status, lagMs], properties: {user: *string, <<: [*state, *progress]}}
+    ConnectionKind: {type: string, enum: [websocket, events, feed]}
+    ConnectionsReport:
+      type: object
+      required: [total, connections, missing]
+      properties: {total: *int, connections: {type: array, items: {$ref: "#/components/schemas/ConnectionReport"}}, missing: *missing, warnings: *strings}
+    ConnectionReport:
+      type: object
+      required: [id, node, user, kind, address, client, since, watching, queue, lagMs]
+      properties: {id: *string, kind: {$ref: "#/components/schemas/ConnectionKind"}, application: *string, address: *string, client: *string,
+        since: *time, <<: [*device, *queue]}
+    RevocationReport:
+      type: object
+      required: [tenant, from]
+      properties: {tenant: *string, user: *string, name: *string, application: *string, from: *time, issuedBefore: *time, reason: *string}
+    RevocationsReport:
+      type: object
+      required: [total, revocations, missing]
+      properties: {total: *int, revocations: {type: array, items: &revocation {$ref: "#/components/schemas/RevocationReport"}}, missing: *missing}
+    RevokeReport:
+      type: object
+      required: [revocation, nodes, closed, missing]
+      properties:
+        revocation: *revocation
+        nodes: {type: integer, description: The number of nodes that have stored it.}
+        closed: {type: integer, description: The number of connections that it has ended.}
+        missing: *missing
+        warnings: *strings
+        unknownName: {type: boolean, description: The user's name has never been seen.}
+
+    CheckLine:
+      type: object
+      required: [users]
+      properties: {users: {type: integer, description: Read so far.}, report: {$ref: "#/components/schemas/CheckReport"}, error: *string}
+    CheckReport:
+      type: object
+      required: [node, shards, users, erased, sessions, leased, lists, blocks, expired, cleared, policies, feed, waking, orphans, ghosts, ahead,
+        wrongDigests, aside]
+      properties:
+        <<: {node: *string, shards: *int, users: *int, erased: *int, sessions: *int, leased: *int, lists: *int, blocks: *int, expired: *int,
+          cleared: *int, policies: *int, feed: *int, waking: *int}
+        orphans: {type: integer, description: Values that no read would find.}
+        orphanKeys: *strings
+        ghosts: {type: integer, description: Sessions of devices that nothing would end.}
+        ghostUsers: *strings
+        ahead: {type: integer, description: Users with a version from the future.}
+        aheadUsers: *strings
+        wrongDigests: {type: integer, description: Shards whose digest does not match their content.}
+        wrongShards: {type: array, items: *int}
+        aside: {type: integer, description: Values that could not be read and were quarantined.}
+        asideOf: *strings
+    DigestReport:
+      type: object
+      required: [self, tableHash, settled, endpoints, shards]
+      properties: {cluster: *string, self: *string, tableHash: *string, settled: *bool, endpoints: *int,
+        shards: {type: array, items: {$ref: "#/components/schemas/ShardDigest"}}}
+    ShardDigest:
+      type: object
+      required: [shard, holder, of]
+      properties:
+        shard: *int
+        holder: {type: boolean, description: This node is to hold the shard.}
+        of: {type: integer, description: The number of nodes that are to hold it.}
+        root: {type: string, description: Equal on holders with the same content. Missing if not known yet.}
