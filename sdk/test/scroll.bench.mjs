@@ -1,6 +1,7 @@
 // Prints the share of blank rows in a React list that scrolls, for the SDK of a git revision and for the one in src/.
 //   npm run bench [-- REVISION]
 // The list shows 30 rows, renders none beyond them, and moves at 50 rows a second. Each animation frame is one sample.
+// Below 60 frames a second the machine is too busy, and the share is too high.
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -34,7 +35,7 @@ window.measure = async (server, user) => {
       samples += ROWS;
       await new Promise(requestAnimationFrame);
     }
-    return (100 * blanks / samples).toFixed(1) + ' %';
+    return (100 * blanks / samples).toFixed(1) + ' % at ' + Math.round(samples / ROWS / seconds) + ' fps';
   }
   for (show(0); blank(); ) await new Promise(requestAnimationFrame);
   return { 'blank, 10 s down': await scroll(0, 1, 10), 'blank, 2 s back up': await scroll(10 * SPEED, -1, 2) };
