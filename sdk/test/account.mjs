@@ -21,6 +21,7 @@ const page = `<!doctype html><title>tab</title><link rel="icon" href="data:,"><s
     client.on('state', ({ userName }) => userName && users.add(userName));
     client.watch(watch, () => {});
   };
+  window.disconnect = () => sockets.at(-1).onclose({ code: 4403, reason: 'closed_by_operator' });
   // What a node does when a token ends, without the wait.
   window.expire = () => sockets.filter(({ readyState }) => readyState === 1).forEach((socket) => {
     socket.onmessage({ data: '{"type":"notice","code":"token_expiring"}' });

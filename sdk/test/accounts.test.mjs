@@ -189,6 +189,12 @@ describe('tabs', { concurrency: true }, () => {
       assert.equal(frozen.page.sockets, 0);
     });
 
+    test('end together when an operator disconnects the leader', async (t) => {
+      const [leader, follower] = await tabsOf(t, app.token('judy'), app.token('judy'));
+      await leader.page.evaluate(() => disconnect());
+      assert.equal((await follower.reaches('ended')).error.closeCode, 4403);
+    });
+
     test('are not those of the same subject in another tenant', async (t) => {
       const [, second] = await tabsOf(t, app.token('erin'), app.token('erin', SCOPES, { org_id: 'other' }));
       await publish(second, 'elsewhere');
@@ -214,8 +220,12 @@ describe('tabs', { concurrency: true }, () => {
   });
 
   test('replace a leader that hangs, which then repeats no old command', async (t) => {
-    const [hung, other] = await tabsOf(t, app.token('heidi'), app.token('heidi'));
+    const [hung] = await tabsOf(t, app.token('heidi'));
+    await hung.give();
+    await hung.expire();
+    await until(async () => (await hung.state()).error?.code === 'no_token'); // without a connection, a sign-out takes no time
     await hung.hang();
+    const other = await app.open(hung.page.context(), app.token('heidi'));
     await other.page.evaluate(() => client.signOut());
     await other.signIn(app.token('heidi'));
     await other.reaches('connected');

@@ -8,7 +8,7 @@ import { ids, setGrace, until } from './node.mjs';
 const page = `<!doctype html><title>tab</title><link rel="icon" href="data:,"><script type="module">
   import { connect } from '/dist/index.js';
   const query = new URLSearchParams(location.search);
-  const token = async () => (await (await fetch(query.get('node') + '/dev/token?user=' + query.get('user'))).json()).access_token;
+  const token = () => fetch(query.get('node') + '/dev/token?user=' + query.get('user'));
   window.client = connect({ server: query.get('node'), token });
   window.seen = [];
   client.watch(query.get('watch').split(' '), ({ activity }) => seen.push(activity));
