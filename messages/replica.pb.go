@@ -318,6 +318,7 @@ func (x *Delta) GetCopy() *UserCopy {
 type Deltas struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Deltas        [][]byte               `protobuf:"bytes,1,rep,name=deltas,proto3" json:"deltas,omitempty"` // encoded Deltas: each is encoded once, whoever gets it
+	Spare         bool                   `protobuf:"varint,2,opt,name=spare,proto3" json:"spare,omitempty"`  // no commit needs this copy unless another fails: it may wait briefly for a shared sync
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +358,13 @@ func (x *Deltas) GetDeltas() [][]byte {
 		return x.Deltas
 	}
 	return nil
+}
+
+func (x *Deltas) GetSpare() bool {
+	if x != nil {
+		return x.Spare
+	}
+	return false
 }
 
 // DeltasStored answers Deltas, in any order and in any number of messages.
@@ -1076,9 +1084,10 @@ const file_replica_proto_rawDesc = "" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\"B\n" +
 	"\x05Delta\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
-	"\x04copy\x18\x02 \x01(\v2\x15.rollcall.v1.UserCopyR\x04copy\" \n" +
+	"\x04copy\x18\x02 \x01(\v2\x15.rollcall.v1.UserCopyR\x04copy\"6\n" +
 	"\x06Deltas\x12\x16\n" +
-	"\x06deltas\x18\x01 \x03(\fR\x06deltas\"H\n" +
+	"\x06deltas\x18\x01 \x03(\fR\x06deltas\x12\x14\n" +
+	"\x05spare\x18\x02 \x01(\bR\x05spare\"H\n" +
 	"\fDeltasStored\x12\x1a\n" +
 	"\x06stored\x18\x01 \x03(\x04B\x02\x10\x01R\x06stored\x12\x1c\n" +
 	"\arefused\x18\x02 \x03(\x04B\x02\x10\x01R\arefused\">\n" +

@@ -314,6 +314,16 @@ func (m *Deltas) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Spare {
+		i--
+		if m.Spare {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x10
+	}
 	if len(m.Deltas) > 0 {
 		for iNdEx := len(m.Deltas) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Deltas[iNdEx])
@@ -1085,6 +1095,9 @@ func (m *Deltas) SizeVT() (n int) {
 			l = len(b)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Spare {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2041,6 +2054,26 @@ func (m *Deltas) UnmarshalVT(dAtA []byte) error {
 			m.Deltas = append(m.Deltas, make([]byte, postIndex-iNdEx))
 			copy(m.Deltas[len(m.Deltas)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Spare", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Spare = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

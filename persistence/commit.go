@@ -16,6 +16,7 @@ type Commit struct {
 	Wake     time.Time        // when the presence next changes by itself; zero: never
 	Feed     *FeedEntry       // not nil: State is a visible change and enters the feed; filled in by Commit
 	History  []byte           // a history.Record that goes along to other nodes; the store ignores it
+	Spare    bool             // nobody waits for this copy: Merge may hold it for SpareDelay
 }
 
 // FeedEntry is one visible change, as its origin has numbered it.

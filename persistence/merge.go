@@ -21,7 +21,9 @@ func (s *Store) Merge(cs []Commit, feed []FeedEntry, done func(changed []bool, e
 		return
 	}
 	a := &mergeWrite{changed: make([]bool, len(cs)), done: done}
+	spare := len(cs) > 0
 	for i := range cs {
+		spare = spare && cs[i].Spare
 		a.take(s, i, &cs[i])
 	}
 	for i := range feed {
@@ -32,7 +34,7 @@ func (s *Store) Merge(cs []Commit, feed []FeedEntry, done func(changed []bool, e
 		}
 		a.feed = append(a.feed, w)
 	}
-	s.writer.add(&write{step: a, done: a.finish})
+	s.writer.add(&write{step: a, spare: spare, done: a.finish})
 }
 
 // Refused are users of a Merge that cannot be stored, by their places in it,

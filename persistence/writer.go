@@ -52,6 +52,7 @@ type write struct {
 	part     int        // to begin with
 	size     int        // of large values, see turn
 	numbered *feedWrite // gets its number when it is queued
+	spare    bool       // may wait for SpareDelay
 	err      error
 	done     func(error)
 }
@@ -67,6 +68,8 @@ type writer struct {
 	mu             sync.Mutex
 	arrived        sync.Cond
 	queue          []*write
+	due            bool // the queue is not empty, and does not wait for spareTimer
+	spareTimer     *time.Timer
 	scans          []uint16 // shards that somebody asks for
 	idle           bool     // a piece of any shard is due
 	closed         bool
@@ -116,7 +119,7 @@ func (w *writer) enqueue(ops []*write) error {
 		w.largeQueued += op.size
 	}
 	w.queue = append(w.queue, ops...)
-	w.arrived.Signal()
+	w.schedule(ops)
 	return nil
 }
 
@@ -151,9 +154,10 @@ func (w *writer) depth() int {
 func (w *writer) take(batch []*write) ([]*write, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.queue) == 0 && !w.closed && len(w.scans) == 0 && !w.idle {
+	for !w.due && !w.closed && len(w.scans) == 0 && !w.idle {
 		w.arrived.Wait()
 	}
+	defer w.taken()
 	if w.largeQueued > 0 {
 		batch, w.queue = nextBatch(w.queue, w.store.cfg.largeRoom(), maxBatch)
 		w.largeQueued -= sizeOf(batch)

@@ -123,7 +123,15 @@ func (c *Replicator) sendDelta(to protocol.Member, d *protocol.Delta) {
 		c.cfg.Log.Error("a change could not be encoded for other nodes", "user", cm.User, "err", err)
 		pieces = []piece{{id: d.ID}} // counts as refused
 	}
-	c.sender.delta(nodeID(to), pieces)
+	c.sender.delta(nodeID(to), pieces, c.isSpare(nodeID(to), d.Shard))
+}
+
+// isSpare reports whether a shard's commits end without a member as long as the members before it in the set
+// answer. A node that stands in for the owner has no spare member: one of the set has failed already.
+func (c *Replicator) isSpare(id string, shard uint16) bool {
+	needed := max(c.cfg.Ack, c.cfg.Min)
+	set := c.view.Load().table.ReplicaSet(shard)
+	return c.cfg.Ack != 0 && needed < len(set) && set[0].ID == c.cfg.Self.ID && set[len(set)-1].ID == id
 }
 
 // nodeID is the id of a member.

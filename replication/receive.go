@@ -90,6 +90,7 @@ func (c *Replicator) onDeltas(from string, m *messages.Deltas) (bad error) {
 			continue
 		}
 		bytes += len(b)
+		cm.Spare = m.Spare
 		heard = append(heard, protocol.Delta{ID: id, Shard: cm.User.Shard(), User: nameUser(cm.User), Data: &cm})
 	}
 	c.metrics.deltasReceived.Add(float64(len(heard)))

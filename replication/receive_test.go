@@ -179,7 +179,7 @@ func TestSenderIsBounded(t *testing.T) {
 	var s sender
 	s.init()
 	for id := range uint64(maxDeltas + 10) {
-		s.delta("a", []piece{{id, []byte{1}}})
+		s.delta("a", []piece{{id, []byte{1}}}, false)
 		s.ack("a", id, true)
 	}
 	for range maxOthers {
@@ -209,9 +209,9 @@ func TestBatchesAreBoundedInBytes(t *testing.T) {
 	var s sender
 	s.init()
 	for id := range uint64(7) {
-		s.delta("a", []piece{{id, make([]byte, cluster.PageBytes/3)}})
+		s.delta("a", []piece{{id, make([]byte, cluster.PageBytes/3)}}, false)
 	}
-	s.delta("a", []piece{{7, make([]byte, 2*cluster.PageBytes)}})
+	s.delta("a", []piece{{7, make([]byte, 2*cluster.PageBytes)}}, false)
 	for _, want := range []int{3, 3, 1, 1} {
 		if p, _, ok := s.next(); !ok || len(p.ids) != want {
 			t.Errorf("%d deltas in a message, want %d", len(p.ids), want)

@@ -134,7 +134,7 @@ func TestWhatADiskHasLostAlone(t *testing.T) {
 func TestAChangeThatCouldNotBeEncoded(t *testing.T) {
 	var s sender
 	s.init()
-	s.delta("a", []piece{{id: 7}})
+	s.delta("a", []piece{{id: 7}}, false)
 	if p, _, ok := s.next(); !ok || len(p.ids) != 0 || len(p.dropped) != 1 || p.dropped[0] != 7 {
 		t.Errorf("%+v, %t", p, ok)
 	}

@@ -49,6 +49,7 @@ type outbox struct {
 	deltas  [][]byte
 	ids     []uint64 // of deltas
 	bytes   int      // of deltas
+	awaited bool     // one of deltas is not spare
 	stored  []uint64
 	refused []uint64
 	others  []proto.Message
@@ -118,7 +119,7 @@ func (s *sender) queue(id string) (*outbox, bool) {
 
 // delta queues an encoded delta, in as many pieces as it has. One that there is no
 // room for, or that could not be encoded, counts as refused by the member.
-func (s *sender) delta(to string, pieces []piece) {
+func (s *sender) delta(to string, pieces []piece, spare bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o, ok := s.queue(to)
@@ -137,6 +138,7 @@ func (s *sender) delta(to string, pieces []piece) {
 			o.deltas, o.ids = append(o.deltas, p.b), append(o.ids, p.id)
 		}
 		o.bytes += bytes
+		o.awaited = o.awaited || !spare
 	}
 }
 
@@ -212,10 +214,11 @@ func (o *outbox) take() batch {
 			n++
 		}
 		p.bytes = page.Used
-		m := &messages.Deltas{}
+		m := &messages.Deltas{Spare: !o.awaited}
 		m.Deltas, o.deltas = cut(o.deltas, n)
 		p.ids, o.ids = cut(o.ids, n)
 		o.bytes -= p.bytes
+		o.awaited = o.awaited && len(o.deltas) > 0
 		p.messages = append(p.messages, m)
 	}
 	return p
