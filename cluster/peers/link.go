@@ -92,9 +92,8 @@ func (l *link) serve(ctx context.Context) error {
 	}
 	l.transport.handshaker.resendSoon(raw)
 	socket := &bufferedSocket{socket: newSocket(raw), panics: l.out.peers.panics}
-	closeSocket := func() { _ = socket.Close() }
-	defer closeSocket()
-	keepOpen := context.AfterFunc(opening, closeSocket)
+	defer socket.abort()
+	keepOpen := context.AfterFunc(opening, socket.abort)
 	conn, err := l.greet(opening, socket)
 	if !keepOpen() {
 		return errors.New("peers: the peer has not answered in time")
@@ -102,7 +101,7 @@ func (l *link) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, closeSocket)()
+	defer context.AfterFunc(ctx, socket.abort)()
 	l.mu.Lock()
 	l.conn = conn
 	l.mu.Unlock()

@@ -84,12 +84,12 @@ func (a *acceptedLinks) start(conn net.Conn, r *bufio.Reader) bool {
 		a.open = map[net.Conn]struct{}{}
 	}
 	a.open[conn] = struct{}{}
-	a.reading.Go(func() { a.read(conn, r) })
+	a.reading.Go(func() { a.readLink(conn, r) })
 	return true
 }
 
-// read handles envelopes until the connection ends. A panic ends the connection, and the peer makes a new one.
-func (a *acceptedLinks) read(conn net.Conn, r *bufio.Reader) {
+// readLink handles envelopes until the connection ends. A panic ends the connection, and the peer makes a new one.
+func (a *acceptedLinks) readLink(conn net.Conn, r *bufio.Reader) {
 	defer a.remove(conn)
 	defer a.peers.panics.One("the envelopes of another node")
 	for {

@@ -73,3 +73,9 @@ func (s *bufferedSocket) Close() error {
 	s.draining.Wait()
 	return err
 }
+
+// abort is Close for any goroutine that has no use for the error.
+func (s *bufferedSocket) abort() {
+	defer s.panics.All("the connection to another node")
+	_ = s.Close()
+}
