@@ -125,9 +125,9 @@ func (a *API) bearer(ctx context.Context) (string, error) {
 	if fresh {
 		return token, nil
 	}
-	token, err := a.cfg.Token(ctx)
+	token, err := a.cfg.fetchToken(ctx)
 	if err != nil {
-		return "", fmt.Errorf("get a token: %w", err)
+		return "", err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -149,7 +149,7 @@ func (a *API) send(ctx context.Context, to *gateway, token string, r request) (i
 	}
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
 		defer func() { _ = resp.Body.Close() }() // it was read
-		return nil, refused(resp)
+		return nil, explainToken(refused(resp), token)
 	}
 	return resp.Body, nil
 }

@@ -29,13 +29,16 @@ type call struct {
 	user   string  // id of the user that a sent publish names; empty if it names none
 	answer *answer // received, but not acted on until earlier calls that overlap are answered
 
-	retries int  // after its user had moved
-	holds   bool // while it is put off, later calls wait
+	retries int   // after its user had moved
+	skipped error // see answer.skipped
+	holds   bool  // while it is put off, later calls wait
 }
 
 type answer struct {
-	done *messages.Done
-	err  error
+	done    *messages.Done
+	err     error
+	users   []string // of a watch, who caused err
+	skipped error    // why a watch was sent again without some users
 }
 
 // do makes a request and waits for its answer.
@@ -141,11 +144,12 @@ func (c *Client) settleAnswered(now time.Time) {
 		}
 		a := *k.answer
 		k.answer = nil
-		if c.again(k, a.err, now) {
+		if c.skipRefused(k, a) || c.again(k, a.err, now) {
 			continue
 		}
 		c.calls = slices.Delete(c.calls, i, i+1)
 		c.settle(k, &a)
+		a.skipped = k.skipped
 		k.done <- a
 		i = -1 // settle may have removed other calls
 	}

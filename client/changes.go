@@ -93,6 +93,9 @@ type feedReader struct {
 // resolveUsers replaces Users by their ids, with which take can filter the whole feed too.
 func (r *feedReader) resolveUsers(ctx context.Context) error {
 	users, err := distinct(r.Users, anyTenant)
+	if err != nil {
+		return err
+	}
 	if r.Users = users; slices.ContainsFunc(users, isName) {
 		r.Users, err = r.api.IDs(ctx, users...)
 	}

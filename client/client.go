@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -40,7 +41,8 @@ type Config struct {
 	Encoding Encoding
 	// OnChange gets every change, OnState the newest state of the connection.
 	// They are called from one goroutine, never at the same time, and must not
-	// call Close. Without OnChange, read Changes.
+	// call Close. A panic in one is logged, by slog.Default if Log is nil, and later calls are
+	// still made. Without OnChange, read Changes.
 	OnChange func(Presence)
 	OnState  func(State)
 	// HTTP makes the connection; nil is a client of its own that honours the
@@ -50,8 +52,9 @@ type Config struct {
 	// in a write or a watch that the cluster has never seen; nil logs nothing.
 	Log *slog.Logger
 
-	named  bool                              // Endpoint was given
-	jitter func(time.Duration) time.Duration // between 0 and the argument
+	panicLog *slog.Logger                      // Log, but never one that discards
+	named    bool                              // Endpoint was given
+	jitter   func(time.Duration) time.Duration // between 0 and the argument
 }
 
 // StaticToken is a Config.Token for a token that somebody else keeps fresh, or
@@ -167,6 +170,7 @@ func (cfg *Config) complete() (to gateways, err error) {
 	if cfg.Device == presence.DeviceUnknown {
 		cfg.Device = presence.Desktop
 	}
+	cfg.panicLog = cmp.Or(cfg.Log, slog.Default())
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -192,7 +196,8 @@ func (c *Client) Endpoint() string { return c.cfg.Endpoint }
 // newer one, user by user.
 func (c *Client) Changes() <-chan Presence { return c.changes }
 
-// Presence is the newest presence of a watched user; false before the first.
+// Presence is the newest presence of a watched user; false before the first. It is Stale while the
+// client is disconnected, and after its end.
 func (c *Client) Presence(user string) (Presence, bool) {
 	for _, m := range c.connections() {
 		if p, ok := m.newest(user); ok {
@@ -210,6 +215,7 @@ func (c *Client) newest(user string) (Presence, bool) {
 		return Presence{}, false
 	}
 	p, ok := c.latest[name]
+	p.Stale = ok && c.state.Status != Connected
 	return p, ok
 }
 

@@ -132,6 +132,7 @@ type jsonIn struct {
 	Version      string              `json:"version"`
 	Refused      []string            `json:"refused"`
 	Unknown      []string            `json:"unknown"`
+	Users        []string            `json:"users"`
 	Code         string              `json:"code"`
 	Message      string              `json:"message"`
 	RetryAfterMs int64               `json:"retryAfterMs"`
@@ -164,7 +165,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 		f.Frame = &messages.ServerFrame_Done{Done: done}
 	case "error":
 		f.Frame = &messages.ServerFrame_Error{Error: &messages.Failure{
-			Code: in.Code, Text: in.Message, RetryAfterMs: in.RetryAfterMs,
+			Code: in.Code, Text: in.Message, RetryAfterMs: in.RetryAfterMs, Users: in.Users,
 		}}
 	case "pong":
 		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{}}

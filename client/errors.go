@@ -23,6 +23,8 @@ var (
 	ErrConfig = errors.New("client: bad configuration")
 	// ErrProtocol marks a node that sends what the protocol does not know.
 	ErrProtocol = errors.New("client: not understood")
+	// ErrUserChanged ends a Client whose Config.Token has returned a token of another user or application.
+	ErrUserChanged = errors.New("client: the token is another user's, make a new Client for that user")
 	// ErrSilent ends a connection on which nothing was heard for too long.
 	ErrSilent = errors.New("client: the node went silent")
 )
@@ -50,12 +52,17 @@ func (e *Closed) Error() string {
 type Refused struct{ Users []string }
 
 func (e *Refused) Error() string {
+	return "client: the endpoint watches as many users as it may, unwatch some first or raise Config.Connections; refused: " + someUsers(e.Users)
+}
+
+// someUsers names the first users of a list, and counts the others.
+func someUsers(users []string) string {
 	const shown = 3
-	text := strings.Join(e.Users[:min(shown, len(e.Users))], ", ")
-	if more := len(e.Users) - shown; more > 0 {
+	text := strings.Join(users[:min(shown, len(users))], ", ")
+	if more := len(users) - shown; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
-	return "client: the endpoint watches as many users as it may, unwatch some first or raise Config.Connections; refused: " + text
+	return text
 }
 
 // Unwrap makes errors.As find the node's own refusal.
@@ -97,6 +104,8 @@ func endingOf(err error) ending {
 	var c *Closed
 	var e *Error
 	switch {
+	case errors.Is(err, ErrUserChanged):
+		return ending{final: true}
 	case errors.As(err, &e) && strings.HasPrefix(e.Text, usersOnly):
 		return ending{}
 	case errors.As(err, &c):

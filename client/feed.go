@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"runtime/debug"
 	"sync"
 )
 
@@ -92,7 +93,7 @@ func (f *feed) deliver(ctx context.Context, over <-chan struct{}, c *Config, cha
 		p, ok := f.peek()
 		if ok && c.OnChange != nil {
 			f.taken(p)
-			c.OnChange(p)
+			c.callBack("OnChange", func() { c.OnChange(p) })
 			continue
 		}
 		out, done := changes, over
@@ -116,8 +117,19 @@ func (f *feed) deliver(ctx context.Context, over <-chan struct{}, c *Config, cha
 
 func (f *feed) deliverState(c *Config) {
 	if s := f.takeState(); s != nil && c.OnState != nil {
-		c.OnState(*s)
+		c.callBack("OnState", func() { c.OnState(*s) })
 	}
+}
+
+// callBack runs a function of the Config in a goroutine of the client, where the program could not
+// recover from its panic.
+func (cfg *Config) callBack(name string, f func()) {
+	defer func() {
+		if p := recover(); p != nil {
+			cfg.panicLog.Error("rollcall client: Config."+name+" has panicked", "reason", p, "stack", string(debug.Stack()))
+		}
+	}()
+	f()
 }
 
 func nudge(c chan struct{}) {

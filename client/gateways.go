@@ -21,7 +21,8 @@ type gateway struct {
 const maxAddress = 1024
 
 func newGateway(server string) (gateway, error) {
-	u, err := url.Parse(strings.TrimSuffix(server, "/"))
+	server = strings.TrimSpace(server)
+	u, err := url.Parse(strings.TrimRight(server, "/"))
 	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || len(server) > maxAddress {
 		return gateway{}, fmt.Errorf("%w: Server must be an address such as http://127.0.0.1:8080, not %.64q", ErrConfig, server)
 	}

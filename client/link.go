@@ -83,6 +83,9 @@ func (l *link) greet() error {
 		}
 		switch x := f.Frame.(type) {
 		case *messages.ServerFrame_Welcome:
+			if err := l.c.checkUser(x.Welcome); err != nil {
+				return err
+			}
 			l.timed = int64(f.Time) > 0
 			l.welcome(x.Welcome)
 			return nil
@@ -232,7 +235,7 @@ func (l *link) handle(f *messages.ServerFrame) {
 	case *messages.ServerFrame_Done:
 		c.answered(f.Id, answer{done: x.Done}, now)
 	case *messages.ServerFrame_Error:
-		l.onError(f.Id, failure(x.Error), now)
+		l.onError(f.Id, failure(x.Error), x.Error.Users, now)
 	case *messages.ServerFrame_Notice:
 		switch x.Notice.Code {
 		case "token_expiring":
@@ -246,9 +249,9 @@ func (l *link) handle(f *messages.ServerFrame) {
 
 // onError without a number is about the last frame, of which only a sign of
 // activity expects none: then the device's session is gone.
-func (l *link) onError(id uint64, e *Error, now time.Time) {
+func (l *link) onError(id uint64, e *Error, users []string, now time.Time) {
 	if id != 0 {
-		l.c.answered(id, answer{err: e}, now)
+		l.c.answered(id, answer{err: e, users: users}, now)
 		return
 	}
 	l.refused = e

@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -24,6 +26,7 @@ type pool struct {
 	halt    context.CancelCauseFunc // ends them
 	stop    context.CancelFunc      // ends them, and the delivery to the caller
 	wg      sync.WaitGroup
+	user    atomic.Pointer[presence.UserID] // of the first welcome
 
 	lists   sync.Mutex // held while users are given to members; taken before a member's mu
 	members []*Client
@@ -48,6 +51,17 @@ func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 		}
 	})
 	return c
+}
+
+// checkUser refuses a connection of another user than the first connection had. The client would
+// otherwise repeat one user's writes as the other's.
+func (p *pool) checkUser(w *messages.Welcome) error {
+	user := presence.UserID{Tenant: tenantOf(w.Url), MRI: w.User}
+	p.user.CompareAndSwap(nil, &user)
+	if first := *p.user.Load(); first != user {
+		return fmt.Errorf("%w: it is %s, and this client is %s", ErrUserChanged, user, first)
+	}
+	return nil
 }
 
 func (p *pool) connections() []*Client {

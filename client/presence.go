@@ -22,6 +22,7 @@ type Presence struct {
 	Received     time.Time // when this client got it
 	UserName     string    // the identity provider's name, of a user who was asked for by it
 	Unknown      bool      // API.Read has asked for a name of which the cluster has never seen a presence
+	Stale        bool      // Client.Presence has no connection for this user now, so the state may be out of date
 }
 
 // OutOfOffice is there while the user is out of office; Message may be empty.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -55,6 +56,20 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 	if k.holds {
 		c.repeatAfter(k)
 	}
+	return true
+}
+
+// skipRefused makes a watch due again without the users who caused its refusal. It reports false if the
+// node has named none of its users, or all of them; c.mu is held.
+func (c *Client) skipRefused(k *call, a answer) bool {
+	rest := slices.DeleteFunc(slices.Clone(k.wish), func(u string) bool { return slices.Contains(a.users, u) })
+	if len(rest) == 0 || len(rest) == len(k.wish) {
+		return false
+	}
+	c.forget(a.users)
+	k.skipped = errors.Join(k.skipped, fmt.Errorf("not watched: %s: %w", someUsers(a.users), a.err))
+	k.wish, k.frame.GetWatch().Add, k.sent = rest, rest, false
+	c.repeatAfter(k)
 	return true
 }
 

@@ -115,7 +115,7 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 	}
 	l := newLink(c, token)
 	if err := l.open(); err != nil {
-		return 0, nil, err
+		return 0, nil, explainToken(err, token)
 	}
 	up := time.Now()
 	err = l.serve()
@@ -125,14 +125,12 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 	return time.Since(up), l.hint, err
 }
 
-func (c *Client) token(ctx context.Context) (string, error) {
+func (c *Client) token(ctx context.Context) (token string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	token, err := c.cfg.Token(ctx)
-	if err != nil {
-		return "", fmt.Errorf("get a token: %w", err)
-	}
-	return token, nil
+	err = errors.New("get a token: Config.Token has panicked")
+	c.cfg.callBack("Token", func() { token, err = c.cfg.fetchToken(ctx) })
+	return token, err
 }
 
 // dial makes the handshake. A refusal in the protocol's error form is an *Error.
@@ -177,6 +175,7 @@ func unreached(server string, err error) error {
 type jsonError struct {
 	Code, Message string
 	RetryAfterMs  int64
+	Users         []string
 }
 
 func (j *jsonError) refusal() *Error {
@@ -196,6 +195,12 @@ func refused(resp *http.Response) error {
 	}
 	if e.RetryAfter == 0 && resp.StatusCode >= 500 {
 		e.RetryAfter = minBackoff
+	}
+	switch {
+	case len(body.Error.Users) > 0:
+		return fmt.Errorf("%w (caused by %s)", e, someUsers(body.Error.Users))
+	case resp.StatusCode == http.StatusOK, e.Code == "not_found", e.Code == "http_404":
+		return fmt.Errorf("%w (the server must be the address of a node, without a route such as /v1)", e)
 	}
 	return e
 }

@@ -1,9 +1,13 @@
 package client
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"time"
 
@@ -17,6 +21,34 @@ const (
 	// renewAgain is the pause after a token that could not be renewed.
 	renewAgain = 10 * time.Second
 )
+
+// fetchToken calls Config.Token. It also takes a token as a file or an Authorization header has it.
+func (cfg *Config) fetchToken(ctx context.Context) (string, error) {
+	token, err := cfg.Token(ctx)
+	if err != nil {
+		return "", fmt.Errorf("get a token: %w", err)
+	}
+	token = strings.TrimSpace(token)
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = strings.TrimSpace(rest)
+	}
+	return token, nil
+}
+
+var jwtForm = regexp.MustCompile(`^[\w-]+\.[\w-]+\.[\w-]*$`)
+
+// explainToken adds the likely cause to a refusal of a token. The node does not tell it to callers.
+func explainToken(err error, token string) error {
+	if !errors.Is(err, errTokenInvalid) {
+		return err
+	}
+	var claims struct{ Iss, Aud any }
+	if !jwtForm.MatchString(token) || !readClaims(token, &claims) {
+		return fmt.Errorf("%w (the token is not a JWT: supply the access token alone)", err)
+	}
+	return fmt.Errorf("%w (its issuer is %.200q and its audience %.200q: compare them with the node's, or run rollcall token explain)",
+		err, fmt.Sprint(claims.Iss), fmt.Sprint(claims.Aud))
+}
 
 // renew keeps the connection's token fresh until the connection ends. Where that
 // fails, the node closes the connection and the next one needs a new token.
@@ -76,20 +108,22 @@ func renewIn(token string, now time.Time) time.Duration {
 // expiry reads the end of a JWT's life. Nothing is verified: it only says when
 // to ask for another one.
 func expiry(token string) (time.Time, bool) {
-	parts := strings.Split(token, ".")
-	if len(parts) != 3 {
-		return time.Time{}, false
-	}
-	text, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil {
-		return time.Time{}, false
-	}
 	var claims struct {
 		Exp float64 `json:"exp"`
 	}
 	const last = 1 << 40 // seconds, some 35,000 years
-	if json.Unmarshal(text, &claims) != nil || claims.Exp <= 0 || claims.Exp > last {
+	if !readClaims(token, &claims) || claims.Exp <= 0 || claims.Exp > last {
 		return time.Time{}, false
 	}
 	return time.Unix(int64(claims.Exp), 0), true
+}
+
+// readClaims decodes the claims of a JWT without verifying them, and reports whether it could.
+func readClaims(token string, into any) bool {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return false
+	}
+	text, err := base64.RawURLEncoding.DecodeString(parts[1])
+	return err == nil && json.Unmarshal(text, into) == nil
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -52,14 +53,17 @@ func canonical(user string, home presence.TenantID) (string, error) {
 	return u.id, err
 }
 
-// distinct checks users and returns each once, as text for a request. A name goes before an id.
+// distinct returns each valid user once, as text for a request, and an error about the others.
+// A name goes before an id.
 func distinct(users []string, home presence.TenantID) ([]string, error) {
+	var invalid []error
 	texts := make([]string, 0, len(users))
 	places := make(map[string]int, len(users))
 	for _, user := range users {
 		u, err := parseUser(user, home)
 		if err != nil {
-			return nil, err
+			invalid = append(invalid, err)
+			continue
 		}
 		if i, seen := places[u.id]; !seen {
 			places[u.id] = len(texts)
@@ -68,7 +72,7 @@ func distinct(users []string, home presence.TenantID) ([]string, error) {
 			texts[i] = u.text
 		}
 	}
-	return texts, nil
+	return texts, errors.Join(invalid...)
 }
 
 func isName(user string) bool {

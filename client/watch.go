@@ -29,14 +29,12 @@ const (
 // about names that the cluster has never seen.
 //
 // It returns when the node has stored the list. Refused tells whom it has no
-// room for; after another error of the node the list is as before. When ctx
+// room for. Users who are invalid, or whom the node refuses, are named in the error and do not keep
+// the others from being watched. Watching lists who is watched after any error. When ctx
 // ends first the wish stands, and is carried out when the node can be reached.
 func (c *Client) Watch(ctx context.Context, users ...string) error {
 	users, err := distinct(users, c.homeTenant())
-	if err != nil {
-		return err
-	}
-	var w watchCalls
+	w := watchCalls{errs: []error{err}}
 	for round := 0; round < max(c.cfg.Connections, 1) && len(users) > 0; round++ {
 		c.lists.Lock()
 		rest := c.place(users, &w)
@@ -98,10 +96,7 @@ func (c *Client) asked(ids []string) []string {
 // are followed as before.
 func (c *Client) Unwatch(ctx context.Context, users ...string) error {
 	users, err := distinct(users, c.homeTenant())
-	if err != nil {
-		return err
-	}
-	var w watchCalls
+	w := watchCalls{errs: []error{err}}
 	c.lists.Lock()
 	for _, m := range c.members[1:] {
 		var own []string
@@ -162,6 +157,7 @@ func (w *watchCalls) add(over *Client, calls []*call, err error) {
 func (w *watchCalls) wait(ctx context.Context) (refused []string) {
 	for _, p := range w.pending {
 		a, err := p.over.await(ctx, p.call)
+		w.errs = append(w.errs, a.skipped)
 		if r := (*Refused)(nil); errors.As(a.err, &r) {
 			refused = append(refused, r.Users...)
 		} else {
@@ -211,16 +207,8 @@ func watchFrame(r *messages.WatchRequest) *messages.ClientFrame {
 // settleHome learns the home tenant from the endpoint's URL and gives its users
 // the ids that the node uses; c.mu is held.
 func (c *Client) settleHome(endpointURL string) {
-	at := strings.LastIndex(endpointURL, "/trouter/")
-	if at < 0 || c.home != (presence.TenantID{}) {
-		return
-	}
-	address, err := trouter.ParseURL(endpointURL, endpointURL[:at])
-	if err != nil {
-		return
-	}
-	home, err := presence.ParseTenant(address.Tenant)
-	if err != nil {
+	home := tenantOf(endpointURL)
+	if c.home != (presence.TenantID{}) || home == (presence.TenantID{}) {
 		return
 	}
 	c.home = home
@@ -229,4 +217,14 @@ func (c *Client) settleHome(endpointURL string) {
 	for _, u := range before {
 		c.want(u.text)
 	}
+}
+
+// tenantOf returns the tenant in an endpoint's URL, or zero if the URL has another form.
+func tenantOf(endpointURL string) presence.TenantID {
+	address, err := trouter.ParseURL(endpointURL, endpointURL[:max(strings.LastIndex(endpointURL, "/trouter/"), 0)])
+	if err != nil {
+		return presence.TenantID{}
+	}
+	tenant, _ := presence.ParseTenant(address.Tenant) // zero on error
+	return tenant
 }

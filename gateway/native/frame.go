@@ -145,7 +145,7 @@ type codec interface {
 	welcome(b []byte, w *welcome) []byte
 	batch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update) []byte
 	done(b []byte, id, now uint64, a *actors.Answer, r remarks) []byte
-	failure(b []byte, id, now uint64, e *messages.Error) []byte
+	failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte
 	notice(b []byte, n notice) []byte
 	pong(b []byte) []byte
 }

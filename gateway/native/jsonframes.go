@@ -96,23 +96,13 @@ func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []b
 	return appendTyped(b, "done", d)
 }
 
-func (jsonCodec) failure(b []byte, id, now uint64, e *messages.Error) []byte {
+func (jsonCodec) failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte {
 	return appendTyped(b, "error", struct {
 		ID uint64 `json:"id,omitempty"`
 		front.ErrorBody
-		Time uint64 `json:"time,omitempty"`
-	}{id, front.Body(e), now})
-}
-
-// appendRefusedUsers adds the users that caused err to the error frame at the end of b. A binary
-// frame has no field for them.
-func appendRefusedUsers(b []byte, op wsconn.Op, err error) []byte {
-	users := front.RefusedUsers(err)
-	if op != wsconn.Text || len(users) == 0 {
-		return b
-	}
-	b = append(b[:len(b)-1], `,"users":`...)
-	return append(append(b, plain(users)...), '}')
+		Users []string `json:"users,omitempty"`
+		Time  uint64   `json:"time,omitempty"`
+	}{id, front.Body(e), users, now})
 }
 
 func (jsonCodec) notice(b []byte, n notice) []byte { return appendTyped(b, "notice", n) }

@@ -118,9 +118,9 @@ func (protoCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []
 	}}})
 }
 
-func (protoCodec) failure(b []byte, id, now uint64, e *messages.Error) []byte {
+func (protoCodec) failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte {
 	return appendFrame(b, &messages.ServerFrame{Id: id, Time: now, Frame: &messages.ServerFrame_Error{Error: &messages.Failure{
-		Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfterMS(),
+		Code: e.Code, Text: e.Text, RetryAfterMs: e.RetryAfterMS(), Users: users,
 	}}})
 }
 

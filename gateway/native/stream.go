@@ -139,8 +139,7 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 		s.remarks.take(f.ID)
 	}
 	s.send(func(b []byte) []byte {
-		b = s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err))
-		return appendRefusedUsers(b, s.codec.op(), err)
+		return s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err), front.RefusedUsers(err)...)
 	})
 	return nil
 }
