@@ -199,6 +199,11 @@ bench: ## every benchmark once
 figures: ## measure a node built from the tree and rewrite the table of docs/performance.md; 12 minutes
 	@$(STEP) figures tools/figures
 
+.PHONY: sizing
+sizing: ## measure clusters of 1 to 9 nodes, fit the cost model and rewrite the tables of docs/sizing.md; 12 minutes
+	go build -o bin/ ./cmd/loadtest
+	bin/loadtest sizing --into docs/sizing.md
+
 .PHONY: compare
 compare: ROUNDS := 3
 compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS and Centrifugo for docs/performance.md; 5 minutes for each of ROUNDS (3), with compare-cluster

@@ -15,17 +15,18 @@ import (
 
 // commands are the program's.
 type commands struct {
-	Smoke   Smoke   `cmd:"" help:"The scenario smoke: does it work at all? Ten seconds."`
-	Run     Run     `cmd:"" help:"Carry out a scenario."`
-	List    List    `cmd:"" help:"List the scenarios that come with the program."`
-	Show    Show    `cmd:"" help:"Print a scenario's file, to make one of your own from."`
-	Compare Compare `cmd:"" help:"Compare two tests, or several runs of each."`
-	Merge   Merge   `cmd:"" help:"Make one report of the parts of a test."`
-	Clean   Clean   `cmd:"" help:"Remove what a test that was killed has left at nodes that run."`
-	Table   Table   `cmd:"" help:"Print the medians of tests as a Markdown table."`
-	Figures Figures `cmd:"" help:"Measure what this machine does: the table of docs/performance.md, in 12 minutes."`
-	Growth  Growth  `cmd:"" help:"Plot time and memory for a person, by connections and by stored people."`
-	Issuer  Issuer  `cmd:"" help:"Serve as the issuer of tokens that the nodes of a cluster under test believe."`
+	Smoke   Smoke       `cmd:"" help:"The scenario smoke: does it work at all? Ten seconds."`
+	Run     Run         `cmd:"" help:"Carry out a scenario."`
+	List    List        `cmd:"" help:"List the scenarios that come with the program."`
+	Show    Show        `cmd:"" help:"Print a scenario's file, to make one of your own from."`
+	Compare Compare     `cmd:"" help:"Compare two tests, or several runs of each."`
+	Merge   Merge       `cmd:"" help:"Make one report of the parts of a test."`
+	Clean   Clean       `cmd:"" help:"Remove what a test that was killed has left at nodes that run."`
+	Table   Table       `cmd:"" help:"Print the medians of tests as a Markdown table."`
+	Figures Figures     `cmd:"" help:"Measure what this machine does: the table of docs/performance.md, in 12 minutes."`
+	Growth  Growth      `cmd:"" help:"Plot time and memory for a person, by connections and by stored people."`
+	Sizing  sizingFlags `cmd:"" help:"Measure clusters of 1 to 9 nodes and fit the cost model of docs/sizing.md, in 12 minutes."`
+	Issuer  Issuer      `cmd:"" help:"Serve as the issuer of tokens that the nodes of a cluster under test believe."`
 
 	Floor Floor       `cmd:"" hidden:"" help:"Pass states on and do nothing else: what a test with --floor starts."`
 	Serve serve.Flags `cmd:"" hidden:"" help:"Be a node: what a test without --target starts."`

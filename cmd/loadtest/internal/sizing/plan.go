@@ -1,0 +1,46 @@
+package sizing
+
+import "rollcall/cluster/topology"
+
+// The assumptions of a plan, which docs/sizing.md explains.
+const (
+	changesPerHour = 12
+	maxUse         = 0.5     // of CPUs and memory, with one node lost
+	maxDevices     = 200_000 // of a node, with one node lost
+	maxNodes       = 9       // of a cluster
+	bytesPerCPU    = 2 << 30
+)
+
+var nodeCPUs = []int{2, 4, 8, 16, 32}
+
+// plan is the hardware for a number of people.
+type plan struct{ clusters, nodes, cpus int }
+
+func (p plan) totalCPUs() int { return p.clusters * p.nodes * p.cpus }
+
+// perPerson returns the CPUs that a connected person takes.
+func (m Model) perPerson(nodes int) float64 {
+	return m.Device + m.PerPublish(nodes)*changesPerHour/3600
+}
+
+// capacity returns how many people a cluster carries after the loss of one node.
+func (m Model) capacity(nodes, cpus int) int {
+	left := float64(nodes - 1)
+	byCPU := left * float64(cpus) * maxUse / m.perPerson(nodes)
+	byMemory := left * (float64(cpus)*bytesPerCPU*maxUse - m.NodeMemory) / m.PersonMemory
+	return int(min(byCPU, byMemory, left*maxDevices))
+}
+
+// plan returns the fewest clusters that carry the people, and among those the fewest CPUs.
+func (m Model) plan(people int) (best plan) {
+	for nodes := topology.Replicas; nodes <= maxNodes; nodes++ {
+		for _, cpus := range nodeCPUs {
+			each := max(m.capacity(nodes, cpus), 1)
+			p := plan{(people + each - 1) / each, nodes, cpus}
+			if best.clusters == 0 || p.clusters < best.clusters || p.clusters == best.clusters && p.totalCPUs() < best.totalCPUs() {
+				best = p
+			}
+		}
+	}
+	return best
+}
