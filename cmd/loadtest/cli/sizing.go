@@ -61,6 +61,7 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	measured["idle"] = append(measured["idle"], idle)
 	tables, err := sizing.Tables(medianTests(measured), idle.Values["server.cpu"]/float64(idle.Population.Devices))
 	if err != nil {
 		return err
@@ -151,7 +152,7 @@ func (s *sizingFlags) method(measured report.Measured) string {
 			others = max(others, o.Values["others.cpu"])
 		}
 	}
-	return fmt.Sprintf("%s, shared by nodes and load. Medians of %d runs, in which other processes took at most %.2f CPUs.\n\n",
+	return fmt.Sprintf("%s, shared by nodes and load. Runs of each test, for the medians: %d. Other processes took at most %.2f CPUs.\n\n",
 		target.Describe(), s.Runs, others)
 }
 
