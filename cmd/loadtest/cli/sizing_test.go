@@ -29,7 +29,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 	}
 	keep("idle", 0, 0)
 	for name, micros := range map[string]float64{
-		"ordinary-1": 40, "ordinary-3": 70, "ordinary-6": 85, "ordinary-9": 100, "saturated-1": 10, "saturated-3": 20,
+		"ordinary-1": 40, "ordinary-3": 72, "ordinary-6": 87, "ordinary-9": 110, "saturated-1": 10, "saturated-3": 20,
 	} {
 		for run, factor := range []float64{3, 0.5, 1} {
 			keep(fmt.Sprintf("%s.%d", name, run+1), micros*factor, 0)
@@ -40,7 +40,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 	if err := command.Run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| 3 | 70 µs (1.8) | fitted | 20 µs (2.0) |", "predicts 100 µs", "| 3.0 µs a second |"} {
+	for _, want := range []string{"| 3 | 72 µs (1.8) | fitted | 20 µs (2.0) |", "predicts 102 µs, -7 %", "| 3.0 µs a second |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
