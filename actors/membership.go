@@ -46,6 +46,7 @@ func (s *System) changed(c cluster.Change) {
 		// Registrations can be lost while the members' tables differ.
 		s.interest.compareAfter(registerAgainWithin)
 	}
+	s.ownerGrace.noteMoved(s.Owned()) // gateways may still have registrations to repeat from an earlier loss
 	s.ownerGrace.extend(c.Lost)
 	if met := len(c.New) > 0 && !slices.Contains(c.New, s.node.ID); met {
 		s.ownerGrace.extend(s.Owned()) // those who come may know better, above all after a partition

@@ -27,7 +27,6 @@ const (
 
 // extend begins the grace of shards.
 func (g *ownerGrace) extend(shards shard.Set) {
-	g.noteMoved(shards)
 	until := g.sys.now().Add(ownerGraceTime).UnixMilli()
 	for shard := range shards.All() {
 		g.until[shard].Store(until)

@@ -39,16 +39,16 @@ type registrationPacer struct {
 	owed    atomic.Int64 // turns that were asked for and not given yet
 
 	mu        sync.Mutex
-	waiting   []*endpoint               // each at most once
-	lost      map[*watchedUser][]uint32 // numbers of the endpoints that lost their registration with a user
-	lostEarly map[*watchedUser][]uint32 // the same for the endpoints that are being given their turns
-	changedAt map[*watchedUser]time.Time
+	waiting   []*endpoint          // each at most once
+	lost      lostWatches          // of the endpoints that wait
+	lostEarly lostWatches          // of the endpoints that are being given their turns
+	changedAt map[uint32]time.Time // by the number of the watched user
 }
 
 func (p *registrationPacer) start(s *System) {
 	ctx, stop := context.WithCancel(context.Background())
 	p.wake, p.stop = make(chan struct{}, 1), stop
-	p.lost, p.changedAt = map[*watchedUser][]uint32{}, map[*watchedUser]time.Time{}
+	p.changedAt = map[uint32]time.Time{}
 	p.running.Go(func() {
 		defer s.panics.All("the pace of registrations")
 		p.run(ctx, s)
@@ -60,16 +60,16 @@ func (p *registrationPacer) close() {
 	p.running.Wait()
 }
 
-// add notes that an endpoint has lost its registrations with some users, and queues it for a turn
-// if enqueue is set. It returns the users who have just changed, whose registrations must not wait.
-func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []*watchedUser, now time.Time) (urgent []*watchedUser) {
+// add notes that an endpoint has lost its registrations with the users of some numbers, and queues it
+// for a turn if enqueue is set. It returns the users who have just changed: those must not wait.
+func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now time.Time) (urgent []uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, u := range lost {
 		if at, changed := p.changedAt[u]; changed && now.Sub(at) < urgentTime {
 			urgent = append(urgent, u)
 		} else {
-			p.lost[u] = append(p.lost[u], e.number)
+			p.lost.add(u, e.number)
 		}
 	}
 	if enqueue {
@@ -88,11 +88,8 @@ func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []*watchedUser, 
 func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	endpoints := append(p.lostEarly[u], p.lost[u]...)
-	delete(p.lost, u)
-	delete(p.lostEarly, u)
-	p.changedAt[u] = now
-	return endpoints
+	p.changedAt[u.number] = now
+	return p.lost.take(p.lostEarly.take(nil, u.number), u.number)
 }
 
 // busy reports whether endpoints wait for their turn.
@@ -103,7 +100,7 @@ func (p *registrationPacer) take() (waiting []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	waiting, p.waiting = p.waiting, nil
-	p.lostEarly, p.lost = p.lost, map[*watchedUser][]uint32{}
+	p.lostEarly, p.lost = p.lost, lostWatches{}
 	return waiting
 }
 
@@ -112,9 +109,9 @@ func (p *registrationPacer) prune(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.busy() {
-		p.lostEarly, p.lost = nil, map[*watchedUser][]uint32{}
+		p.lostEarly, p.lost = lostWatches{}, lostWatches{}
 	}
-	maps.DeleteFunc(p.changedAt, func(_ *watchedUser, at time.Time) bool { return now.Sub(at) >= urgentTime })
+	maps.DeleteFunc(p.changedAt, func(_ uint32, at time.Time) bool { return now.Sub(at) >= urgentTime })
 }
 
 func (p *registrationPacer) run(ctx context.Context, s *System) {

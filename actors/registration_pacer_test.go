@@ -2,6 +2,7 @@ package actors
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -72,6 +73,11 @@ func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
 	}
 }
 
+// isBarrier selects the envelopes whose loss makes a cluster look overloaded.
+func isBarrier(_, _ string, e *messages.Envelope) bool {
+	return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.Barrier" })
+}
+
 // A change reaches its watchers although their turns to register again are many seconds away.
 func TestChangesOvertakeLostRegistrations(t *testing.T) {
 	dead := func(n *network) { n.kill("n3"); n.members("n1", "n2") }
@@ -88,16 +94,27 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 			wait(time.Second)
 			nodes[0].Cluster().Suspect("n3", true)
 		},
+		"after the owner has returned": func(n *network, nodes []*peerNode, u presence.UserID) {
+			dead(n)
+			wait(time.Second)
+			back := n.restart("n3", 0)
+			back.self.Protocol = ForwardProtocol
+			n.members("n1", "n2", "n3")
+			n.settle()
+			back.publish(u, back.busy())
+		},
 		"stored but not delivered by the dead owner": func(n *network, nodes []*peerNode, u presence.UserID) {
-			n.losing(func(from, _ string, e *messages.Envelope) bool { return from == "n3" && len(e.Notifies) > 0 })
+			n.losing(func(from, to string, e *messages.Envelope) bool {
+				return from == "n3" && len(e.Notifies) > 0 || isBarrier(from, to, e)
+			})
 			nodes[2].publish(u, nodes[2].busy())
 			dead(n)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
-				nodes, u, devices := n.watchedByMany(6 * minRegistrationRate)
-				n.Delay("n2", 100*time.Millisecond)
+				nodes, u, devices := n.watchedByMany(9 * minRegistrationRate)
+				n.losing(isBarrier)
 				story(n, nodes, u)
 				wait(3 * time.Second) // a user without a device is announced after the owner's grace
 				if !nodes[0].registrationPacer.busy() {

@@ -13,6 +13,7 @@ const registerAgainWithin = 500 * time.Millisecond
 // shardsLost says that the registrations with users of these shards are gone.
 type shardsLost struct {
 	shards shard.Set
+	users  numberSet     // the watched users of these shards
 	spread time.Duration // over which devices renew their leases
 }
 
@@ -46,6 +47,7 @@ func (r *reregistration) add(shards shard.Set) {
 
 func (r *reregistration) round() {
 	if m := r.take(); m != nil {
+		m.users = r.sys.watchedUsers.inShards(&m.shards)
 		r.tell(m, r.sys.endpoints.all())
 	}
 }
@@ -88,23 +90,24 @@ func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) && soon.Before(e.client.checkAt) {
 		e.client.checkAt, e.session.renewAt = soon, time.Time{}
 	}
-	var lost, unanswered []*watchedUser
+	lost := make([]uint32, 0, len(ws.list))
+	var unanswered []*watchedUser
 	for i := range ws.list {
-		w := &ws.list[i]
-		p := e.sys.watchedUsers.at(w.number)
-		switch {
-		case !m.shards.Has(p.shard()) || !p.id.Tracked():
+		switch w := &ws.list[i]; {
+		case !m.users.has(w.number):
 		case w.version() == 0:
-			unanswered = append(unanswered, p)
+			unanswered = append(unanswered, e.sys.watchedUsers.at(w.number))
 		case !w.lost():
 			w.high |= lostBit
-			lost = append(lost, p)
+			lost = append(lost, w.number)
 		}
 	}
 	ws.wave.askAgain(unanswered, now.Add(registerAgainWithin/2))
 	if len(lost) == 0 {
 		return
 	}
-	ws.wave.pending = append(ws.wave.pending, e.sys.registrationPacer.add(e, !ws.awaitsTurn, lost, now)...)
+	for _, number := range e.sys.registrationPacer.add(e, !ws.awaitsTurn, lost, now) {
+		ws.wave.pending = append(ws.wave.pending, e.sys.watchedUsers.at(number))
+	}
 	ws.awaitsTurn = true
 }
