@@ -87,12 +87,17 @@ func (n *Node) assign(old, t *topology.Table) (lost shard.Set) {
 }
 
 // before is the table of the members that shards are taken over from: for a node that
-// joins, the table of the others.
+// joins, the table of the others. If all of them are leaving, they still serve the shards.
 func (n *Node) before(old, t *topology.Table) *topology.Table {
 	if len(old.Members) > 0 {
 		return old
 	}
 	others := slices.DeleteFunc(slices.Clone(t.Members), func(m topology.Member) bool { return m.ID == n.ID })
+	if !slices.ContainsFunc(others, func(m topology.Member) bool { return m.Owns() }) {
+		for i := range others {
+			others[i].Leaving = false
+		}
+	}
 	return topology.NewTable(0, others)
 }
 

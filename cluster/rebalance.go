@@ -18,6 +18,7 @@ const (
 	handoffWorkers = 32                     // shards handed over side by side
 	busyWorkers    = 4                      // of them, for shards with activations
 	askTime        = 2 * time.Second        // for an answer of the new owner
+	agreementTime  = 2 * time.Second        // for all members to have this node's table
 	handoffTime    = time.Minute            // for one shard
 	retryAfter     = 200 * time.Millisecond // after a round that left something to do
 	roundEvery     = 30 * time.Second       // without any change
@@ -34,6 +35,7 @@ type rebalancer struct {
 	once      sync.Once
 	wg        sync.WaitGroup
 	informed  map[string]uint64 // by member id: the newest generation whose inventory it knows
+	disagreed time.Time         // since when some member has had another table; zero: none has
 	busy      chan struct{}     // has an element for each shard with activations that is handed over
 	doing     atomic.Int64
 	done      atomic.Int64
@@ -93,7 +95,11 @@ func (r *rebalancer) run(ctx context.Context) {
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()
+	began := r.node.Now()
 	informed := r.exchangeInventories(ctx, t, generation)
+	if !r.mayHandOver(informed, began) {
+		return false
+	}
 	var failed sync.Map // owners that do not answer, in this round
 	var left atomic.Bool
 	work := make(chan uint16)
@@ -128,6 +134,21 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	close(work)
 	wg.Wait()
 	return informed && !left.Load()
+}
+
+// mayHandOver reports whether shards may move: all members have this node's table, or have
+// failed to agree for agreementTime. A member with an older table may take itself for a shard's
+// owner. It would not see the shard move, and would serve it without its users once this node
+// has left. The wait costs little, because the owner needs every member's inventory anyway.
+func (r *rebalancer) mayHandOver(agreed bool, roundBegan time.Time) bool {
+	if agreed {
+		r.disagreed = time.Time{}
+		return true
+	}
+	if r.disagreed.IsZero() {
+		r.disagreed = roundBegan
+	}
+	return r.node.Now().Sub(r.disagreed) >= agreementTime
 }
 
 // pending are the shards that this node has to hand over to members that answer.
@@ -245,13 +266,12 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 			return err
 		}
 	}
-	if owner, _ := n.Table().Owner(shard); owner.ID != to {
+	if !n.release(shard, to) {
 		// Users may have gone to the new owner, so the former one must not begin to serve.
 		// The new table has started another round, which ends the handoff.
 		return nil
 	}
 	_, err = r.ask(ctx, to, &messages.HandoffEnd{Shard: uint32(shard), Epoch: t.Epoch})
-	n.release(shard)
 	r.done.Add(1)
 	return err
 }
@@ -268,14 +288,19 @@ func (n *Node) stopServing(shard uint16, owner string) (active []*Mailbox, was s
 	return n.dir.release(shard, stateExporting), was, n.shards.backups.Has(shard), true
 }
 
-// release ends the handoff of a shard.
-func (n *Node) release(shard uint16) {
+// release gives up a shard whose users were handed over, and reports false if its owner has
+// changed. It precedes HandoffEnd, so that an inventory taken after that message omits the shard.
+func (n *Node) release(shard uint16, owner string) bool {
 	n.shards.mu.Lock()
 	defer n.shards.mu.Unlock()
+	if o, _ := n.Table().Owner(shard); o.ID != owner {
+		return false
+	}
 	if n.shards.of(shard) == stateExporting {
 		n.shards.set(shard, stateAbsent)
 		n.shards.backups.Remove(shard)
 	}
+	return true
 }
 
 // announceServing tells all members, this node too, which shards it serves without a

@@ -39,6 +39,6 @@ func (n *Node) Status() Status {
 	}
 	s.Backups = n.shards.countBackups()
 	s.Suspected = slices.Sorted(maps.Keys(*n.suspects.set.Load()))
-	s.Settled = s.Waiting+s.Importing+s.Holding+s.Exporting == 0
+	s.Settled = s.Waiting+s.Importing+s.Holding+s.Exporting+s.UnderWay == 0
 	return s
 }

@@ -336,6 +336,7 @@ func (s *story) write(r *rand.Rand) {
 			s.acked[u] = append(s.acked[u], id)
 			if s.calm && count <= before && s.errors.Add(1) < 5 {
 				s.t.Errorf("%s knows %d publishes of a user (shard %d), %d had been acknowledged", node, count, u.Shard(), before)
+				s.explain(u.Shard())
 			}
 		}
 		s.mu.Unlock()
