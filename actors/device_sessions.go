@@ -174,14 +174,33 @@ func (d *devices) anyAlive(now time.Time) bool {
 // the tenant's grace.
 func (d *devices) extendLeases(now time.Time) {
 	u := d.user
-	for i := range d.connected {
-		h := &d.connected[i]
-		if key := presence.SessionKey(h.endpoint); u.sys.node.Suspected(topology.NodeOf(h.gateway.name)) {
-			if e, _ := u.record.Get(key); !e.Live(now) {
-				u.record.GraceLease(key, now.Add(LeaseTime).UnixMilli())
-			}
+	var keys []presence.Key
+	for _, e := range u.record.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) && d.renewedElsewhere(e) {
+			keys = append(keys, e.Key)
 		}
 	}
+	for _, key := range keys {
+		u.record.GraceLease(key, now.Add(LeaseTime).UnixMilli())
+	}
+}
+
+// renewedElsewhere reports whether the renewals of a session may go to another node: its gateway is
+// suspected, or the gateway or the user's owner flaps. Nodes end their hold-downs at different
+// times. Of a session that another owner has stored, only the stamp names the gateway.
+func (d *devices) renewedElsewhere(session presence.Element) bool {
+	node := d.user.sys.node
+	_, endpoint := session.Key.Split()
+	gateways := []string{topology.IDOf(session.Stamp.Node)}
+	h := d.find(endpoint)
+	if h != nil {
+		gateways = append(gateways, topology.NodeOf(h.gateway.name))
+	}
+	if slices.ContainsFunc(gateways, node.Suspected) {
+		return true
+	}
+	owner, _ := node.Table().Owner(d.user.id.Shard())
+	return (h == nil || !h.leaving) && slices.ContainsFunc(append(gateways, owner.ID), node.Flaps)
 }
 
 const (

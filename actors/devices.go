@@ -25,6 +25,7 @@ type deviceGateway struct {
 	endpoint   string
 	gateway    *gateway
 	attachedAt int64 // unix ms of its connection there, as far as it is known
+	leaving    bool  // the gateway has shortened the lease: the device is gone or silent
 }
 
 // maxDevices bounds what is kept of a user's devices. The oldest one makes room.
@@ -76,6 +77,9 @@ func (d *devices) note(m *messages.Publish) {
 	if !d.movedOn(m.Device, m.Gateway, m.Attached) || slices.ContainsFunc(m.Mutations, putsSession) {
 		h := d.put(m.Device, m.Gateway)
 		h.attachedAt = max(h.attachedAt, m.Attached)
+		h.leaving = slices.ContainsFunc(m.Mutations, func(x *messages.Mutation) bool {
+			return presence.Op(x.GetOp()) == presence.Lease && x.GetElement().GetExpires() < receivedAt(m).Add(LeaseTime).UnixMilli()
+		})
 	}
 }
 

@@ -52,10 +52,11 @@ func inNetwork(t *testing.T, f func(t *testing.T, n *network)) {
 
 // add starts a process; it is told of nobody yet.
 func (n *network) add(id string, incarnation uint64, store *storetest.Store) *peerNode {
+	node := uint64(id[1] - '0') // topology.IDOf gives the id again
 	if store == nil {
-		store = storetest.New(uint64(id[1]), time.Now)
+		store = storetest.New(node, time.Now)
 	}
-	p := n.addOn(id, incarnation, store, uint64(id[1]))
+	p := n.addOn(id, incarnation, store, node)
 	p.store = store
 	return p
 }
@@ -151,7 +152,7 @@ func (p *peerNode) stop() {
 func (n *network) restart(id string, slow time.Duration) *peerNode {
 	old := n.nodes[id]
 	old.stop()
-	p := n.addOn(id, old.self.Incarnation+1, &slowPolicies{old.store, slow}, uint64(id[1]))
+	p := n.addOn(id, old.self.Incarnation+1, &slowPolicies{old.store, slow}, old.store.Node())
 	p.store = old.store
 	return p
 }

@@ -31,7 +31,7 @@ func numbered(n int) (t presence.TenantID) {
 func TestManyLargePoliciesReachWhoJoins(t *testing.T) {
 	tenants := norace.Size(1000, 150)
 	inNetwork(t, func(t *testing.T, n *network) {
-		store := storetest.New('1', time.Now)
+		store := storetest.New(1, time.Now)
 		for i := range tenants {
 			store.CommitPolicy(largestPolicy(i), func(error) {})
 		}

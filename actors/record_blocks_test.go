@@ -39,7 +39,7 @@ func TestLongBlockListKeepsWorking(t *testing.T) {
 		u := userAt(home, "strict")
 		var nodes []*peerNode
 		for _, id := range []string{"n1", "n2", "n3"} {
-			store := storetest.New(uint64(id[1]), time.Now)
+			store := storetest.New(uint64(id[1]-'0'), time.Now)
 			store.Commit(manyBlocks(u, count), func(error) {})
 			nodes = append(nodes, n.add(id, 1, store))
 		}

@@ -121,6 +121,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	l.reply(time.Now())
 	c.settleHome(w.Url)
 	s := &c.session
 	s.receiver.SetLazy(w.LazyAcks)
@@ -222,7 +223,8 @@ func (l *link) close(code websocket.StatusCode, text string) {
 func (l *link) hear() {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
-	l.liveness.hear(time.Now())
+	l.heard = time.Now()
+	l.heardWall = l.heard.Round(0)
 }
 
 func (l *link) handle(f *messages.ServerFrame) {
@@ -232,9 +234,13 @@ func (l *link) handle(f *messages.ServerFrame) {
 	switch x := f.Frame.(type) {
 	case *messages.ServerFrame_Batch:
 		c.receive(x.Batch, now)
+	case *messages.ServerFrame_Pong:
+		l.reply(now)
 	case *messages.ServerFrame_Done:
+		l.reply(now)
 		c.answered(f.Id, answer{done: x.Done}, now)
 	case *messages.ServerFrame_Error:
+		l.reply(now)
 		l.onError(f.Id, failure(x.Error), x.Error.Users, now)
 	case *messages.ServerFrame_Notice:
 		switch x.Notice.Code {

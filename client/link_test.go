@@ -10,6 +10,7 @@ import (
 func TestSleepIsNoticedByTheWallClock(t *testing.T) {
 	l := &link{c: &Client{}, ping: defaultPing}
 	l.hear()
+	l.reply(l.heard)
 	if _, _, err := l.next(l.heard); err != nil {
 		t.Fatal(err)
 	}

@@ -42,6 +42,31 @@ func TestSilentNodeIsLeft(t *testing.T) {
 	})
 }
 
+func TestNodeThatSendsAndDoesNotHearIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		c, p := watchingAlice(t, n, n.config())
+		send := func(times int) {
+			for range times {
+				p.batch(1)
+				time.Sleep(3 * time.Second)
+			}
+		}
+		send(20)
+		p.send(pong)
+		p.manual.Store(true)
+		send(7)
+		if s := c.State(); s.Status != client.Connected {
+			t.Fatalf("after 21 s: state %+v", s)
+		}
+		p.batch(1)
+		time.Sleep(1500 * time.Millisecond)
+		if s := c.State(); s.Status != client.Waiting {
+			t.Errorf("after 22.5 s: state %+v", s)
+		}
+	})
+}
+
 func TestBusyNodeIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

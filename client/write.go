@@ -144,9 +144,9 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 	}
 }
 
-// nextPing asks a silent node for a sign of life.
+// nextPing asks the node for a sign of life.
 func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
-	due := l.heard.Add(min(pingAfter, l.ping*5/4))
+	due := l.pingAt()
 	if !l.pinged.IsZero() {
 		return nil, time.Time{}, nil
 	}

@@ -24,7 +24,7 @@ func (s *story) explain(shard uint16) {
 // quiet lets everything that is under way end, brings back who was killed, and
 // waits until all agree.
 func (s *story) quiet() {
-	s.rest(40*time.Second + holdDownTime)
+	s.rest(40*time.Second + maxHoldDown)
 	up := s.members()
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
 		if _, ok := up[id]; !ok && s.node(id) != nil {

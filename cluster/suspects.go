@@ -12,9 +12,13 @@ import (
 	"rollcall/wheel"
 )
 
-// holdDownTime is how long a flapping member must answer before it is used again, so
-// that its shards do not go to and fro.
-const holdDownTime = time.Minute
+// A flapping member must answer for a while before it is used again, so that its shards do not go
+// to and fro. That time grows whenever the member is used again and then goes on flapping.
+const (
+	minHoldDown    = 5 * time.Second
+	maxHoldDown    = time.Minute
+	holdDownGrowth = 4
+)
 
 // outageTime is the shortest silence that counts as an outage and not as a flap. A member's shards
 // do not move during an outage, so the member is used again as soon as it answers.
@@ -38,6 +42,7 @@ type suspect struct {
 	failedAt time.Time // when it fell silent
 	history  flapping.History
 	holdDown wheel.Timer
+	holdTime time.Duration // of the present or last hold-down; 0: the member does not flap
 }
 
 func (s *suspects) start(n *Node) {
@@ -50,6 +55,20 @@ func (s *suspects) has(id string) bool { return (*s.set.Load())[id] }
 // Suspected reports whether a member is suspected: what it has to say to users of this
 // node may go to others.
 func (n *Node) Suspected(id string) bool { return n.suspects.has(id) }
+
+// SuspectsOnly reports whether no member but this one is suspected.
+func (n *Node) SuspectsOnly(id string) bool {
+	set := *n.suspects.set.Load()
+	return len(set) == 0 || len(set) == 1 && set[id]
+}
+
+// Flaps reports whether the connection to a member comes and goes, or begins to.
+func (n *Node) Flaps(id string) bool {
+	n.suspects.mu.Lock()
+	defer n.suspects.mu.Unlock()
+	m := n.suspects.members[id]
+	return m != nil && (m.history.Flaps(n.Now()) || m.history.Relapsed(n.Now()))
+}
 
 // first is the first member of a shard's replica set that is not suspected, and the
 // owner where all are. It is false if nobody owns shards.
@@ -97,10 +116,15 @@ func (n *Node) Suspect(id string, suspected bool) {
 	case suspected:
 		m.failedAt = now
 		m.history.Fail(now)
+		if !m.history.Flaps(now) {
+			m.holdTime = 0
+		} else if m.holdTime == 0 || !s.has(id) {
+			m.holdTime = min(max(holdDownGrowth*m.holdTime, minHoldDown), maxHoldDown)
+		}
 		n.Wheel.Stop(&m.holdDown)
 		s.add(id)
 	case m.history.Flaps(now) && !n.leaving():
-		n.Wheel.Schedule(&m.holdDown, now.Add(holdDownTime))
+		n.Wheel.Schedule(&m.holdDown, now.Add(m.holdTime))
 	default:
 		s.remove(id)
 		if m.history.Empty() {

@@ -33,7 +33,7 @@ type member struct {
 	Admitted                   bool // it has proved that it is one, and takes part in the node's table
 	Incarnation                uint64
 	Roles                      []string
-	Leaving                    bool
+	Leaving, SlowDisk          bool
 	Protocol                   uint32
 }
 
@@ -85,7 +85,7 @@ func (v *view) table() (*topology.Table, error) {
 			continue
 		}
 		t := topology.Member{
-			ID: m.ID, Incarnation: m.Incarnation, Addr: m.Addr, Zone: m.Zone, Leaving: m.Leaving, Protocol: m.Protocol, URL: m.URL,
+			ID: m.ID, Incarnation: m.Incarnation, Addr: m.Addr, Zone: m.Zone, Leaving: m.Leaving, SlowDisk: m.SlowDisk, Protocol: m.Protocol, URL: m.URL,
 		}
 		if slices.Contains(m.Roles, "gateway") {
 			t.Roles |= topology.Gateway

@@ -151,10 +151,11 @@ func (n *node) inject(fault string) (*exec.Cmd, error) {
 	return trace, n.host.within(n.end, trace.Start)
 }
 
-// slowDisk makes every such call take longer, until the node ends.
+// slowDisk makes every such call take longer, until the node or its tracer ends.
 func (n *node) slowDisk(by time.Duration) error {
 	trace, err := n.inject(fmt.Sprintf("delay_enter=%d", by.Microseconds()))
 	if err == nil {
+		n.tracer = trace.Process
 		go func() { _ = trace.Wait() }() // it ends with the node, in any way
 	}
 	return err

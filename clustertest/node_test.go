@@ -35,7 +35,8 @@ type node struct {
 	clock string   // file by which its clock is set
 	http  *http.Client
 
-	id string // by which the others know it
+	id     string      // by which the others know it
+	tracer *os.Process // makes its disk slow; nil: there is none
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd

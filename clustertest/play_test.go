@@ -102,11 +102,9 @@ var diskSteps = map[string]func(*scene, step, []*node) error{
 	"refuses":    func(p *scene, _ step, n []*node) error { return n[0].refuses(p.cluster.programOf(n[0])) },
 	"fill":       func(p *scene, st step, n []*node) error { return p.fill(n[0], st.count) },
 	"free":       func(p *scene, _ step, n []*node) error { return p.free(n[0]) },
-	"slow": func(p *scene, st step, n []*node) error {
-		p.begin(n[0])
-		return n[0].slowDisk(st.time)
-	},
-	"broken": func(p *scene, st step, n []*node) error { return p.breakDisk(n[0], st.time) },
+	"slow":       func(p *scene, st step, n []*node) error { return p.slowDisks(n, st.time) },
+	"quick":      func(p *scene, _ step, n []*node) error { return p.quickDisks(n) },
+	"broken":     func(p *scene, st step, n []*node) error { return p.breakDisk(n[0], st.time) },
 }
 
 // lookSteps only look: after a failure of one the rest can still be played.
@@ -124,6 +122,11 @@ var lookSteps = map[string]func(*scene, step, []*node) error{
 	"readonly":    func(p *scene, st step, n []*node) error { return p.readOnly(n[0], st.time) },
 	"answered":    func(p *scene, _ step, _ []*node) error { return p.answered() },
 	"steady":      func(p *scene, _ step, _ []*node) error { return p.steady() },
+	"online":      func(p *scene, _ step, _ []*node) error { return p.online() },
+	"elsewhere":   func(p *scene, st step, n []*node) error { return p.elsewhere(n[0], st.time) },
+	"relieved":    func(p *scene, st step, n []*node) error { return p.relieved(n[0], st.time) },
+	"restored":    func(p *scene, st step, n []*node) error { return p.restored(n[0], st.time) },
+	"unrelieved":  func(p *scene, _ step, _ []*node) error { return p.unrelieved() },
 	"calm":        func(p *scene, _ step, _ []*node) error { return p.calm() },
 	"serve":       func(p *scene, st step, _ []*node) error { return p.serve(st.time) },
 	"newcomers":   func(p *scene, st step, _ []*node) error { return p.newcomers(st.count, st.time) },

@@ -20,6 +20,9 @@ type figures struct {
 	settle      time.Duration // until every node had its copies
 	policy      time.Duration // until everybody obeyed the last one
 	broken      time.Duration // for which a node went on with a broken disk
+	elsewhere   time.Duration // until the clients of a hung node had another
+	relieved    time.Duration // until others served a node's shards
+	restored    time.Duration // until it served them again
 	ghosts      time.Duration
 	drain       time.Duration
 	join        time.Duration
@@ -64,7 +67,7 @@ func (r *report) add(f figures) {
 //   - ghosts gone is the time from a gateway's kill until its users without another device are offline.
 var columns = []string{
 	"scenario", "detect", "serve p50 / p99 / max", "others p99 / max", "moved p99 / max", "newcomers p50 / p99 / max", "correct", "settled", "policy",
-	"ghosts gone", "hand over", "join", "disk error",
+	"ghosts gone", "hand over", "join", "disk error", "elsewhere", "relieved", "restored",
 	"acknowledged", "again", "lost", "kept", "kept lost", "feed hops", "resyncs", "feed gaps", "back", "reads back", "false offline", "false deaths", "reconnects", "two owners", "owner changes", "moves", "conflicts", "stall",
 }
 
@@ -78,7 +81,7 @@ func (f figures) cells() []string {
 		again += n
 	}
 	cells := []string{name, short(f.detect), spread(f.serve, 50, 99), spread(f.others, 99), spread(f.moved, 99), spread(f.newcomers, 50, 99)}
-	for _, d := range []time.Duration{f.correct, f.settle, f.policy, f.ghosts, f.drain, f.join, f.broken} {
+	for _, d := range []time.Duration{f.correct, f.settle, f.policy, f.ghosts, f.drain, f.join, f.broken, f.elsewhere, f.relieved, f.restored} {
 		cells = append(cells, short(d))
 	}
 	for _, n := range []int{

@@ -87,7 +87,8 @@ var verbs = map[string]string{
 	"reset":       "NODE",                       // start it with --reset-data
 	"fill":        "NODE N",                     // leave N MiB free on its disk, and wait until it has noticed
 	"free":        "NODE",                       // give the room back, and wait until it has noticed
-	"slow":        "NODE D",                     // its disk takes so long for whatever is to last, until it ends
+	"slow":        "NODES D",                    // their disks take so long for each sync
+	"quick":       "NODES",                      // undo slow
 	"broken":      "NODE within D",              // its disk fails: it must end, and say why
 	"link":        "NODE up|down",               // pull or plug its cable
 	"flap":        "NODE D",                     // for so long its cable is out for a second and in for a second, again and again
@@ -115,6 +116,11 @@ var verbs = map[string]string{
 	"unmoved":     "",                           // since the start no shard was copied to a node that does not keep it
 	"answered":    "",                           // since the start no publish was given up without an answer
 	"steady":      "",                           // since the start nobody who was there was shown as offline
+	"online":      "",                           // the same, also for the clients of nodes that hung or were cut off
+	"elsewhere":   "NODE within D",              // of the last fault, all its clients are connected to other nodes
+	"relieved":    "NODE within D",              // of the last fault, other nodes serve all its shards
+	"restored":    "NODE within D",              // of the end of the last fault, it alone serves its shards again
+	"unrelieved":  "",                           // since the start no node has given its shards away because of its disk
 	"serve":       "within D",                   // of publishes after the fault, or before the first, 99 % must have been answered in that time
 	"others":      "within D",                   // the same for owners and gateways that were not touched
 	"newcomers":   "N within D",                 // so many new users publish, one after the other: 99 % must have been answered in that time
@@ -246,7 +252,7 @@ var (
 	either = []string{"clock", "program"} // may stand there, too
 	late   = []string{
 		"correct", "answered", "kept", "hush", "serve", "others", "newcomers", "readonly", "steady", "calm", "ghosts", "traffic", "durability", "outside", "policy", "obeyed",
-		"killall", "blackout", "part", "heal",
+		"killall", "blackout", "part", "heal", "online", "elsewhere", "quick",
 	}
 )
 

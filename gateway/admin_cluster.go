@@ -47,6 +47,7 @@ type MemberReport struct {
 	Zone        string    `json:"zone"`
 	Roles       []string  `json:"roles"`
 	Leaving     bool      `json:"leaving"`
+	SlowDisk    bool      `json:"slowDisk"`
 	Protocol    uint32    `json:"protocol"`
 	Addr        string    `json:"addr"` // its data port
 	URL         string    `json:"url"`
@@ -181,7 +182,7 @@ func describe(m topology.Member, p gossip.Profile, state string, since time.Time
 	return MemberReport{
 		Name: p.Name, Version: p.Version, GossipKeys: fingerprints(p),
 		ID: m.ID, State: state, Since: since.UTC(), Incarnation: m.Incarnation, Zone: m.Zone, Roles: RoleNames(m.Roles),
-		Leaving: m.Leaving, Protocol: m.Protocol, Addr: m.Addr, URL: m.URL, Admitted: admitted, Shards: t.Shards(m.ID),
+		Leaving: m.Leaving, SlowDisk: m.SlowDisk, Protocol: m.Protocol, Addr: m.Addr, URL: m.URL, Admitted: admitted, Shards: t.Shards(m.ID),
 	}
 }
 

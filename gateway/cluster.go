@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"rollcall/actors"
@@ -74,7 +73,7 @@ func (c *Config) mode() topology.Mode {
 // member is this node as others see it; Addr is not known yet.
 func (n *Node) member(c *Config) topology.Member {
 	m := topology.Member{
-		ID:          "n" + strconv.FormatUint(n.store.Node(), 36),
+		ID:          topology.IDOf(n.store.Node()),
 		Incarnation: uint64(max(c.Now().UnixMilli(), 1)),
 		Roles:       c.roles(),
 		Mode:        c.mode(),
@@ -136,6 +135,7 @@ func (n *Node) join(c *Config) error {
 		Name: c.Name, Version: c.Build.Version, Advertise: c.Cluster.GossipAdvertise,
 		Join: c.Cluster.Join, Expect: c.Cluster.Expect, Met: c.Cluster.Met, MetFile: MetFile(c.Store.Dir),
 		Log: c.Log, Registerer: n.registry, Now: c.Now, Changed: m.admission.changed, Fatal: c.Fatal,
+		SyncTime: n.store.SyncTime, Answers: func(id string) bool { return m.peers.Answers(id, n.silenceGrace(c, id)) },
 	})
 	if err != nil {
 		return fmt.Errorf("gateway: %w", err)
@@ -144,6 +144,22 @@ func (n *Node) join(c *Config) error {
 	c.Log.Info("member of a cluster", "cluster", m.name, "id", n.self.ID, "roles", RoleNames(n.self.Roles),
 		"zone", n.self.Zone, "gossip", m.gossip.Addr(), "peer", m.peers.Addr(), "next", "--join "+m.gossip.Addr())
 	return nil
+}
+
+// briefSilence is longer than what a link's outage of a second does to a connection.
+const briefSilence = 3 * time.Second
+
+// silenceGrace returns how long a silent member that gossip reports as dead stays in the table. Its
+// removal would copy its shards and start the grace of its devices. Where commits wait for the
+// member and no shard would be copied, it is removed at once, unless it flaps.
+func (n *Node) silenceGrace(c *Config, id string) time.Duration {
+	node := n.actors.Cluster()
+	t := node.Table()
+	spare := c.Ack != 0 && max(c.Ack, c.Min) < t.Copies()
+	if spare && (node.SuspectsOnly(id) || !t.HoldsAll(id)) || node.Flaps(id) {
+		return briefSilence
+	}
+	return 0
 }
 
 func (n *Node) openPeers(c *Config) (*peers.Peers, error) {

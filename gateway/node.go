@@ -90,7 +90,7 @@ type Node struct {
 	clock *clock.Clock
 	now   func() time.Time // the clock's
 	stop  context.CancelFunc
-	wg    sync.WaitGroup // the wake-up sweep, the refresh of issuers' keys, the top lists, revocations
+	wg    sync.WaitGroup // the wake-up sweep, the disk's guard, the refresh of issuers' keys, the top lists, revocations
 	once  sync.Once
 	err   error // of Close
 
@@ -122,6 +122,8 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		return nil, errors.Join(err, n.Close())
 	}
 	n.wg.Go(func() { n.wakeUp(background) })
+	slowDisk := n.observeDisk()
+	n.wg.Go(func() { n.guardDisk(background, slowDisk) })
 	n.wg.Go(func() { n.refreshKeys(background) })
 	n.wg.Go(func() { n.collectUsage(background) })
 	n.wg.Go(func() { n.enforceRevocations(background) })
@@ -210,6 +212,7 @@ const followersPerTenant = 20
 func (n *Node) open(c *Config) (err error) {
 	store := c.Store
 	store.Log, store.Registerer, store.Now = c.Log, n.registry, c.Now
+	store.ProbeSyncs = c.Cluster != nil && c.roles()&topology.Presence != 0
 	if store.Fatal == nil {
 		store.Fatal = c.Fatal
 	}

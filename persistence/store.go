@@ -25,6 +25,7 @@ type Retention struct {
 type Config struct {
 	Dir        string
 	NoSync     bool // true: commits survive a crash of the process, not of the machine
+	ProbeSyncs bool // measure the disk for SyncTime, unless NoSync is set
 	Log        *slog.Logger
 	Now        func() time.Time // stamps feed entries; nil: time.Now
 	Fatal      func(error)      // called once on a storage error; must not call Close; nil: log and exit
@@ -71,6 +72,7 @@ type Store struct {
 	lock        *os.File
 	db          *badger.DB
 	log         logSync
+	probe       syncProbe
 	compactions *compactionGuard
 	writer      *writer
 	reader      *reader
@@ -139,7 +141,7 @@ func Open(cfg Config) (*Store, error) {
 	for range readers {
 		s.begin(&s.wg, s.reader.run)
 	}
-	for _, work := range []func(){s.guard.run, s.sweep, s.scanAll, s.pruneAll, s.reclaim} {
+	for _, work := range []func(){s.guard.run, s.sweep, s.scanAll, s.pruneAll, s.reclaim, s.probeSyncs} {
 		s.begin(&s.wg, work)
 	}
 	return s, nil

@@ -24,5 +24,14 @@ func (h *History) Flaps(now time.Time) bool {
 	return len(h.failures) == Times && now.Before(h.failures[0].Add(Window))
 }
 
+// relapseTime is the time within which a second failure is an early sign of flapping.
+const relapseTime = 10 * time.Second
+
+// Relapsed reports whether the member has failed twice within the last 10 s.
+func (h *History) Relapsed(now time.Time) bool {
+	n := len(h.failures)
+	return n >= 2 && now.Before(h.failures[n-2].Add(relapseTime))
+}
+
 // Empty reports whether no failure was noted.
 func (h *History) Empty() bool { return len(h.failures) == 0 }

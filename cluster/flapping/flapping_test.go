@@ -28,3 +28,14 @@ func TestHistory(t *testing.T) {
 		t.Error("failures an hour apart count together")
 	}
 }
+
+func TestRelapse(t *testing.T) {
+	start := time.Unix(1_800_000_000, 0)
+	var h History
+	if h.Fail(start); h.Relapsed(start) {
+		t.Error("one failure is a relapse")
+	}
+	if h.Fail(start.Add(2 * time.Second)); !h.Relapsed(start.Add(relapseTime-1)) || h.Relapsed(start.Add(relapseTime)) {
+		t.Errorf("want a relapse until %s after the first of two failures", relapseTime)
+	}
+}

@@ -140,13 +140,19 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 }
 
 // NotifyPingComplete is part of memberlist.PingDelegate.
-func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
 	defer d.g.panics.All("the list of members")
 	d.g.roster.answered(n.Name, true)
+	d.g.roster.noteSyncTime(n.Name, payload)
 }
 
 // AckPayload is part of memberlist.PingDelegate.
-func (delegate) AckPayload() []byte { return nil }
+func (d delegate) AckPayload() []byte {
+	if d.g.config.SyncTime == nil {
+		return nil
+	}
+	return encodeSyncTime(d.g.config.SyncTime())
+}
 
 // NodeMeta is part of memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte { return d.g.roster.description() }

@@ -11,7 +11,8 @@
 // With seeds the first call waits until one of them was reached or another
 // member reached this one, so that a node that is to join never takes itself for
 // the whole cluster. A member that leaves stays in the list, marked as leaving,
-// until it has left.
+// until it has left. One that is reported dead stays for a while if it flaps, or
+// if Config.Answers contradicts the report.
 //
 // A member is its process: another process of the same store has the same id and
 // a higher incarnation, and the list names the highest one that is alive. A

@@ -44,6 +44,9 @@ type Config struct {
 	Changed   func([]topology.Member)
 	Fatal     func(error)          // ends the process in order; nil: a panic does it
 	Transport memberlist.Transport // nil: UDP and TCP at Bind; it is shut down by Close
+	SyncTime  func() time.Duration // of this member's disk, for the others' SyncTimes; must not wait
+	// Answers reports whether a member still answers on its data port. It must not wait.
+	Answers func(id string) bool
 }
 
 // Gossip is this node's place among the members.
@@ -143,7 +146,7 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 	g.warnings = ratelog.New(c.Log, c.Now)
 	g.panics = panics.New(c.Log, nil, c.Fatal)
 	g.roster = roster{
-		cluster: c.Cluster, now: c.Now, meta: profile.appendTo(meta), peers: map[string]*record{},
+		cluster: c.Cluster, now: c.Now, answers: c.Answers, meta: profile.appendTo(meta), peers: map[string]*record{},
 		self: Peer{Member: c.Self, Profile: profile, State: Alive, Since: c.Now()},
 	}
 	g.metrics = newMetrics(g)

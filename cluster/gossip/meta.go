@@ -39,6 +39,7 @@ const (
 	flagLeaving     = 1
 	flagDevelopment = 2
 	flagProduction  = 4
+	flagSlowDisk    = 8
 
 	maxCluster = 64
 	maxID      = 32
@@ -81,6 +82,9 @@ func flagsOf(m topology.Member) (flags uint64) {
 	}
 	if m.Leaving {
 		flags |= flagLeaving
+	}
+	if m.SlowDisk {
+		flags |= flagSlowDisk
 	}
 	return flags
 }
@@ -176,7 +180,7 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 	case tagRoles:
 		m.Roles = topology.Role(number) & knownRoles // others are of newer members
 	case tagFlags:
-		m.Leaving, m.Mode = number&flagLeaving != 0, modeOf(number)
+		m.Leaving, m.SlowDisk, m.Mode = number&flagLeaving != 0, number&flagSlowDisk != 0, modeOf(number)
 	case tagProtocol:
 		if number > 1<<31 {
 			return fmt.Errorf("%w: %d", errProtocol, number)

@@ -22,6 +22,7 @@ func TestDescriptionsComeBack(t *testing.T) {
 		testMember(1, 1),
 		{ID: "a", Incarnation: 1, Addr: "[::1]:1", Protocol: 1},
 		{ID: "a", Incarnation: 1, Addr: "node-1.example:8101", Roles: topology.Gateway, Protocol: 2, Leaving: true},
+		{ID: "a", Incarnation: 1, Addr: "[::1]:1", Protocol: 6, SlowDisk: true},
 		largest,
 	} {
 		cluster := strings.Repeat("c", maxCluster)

@@ -20,6 +20,10 @@ const (
 	// so that shards are not copied each time a connection breaks for a moment. The next
 	// search for it comes after 11 s at most.
 	holdTime = 15 * time.Second
+	// A dead member that still answers on its data port stays in the list for doubtTime at most.
+	// It is asked again after askEvery.
+	doubtTime = time.Minute
+	askEvery  = 50 * time.Millisecond
 )
 
 var errFull = errors.New("there are too many members")
@@ -52,6 +56,7 @@ func (p *Peer) live() bool { return p.State == Alive || p.State == Suspect }
 type roster struct {
 	cluster string
 	now     func() time.Time
+	answers func(id string) bool // may be nil; called without mu
 
 	mu    sync.Mutex
 	self  Peer
@@ -66,6 +71,9 @@ type record struct {
 	flappingUntil time.Time // dead before that moment it is held in the list
 
 	streamed int // probes in a row that only TCP has answered
+
+	syncTime   time.Duration
+	syncTimeAt time.Time
 }
 
 // fail notes that a member was suspected. One that flaps does so for another
@@ -245,6 +253,9 @@ func (r *roster) members() (list []topology.Member, after time.Duration) {
 	self := r.own().ID
 	for _, p := range r.known() {
 		left := r.heldFor(p.Name())
+		if left == 0 && r.contradicts(&p) {
+			left = askEvery
+		}
 		if p.live() || p.ID == self || left > 0 {
 			list = append(list, p.Member)
 		}
@@ -253,6 +264,12 @@ func (r *roster) members() (list []topology.Member, after time.Duration) {
 		}
 	}
 	return list, after
+}
+
+// contradicts reports whether this node can disprove a member's death. A death may be the word of
+// one node that was cut off or starved, and the member's denial takes a while to arrive.
+func (r *roster) contradicts(p *Peer) bool {
+	return p.State == Dead && r.answers != nil && r.now().Sub(p.Since) < doubtTime && r.answers(p.ID)
 }
 
 func (r *roster) heldFor(name string) time.Duration {

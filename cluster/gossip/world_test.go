@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +63,8 @@ type world struct {
 	*testing.T
 	wires *wires
 	nodes map[string]*node // by the names of their processes
+
+	dataPorts atomic.Bool // all of them answer
 }
 
 // node is a member and what it was told.
@@ -136,6 +139,8 @@ func (w *world) start(number int, incarnation uint64) *node {
 	g, err := start(Config{
 		Self: n.member, Cluster: "test", Bind: n.wire, Join: seeds, Log: slog.New(slog.NewTextHandler(n.log, nil)),
 		Registerer: prometheus.NewRegistry(), Now: time.Now, Changed: n.changed, Transport: p,
+		SyncTime: func() time.Duration { return time.Duration(number) * time.Millisecond },
+		Answers:  func(string) bool { return w.dataPorts.Load() },
 	}, skewed)
 	if err != nil {
 		w.Fatal(err)

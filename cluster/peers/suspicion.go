@@ -13,6 +13,8 @@ const (
 // acknowledgement. An envelope without messages asks for one when nothing else is sent.
 type suspicion struct {
 	suspected bool
+	since     time.Time // of the suspicion
+	asked     bool      // Answers wants an acknowledgement
 	everAcked bool      // the process has acknowledged something
 	checked   time.Time // the last look; zero: there is nothing to acknowledge
 	countFrom time.Time // a wait before does not count: this process was stalled
@@ -46,7 +48,7 @@ func (t *roundTrip) end(seq uint64, now time.Time) {
 // suspect is called with mu held.
 func (o *outbox) suspect() {
 	if !o.suspicion.suspected {
-		o.suspicion.suspected = true
+		o.suspicion.suspected, o.suspicion.since = true, o.peers.config.Now()
 		o.counts.suspicions++
 		o.poke()
 	}
@@ -54,7 +56,7 @@ func (o *outbox) suspect() {
 
 // clearSuspicion notes an acknowledgement. Called with mu held.
 func (o *outbox) clearSuspicion() {
-	o.suspicion.everAcked = true
+	o.suspicion.everAcked, o.suspicion.asked = true, false
 	if o.suspicion.suspected {
 		o.suspicion.suspected = false
 		o.poke()
@@ -103,7 +105,23 @@ func (o *outbox) report() bool {
 }
 
 // needsProbe reports whether an envelope without messages is needed to hear from the
-// peer: one that is new, or suspected. Called with mu held.
+// peer: one that is new, suspected or asked. Called with mu held.
 func (o *outbox) needsProbe() bool {
-	return len(o.unacked) == 0 && (o.suspicion.suspected || !o.suspicion.everAcked)
+	return len(o.unacked) == 0 && (o.suspicion.suspected || o.suspicion.asked || !o.suspicion.everAcked)
+}
+
+// Answers reports whether the connection to a member is open, and the member is not suspected or has
+// been for less than grace. It also asks the member for an acknowledgement, so that later calls
+// notice a silence even without other traffic.
+func (p *Peers) Answers(id string, grace time.Duration) bool {
+	o, err := p.outbox(id)
+	if err != nil {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := &o.suspicion
+	s.asked = true
+	o.poke()
+	return o.state == connected && s.everAcked && (!s.suspected || p.config.Now().Sub(s.since) < grace)
 }

@@ -66,6 +66,7 @@ func (t *Table) assign() {
 	t.holds = min(Replicas, len(callers))
 	t.assignOwners(callers)
 	t.assignReplicas(callers, min(t.holds, len(zones)))
+	t.demoteSlowDisks()
 }
 
 func (t *Table) assignOwners(callers []*caller) {

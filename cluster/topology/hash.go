@@ -33,17 +33,20 @@ func (d digest) text(s string) digest {
 // hash covers every field of every member. A field that a later version adds
 // must leave the hash as it is while it has its zero value.
 func hash(members []Member) uint64 {
-	d := emptyDigest
+	d, heeded := emptyDigest, heedsSlowDisks(members)
 	for i := range members {
 		m := &members[i]
 		d = d.text(m.ID).number(m.Incarnation).text(m.Addr).text(m.Zone)
-		d = d.number(uint64(m.Roles)).number(leaving(m)).number(uint64(m.Protocol)).text(m.URL)
+		d = d.number(uint64(m.Roles)).number(bit(m.Leaving)).number(uint64(m.Protocol)).text(m.URL)
+		if m.SlowDisk && heeded {
+			d = d.byte(1)
+		}
 	}
 	return shard.Mix(uint64(d))
 }
 
-func leaving(m *Member) uint64 {
-	if m.Leaving {
+func bit(set bool) uint64 {
+	if set {
 		return 1
 	}
 	return 0

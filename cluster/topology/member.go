@@ -36,6 +36,7 @@ type Member struct {
 	Roles       Role
 	Mode        Mode
 	Leaving     bool   // hands over what it has and takes nothing any more
+	SlowDisk    bool   // owns a shard only if all of its replica set have a slow disk
 	Protocol    uint32 // the newest version of the protocol between nodes that it speaks
 	URL         string // where clients reach it, empty if it is no gateway
 }
@@ -46,6 +47,9 @@ func (m *Member) Name() string { return m.ID + "#" + strconv.FormatUint(m.Incarn
 
 // Owns says whether the member takes part in the ownership of shards.
 func (m *Member) Owns() bool { return m.Roles&Presence != 0 && !m.Leaving }
+
+// IDOf returns the id of the member whose store has this identity.
+func IDOf(store uint64) string { return "n" + strconv.FormatUint(store, 36) }
 
 // NodeOf is the member id in a name.
 func NodeOf(name string) string {

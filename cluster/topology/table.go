@@ -62,7 +62,8 @@ func compare(a, b Member) int {
 		cmp.Compare(a.Roles, b.Roles),
 		cmp.Compare(a.Protocol, b.Protocol),
 		strings.Compare(a.URL, b.URL),
-		cmp.Compare(leaving(&a), leaving(&b)),
+		cmp.Compare(bit(a.Leaving), bit(b.Leaving)),
+		cmp.Compare(bit(a.SlowDisk), bit(b.SlowDisk)),
 	)
 }
 

@@ -67,6 +67,9 @@ func memberCells(r *gateway.ClusterReport, m *gateway.MemberReport, now time.Tim
 	if m.Leaving && state == "alive" {
 		state = "leaving"
 	}
+	if m.SlowDisk && state == "alive" {
+		state = "slow-disk"
+	}
 	if m.State == "alive" || m.State == "suspect" {
 		up = ageOrTime(time.UnixMilli(int64(m.Incarnation)), now)
 	}

@@ -74,6 +74,15 @@ groups:
           summary: The disk of {{ $labels.instance }} is close to the limit at which changes are refused.
           runbook: Enlarge the disk or remove other files from it.
 
+      - alert: RollcallDiskSlow
+        expr: rollcall_store_disk_slow == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} is slow, so other nodes serve its users.
+          runbook: Look at rollcall_store_disk_sync_seconds and at the disk's errors and quota. The node takes its users back by itself.
+
       - alert: RollcallCommitsFailing
         expr: rate(rollcall_store_errors_total[2m]) > 0
         for: 5m

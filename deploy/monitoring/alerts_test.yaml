@@ -58,6 +58,8 @@ tests:
         values: 1100000x90
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="CertificateExpires",instance="n1",certificate="node"}'
         values: 90000x90
+      - series: 'rollcall_store_disk_slow{job="DiskSlow",instance="n1"}'
+        values: 1x90
       - series: 'rollcall_clock_apart_seconds{job="ClockWrong",instance="n1"}'
         values: -3600+0x90
       - series: 'rollcall_config_last_reload_successful{job="ReloadFailed",instance="n1"}'
@@ -131,6 +133,9 @@ tests:
       - expr: count(ALERTS{alertname="RollcallCertificateExpires",job="CertificateExpires",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallDiskSlow",job="DiskSlow",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallClockWrong",job="ClockWrong",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
@@ -195,6 +200,8 @@ tests:
         values: 0x30 2x5 0x55
       - series: 'rollcall_certificate_expiry_timestamp_seconds{job="presence",instance="n1",certificate="node"}'
         values: 1300000x90
+      - series: 'rollcall_store_disk_slow{job="presence",instance="n1"}'
+        values: 0x90
       - series: 'rollcall_clock_apart_seconds{job="presence",instance="n1"}'
         values: 0x90
       - series: 'rollcall_config_last_reload_successful{job="presence",instance="n1"}'

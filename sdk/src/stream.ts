@@ -9,7 +9,7 @@
 import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
-import { Liveness, PING_AFTER } from './liveness.js';
+import { Liveness } from './liveness.js';
 import { Receiver } from './receiver.js';
 import { Requests } from './requests.js';
 import type { Servers } from './servers.js';
@@ -26,6 +26,7 @@ const GRACE = 10_000; // ms for which a lost connection leaves the device's sess
 const RENEW_AGAIN = 10_000;
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
+const REPLIES = ['welcome', 'done', 'error', 'pong']; // frames that show that the node hears the client
 const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
 
 export interface StreamOptions {
@@ -109,7 +110,7 @@ export class Stream {
   /** The network is back, or the machine has slept: asks whether the node is there instead of waiting for it. */
   check(): void {
     if (this.state.status === 'waiting') void this.#open();
-    else if (this.state.status === 'connected' && this.#liveness.silence > PING_AFTER) this.#ping();
+    else if (this.state.status === 'connected') this.#checkLife();
   }
 
   /** The browser has lost its network. Attempts go on, since a node on this machine is still there. */
@@ -187,9 +188,9 @@ export class Stream {
 
   #receive(text: string): void {
     const frame = JSON.parse(text) as ServerFrame;
-    this.#liveness.hear();
+    this.#liveness.hear(REPLIES.includes(frame.type));
     this.#timers.clear('answer');
-    this.#timers.after('ping', PING_AFTER, () => this.#ping());
+    this.#planCheck();
     const timed = 'time' in frame && this.#o.clock.observe(frame.time);
     switch (frame.type) { // a type that is not known is from a newer node and may be ignored
       case 'welcome':
@@ -284,12 +285,20 @@ export class Stream {
   }
 
   // A browser does not tell of the node's pings, nor of a peer that has vanished: so ask.
-  #ping(): void {
-    if (this.#liveness.silence > GONE) return this.#drop(0);
-    const wait = this.#liveness.ping();
-    if (wait === undefined) return;
-    this.#send({ type: 'ping' });
-    this.#timers.after('answer', wait, () => this.#drop());
+  #checkLife(): void {
+    const now = Date.now();
+    const life = this.#liveness;
+    if (now - life.heard > GONE) return this.#drop(0);
+    if (now >= life.due) {
+      if (life.pinged !== undefined) return this.#drop();
+      life.pinged = now;
+      this.#send({ type: 'ping' });
+    }
+    this.#planCheck();
+  }
+
+  #planCheck(): void {
+    this.#timers.after('ping', this.#liveness.due - Date.now(), () => this.#checkLife());
   }
 
   #expect(): void {

@@ -258,6 +258,23 @@ test('stays with a node that grows slow, and expects quick answers again after a
   assert.equal(script.sockets.length, 2);
 });
 
+test('leaves a node that sends and does not hear', async () => {
+  const { client, script } = await scripted();
+  const send = async (times) => {
+    for (let i = 0; i < times; i++) {
+      script.socket.say({ type: 'batch', seq: 1, items: [] });
+      await pass(3_000);
+    }
+  };
+  await send(20);
+  script.socket.say({ type: 'pong' });
+  script.silent = true;
+  await send(7);
+  assert.deepEqual([client.state.status, script.sockets.length], ['connected', 1]);
+  await send(1);
+  assert.equal(script.sockets.length, 2);
+});
+
 test('leaves a hung node within ten seconds, and notices a sleep of the machine at once', async () => {
   const { client, script } = await scripted();
   script.silent = true;

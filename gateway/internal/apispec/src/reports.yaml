@@ -117,6 +117,7 @@ components:
         zone: *string
         roles: {type: array, items: {type: string, enum: [gateway, presence]}}
         leaving: &bool {type: boolean}
+        slowDisk: {type: boolean, description: Other nodes serve its users because its disk is slow.}
         protocol: *int
         addr: {type: string, description: Its data port.}
         url: *string
