@@ -3,7 +3,7 @@ package topology
 import "slices"
 
 // slowDiskProtocol is the first version of the protocol between nodes that knows Member.SlowDisk.
-const slowDiskProtocol = 6
+const slowDiskProtocol = 7
 
 // heedsSlowDisks reports whether SlowDisk has an effect. Beside a member that does not know the
 // field it has none, because all members must compute the same table.
