@@ -3,6 +3,7 @@ package peers
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -95,7 +96,8 @@ func FuzzReadFrame(f *testing.F) {
 		for frame, err := readFrame(r, 100); err == nil; frame, err = readFrame(r, 100) {
 			again = appendFrame(again, frame)
 		}
-		if !bytes.HasPrefix(input, again) {
+		rest, ok := bytes.CutPrefix(input, again)
+		if !ok || len(rest) >= lengthBytes && binary.BigEndian.Uint32(rest) <= uint32(min(100, len(rest)-lengthBytes)) {
 			t.Errorf("%q was read as %q", input, again)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"rollcall/cmd/loadtest/internal/sizing"
 	"rollcall/load/report"
@@ -66,7 +67,10 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.write(out, s.method(measured)+tables)
+	var text strings.Builder
+	text.WriteString(s.method(measured) + tables)
+	noteInvalid(&text, measured, nil)
+	return s.write(out, text.String())
 }
 
 func costName(kind string, nodes int) string { return fmt.Sprintf("%s-%d", kind, nodes) }
