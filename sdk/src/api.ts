@@ -151,7 +151,7 @@ export class Api {
   // The ids of a feed's users, with their names.
   async #feedUsers(users: string[]): Promise<Map<string, string | undefined>> {
     const ids: UserId[] = [...users.filter(isId).map((user) => ({ user })), ...(await this.ids(users.filter((user) => !isId(user))))];
-    if (ids.some(({ user }) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed are named without a tenant' });
+    if (ids.some(({ user }) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed have no tenant' });
     return new Map(ids.map(({ user, userName }) => [user, userName]));
   }
 
@@ -207,7 +207,7 @@ export class Api {
 
   // `send` is given for a write.
   async #once(method: string, path: string, { body, signal }: RequestOptions = {}, send?: Send<Response>): Promise<Response> {
-    const headers: Record<string, string> = { Authorization: `Bearer ${await this.#tokens.get()}` };
+    const headers: Record<string, string> = { Authorization: `Bearer ${await (send ? this.#tokens.forWrite() : this.#tokens.get())}` };
     const server = this.#servers.present;
     const dated = send && (await this.#knowsTime(server, headers));
     if (body) headers['Content-Type'] = 'application/json';
@@ -251,7 +251,7 @@ export class Api {
 
 async function refusal(answer: Response, request: string): Promise<PresenceError> {
   const { error } = (await answer.json().catch(() => ({}))) as { error?: Failure };
-  return new PresenceError(error ?? { code: 'no_answer', message: `${request} was answered with ${answer.status}` });
+  return new PresenceError(error ?? { code: 'no_answer', message: `${request} answered ${answer.status}` });
 }
 
 // A machine without a time zone has one that no node knows.

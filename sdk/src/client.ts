@@ -5,11 +5,11 @@ import { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './current.js';
 import { unreachable } from './diagnosis.js';
 import { endedAt, endpointOf, markEnded } from './endpoint.js';
-import { PresenceError } from './errors.js';
+import { deliberate, otherUser, PresenceError, revive } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
 import { Ids } from './ids.js';
 import { Lingering } from './lingering.js';
-import type { DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
+import type { DeviceKind, Done, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import type { State } from './state.js';
 import { Tabs } from './tabs.js';
@@ -50,7 +50,7 @@ export function connect(options: ClientOptions): Client {
 }
 
 export class Client {
-  /** Requests that need no connection. */
+  /** Requests of the client's user that need no connection. They fail with `ended` after a sign-out. */
   readonly api: Api;
   #o: ClientOptions;
   #server: string;
@@ -58,6 +58,7 @@ export class Client {
   #clock = new Clock();
   #ids: Ids;
   #tabs?: Tabs;
+  #signingOut?: true;
   #state: State = { status: 'connecting' };
   #memory: Memory = { usedAt: Date.now() }; // to open a page is a sign of its user
   #watchers = new Map<string, Set<(presence: WatchedPresence) => void>>();
@@ -77,7 +78,7 @@ export class Client {
   constructor(options: ClientOptions) {
     this.#o = options;
     this.#server = new Servers(options.server).present; // a wrong address is told at once
-    if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws as WebSocket' });
+    if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws' });
     this.#tokens = new Tokens(options.token, () => this.#end(otherUser()));
     this.api = new Api(options, this.#tokens, this.#clock);
     this.#ids = new Ids(this.api, {
@@ -87,8 +88,8 @@ export class Client {
     });
     if (inPage) {
       const life = {
-        sleep: () => this.#tabs?.sleep(),
-        wake: () => this.#tabs?.wake(),
+        sleep: () => this.sleep(),
+        wake: () => this.wake(),
         check: () => this.retry(),
         offline: () => this.#tabs?.send({ do: 'offline' }),
         hide: () => this.#leave(),
@@ -146,7 +147,13 @@ export class Client {
 
   /** Tells what a source says of the user, and resolves when the node has stored it. */
   publish(source: Source): Promise<Done> {
-    return this.#ask({ source });
+    const ask = () => this.#ask(source);
+    return this.#tokens.changed === undefined ? ask() : this.#tokens.forWrite().then(ask);
+  }
+
+  /** Says that `token()` may give another user's token now. The next write asks it first, and fails if that is so. */
+  tokenChanged(): void {
+    this.#tokens.changed = true;
   }
 
   /** Says that somebody is at this device; pages do that by themselves, from input. */
@@ -179,13 +186,25 @@ export class Client {
   /** Ends the user's session in all tabs at once, and closes. */
   async signOut(): Promise<void> {
     // Without a first token the user's other tabs are unknown, and nobody would answer.
-    await (this.#tabs ? this.#ask({}) : this.#tokens.get().then(() => this.#ask({}))).catch(() => {});
-    this.close();
+    if (!this.#tabs) await this.#join();
+    this.#tabs?.signOut();
+    return this.#signOutGroup();
   }
 
   /** Ends what this tab does; the user stays present for the tenant's grace, 15 s by default. */
   close(): void {
     this.#end(new PresenceError({ code: 'ended', message: 'the client was closed' }));
+  }
+
+  async #signOutGroup(): Promise<void> {
+    this.#signingOut = true;
+    if (this.#tabs) await this.#ask().catch(() => {});
+    this.#signedOut();
+  }
+
+  #signedOut(error?: PresenceError): void {
+    this.#tokens.refusal = new PresenceError({ code: 'ended', message: 'signed out' });
+    this.#end(error ?? this.#tokens.refusal);
   }
 
   // An ended client holds no lock, so it blocks no other tab.
@@ -215,7 +234,7 @@ export class Client {
       return this.#enter({ status: 'waiting', retryAt: Date.now() + wait, error });
     }
     const { server, stay, endpoint, device = 'process' in globalThis ? 'Desktop' : 'Web', present = inPage } = this.#o;
-    const { id, another, shared } = endpointOf(endpoint, this.#server, this.#tokens.owner);
+    const { id, another, shared } = endpointOf(endpoint, this.#server, this.#tokens.owner, [present, device, this.#tokens.rights]);
     if (present) this.#memory.device ??= { source: 'client', availability: 'Available', activity: 'Available' };
     const options = {
       servers: server, stay, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device,
@@ -224,11 +243,12 @@ export class Client {
     const lead = (tell: (news: News) => void) => new Hub(options, this.#memory, (news) => {
       const fault = news.tell === 'state' && this.#ownFault(news.state);
       if (fault) return this.#end(fault); // the other tabs go on with their own tokens
-      if (news.tell === 'state' && news.state.status === 'ended') markEnded(shared);
+      if (news.tell === 'state' && news.state.error?.closeCode === 4403) markEnded(shared);
       tell(news);
     });
     const joinedAt = (this.#joinedAt ??= Math.max(Date.now(), endedAt(shared))); // the clock may have been set back
-    this.#tabs = new Tabs(shared, lead, (news) => (news.tell === 'start' && endedAt(shared) > joinedAt ? this.close() : this.#hear(news)));
+    const missedEnd = () => !this.#signingOut && endedAt(shared) > joinedAt;
+    this.#tabs = new Tabs(shared, lead, (news) => (news.tell === 'start' && missedEnd() ? this.#signedOut() : this.#hear(news)));
   }
 
   // Returns the error that ends this client alone: its token is refused, or the connection is another user's.
@@ -239,12 +259,12 @@ export class Client {
 
   #follow(state: State): void {
     const end = state.status === 'ended' ? state.error : this.#ownFault(state);
-    if (end) return void this.#end(end);
+    if (end) return deliberate(end) ? this.#signedOut(end) : void this.#end(end);
     this.#enter(state);
     if (state.status === 'waiting' && state.error?.code === 'no_token') this.#tabs?.offer(() => this.#tokens.get());
   }
 
-  #ask({ source }: { source?: Source }): Promise<Done> {
+  #ask(source?: Source): Promise<Done> {
     if (this.#state.status === 'ended') return Promise.reject(this.#state.error);
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
@@ -293,6 +313,9 @@ export class Client {
         this.#markStale();
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
+        break;
+      case 'signOut':
+        void this.#signOutGroup();
         break;
       case 'items':
         if (news.items.filter((item) => this.#show(item)).length) this.#emit('stale', undefined);
@@ -350,7 +373,8 @@ export class Client {
       this.#lingering.clear();
       this.#markStale();
     }
-    if (state.error && (state.status === 'ended' || !this.#user)) void this.#warn(state.error);
+    const leadersToken = this.#tabs && !this.#tabs.leads && state.error?.code.includes('token');
+    if (state.error && (state.status === 'ended' || !this.#user) && !leadersToken) void this.#warn(state.error);
     this.#emit('state', state);
   }
 
@@ -359,11 +383,13 @@ export class Client {
     this.#emit('error', error);
   }
 
-  // Writes the first error of each code to the console. Closing and signing out are no mistakes.
-  async #warn({ code, closeCode, message }: PresenceError): Promise<void> {
-    if (code === 'ended' || closeCode === 1000 || this.#warned.has(code)) return;
+  // Writes the first error of each code to the console.
+  async #warn(error: PresenceError): Promise<void> {
+    const { code, closeCode, message } = error;
+    if (deliberate(error) || this.#warned.has(code)) return;
     this.#warned.add(code);
-    console.warn(`rollcall: ${closeCode === 1006 ? await unreachable(this.#server) : message} (${code})`);
+    const text = closeCode === 1006 ? await unreachable(this.#server) : message;
+    console.warn(`rollcall: ${text}${/\(\w+\)$/.test(text) ? '' : ` (${code})`}`); // the reason of a close is its code
   }
 
   #emit<E extends keyof Events>(event: E, value: Events[E]): void {
@@ -372,11 +398,3 @@ export class Client {
 }
 
 const inPage = typeof document === 'object' && typeof window === 'object';
-
-function otherUser(): PresenceError {
-  return new PresenceError({ code: 'no_token', message: "token() gave another user's token: connect a new client for each user" });
-}
-
-function revive(error?: Failure): PresenceError | undefined {
-  return error && (error instanceof PresenceError ? error : PresenceError.from(error));
-}

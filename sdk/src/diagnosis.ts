@@ -7,7 +7,7 @@ export async function unreachable(server: string): Promise<string> {
   if (status === 426) return `${server} answered, but its WebSocket failed: a proxy must pass Upgrade`;
   if (status > 0) return unexpected(server, status);
   if (await ask('no-cors')) return `${server} cannot be reached: check server`; // an answer that the page may not read has status 0
-  return `${server} answered, but not to this page: the node must run with --origin ${origin}`;
+  return `${server} answered, but not to this page: the node must run with --origin ${origin}, or server is its admin port`;
 }
 
 /** Explains an answer that is not the protocol's. A status from 429 on reports a passing fault, not a wrong address. */

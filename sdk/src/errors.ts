@@ -33,5 +33,20 @@ export class PresenceError extends Error {
 
 /** Any thrown value as a PresenceError. */
 export function errorOf(err: unknown, code: ErrorCode): PresenceError {
-  return err instanceof PresenceError ? err : new PresenceError({ code, message: err instanceof Error ? err.message : String(err) });
+  if (err instanceof PresenceError) return err;
+  // Other fields of a thrown object may hold secrets.
+  const message = typeof err === 'object' ? (err as Error | null)?.message ?? JSON.stringify(err, ['error', 'code', 'status']) : String(err);
+  return new PresenceError({ code, message });
+}
+
+export function otherUser(): PresenceError {
+  return new PresenceError({ code: 'no_token', message: "token() gave another user's token: use a new client or provider key" });
+}
+
+/** Reports whether the error is that of closing or signing out. */
+export const deliberate = ({ code, closeCode }: PresenceError): boolean => code === 'ended' || closeCode === 1000;
+
+/** Restores an error that has travelled from tab to tab. */
+export function revive(error?: Failure): PresenceError | undefined {
+  return error && PresenceError.from(error);
 }

@@ -8,7 +8,6 @@ import { Servers } from './servers.js';
 import type { State } from './state.js';
 import { Stream } from './stream.js';
 import type { Tokens } from './tokens.js';
-import { spelled } from './users.js';
 
 const ROOM = 1_000; // users that one endpoint may watch, unless the tenant allows fewer
 const MOST = 6; // endpoints, of the 20 that one user may have
@@ -19,13 +18,14 @@ export type Command = { tab: string } & (
   | { do: 'publish'; id: number; source: Source }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
-  | { do: 'check' | 'offline' }
+  | { do: 'check' | 'offline' | 'ping' }
   | { do: 'signOut'; id: number }
 );
 
 /** What the hub tells the tabs; `tab` names the only one that it is for. */
 export type News = { tab?: string } & (
   | { tell: 'start' }
+  | { tell: 'signOut' } // from a tab of another group
   | { tell: 'items'; items: WatchedPresence[] }
   | { tell: 'state'; state: State }
   | { tell: 'answer'; id: number; done?: Done; error?: Failure }
@@ -103,8 +103,6 @@ export class Hub {
       case 'awake':
         of.awake = command.awake;
         this.#first.sleep(!this.othersAwake(''));
-        // The tab may be a replaced leader, whose last state has reached the others after this hub's.
-        if (of.awake && this.#tabs.size > 1) this.#tell({ tell: 'state', state: this.#first.state });
         break;
       case 'check':
         this.#streams.forEach(({ stream }) => stream.check());
@@ -119,9 +117,9 @@ export class Hub {
 
   /** A tab was closed. */
   gone(tab: string): void {
-    const { users } = this.#tabs.get(tab) ?? {};
+    const users = this.#tabs.get(tab)?.users ?? [];
     this.#tabs.delete(tab);
-    if (users) this.#drop(users);
+    this.#drop(users);
   }
 
   /** Ends the connections and says nothing more; the device stays present for the tenant's grace. */
@@ -153,13 +151,10 @@ export class Hub {
   // Watching.
 
   #want(tab: string, of: Tab, add: string[], remove: string[]): void {
-    const home = this.#o.tokens.claims.tid; // tabs with an older SDK leave it in ids
-    const names = add.map((user) => spelled(user, home));
-    names.forEach((user) => of.users.add(user));
-    const dropped = remove.map((user) => spelled(user, home)).filter((user) => of.users.delete(user));
-    this.#drop(dropped);
-    this.#place(names);
-    const items = names.map((user) => this.#latest.get(user)).filter((item) => item !== undefined);
+    add.forEach((user) => of.users.add(user));
+    this.#drop(remove.filter((user) => of.users.delete(user)));
+    this.#place(add);
+    const items = add.map((user) => this.#latest.get(user)).filter((item) => item !== undefined);
     this.#tell({ tell: 'state', tab, state: this.#first.state });
     if (items.length) this.#tell({ tell: 'items', tab, items });
   }
@@ -171,7 +166,11 @@ export class Hub {
       stream.watching.drop(over);
       stream.changed();
     }
-    while (this.#streams.length > 1 && !this.#streams.at(-1)!.stream.watching.wanted.size) void this.#streams.pop()!.stream.signOut();
+    while (this.#streams.length > 1 && !this.#streams.at(-1)!.stream.watching.wanted.size) {
+      const { stream } = this.#streams.pop()!;
+      if (stream.state.status === 'connected') void stream.signOut();
+      else stream.stop(); // a late sign-out could end the next stream with this endpoint
+    }
   }
 
   // Gives each user a place at the first endpoint with room.
@@ -186,7 +185,7 @@ export class Hub {
       here.forEach((user) => left.delete(user));
       stream.changed();
     }
-    if (left.size) this.#error({ code: 'subscription_limit', message: `there is no room to watch ${left.size} more people` });
+    if (left.size) this.#error({ code: 'subscription_limit', message: `no room to watch ${left.size} more people` });
   }
 
   #wanted(): Set<string> {

@@ -1,6 +1,6 @@
 'use client';
 
-import { createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useState, useSyncExternalStore, type ReactNode } from 'react';
+import { createContext, createElement, useCallback, useContext, useEffect, useInsertionEffect, useMemo, useRef, useState, useSyncExternalStore, type ReactNode } from 'react';
 import type { DetailedHTMLProps, HTMLAttributes } from 'react';
 import { current, watchCurrent } from './current.js';
 import type { Person, PresenceBadge, PresenceList, PresencePicker, Shown } from './elements/index.js';
@@ -19,7 +19,7 @@ const Context = createContext<Connection | undefined>(undefined);
 export interface PresenceProviderProps extends Partial<Omit<ClientOptions, 'token'>> {
   /** A client that the app connects and closes itself. The other options are ignored then. */
   client?: Client | null;
-  /** The provider connects while it has a token. A new function does not reconnect: for another user, give the provider another `key`. */
+  /** The provider connects while it has a token. A new function does not reconnect: for another user or a new sign-in, give the provider another `key`. */
   token?: ClientOptions['token'] | null;
   children?: ReactNode;
 }
@@ -35,11 +35,20 @@ export function PresenceProvider({ client, children, ...options }: PresenceProvi
 function useOwnClient(options: Omit<PresenceProviderProps, 'client' | 'children'>): Connection {
   const [connection, setConnection] = useState(NONE);
   const latest = useRef(options);
-  useEffect(() => {
+  const warned = useRef<Client>(undefined);
+  // This runs before the effects of children, which may publish.
+  useInsertionEffect(() => {
+    const { client } = connection;
+    const changed = options.token && options.token !== latest.current.token;
     latest.current = options;
+    if (!changed || !client) return;
+    client.tokenChanged();
+    if (client.state.status !== 'ended' || warned.current === client) return;
+    warned.current = client;
+    console.warn("rollcall: the provider's client has ended, and a new token does not reconnect: change its key, or pass token={null} while signed out");
   });
   const { token, onUnknown, WebSocket: _, ...plain } = options;
-  const settings = token ? JSON.stringify([plain, !!onUnknown]) : undefined;
+  const settings = token ? JSON.stringify([plain, !!onUnknown, typeof token]) : undefined;
   useEffect(() => {
     if (!settings) return;
     let client: Client | undefined;
@@ -60,12 +69,10 @@ function useOwnClient(options: Omit<PresenceProviderProps, 'client' | 'children'
 
 // Returns options whose callbacks are always those of the latest render.
 function following(latest: { current: PresenceProviderProps }): ClientOptions {
+  const options = latest.current as ClientOptions;
   return {
-    ...(latest.current as ClientOptions),
-    token: () => {
-      const { token } = latest.current;
-      return typeof token === 'function' ? token() : token ?? '';
-    },
+    ...options,
+    token: typeof options.token === 'function' ? () => latest.current.token?.() ?? '' : options.token, // `connect` refuses the latter
     onUnknown: latest.current.onUnknown && ((names) => latest.current.onUnknown?.(names)),
   };
 }

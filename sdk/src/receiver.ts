@@ -37,7 +37,7 @@ export class Receiver {
     return Math.max(0, this.#acknowledged + after - now);
   }
 
-  acknowledge(now: number): number {
+  ack(now: number): number {
     this.#owed = this.#size = 0;
     this.#acknowledged = now;
     return this.seq;

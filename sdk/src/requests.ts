@@ -51,7 +51,7 @@ export class Requests {
   add(frame: Asking, timeout = TIMEOUT): Promise<Done> {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
-      const late = () => this.#settle(id)?.reject(noAnswer('the node has not answered in time'));
+      const late = () => this.#settle(id)?.reject(noAnswer('the node does not answer'));
       const timer = timeout < Infinity ? setTimeout(late, timeout) : undefined;
       this.#waiting.set(id, { id, frame, sent: false, after: 0, until: Date.now() + timeout, timer, resolve, reject });
     });
@@ -102,7 +102,7 @@ export class Requests {
     this.#byeSent = false;
     for (const request of this.#waiting.values()) {
       if (request.until < Infinity) request.sent = false;
-      else this.#settle(request.id)?.reject(noAnswer('the connection was lost before the node answered'));
+      else this.#settle(request.id)?.reject(noAnswer('the connection was lost'));
     }
   }
 

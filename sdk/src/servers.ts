@@ -25,7 +25,7 @@ export class Servers {
   constructor(servers: string | readonly string[], stay = false) {
     this.#stay = stay;
     this.#all = [...new Set([servers].flat().map(address))];
-    if (!this.#all.length) throw new PresenceError({ code: 'bad_option', message: 'server names no address' });
+    if (!this.#all.length) throw new PresenceError({ code: 'bad_option', message: 'server must be an address' });
   }
 
   get present(): string {

@@ -118,10 +118,11 @@ export class Stream {
     if (this.state.status === 'connected') this.#drop(undefined, 'the browser is offline');
   }
 
-  /** Signs out: the device's session ends at once, the list is forgotten. */
+  /** Signs out: the device's session ends at once, the list is forgotten. An attempt to connect is waited for. */
   async signOut(): Promise<void> {
-    if (this.state.status === 'connected') {
-      const told = this.#requests.add({ type: 'bye' }, ANSWER).catch(() => {});
+    const { status } = this.state;
+    if (status === 'connected' || status === 'connecting') {
+      const told = this.#requests.add({ type: 'bye' }, status === 'connected' ? ANSWER : Infinity).catch(() => {});
       this.#pump();
       await told;
     }
@@ -129,7 +130,7 @@ export class Stream {
   }
 
   /** Ends the connection; the device stays present for the tenant's grace. */
-  stop(err = new PresenceError({ code: 'ended', message: 'the connection was closed by the app' })): void {
+  stop(err = new PresenceError({ code: 'ended', message: 'the client was closed' })): void {
     if (this.state.status === 'ended') return;
     const socket = this.#release();
     socket?.close(1000);
@@ -233,7 +234,7 @@ export class Stream {
     const now = Date.now();
     const due = this.#receiver.due(now) ?? Infinity;
     if (due <= 0) {
-      this.#send({ type: 'ack', seq: this.#receiver.acknowledge(now) });
+      this.#send({ type: 'ack', seq: this.#receiver.ack(now) });
       return this.#pump();
     }
     const listWait = this.#requests.watchWait(now); // a change that is planned late has the newest users

@@ -3,17 +3,23 @@
 // and back goes over a BroadcastChannel. Each tab holds a lock of its own, by which the hub sees it go.
 //
 // A leader that cannot serve is replaced: another tab steals the lock when the leader does not acknowledge a command, or when
-// the leader has no token and that tab has one.
+// the leader has no token and that tab has one. Followers ping, so that they also notice a blocked leader when they ask nothing.
+//
+// Only tabs of one group share a hub. All groups of a person use one channel, and hear only each other's sign-out.
 
+import { markEnded, type Sharing } from './endpoint.js';
 import type { Command, Hub, News } from './hub.js';
 
 const PATIENCE = 3_000; // ms in which the leader must acknowledge a command
+const PING_EVERY = 2_000;
 
-type Message = (Command & { at: number }) | News | { tell: 'ack'; tab: string };
+type Content = Command | News | { tell: 'ack'; tab: string };
+type Message = Content & { group: string; from: string; at: number };
 
 export class Tabs {
   readonly #tab = Math.random().toString(36).slice(2);
-  #name: string | undefined;
+  #shared?: Sharing;
+  #name?: string; // of the group
   #make: (tell: (news: News) => void) => Hub;
   #hear: (news: News) => void;
   #channel?: BroadcastChannel;
@@ -24,21 +30,34 @@ export class Tabs {
   #closed = false;
   #asleep = false;
   #overdue?: ReturnType<typeof setTimeout>;
+  #pings?: ReturnType<typeof setInterval>;
+  #leader?: string;
 
-  /** Without a name nothing is shared: the hub is this tab's own. */
-  constructor(name: string | undefined, make: (tell: (news: News) => void) => Hub, hear: (news: News) => void) {
-    this.#name = name;
+  /** Without `shared` nothing is shared: the hub is this tab's own. */
+  constructor(shared: Sharing | undefined, make: (tell: (news: News) => void) => Hub, hear: (news: News) => void) {
+    this.#shared = shared;
+    this.#name = shared?.group;
     this.#make = make;
     this.#hear = hear;
-    if (!name) queueMicrotask(() => this.#lead());
-    else void this.#hold(name);
+    if (!shared) queueMicrotask(() => this.#lead());
+    else void this.#hold(shared);
+  }
+
+  get leads(): boolean {
+    return !!this.#hub;
   }
 
   send(command: Command extends infer C ? (C extends Command ? Omit<C, 'tab'> : never) : never): void {
-    const whole = { ...command, tab: this.#tab, at: Date.now() };
+    const whole = { ...command, tab: this.#tab };
     if (this.#hub) return this.#hub.take(whole);
     this.#post(whole);
     if (this.#channel) this.#overdue ??= setTimeout(() => this.#takeOver(), PATIENCE);
+  }
+
+  /** Tells the person's other groups to sign out, and records it for tabs that miss the message. */
+  signOut(): void {
+    markEnded(this.#shared);
+    this.#post({ tell: 'signOut' });
   }
 
   /** The leader has no token. A follower takes over if `token` succeeds. */
@@ -62,6 +81,7 @@ export class Tabs {
     this.#asleep = false;
     if (this.#name && !this.#hub) {
       this.#queue();
+      this.#leader = undefined;
       this.#hear({ tell: 'start' }); // the hub may have changed meanwhile
     }
     this.send({ do: 'awake', awake: true });
@@ -70,6 +90,7 @@ export class Tabs {
 
   close(): void {
     this.#closed = true;
+    clearInterval(this.#pings);
     this.#step();
     this.#out.abort();
     this.#endWait();
@@ -78,38 +99,48 @@ export class Tabs {
     this.#channel = undefined;
   }
 
-  async #hold(name: string): Promise<void> {
-    const channel = new BroadcastChannel(name);
+  async #hold({ person, group }: Sharing): Promise<void> {
+    const channel = new BroadcastChannel(person);
     this.#channel = channel;
     channel.onmessage = ({ data }) => this.#receive(JSON.parse(data as string) as Message);
     await new Promise<void>((held) => {
-      void navigator.locks.request(`${name}:${this.#tab}`, () => new Promise<void>((close) => {
+      void navigator.locks.request(`${group}:${this.#tab}`, () => new Promise<void>((close) => {
         this.#close = close;
         if (this.#closed) close();
         held();
       }));
     });
     if (this.#closed) return;
+    this.#pings = setInterval(() => this.#asleep || this.send({ do: 'ping' }), PING_EVERY);
     this.#hear({ tell: 'start' }); // there may be a hub
     this.#queue();
   }
 
   #receive(message: Message): void {
+    const { from, group, at } = message;
+    const overdue = Date.now() - at > PATIENCE;
     if ('tell' in message) {
-      if (message.tab && message.tab !== this.#tab) return;
-      if (message.tell === 'ack' || message.tell === 'start') this.#endWait();
-      if (message.tell !== 'ack') this.#hear(message);
-    } else if (this.#hub) {
+      const { tell, tab = this.#tab } = message;
+      // A late sign-out must not end tabs that have signed in since. At a start this tab finds the record of it, and closes.
+      if (tell === 'signOut' && group !== this.#name) this.#hear({ tell: overdue ? 'start' : tell });
+      if (tell === 'signOut' || group !== this.#name || tab !== this.#tab) return;
+      if (tell === 'ack' || tell === 'start') {
+        const changed = tell === 'start' || from !== (this.#leader ?? from); // a paused tab can miss a start
+        this.#leader = from;
+        this.#endWait();
+        if (changed) this.#hear({ tell: 'start' });
+      } else if (from === this.#leader) this.#hear(message); // a replaced leader reports the loss of its connection
+    } else if (this.#hub && group === this.#name) {
       // The sender of an overdue command has taken over. Running the command again could undo a later one.
-      if (Date.now() - message.at > PATIENCE) return this.#resign();
+      if (overdue) return this.#resign();
       this.#post({ tell: 'ack', tab: message.tab });
       this.#meet(message.tab);
       this.#hub.take(message);
     }
   }
 
-  #post(message: Message): void {
-    this.#channel?.postMessage(JSON.stringify(message));
+  #post(content: Content): void {
+    this.#channel?.postMessage(JSON.stringify({ ...content, group: this.#name, from: this.#tab, at: Date.now() }));
   }
 
   #endWait(): void {
@@ -150,6 +181,7 @@ export class Tabs {
       if (news.tab !== this.#tab) this.#post(news);
       if (!news.tab || news.tab === this.#tab) this.#hear(news);
     };
+    this.#leader = this.#tab;
     this.#hub = this.#make(tell);
     tell({ tell: 'start' });
   }

@@ -22,6 +22,6 @@ export class Timers<Name extends string> {
   }
 
   clearAll(): void {
-    for (const name of [...this.#running.keys()]) this.clear(name);
+    this.#running.forEach((_, name) => this.clear(name));
   }
 }

@@ -18,11 +18,17 @@ interface Claims {
   tid?: string;
   oid?: string;
   sub?: string;
+  scp?: string | string[];
+  scope?: string | string[];
 }
 
 export class Tokens {
   /** Identifies the subject of the first token that names one. */
   owner?: string;
+  /** Once it is set, `get` fails with it. */
+  refusal?: PresenceError;
+  /** Whether the source has changed since the last write. Undefined if it never has. */
+  changed?: boolean;
   #foreign?: () => PresenceError;
   #fetch: TokenSource;
   #token = '';
@@ -37,9 +43,17 @@ export class Tokens {
   }
 
   get(): Promise<string> {
+    if (this.refusal) return Promise.reject(this.refusal);
     if (this.#token && Date.now() < this.#renewAt) return Promise.resolve(this.#token);
     this.#under ??= this.#ask().finally(() => (this.#under = undefined));
     return this.#under;
+  }
+
+  /** Like `get`, but asks a source that has changed: it may be another user's by now. */
+  forWrite(): Promise<string> {
+    if (this.changed) this.spend();
+    this.changed &&= false;
+    return this.get();
   }
 
   /** The token is refused, or is about to end: the next `get` fetches another one. */
@@ -57,6 +71,12 @@ export class Tokens {
     return claimsOf(this.#token);
   }
 
+  /** The words of the claims that decide what the token allows. */
+  get rights(): string[] {
+    const { aud, scp, scope } = this.claims;
+    return `${[aud, scp, scope]}`.split(/[ ,]/).sort();
+  }
+
   /** Adds the likely cause to `token_invalid`: a node tells no client which check failed. */
   explain(err: PresenceError): PresenceError {
     const { iss, aud } = this.claims;
@@ -70,7 +90,7 @@ export class Tokens {
   async #ask(): Promise<string> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(reject, TIMEOUT, new Error('the token did not come in time'));
+      timer = setTimeout(reject, TIMEOUT, new Error('token() does not answer'));
     });
     try {
       const token = await Promise.race([tokenOf(this.#fetch), late]);

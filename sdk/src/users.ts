@@ -24,10 +24,10 @@ function idOf(text: string, home?: string): string | undefined {
 
 export const isId = (user: string): boolean => !!idOf(user);
 
-/** Returns an id as the node writes it, a name as it is, and undefined for anything else. */
+/** Returns an id as the node writes it, a name as it is, an integer as a name, and undefined for anything else. */
 export function parseUser(user: unknown, home?: string): string | undefined {
-  if (typeof user !== 'string') return undefined;
-  const text = user.trim();
+  if (typeof user !== 'string' && !Number.isSafeInteger(user)) return undefined;
+  const text = String(user).trim();
   return idOf(text, home) ?? (!NO_NAME.test(text) && bytes(text.replace(MARKS, '')) <= NAME_BYTES ? text : undefined);
 }
 
@@ -40,7 +40,7 @@ export function spelled(user: string, home?: string): string {
 
 export function badId(values: unknown[]): PresenceError {
   const users = values.map(String);
-  const message = `"${users[0]}" names no user: use a GUID, 8:orgid:<guid>, <tenant>/8:orgid:<guid>, or a name of up to 255 bytes without comma or semicolon`;
+  const message = `"${users[0]}" names no user: use a GUID, [<tenant>/]8:orgid:<guid>, or a name of up to 255 bytes without comma or semicolon`;
   return new PresenceError({ code: 'bad_id', message, users });
 }
 

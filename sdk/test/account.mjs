@@ -80,14 +80,15 @@ class Tab {
     return this.page.evaluate(() => expire());
   }
 
-  /** Blocks the tab's thread without a warning. Messages to it are queued. */
-  async hang() {
+  /** Blocks the tab's thread without a warning. Messages to it are queued. `after` runs in the tab before they arrive. */
+  async hang(after = () => {}) {
     const held = new Promise((resolve) => this.page.route('**/hang', resolve));
-    await this.page.evaluate(() => void setTimeout(() => {
+    await this.page.evaluate((code) => void setTimeout(() => {
       const request = new XMLHttpRequest();
       request.open('GET', '/hang', false);
       request.send();
-    }));
+      eval(code)();
+    }), String(after));
     const route = await held;
     this.resume = () => route.fulfill();
   }

@@ -9,6 +9,7 @@ import { SCOPES, startApp } from './account.mjs';
 import { until } from './node.mjs';
 
 const RELEASE = 'cb9ce71a1e7c04865ed5f4a0fa68ed37a5873bad';
+const WITHIN_GRACE = 10_000; // ms in which a connection that merely ends leaves its user available
 const run = (...command) => execFileSync(command[0], command.slice(1), { cwd: new URL('../..', import.meta.url), encoding: 'utf8' });
 
 // Bundles the SDK of the second release from the git history.
@@ -31,6 +32,7 @@ after(() => app?.close());
 
 const application = () => new Api({ server: app.node.url, token: () => app.token('app', 'Presence.ReadWrite.All') });
 const read = async (user, claims) => (await new Api({ server: app.node.url, token: () => app.token(`reader of ${user}`, SCOPES, claims) }).read([user]))[0];
+const shows = (user, availability, ms) => until(async () => (await read(user)).availability === availability, ms);
 const publish = (tab, note) => tab.page.evaluate((text) => client.publish({ source: 'note', note: text }), note);
 
 async function browser(t) {
@@ -193,6 +195,7 @@ describe('tabs', { concurrency: true }, () => {
       const [leader, follower] = await tabsOf(t, app.token('judy'), app.token('judy'));
       await leader.page.evaluate(() => disconnect());
       assert.equal((await follower.reaches('ended')).error.closeCode, 4403);
+      assert.deepEqual(await until(() => follower.page.warnings[0]), 'rollcall: the node refused the connection (closed_by_operator)');
     });
 
     test('are not those of the same subject in another tenant', async (t) => {
@@ -217,6 +220,50 @@ describe('tabs', { concurrency: true }, () => {
       await old.reaches('connected');
       assert.deepEqual([(await fresh.state()).status, fresh.page.sockets], ['connected', 1]);
     });
+  });
+
+  describe('beside a blocked leader', { concurrency: false }, () => {
+    test('take over without any input, and ignore its last messages', async (t) => {
+      const [hung, other] = await tabsOf(t, app.token('ken'), app.token('ken'));
+      const note = () => other.page.evaluate(() => !client.get('ken')?.stale && client.get('ken')?.note?.content);
+      await other.page.evaluate(() => void client.watch('ken', () => {}));
+      await publish(other, 'old');
+      await until(async () => (await note()) === 'old');
+      // When it runs again, the leader loses its connection before it learns that it was replaced.
+      await hung.hang(() => dispatchEvent(new Event('offline')));
+      await application().publish({ source: 'note', note: 'new', user: 'ken' });
+      await until(async () => (await note()) === 'new');
+      await hung.resume();
+      await publish(hung, 'new');
+      assert.deepEqual([await note(), (await other.state()).status], ['new', 'connected']);
+    });
+
+    test('sign out at the node, and their requests end', async (t) => {
+      const [hung, other] = await tabsOf(t, app.token('lena'), app.token('lena'));
+      await shows('lena', 'Available');
+      await hung.hang();
+      await other.page.evaluate(() => client.signOut());
+      await shows('lena', 'Offline', WITHIN_GRACE);
+      await hung.resume();
+      await hung.reaches('ended');
+      for (const { page } of [hung, other]) await assert.rejects(page.evaluate(() => client.api.settings()), /signed out/);
+    });
+  });
+
+  test('with other options, scopes or audiences do not limit each other, and sign out together', async (t) => {
+    const context = await browser(t);
+    const absent = await app.open(context, app.token('mia'), { present: false });
+    const reader = await app.open(context, app.token('mia', 'Presence.Read.All'));
+    await Promise.all([absent.reaches('connected'), reader.reaches('connected')]);
+    await app.open(context, app.token('mia', SCOPES, { aud: 'other' }));
+    const full = await app.open(context, app.token('mia'));
+    await publish(full, 'by a full token');
+    await shows('mia', 'Available');
+    await absent.page.evaluate(() => client.signOut());
+    await shows('mia', 'Offline', WITHIN_GRACE);
+    await Promise.all([reader.reaches('ended'), full.reaches('ended')]);
+    assert.deepEqual([absent.page.warnings, full.page.warnings], [[], []]);
+    for (const { page } of [reader, full]) await assert.rejects(page.evaluate(() => client.api.settings()), /signed out/);
   });
 
   test('replace a leader that hangs, which then repeats no old command', async (t) => {

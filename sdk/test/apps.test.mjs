@@ -32,7 +32,7 @@ const render = ({ as, users, ...props }) => root.render(
       {users.map((user, i) => <Colleague key={i} user={user} />)}
     </PresenceProvider>
   </StrictMode>);
-Object.assign(window, { Client, render, use, connectAs: (user) => connect({ server, token: tokenOf(user) }) });`;
+Object.assign(window, { Client, render, tokenOf, use, connectAs: (user) => connect({ server, token: tokenOf(user) }) });`;
 
 const html = '<!doctype html><html lang="en"><title>app</title><link rel="icon" href="data:,"><div id="app"></div><script type="module" src="/app.js"></script>';
 
@@ -80,6 +80,36 @@ test('the provider connects while it has a token, and anew only for another key'
   await page.shows('output, li', 'connecting', 'none');
   assert.equal(await second.evaluate(({ state }) => state.status), 'ended');
   assert.deepEqual(page.problems, []);
+});
+
+test('a provider without a new key writes nothing for the previous user, and names the remedy', async (t) => {
+  const page = await open(t);
+  const renderWith = (as, user) => page.evaluate(([key, name]) => render({ as: key, users: [name], token: tokenOf(name) }), [as, user]);
+  for (const [key, write] of [['alice', (note) => client.publish(note)], ['carol', (note) => client.api.publish(note)]]) {
+    await page.render({ as: key });
+    await until(() => page.evaluate((user) => window.client?.state.user === user, ids[key]));
+    await page.render({ as: key, users: [] }); // another function of the same user
+    await page.shows('li');
+    await page.evaluate(write, { source: 'note', note: 'own' });
+    await renderWith(key, 'bob');
+    await page.locator('li').waitFor({ state: 'attached' });
+    await assert.rejects(page.evaluate(write, { source: 'note', note: 'by bob' }), /another user's token.*provider key/);
+    assert.equal((await bob.read([ids[key]]))[0].note.content, 'own');
+  }
+  await page.render({ as: 'alice' });
+  await page.shows('output', 'connected');
+  await page.evaluate(() => client.signOut());
+  await page.render({ as: 'alice' });
+  await until(() => page.warnings.some((text) => /has ended.*change its key/.test(text)));
+});
+
+test('the provider refuses a string as token, and warns once of a token that is no JWT', async (t) => {
+  const page = await open(t);
+  await page.render({ as: 'alice', token: 'a.b.c' });
+  await page.shows('output', 'ended bad_option');
+  await page.evaluate(() => render({ as: 'alice', users: [], token: () => 'opaque' }));
+  await page.shows('output', 'ended token_invalid');
+  assert.deepEqual(page.warnings, ['rollcall: token() gave no JWT: it must give an access token (token_invalid)']);
 });
 
 test("the provider takes the app's client late, and leaves it open", async (t) => {

@@ -67,7 +67,7 @@ test('a wrong origin is named', async (t) => {
     answer.setHeader('Content-Type', file.headers.get('Content-Type')).end(await file.text());
   });
   const foreign = await app.open(context, app.token('bob'), {}, origin);
-  assert.deepEqual(await warningsOf(foreign), [`rollcall: ${app.node.url} answered, but not to this page: the node must run with --origin ${origin} (no_answer)`]);
+  assert.deepEqual(await warningsOf(foreign), [`rollcall: ${app.node.url} answered, but not to this page: the node must run with --origin ${origin}, or server is its admin port (no_answer)`]);
   await assert.rejects(foreign.page.evaluate(() => client.api.settings()), /check server, and the node's --origin/);
 });
 
@@ -119,6 +119,11 @@ test('without a first token, retry asks again at once and signOut returns', asyn
   assert.equal(token.mock.callCount(), 2);
   await client.signOut();
   assert.equal(client.state.status, 'ended');
+});
+
+test('a plain object that token() throws is described without its other fields', async () => {
+  const token = () => Promise.reject({ error: 'login_required', refresh_token: 'secret' });
+  await assert.rejects(new Api({ server: app.node.url, token }).settings(), { code: 'no_token', message: '{"error":"login_required"}' });
 });
 
 test('a client ends when the node welcomes it as another user', async (t) => {

@@ -63,12 +63,12 @@ test('a callback that throws is reported, and every other one is still called', 
 test('malformed users of a list are left out and reported; a missing user is nobody', async () => {
   const { client, script } = await scripted();
   const errors = [];
-  client.watch([ids.bob, '', undefined, 'Doe, Jane', null, 7], () => {});
+  client.watch([ids.bob, '', undefined, 'Doe, Jane', null, NaN], () => {});
   client.watch(undefined, () => {})();
   client.on('error', ({ code, users }) => errors.push([code, users]));
   await settle();
   assert.deepEqual(sent(script, 'add'), [ids.bob]);
-  assert.deepEqual(errors, [['bad_id', ['', 'Doe, Jane', '7']]]);
+  assert.deepEqual(errors, [['bad_id', ['', 'Doe, Jane', 'NaN']]]);
   assert.deepEqual([undefined, null, '', 'Doe, Jane'].map((user) => client.get(user)), Array(4).fill(undefined));
 });
 
