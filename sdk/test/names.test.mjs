@@ -41,6 +41,14 @@ test('who is watched by name comes back with it, also when the first look-up fai
   assert.deepEqual(await bob.api.blocked(), [id]);
 });
 
+test('an integer is the name that its digits spell, as in the attribute of a badge', async (t) => {
+  await app.publish({ source: 'note', note: 'numbered', user: '42' });
+  const bob = connect({ server: node.url, token: () => issuer.token('bob', 'Presence.Read.All') });
+  t.after(() => bob.close());
+  bob.watch([42], () => {});
+  assert.equal((await until(() => bob.get(42))).note.content, 'numbered');
+});
+
 test('reads and feeds of many long names', async () => {
   const users = [name, ...Array.from({ length: 300 }, (_, i) => `${'é'.repeat(120)}/${i}`)];
   assert.deepEqual((await app.read(users)).map(({ userName }) => userName), users);
