@@ -149,7 +149,7 @@ func (a *API) send(ctx context.Context, to *gateway, token string, r request) (i
 	}
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
 		defer func() { _ = resp.Body.Close() }() // it was read
-		return nil, explainToken(refused(resp), token)
+		return nil, explainToken(refused(to.server, resp), token)
 	}
 	return resp.Body, nil
 }

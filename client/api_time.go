@@ -54,7 +54,7 @@ func (a *API) askTime(ctx context.Context, to *gateway, token string) (int64, er
 	defer func() { _ = resp.Body.Close() }() // it was read
 	switch resp.StatusCode {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		if err := refused(resp); perhapsElsewhere(err) {
+		if err := refused(to.server, resp); perhapsElsewhere(err) {
 			return 0, err
 		}
 		return 0, nil

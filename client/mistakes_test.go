@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"rollcall/client"
 	"rollcall/gateway/auth/devissuer"
@@ -43,6 +46,28 @@ func TestTokenOfAnotherUserEndsTheClient(t *testing.T) {
 					t.Errorf("error %v in state %+v, want bob ended by ErrUserChanged", err, c.State())
 				}
 			})
+		})
+	}
+}
+
+func TestRenewalWithAnotherUsersTokenEndsTheClient(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	for name, other := range map[string]string{"user": n.User(t, "alice"), "application": n.App(t)} {
+		t.Run(name, func(t *testing.T) {
+			first := n.UserFor(t, "bob", time.Second)
+			var asked atomic.Int32
+			c := must(client.New(client.Config{Server: n.URL, Token: func(context.Context) (string, error) {
+				if asked.Add(1) == 1 {
+					return first, nil
+				}
+				return other, nil
+			}}))
+			defer func() { _ = c.Close() }() // it has ended
+			for range c.Changes() {          // until the client ends
+			}
+			if s := c.State(); s.Status != client.Ended || !errors.Is(s.Err, client.ErrUserChanged) || asked.Load() != 2 {
+				t.Errorf("state %+v after %d tokens, want ErrUserChanged after 2", s, asked.Load())
+			}
 		})
 	}
 }
@@ -132,6 +157,9 @@ func TestBadAndRefusedUsersDoNotStopTheOthers(t *testing.T) {
 					t.Errorf("the error does not name %s: %v", user, err)
 				}
 			}
+			if want := `"nobody" is not a valid user id`; !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("the error does not say %s: %v", want, err)
+			}
 			if !errors.Is(err, messages.ErrBadID) || !errors.Is(err, messages.ErrEnumeration) || !slices.Equal(c.Watching(), []string{alice}) {
 				t.Fatalf("watching %v after %v, want alice after bad_id and enumeration_guard", c.Watching(), err)
 			}
@@ -170,12 +198,20 @@ func TestOptionsAsDevelopersPassThem(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")
 	foreign := must(must(devissuer.New(devissuer.Config{URL: n.URL + "/dev", Audience: "api://other"})).UserToken("bob", devissuer.TokenLife))
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	defer secure.Close()
+	// A proxy such as HAProxy closes a plain connection to its TLS port without an answer.
+	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer silent.Close()
 	for name, c := range map[string]struct{ server, token, says string }{
 		"lines of files":   {" " + n.URL + "/\n", token + "\r\n", "<nil>"},
 		"a header's value": {n.URL, "Bearer " + token, "<nil>"},
 		"JSON as a token":  {n.URL, `{"access_token":"` + token + `"}`, "not a JWT"},
 		"another audience": {n.URL, foreign, `audience "api://other"`},
 		"a route":          {n.URL + "/v1", token, "without a route"},
+		"the admin port":   {n.Admin, token, "not its admin listener"},
+		"a TLS port":       {"http://" + secure.Listener.Addr().String(), token, "use https://"},
+		"a proxy's port":   {silent.URL, token, "use https://"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := client.Config{Server: c.server, Token: client.StaticToken(c.token)}

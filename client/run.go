@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coder/websocket"
@@ -157,7 +158,7 @@ func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
 
 func dialError(server string, resp *http.Response, err error) error {
 	if resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("connect to %s: %w", server, refused(resp))
+		return fmt.Errorf("connect to %s: %w", server, refused(server, resp))
 	}
 	return unreached(server, err)
 }
@@ -168,7 +169,23 @@ func unreached(server string, err error) error {
 	if errors.As(err, &u) {
 		err = u.Err
 	}
+	if errors.Is(err, io.EOF) && !usesTLS(server) {
+		return fmt.Errorf("no connection to %s: %w (it was closed without an answer: if the port expects TLS, use https://)", server, err)
+	}
 	return fmt.Errorf("no connection to %s: %w", server, err)
+}
+
+func usesTLS(server string) bool {
+	u, err := url.Parse(server)
+	return err == nil && (u.Scheme == "https" || u.Scheme == "wss")
+}
+
+// addressAdvice names the likely mistake in the address of a server that lacks a node's routes.
+func addressAdvice(server string) string {
+	if u, err := url.Parse(server); err == nil && strings.Trim(u.Path, "/") != "" {
+		return "the server must be the address of a node, without a route such as /v1"
+	}
+	return "the server must be the public address of a node, not its admin listener or another service"
 }
 
 // jsonError is a refusal in the answer to a request.
@@ -183,7 +200,7 @@ func (j *jsonError) refusal() *Error {
 }
 
 // refused reads why a request or a handshake has failed.
-func refused(resp *http.Response) error {
+func refused(server string, resp *http.Response) error {
 	var body struct{ Error jsonError }
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxFrame)) // what is missing is not understood
 	e := &Error{Code: "http_" + strconv.Itoa(resp.StatusCode), Text: "the answer was " + resp.Status}
@@ -200,7 +217,9 @@ func refused(resp *http.Response) error {
 	case len(body.Error.Users) > 0:
 		return fmt.Errorf("%w (caused by %s)", e, someUsers(body.Error.Users))
 	case resp.StatusCode == http.StatusOK, e.Code == "not_found", e.Code == "http_404":
-		return fmt.Errorf("%w (the server must be the address of a node, without a route such as /v1)", e)
+		return fmt.Errorf("%w (%s)", e, addressAdvice(server))
+	case e.Code == "http_400" && !usesTLS(server):
+		return fmt.Errorf("%w (if the port expects TLS, use https://)", e)
 	}
 	return e
 }

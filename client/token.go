@@ -52,6 +52,7 @@ func explainToken(err error, token string) error {
 
 // renew keeps the connection's token fresh until the connection ends. Where that
 // fails, the node closes the connection and the next one needs a new token.
+// A token of another user ends the client at once.
 func (l *link) renew() {
 	wait := renewIn(l.token, time.Now())
 	for {
@@ -65,12 +66,24 @@ func (l *link) renew() {
 		}
 		t.Stop()
 		wait = renewAgain
-		if err := l.replaceToken(); err != nil {
+		err := l.replaceToken()
+		if isOtherUser(err) {
+			l.cancel(ErrUserChanged)
+			return
+		}
+		if err != nil {
 			l.c.cfg.Log.Warn("the token could not be renewed", "error", err)
 			continue
 		}
 		wait = max(renewIn(l.token, time.Now()), renewAgain)
 	}
+}
+
+// isOtherUser reports whether a node has refused a token frame because the token is another user's or
+// application's. A missing scope has the same code, so the text decides; every release sends this one.
+func isOtherUser(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && errors.Is(e, messages.ErrForbidden) && e.Text == "the token is another user's"
 }
 
 // replaceToken hands the node a newer token, if there is one.

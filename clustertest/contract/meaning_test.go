@@ -19,7 +19,9 @@ func TestDoneHasOnlyTheFieldsOfItsRequest(t *testing.T) {
 	for _, step := range []struct{ members, fields, watching string }{
 		{`"type":"watch","add":["` + alice + `","` + bob + `"]`, "watching", "2"},
 		{`"type":"publish","source":"note","clear":true`, "durability version", ""},
-		{`"type":"publish","source":"client","availability":"Available"`, "durability version", ""},
+		{`"type":"publish","source":"client","availability":"Available","idleMs":400000`, "durability version", ""},
+		{`"type":"activity","active":true`, "durability version", ""}, // ends the idle state
+		{`"type":"activity","active":true`, "version", ""},
 		{`"type":"activity","active":false`, "", ""},
 		{`"type":"activity","active":false,"asleep":true`, "", ""},
 		{`"type":"token","token":"` + c.token("bob") + `"`, "", ""},
@@ -56,6 +58,23 @@ func TestRequestWithoutIDIsAnsweredOnError(t *testing.T) {
 	if done := s.do(`{"type":"publish","id":1,"source":"note","note":"x"}`); number(done["id"]) != "1" {
 		t.Errorf("a request without an id was answered: %v", done)
 	}
+}
+
+func TestRefusedFrameSaysWhyAndLeavesTheSocketOpen(t *testing.T) {
+	norace.Only(t)
+	c := newClient(t, t.TempDir())
+	s, _ := c.connect(c.token("bob"), "tab", "")
+	for _, step := range []struct{ members, code, says string }{
+		{`"type":"activity"`, "no_session", "publish the source client first"},
+		{`"type":"token","token":"x"`, "token_invalid", "not valid"},
+		{`"type":"token","token":"` + c.token("alice") + `"`, "forbidden", "another user's"},
+	} {
+		s.send(`{"id":1,` + step.members + `}`)
+		if e := s.next("error"); e["code"] != step.code || !strings.Contains(e["message"].(string), step.says) {
+			t.Errorf("%.60s: got %v, want %s with %q", step.members, e, step.code, step.says)
+		}
+	}
+	s.do(`{"type":"watch","id":2,"add":["` + alice + `"]}`)
 }
 
 func TestWelcomeAndSeqInEveryStateOfAnEndpoint(t *testing.T) {

@@ -3,6 +3,7 @@ package contract
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -130,6 +131,41 @@ func TestEveryNativeFieldIsDescribed(t *testing.T) {
 	}
 }
 
+// TestReceivedValuesAreExtensible guards generated clients, which reject a whole message for one unknown value.
+func TestReceivedValuesAreExtensible(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	received := []place{schemas.at("ServerFrame")}
+	for _, operation := range d.operations() {
+		received = append(received, operation.at("responses"))
+	}
+	for _, p := range d.reachable(received) {
+		walk(d.get(p), func(o object) {
+			if values := texts(o["enum"]); len(values) > 1 && o["x-extensible-enum"] == nil { // a frame's type has one value
+				t.Errorf("%s has the closed enum %q: use x-extensible-enum", p, values)
+			}
+		})
+	}
+}
+
+func TestServersLeadToTheListeners(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	first := func(p place) string { return d.get(p.at("servers", "0"))["url"].(string) }
+	for _, base := range []string{"https://presence.example.com/", "https://example.com/presence/"} {
+		document, err := url.Parse(base + "v1/openapi.json")
+		must(t, err)
+		if server, err := document.Parse(first("")); err != nil || server.String() != base {
+			t.Errorf("the server of %s is %s (%v), want %s", document, server, err, base)
+		}
+	}
+	for pattern, operation := range d.operations() {
+		if o := d.get(operation); slices.Contains(texts(o["tags"]), "admin") != (o["servers"] != nil) {
+			t.Errorf("%s has the tags %v and the servers %v: exactly the admin operations need their own", pattern, o["tags"], o["servers"])
+		}
+	}
+}
+
 // clientSchemas returns the schemas that frames and the routes of the public listener use.
 func (d *description) clientSchemas() []place {
 	next := []place{schemas.at("ClientFrame"), schemas.at("ServerFrame")}
@@ -138,6 +174,11 @@ func (d *description) clientSchemas() []place {
 			next = append(next, operation)
 		}
 	}
+	return slices.DeleteFunc(d.reachable(next), func(p place) bool { return !strings.HasPrefix(string(p), string(schemas)) })
+}
+
+// reachable returns the given places and all that they refer to.
+func (d *description) reachable(next []place) []place {
 	for i := 0; i < len(next); i++ {
 		walk(d.get(next[i]), func(o object) {
 			if ref, ok := o["$ref"].(string); ok && !slices.Contains(next, place(ref[1:])) {
@@ -145,7 +186,7 @@ func (d *description) clientSchemas() []place {
 			}
 		})
 	}
-	return slices.DeleteFunc(next, func(p place) bool { return !strings.HasPrefix(string(p), string(schemas)) })
+	return next
 }
 
 // TestReportsHaveTheFieldsOfTheirTypes also covers fields that are rarely sent.

@@ -161,6 +161,31 @@ func refusals(c *client) {
 	c.call(400, "operator", "GET /admin/v1/devices", "")
 }
 
+// TestRefusalsOutsideTheRoutesAreAsDescribed covers the answers of the HTTP server and the WebSocket handshake.
+func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
+	norace.Only(t)
+	dir := t.TempDir()
+	c := newClient(t, dir)
+	handshake := []string{"Upgrade", "websocket", "Connection", "Upgrade", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA=="}
+	c.call(426, "", "GET /v1/stream", "")
+	c.call(403, "", "GET /v1/stream", "", append(handshake, "Origin", "https://other.example")...)
+	c.call(400, "", "GET /v1/stream", "", append(handshake, "Sec-WebSocket-Protocol", "other")...)
+
+	var fields []string
+	for i := range 65 {
+		fields = append(fields, fmt.Sprint("X-", i), "x")
+	}
+	for login, request := range map[string]string{"bob": "GET /v1/presence", "": "GET /livez", "operator": "GET /metrics"} {
+		c.call(431, login, request+"?"+strings.Repeat("&user="+alice, 650), "")
+		c.call(431, login, request, "", fields...)
+	}
+
+	production := *c
+	production.node = startNode(t, dir, "production", "--issuer="+c.issuerConfig.URL, "--audience="+c.issuerConfig.Audience)
+	defer func() { must(t, production.node.Close()) }()
+	production.call(404, "", "GET /dev/token?user=bob", "")
+}
+
 func operatorRoutes(c *client) {
 	for _, request := range []string{
 		"GET /metrics", "GET /admin/v1/config", "POST /admin/v1/reload", "GET /admin/v1/explain?user=alice&viewer=bob",

@@ -77,7 +77,7 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 		users[i] = u
 	}
 	if len(invalid) > 0 {
-		text := fmt.Sprintf("user %d of the list is not a valid id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", invalid[0])
+		text := fmt.Sprintf("%.64q is not a valid user id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", names[invalid[0]])
 		return nil, AboutUsers(messages.ErrBadID.With(text), names, invalid)
 	}
 	return users, nil

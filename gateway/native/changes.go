@@ -139,9 +139,9 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	}
 	names := front.UserNames(id, list)
 	wanted := make(map[presence.UserID]string, len(users))
-	for i, u := range users {
+	for _, u := range users {
 		if u.Tenant != id.Tenant {
-			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %d of the list is of another tenant, and not in this one's feed: watch them instead", i))
+			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %s is of another tenant, and not in this one's feed: watch them instead", u))
 		}
 		wanted[u] = names[u]
 	}

@@ -146,6 +146,9 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 
 func (s *stream) refusal(err error) *messages.Error {
 	s.meter.Add(usage.Refusals, 1)
+	if errors.Is(err, messages.ErrNoSession) { // only activity needs a session; the owner's text is its storage key
+		return messages.ErrNoSession.With("the device has not published a session, or it has ended: publish the source client first")
+	}
 	return front.Refusal(s.api.front.Actor(err))
 }
 
@@ -356,7 +359,7 @@ func (s *stream) refresh(f *frame) error {
 		return err
 	}
 	if front.EndpointOwner(id) != s.key.User {
-		return messages.ErrForbidden.With("the token is another user's")
+		return messages.ErrForbidden.With("the token is another user's") // the Go SDK matches this text
 	}
 	if err := readsOthers(id); err != nil {
 		return s.refuse(f.ID, err)

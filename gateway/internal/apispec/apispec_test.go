@@ -53,6 +53,11 @@ func readSources(t *testing.T) object {
 		}
 		merge(t, document, part)
 	}
+	for _, methods := range document["paths"].(object) {
+		for _, operation := range methods.(object) { // a node checks the header before it looks at the route
+			operation.(object)["responses"].(object)["431"] = object{"$ref": "#/components/responses/HeadersTooLarge"}
+		}
+	}
 	return document
 }
 

@@ -4,7 +4,12 @@ paths:
     get:
       operationId: getCluster
       summary: Get the cluster as this node sees it.
-      tags: [admin]
+      <<: &listener
+        tags: [admin]
+        servers:
+          - url: "http://{host}:{port}"
+            description: The admin listener of a node, at its --admin-listen.
+            variables: {host: {default: 127.0.0.1}, port: {default: "8081"}}
       security: []
       parameters:
         - {name: of, in: query, description: Also locate this user., schema: &string {type: string}}
@@ -16,7 +21,7 @@ paths:
     get:
       operationId: getMetrics
       summary: Get the metrics in the text format of Prometheus.
-      tags: [admin]
+      <<: *listener
       security: []
       responses:
         "200": {description: The metrics., content: {text/plain: {schema: *string}}}
@@ -24,7 +29,7 @@ paths:
     get:
       operationId: getConfig
       summary: List the settings in effect.
-      <<: &admin {tags: [admin], security: [{adminToken: []}, {}]}
+      <<: &admin {<<: *listener, security: [{adminToken: []}, {}]}
       responses:
         "200": {description: The settings., content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/SettingReport"}}}}}
         default: *error

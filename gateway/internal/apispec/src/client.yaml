@@ -7,10 +7,10 @@ info:
   description: >-
     The native and the admin routes of a node. The frames of the WebSocket are the schemas ClientFrame and
     ServerFrame. Requests are described in their canonical form; a node also reads other spellings. Ignore unknown
-    fields in answers, because a newer node may add some. Microsoft Graph's routes are described by /v1.0/$metadata.
+    fields in answers, because a newer node may add some. It may also add values to each x-extensible-enum.
+    Microsoft Graph's routes are described by /v1.0/$metadata.
 servers:
-  - {url: "http://127.0.0.1:8080", description: The public listener of a node in development mode.}
-  - {url: "http://127.0.0.1:8081", description: "Its admin listener, for the operations with the tag admin."}
+  - {url: "..", description: "The node that serves this document at /v1/openapi.json, also behind a proxy or below a path."}
 security: [{accessToken: []}]
 tags:
   - {name: presence, description: Publishing and reading.}
@@ -36,7 +36,7 @@ paths:
       tags: [presence]
       summary: Read the presence of some users.
       parameters:
-        - {name: user, in: query, required: true, description: About 300 users fit into a URL., schema: &users {type: array, items: {type: string}}}
+        - {name: user, in: query, required: true, description: "About 200 users fit into a URL. For more, use POST.", schema: &users {type: array, items: {type: string}}}
       responses: &presences
         "200": {description: "One item for each user, in their order.", content: {application/json: {schema: {$ref: "#/components/schemas/PresenceList"}}}}
         default: *error
@@ -83,6 +83,9 @@ paths:
         - &client {name: client, in: query, description: The program's name for operators. The default is the User-Agent., schema: {type: string}}
       responses:
         "101": {description: The connection is a WebSocket now.}
+        "400": {description: "The handshake is malformed, or offers only unknown subprotocols.", content: &text {text/plain: {schema: {type: string}}}}
+        "403": {description: The page's origin is not allowed., content: *text}
+        "426": {description: The request is not a handshake of WebSocket version 13., content: *text}
         default: *error
   /v1/events:
     get:
@@ -289,6 +292,7 @@ paths:
         - {name: tenant, in: query, description: The GUID of the application's tenant., schema: {type: string}}
       responses:
         "200": {description: The token., content: {application/json: {schema: {$ref: "#/components/schemas/DevelopmentToken"}}}}
+        "404": {description: The node is not in development mode., content: &errorBody {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
         default: {description: The request is refused., content: {application/json: {schema: {$ref: "#/components/schemas/OAuthError"}}}}
 components:
   securitySchemes:
@@ -310,4 +314,7 @@ components:
     Error:
       description: The request is refused, or has failed.
       headers: {Retry-After: {description: "Seconds to wait, if waiting helps.", schema: {type: integer}}}
-      content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}
+      content: *errorBody
+    HeadersTooLarge: # the build adds it to every operation
+      description: The request has too many header fields (JSON), or its URL and header are too long (plain text).
+      content: {<<: [*errorBody, *text]}

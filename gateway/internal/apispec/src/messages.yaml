@@ -3,17 +3,21 @@ components:
   schemas:
     Availability:
       type: string
-      enum: [Available, AvailableIdle, Busy, BusyIdle, DoNotDisturb, BeRightBack, Away, Offline, PresenceUnknown]
+      description: A newer node may add values. Show an unknown one as PresenceUnknown.
+      x-extensible-enum: &availabilities [Available, AvailableIdle, Busy, BusyIdle, DoNotDisturb, BeRightBack, Away, Offline, PresenceUnknown]
     Activity:
       type: string
-      enum: [Available, Away, BeRightBack, Busy, DoNotDisturb, InACall, InAConferenceCall, Inactive, InAMeeting, Offline, OffWork,
+      description: A newer node may add values. Show an unknown one as PresenceUnknown.
+      x-extensible-enum: &activities [Available, Away, BeRightBack, Busy, DoNotDisturb, InACall, InAConferenceCall, Inactive, InAMeeting, Offline, OffWork,
         OutOfOffice, Presenting, UrgentInterruptionsOnly, Focusing, PresenceUnknown]
-    Device: {type: string, enum: [Desktop, Web, Mobile, App]}
+    PublishedAvailability: {type: string, enum: *availabilities}
+    PublishedActivity: {type: string, enum: *activities}
+    Device: {type: string, x-extensible-enum: [Desktop, Web, Mobile, App]}
     ClientDevice: {type: string, enum: [Desktop, Web, Mobile]}
-    LocationType: {type: string, enum: [Unspecified, Office, Remote, TimeOff]}
-    LocationSource: {type: string, enum: [Manual, Scheduled, Automatic]}
+    LocationType: {type: string, x-extensible-enum: [Unspecified, Office, Remote, TimeOff]}
+    LocationSource: {type: string, x-extensible-enum: [Manual, Scheduled, Automatic]}
     SourceKind: {type: string, enum: [client, app, preferred, note, calendar, call, location]}
-    NoticeCode: {type: string, enum: [token_expiring, going_away]}
+    NoticeCode: {type: string, x-extensible-enum: [token_expiring, going_away]}
     ErrorCode:
       type: string
       description: A stable name of the cause. A newer node may add codes.
@@ -35,8 +39,8 @@ components:
         user: {type: string, description: "8:orgid:<guid>, or <tenant>/8:orgid:<guid> for a user of another tenant."}
         userName: {type: string, description: The name by which the caller has asked for the user.}
         version: &version {$ref: "#/components/schemas/Version"}
-        availability: &availability {$ref: "#/components/schemas/Availability"}
-        activity: &activity {$ref: "#/components/schemas/Activity"}
+        availability: {$ref: "#/components/schemas/Availability"}
+        activity: {$ref: "#/components/schemas/Activity"}
         device: {$ref: "#/components/schemas/Device"}
         lastActive: &time {type: string, format: date-time}
         note: {$ref: "#/components/schemas/Note"}
@@ -84,7 +88,7 @@ components:
     Health:
       type: object
       required: [status]
-      properties: {status: {type: string, enum: [live, ready, not ready]}, reason: {type: string}}
+      properties: {status: {type: string, x-extensible-enum: [live, ready, not ready]}, reason: {type: string}}
     DevelopmentToken:
       type: object
       required: [access_token, token_type, expires_in]
@@ -125,8 +129,8 @@ components:
           user: {type: string, description: Required with an application's token.}
           clear: {type: boolean, description: Remove what the source has said.}
           key: {type: string, description: "Required for app (a session id) and call (its id). For location: manual (the default), automatic or scheduled."}
-          availability: {<<: *availability, description: "Required for client, app and preferred, unless clear is set."}
-          activity: {<<: *activity, description: The default is the activity with the name of the availability.}
+          availability: {$ref: "#/components/schemas/PublishedAvailability", description: "Required for client, app and preferred, unless clear is set."}
+          activity: {$ref: "#/components/schemas/PublishedActivity", description: The default is the activity with the name of the availability.}
           duration: {type: string, description: "ISO 8601, such as PT30M. For app, preferred, note, call and location."}
           idleMs: {<<: *long, description: For client. The time since the device was last used.}
           note: {type: string, description: For note. Up to 280 characters. An empty text removes the note.}
@@ -236,7 +240,7 @@ components:
         asleep: {type: boolean, description: The device is about to sleep.}
     TokenFrame:
       type: object
-      description: A fresh token of the same user or application.
+      description: A fresh token of the same user or application. An invalid or foreign one gets an error, and the old token stays in use.
       required: [type, token]
       properties: {type: {type: string, enum: [token]}, id: *id, token: {type: string}}
     PingFrame: {type: object, required: [type], properties: {type: {type: string, enum: [ping]}}}
@@ -257,7 +261,7 @@ components:
         watching: {type: integer, description: The length of the endpoint's list. It is 0 if a stored list could not be read at once.}
         user: {type: string, description: "The caller's id, or 28:<application id>."}
         userName: {type: string}
-        pingMs: {<<: *long, description: The node sends something at least this often.}
+        pingMs: {<<: *long, description: "The longest time without a frame or a ping from the node. Pings come earlier, to leave a margin."}
         maxMessage: {type: integer, description: "The size of the largest frame that a client may send, in bytes."}
         lazyAcks: {type: boolean, description: The node has agreed to lazy acknowledgements.}
         time: *micros
@@ -320,7 +324,7 @@ components:
         type: {type: string, enum: [done]}
         id: *long
         version: {<<: *version, description: Of a publish or of activity.}
-        durability: *durability
+        durability: {<<: *durability, description: The number of nodes that have stored the write so far. Missing if nothing had to be stored.}
         watching: {type: integer, description: Of watch and unwatch. The length of the list after the change.}
         refused: {<<: *strings, description: "Of watch: users that were not added. Of a calendar: entries that were skipped."}
         time: &answerTime {<<: *micros, description: Present once the client has sent a sentAt.}

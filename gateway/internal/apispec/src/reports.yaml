@@ -7,7 +7,7 @@ components:
       properties:
         version: {$ref: "#/components/schemas/Version", description: Ignored in a request. Use If-Match.}
         org: {type: string, description: The name in the URLs of endpoints.}
-        federation: {type: string, enum: [open, allowList, blockList]}
+        federation: {type: string, x-extensible-enum: [open, allowList, blockList]}
         tenants: {type: array, items: {type: string}, description: The GUIDs on the allow list or block list.}
         privacyMode: {type: boolean, description: Hides the tenant's users from everyone outside.}
         lastSeen: {type: boolean, description: Others are shown when a user was last active.}
@@ -42,7 +42,7 @@ components:
         at: *time
         since: *time
         presence: &presence {$ref: "#/components/schemas/Presence"}
-        rule: {type: string, enum: [noSession, preferred, call, focus, meeting, session, idle]}
+        rule: {type: string, x-extensible-enum: [noSession, preferred, call, focus, meeting, session, idle]}
         sources: {type: array, items: {$ref: "#/components/schemas/ExplainedSource"}}
         next: &change {$ref: "#/components/schemas/ExplainedChange"}
         viewer: {$ref: "#/components/schemas/ExplainedViewer"}
@@ -56,22 +56,22 @@ components:
       required: [key, kind, name, said, saidAt, outcome, reason]
       properties:
         key: *string
-        kind: {type: string, enum: [device, app, preferred, note, calendar, call, location]}
+        kind: {type: string, x-extensible-enum: [device, app, preferred, note, calendar, call, location]}
         name: *string
         said: *string
         saidAt: *time
         until: *time
         lastActive: *time
         node: *string
-        outcome: {type: string, enum: [won, lost, shown, upcoming, ended]}
+        outcome: {type: string, x-extensible-enum: [won, lost, shown, upcoming, ended]}
         reason: *string
     ExplainedViewer:
       type: object
       required: [user, view, rule, reason, presence]
       properties:
         user: *string
-        view: {type: string, enum: [Full, Hidden, Unknown]}
-        rule: {type: string, enum: [self, sameTenant, federated, block, privacy, federation, viewerFederation, unknown]}
+        view: {type: string, x-extensible-enum: [Full, Hidden, Unknown]}
+        rule: {type: string, x-extensible-enum: [self, sameTenant, federated, block, privacy, federation, viewerFederation, unknown]}
         reason: *string
         presence: *presence
     ExplainedChange:
@@ -81,7 +81,7 @@ components:
         at: *time
         availability: &availability {$ref: "#/components/schemas/Availability"}
         activity: &activity {$ref: "#/components/schemas/Activity"}
-        kind: {type: string, enum: [publish, lost, fade, expiry, calendar, policy, block, erase, merge, start]}
+        kind: {type: string, x-extensible-enum: [publish, lost, fade, expiry, calendar, policy, block, erase, merge, start]}
         cause: *string
         node: *string
         gap: {type: boolean, description: Changes before this one are missing.}
@@ -105,17 +105,17 @@ components:
         user: {$ref: "#/components/schemas/UserReport"}
     MemberReport:
       type: object
-      required: [id, name, version, gossipKeys, state, since, incarnation, zone, roles, leaving, protocol, addr, url, admitted, shards]
+      required: [id, name, version, gossipKeys, state, since, incarnation, zone, roles, leaving, slowDisk, protocol, addr, url, admitted, shards]
       properties:
         id: *string
         name: *string
         version: *string
         gossipKeys: {<<: *strings, description: Fingerprints. The first key encrypts.}
-        state: {type: string, enum: [alive, suspect, dead, left]}
+        state: {type: string, x-extensible-enum: [alive, suspect, dead, left]}
         since: *time
         incarnation: {type: integer, format: int64, description: "The start of its process, in unix milliseconds."}
         zone: *string
-        roles: {type: array, items: {type: string, enum: [gateway, presence]}}
+        roles: {type: array, items: {type: string, x-extensible-enum: [gateway, presence]}}
         leaving: &bool {type: boolean}
         slowDisk: {type: boolean, description: Other nodes serve its users because its disk is slow.}
         protocol: *int
@@ -227,7 +227,7 @@ components:
         profiles: {type: object, additionalProperties: {type: string, contentEncoding: base64}}
         problems: {type: [array, "null"], items: *string}
 
-    DeliveryStatus: {type: string, enum: [acknowledged, lagging, untold, unknown]}
+    DeliveryStatus: {type: string, x-extensible-enum: [acknowledged, lagging, untold, unknown]}
     DeliveryReport:
       type: object
       required: [user, counts, devices, missing]
@@ -262,7 +262,7 @@ components:
         disconnected: *time
         watches: {type: array, items: {$ref: "#/components/schemas/WatchReport"}}
     WatchReport: {type: object, required: [user, status, lagMs], properties: {user: *string, <<: [*state, *progress]}}
-    ConnectionKind: {type: string, enum: [websocket, events, feed]}
+    ConnectionKind: {type: string, x-extensible-enum: [websocket, events, feed]}
     ConnectionsReport:
       type: object
       required: [total, connections, missing]
