@@ -362,3 +362,25 @@ func hangs(t *testing.T, asks bool) {
 		}
 	})
 }
+
+// The lease that a dead owner has stored can last for most of a minute. A device of the dead node
+// is gone after its grace all the same, also if its user is loaded only after the death.
+func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		nodes := n.start(3)
+		ghost, living := n.userOn("n1", "ghost"), n.userOn("n1", "living")
+		nodes[0].connect(ghost, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		nodes[2].connect(living, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[1].connect(bob, "desk")
+		d.add(ghost, living)
+		wait(time.Second)
+		n.kill("n1")
+		n.members("n2", "n3")
+		wait(18 * time.Second)
+		d.wants(ghost, presence.Offline, presence.ActOffline)
+		d.forget()
+		wait(2 * LeaseTime)
+		d.neverSaw(presence.Offline)
+		d.wants(living, presence.Busy, presence.ActInACall)
+	})
+}

@@ -132,11 +132,17 @@ func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 // connected to the dead node get the tenant's grace.
 func (d *devices) leaseGrace(now time.Time) int64 {
 	u := d.user
-	died := time.UnixMilli(u.sys.ownerGrace.lostAt[u.id.Shard()].Load())
-	if since := now.Sub(died); since < 0 || since > LeaseTime {
+	if !d.ownerDied(now) {
 		return now.Add(LeaseTime).UnixMilli()
 	}
 	return now.Add(max(u.rules().Grace, 2*ownerGraceTime)).UnixMilli()
+}
+
+// ownerDied reports whether the user's previous owner has died within the time of a lease.
+func (d *devices) ownerDied(now time.Time) bool {
+	u := d.user
+	since := now.Sub(time.UnixMilli(u.sys.ownerGrace.lostAt[u.id.Shard()].Load()))
+	return since >= 0 && since <= LeaseTime
 }
 
 // withGrace extends the lease of another owner's session until its gateway has renewed it
@@ -196,6 +202,10 @@ func (d *devices) renewedElsewhere(session presence.Element) bool {
 	if h != nil {
 		gateways = append(gateways, topology.NodeOf(h.gateway.name))
 	}
+	gateways = slices.DeleteFunc(gateways, func(id string) bool {
+		_, member := node.Table().Member(id)
+		return !member // a dead gateway renews nothing
+	})
 	if slices.ContainsFunc(gateways, node.Suspected) {
 		return true
 	}

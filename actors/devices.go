@@ -141,14 +141,19 @@ func (d *devices) onGatewaysGone(m *gatewaysLost) {
 		return gone
 	})
 	if m.lost.Has(u.id.Shard()) {
-		for _, e := range slices.Clone(u.record.Kind(presence.KindSession)) {
-			if _, endpoint := e.Key.Split(); d.find(endpoint) == nil {
-				d.shortenLease(endpoint, now, max(until, d.leaseGrace(now)))
-				found = true
-			}
-		}
+		d.shortenUnknownLeases(now, max(until, d.leaseGrace(now)))
+		found = true
 	}
 	if found {
 		u.record.settle(now)
+	}
+}
+
+// shortenUnknownLeases ends the sessions whose gateway is not known at until (unix ms) at the latest.
+func (d *devices) shortenUnknownLeases(now time.Time, until int64) {
+	for _, e := range slices.Clone(d.user.record.Kind(presence.KindSession)) {
+		if _, endpoint := e.Key.Split(); d.find(endpoint) == nil {
+			d.shortenLease(endpoint, now, until)
+		}
 	}
 }

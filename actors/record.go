@@ -82,6 +82,9 @@ func (r *record) become(l persistence.Loaded, now time.Time) {
 	r.GraceLeases(until)
 	r.GraceActivity(r.state, now, until, u.rules().Rules.IdleAfter)
 	r.clock.Observe(max(r.Newest(), r.version))
+	if u.devices.ownerDied(now) {
+		u.devices.shortenUnknownLeases(now, until) // a stored lease may be longer
+	}
 	u.watchers.recheck()
 	if r.version > before {
 		u.watchers.announce(cause{})
