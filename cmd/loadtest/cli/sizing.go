@@ -35,6 +35,10 @@ policy: {unlimited: true}
 objectives: [lost == 0, unanswered == 0]
 `
 
+// sdkPings is the ratio of an idle SDK client's pings, one in 5 s, to those of the load tester's
+// clients, which only answer the node's, one in 20 s.
+const sdkPings = 4
+
 // maxSaturated is the largest cluster that is saturated too. More nodes on one machine only compete for its CPUs.
 const maxSaturated = 3
 
@@ -63,7 +67,7 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	measured["idle"] = append(measured["idle"], idle)
-	tables, err := sizing.Tables(medianTests(measured), idle.Values["server.cpu"]/float64(idle.Population.Devices))
+	tables, err := sizing.Tables(medianTests(measured), sdkPings*idle.Values["server.cpu"]/float64(idle.Population.Devices))
 	if err != nil {
 		return err
 	}

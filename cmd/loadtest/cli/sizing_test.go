@@ -40,7 +40,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 	if err := command.Run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| 3 | 72 µs (1.8) | fitted | 20 µs (2.0) |", "predicts 102 µs, -7 %", "| 3.0 µs a second |"} {
+	for _, want := range []string{"| 3 | 72 µs (1.8) | fitted | 20 µs (2.0) |", "predicts 102 µs, -7 %", "| 12.0 µs a second |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

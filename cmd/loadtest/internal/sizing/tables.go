@@ -53,7 +53,7 @@ func (m Model) writeTerms(b *strings.Builder) {
 	fmt.Fprintf(b, "| CPU for a publish and its %d deliveries on one node | %.2f ms |\n", Watchers, m.Publish*1e3)
 	fmt.Fprintf(b, "| more for the second copy, and again for the third | %.2f ms |\n", m.Copy*1e3)
 	fmt.Fprintf(b, "| more for each other node with a watcher | %.2f ms |\n", m.Gateway*1e3)
-	fmt.Fprintf(b, "| CPU of an idle connection (measured by `idle`) | %.1f µs a second |\n", m.Device*1e6)
+	fmt.Fprintf(b, "| CPU of an idle connection (measured by `idle`, times 4 for the pings of an SDK) | %.1f µs a second |\n", m.Device*1e6)
 	fmt.Fprintf(b, "| memory of a node | %.0f MiB |\n| memory of a connected person | %.0f KiB |\n", m.NodeMemory/mib, m.PersonMemory/1024)
 }
 
