@@ -384,3 +384,27 @@ func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
 		d.wants(living, presence.Busy, presence.ActInACall)
 	})
 }
+
+// A node that returns within the grace of its former devices does not start that grace again.
+func TestGhostsEndThoughTheirNodeReturns(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		nodes := n.start(3)
+		ghost, living := n.userOn("n1", "ghost"), n.userOn("n1", "living")
+		nodes[0].connect(ghost, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		nodes[2].connect(living, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[1].connect(bob, "desk")
+		d.add(ghost, living)
+		wait(time.Second)
+		n.kill("n1")
+		n.members("n2", "n3")
+		wait(5 * time.Second)
+		n.restart("n1", 0)
+		n.members("n1", "n2", "n3")
+		wait(13 * time.Second)
+		d.wants(ghost, presence.Offline, presence.ActOffline)
+		d.forget()
+		wait(2 * LeaseTime)
+		d.neverSaw(presence.Offline)
+		d.wants(living, presence.Busy, presence.ActInACall)
+	})
+}

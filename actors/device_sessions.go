@@ -127,6 +127,17 @@ func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 	}
 }
 
+// adoptLeases keeps the old owner's leases for devices whose gateway neither owner knows. Loading
+// the user has given them a whole new lease, although their gateway may have died long ago.
+func (d *devices) adoptLeases(theirs []presence.Element, now time.Time) {
+	for _, e := range theirs {
+		s, ok := e.Value.(presence.Session)
+		if _, endpoint := e.Key.Split(); ok && s.Leased && d.find(endpoint) == nil && d.user.record.stampOf(endpoint) == e.Stamp {
+			d.shortenLease(endpoint, now, max(e.Expires, now.Add(2*ownerGraceTime).UnixMilli()))
+		}
+	}
+}
+
 // leaseGrace is until when (unix ms) a session lives that another owner has stored. Where that
 // owner has died, gateways renew the leases of their devices at once, and devices that were
 // connected to the dead node get the tenant's grace.

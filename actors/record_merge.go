@@ -118,6 +118,7 @@ func (r *record) onAdopt(ctx actor.Context, m *messages.Adopt, sender *actor.PID
 	f.blocks = blocksOf(f.elements)
 	f.elements = append(f.elements, u.devices.restoreSessions(alive, now)...)
 	u.devices.adopt(m.Hosts, now)
+	u.devices.adoptLeases(elements, now)
 	f.announceAlways = r.adoptState(m, now)
 	if len(f.elements) == 0 && !f.announceAlways {
 		r.adopted(ctx, f.adopted[0], nil)

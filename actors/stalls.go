@@ -65,6 +65,9 @@ func (s *stalls) count() uint32 {
 	return s.n.Load()
 }
 
+// PausedWithin reports whether this process was stopped, or got no processor, within the last d.
+func (s *System) PausedWithin(d time.Duration) bool { return s.stalls.endedAfter(time.Now().Add(-d)) }
+
 // endedAfter reports whether the last stall ended after t.
 func (s *stalls) endedAfter(t time.Time) bool {
 	s.count()

@@ -110,7 +110,13 @@ func (s *stream) goAway(h actors.Hint) {
 	s.Close(actors.CloseGoingAway)
 }
 
-func (s *stream) late() { s.ws.Close(messages.CloseToken, "no hello within 5 seconds") }
+func (s *stream) late() {
+	if s.api.front.Actors.PausedWithin(helloWithin) { // the hello may wait in the socket
+		s.ws.Close(messages.CloseGoingAway, "the node was paused before it read a hello")
+		return
+	}
+	s.ws.Close(messages.CloseToken, "no hello within 5 seconds")
+}
 
 func (s *stream) expiring(d time.Duration) {
 	s.warning.Store(int64(d))

@@ -5,8 +5,13 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
+
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/wheel"
 )
 
 // crossBacklog stops the node's actors. Newcomers beyond the first batch wait, are refused with a
@@ -39,4 +44,25 @@ func crossBacklog(t *testing.T, n *clocked) {
 	}
 	resume()
 	connect(t, n.Node, "alice", "desk")
+}
+
+// pause keeps the node's timers from running, as a stopped process does.
+type pause time.Duration
+
+func (p pause) Fire(*wheel.Timer, time.Time) { time.Sleep(time.Duration(p)) }
+
+// A node that was paused has not read the hello. It must not blame the client's token.
+func TestPausedNodeDoesNotBlameTheToken(t *testing.T) {
+	t.Parallel()
+	n := startClocked(t, front.Limits{})
+	ws, _, err := websocket.Dial(t.Context(), n.URL+"/v1/stream", nil) //nolint:bodyclose // Dial closes it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ws.CloseNow()
+	n.Front.Wheel.Schedule(&wheel.Timer{Target: pause(1500 * time.Millisecond)}, n.now().Add(2*time.Second))
+	_, _, err = ws.Read(t.Context())
+	if code := websocket.CloseStatus(err); code != websocket.StatusCode(messages.CloseGoingAway) {
+		t.Errorf("the connection ended with %v, want 4503", err)
+	}
 }
