@@ -59,7 +59,7 @@ func TestPausedNodeDoesNotBlameTheToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ws.CloseNow()
+	defer func() { _ = ws.CloseNow() }()
 	n.Front.Wheel.Schedule(&wheel.Timer{Target: pause(1500 * time.Millisecond)}, n.now().Add(2*time.Second))
 	_, _, err = ws.Read(t.Context())
 	if code := websocket.CloseStatus(err); code != websocket.StatusCode(messages.CloseGoingAway) {
