@@ -112,7 +112,7 @@ func TestParseRefuses(t *testing.T) {
 		head + "roles n1 gateway" + tail:              "roles must be said before nodes",
 		head + "start n1 n2 apart" + tail:             "start is followed by NODES",
 		head + "start n1 slowly" + tail:               `"slowly" stands where "apart" should`,
-		head + "slow n1" + tail:                       "slow is followed by NODE D",
+		head + "slow n1" + tail:                       "slow is followed by NODES D",
 		head + "delay n1 50ms" + tail:                 "delay must be said before nodes",
 		head + "newcomers 0 within 1s" + tail:         `"0" is no number`,
 		"# x\nnodes 3\nnewcomers 9 within 1s" + tail:  "newcomers needs users before it",

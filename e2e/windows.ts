@@ -1,6 +1,6 @@
 // Windows of people, and what the specs look at in them. Every window fails its test on an error in its console, which is
 // where a break of the content security policy shows.
-import { Browser, BrowserContextOptions, Locator, Page, test as base, expect } from '@playwright/test';
+import { Browser, BrowserContextOptions, ConsoleMessage, Locator, Page, test as base, expect } from '@playwright/test';
 import { Node } from './node';
 
 export class Window {
@@ -9,7 +9,7 @@ export class Window {
   constructor(readonly page: Page) {
     page.on('pageerror', (err) => this.problems.push(String(err)));
     page.on('console', (message) => {
-      if (message.type() === 'error' && !lostConnection.test(message.text())) this.problems.push(message.text());
+      if (message.type() === 'error' && !lostConnection.test(message.text()) && !repeatedBlock(message)) this.problems.push(message.text());
     });
   }
 
@@ -45,6 +45,9 @@ export class Window {
 
 // What a browser prints when the node is away; tests that kill it expect that.
 const lostConnection = /WebSocket connection|WebSocket is already in CLOSING|ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE/;
+
+// A block must be dated after the user's last change. A slow page dates it too early, gets 503 `moved`, and the SDK repeats it.
+const repeatedBlock = (message: ConsoleMessage): boolean => message.text().includes('503') && message.location().url.includes('/v1/me/blocks/');
 
 /** `beside` makes it another tab of that window's browser. */
 type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<unknown>; beside?: Window }) => Promise<Window>;

@@ -17,7 +17,7 @@ func TestCloseCodesAreThoseOfTheManual(t *testing.T) {
 	_, table, _ := strings.Cut(string(b), "### Close codes")
 	table, _, _ = strings.Cut(table, "\n#")
 	means := map[Reconnect]string{
-		ReconnectLater: `1-30 s, full jitter$`, ReconnectNever: `^(-|no)$`, ReconnectFixed: `^after a fix$`,
+		ReconnectLater: `with back-off$`, ReconnectNever: `^(-|no)$`, ReconnectFixed: `^after a fix$`,
 		ReconnectToken: `^with a new token$`, ReconnectWait: "^" + strconv.Itoa(int(CloseWait.Seconds())) + " s$",
 	}
 	written := map[uint16]bool{}
