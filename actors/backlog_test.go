@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
 // A node that returns gets its shards and its missed data quickly in an idle cluster, and slowly in
 // one that is behind.
 func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
+	norace.Only(t)
 	afterReturn := func(behind bool) (adopts, pulls int64) {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes := n.measuring()

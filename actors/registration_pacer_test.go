@@ -2,11 +2,13 @@ package actors
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"rollcall/messages"
+	"rollcall/norace"
 	"rollcall/presence"
 )
 
@@ -81,7 +83,7 @@ func isBarrier(_, _ string, e *messages.Envelope) bool {
 // A change reaches its watchers although their turns to register again are many seconds away.
 func TestChangesOvertakeLostRegistrations(t *testing.T) {
 	dead := func(n *network) { n.kill("n3"); n.members("n1", "n2") }
-	for name, story := range map[string]func(n *network, nodes []*peerNode, u presence.UserID){
+	stories := map[string]func(n *network, nodes []*peerNode, u presence.UserID){
 		"after the death": func(n *network, nodes []*peerNode, u presence.UserID) {
 			dead(n)
 			wait(time.Second)
@@ -110,12 +112,13 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 			nodes[2].publish(u, nodes[2].busy())
 			dead(n)
 		},
-	} {
+	}
+	for _, name := range norace.Cases(slices.Sorted(maps.Keys(stories))...) {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
 				nodes, u, devices := n.watchedByMany(9 * minRegistrationRate)
 				n.losing(isBarrier)
-				story(n, nodes, u)
+				stories[name](n, nodes, u)
 				wait(3 * time.Second) // a user without a device is announced after the owner's grace
 				if !nodes[0].registrationPacer.busy() {
 					t.Fatal("all endpoints have had their turns")
