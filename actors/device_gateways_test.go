@@ -408,3 +408,29 @@ func TestGhostsEndThoughTheirNodeReturns(t *testing.T) {
 		d.wants(living, presence.Busy, presence.ActInACall)
 	})
 }
+
+// The dead owner's last write of a session can arrive after the user was loaded, by a repair or
+// from a stand-in. Its whole lease does not count either.
+func TestGhostsEndWhenTheirSessionArrivesLate(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		nodes := n.start(3)
+		ghost := n.ownedBy([]string{"n2", "n3", "n1"}, []string{"n3", "n2"})
+		nodes[0].connect(ghost, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[1].connect(bob, "desk")
+		d.add(ghost)
+		wait(time.Second)
+		n.kill("n1")
+		n.members("n2", "n3")
+		wait(time.Second)
+		late, err := nodes[1].replicator.LocalCopy(ghost)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range late.Elements {
+			late.Elements[i].Stamp.Version++
+		}
+		nodes[1].merged(late)
+		wait(17 * time.Second)
+		d.wants(ghost, presence.Offline, presence.ActOffline)
+	})
+}

@@ -82,9 +82,6 @@ func (r *record) become(l persistence.Loaded, now time.Time) {
 	r.GraceLeases(until)
 	r.GraceActivity(r.state, now, until, u.rules().Rules.IdleAfter)
 	r.clock.Observe(max(r.Newest(), r.version))
-	if u.devices.ownerDied(now) {
-		u.devices.shortenUnknownLeases(now, until) // a stored lease may be longer
-	}
 	u.watchers.recheck()
 	if r.version > before {
 		u.watchers.announce(cause{})
@@ -95,6 +92,9 @@ func (r *record) become(l persistence.Loaded, now time.Time) {
 // another grace.
 func (r *record) endLeases(now time.Time) {
 	u := r.user
+	if u.devices.ownerDied(now) { // a lease that was loaded, repaired or handed over may be longer
+		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
+	}
 	u.devices.extendLeases(now)
 	u.devices.awaitLogins(now)
 	over := false
