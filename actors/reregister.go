@@ -87,8 +87,11 @@ func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 	e := ws.endpoint
 	now := e.sys.now()
 	soon := now.Add(registerAgainWithin/4 + time.Duration(shard.SplitMix(uint64(e.number))%uint64(m.spread)))
-	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) && soon.Before(e.client.checkAt) {
-		e.client.checkAt, e.session.renewAt = soon, time.Time{}
+	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) {
+		e.session.renewAt = time.Time{}
+		if soon.Before(e.client.checkAt) {
+			e.client.checkAt = soon
+		}
 	}
 	lost := make([]uint32, 0, len(ws.list))
 	var unanswered []*watchedUser
