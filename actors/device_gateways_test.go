@@ -447,7 +447,7 @@ func TestLeaseIsRenewedAfterADeathBeforeItsCheck(t *testing.T) {
 		d.add(u)
 		wait(time.Second)
 		d.forget()
-		wait(time.Until(phone.link.endpoint.client.checkAt) - 50*time.Millisecond)
+		wait(time.Until(phone.link.endpoint.client.checkAt) - 110*time.Millisecond)
 		n.kill("n1")
 		n.members("n2", "n3")
 		wait(LeaseTime / 2)
