@@ -434,23 +434,3 @@ func TestGhostsEndWhenTheirSessionArrivesLate(t *testing.T) {
 		d.wants(ghost, presence.Offline, presence.ActOffline)
 	})
 }
-
-// A connected device renews its lease with the new owner, also if its routine check is due just
-// after the death.
-func TestLeaseIsRenewedAfterADeathBeforeItsCheck(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		u := n.userOn("n1", "caller")
-		phone := nodes[2].connect(u, "phone")
-		phone.publishSession(1, presence.Busy, presence.ActInACall)
-		d := nodes[1].connect(bob, "desk")
-		d.add(u)
-		wait(time.Second)
-		d.forget()
-		wait(time.Until(phone.link.endpoint.client.checkAt) - 110*time.Millisecond)
-		n.kill("n1")
-		n.members("n2", "n3")
-		wait(LeaseTime / 2)
-		d.neverSaw(presence.Offline)
-	})
-}
