@@ -96,20 +96,20 @@ page-check: sdk/node_modules/.package-lock.json ## fail when the page's bundle i
 	@$(STEP) page-check tools/page --check
 
 .PHONY: page-bench
-page-bench: build bin/centrifugo e2e/node_modules/.package-lock.json ## measure the page in Chromium beside other clients, three minutes; with MINUTES=60 its memory
+page-bench: build bin/centrifugo test/e2e/node_modules/.package-lock.json ## measure the page in Chromium beside other clients, three minutes; with MINUTES=60 its memory
 	@tools/browser
 	@tools/pagebench $(MINUTES)
 
 .PHONY: picture
-picture: build e2e/node_modules/.package-lock.json ## take the README's picture of the page anew: docs/page.png
+picture: build test/e2e/node_modules/.package-lock.json ## take the README's picture of the page anew: docs/page.png
 	@tools/browser
-	@cd e2e && ROLLCALL_NODE="$(CURDIR)/bin/node" PICTURE="$(CURDIR)/docs/page.png" ../$(STEP) picture \
+	@cd test/e2e && ROLLCALL_NODE="$(CURDIR)/bin/node" PICTURE="$(CURDIR)/docs/page.png" ../../$(STEP) picture \
 		node_modules/.bin/playwright test looks.spec.ts -g 'picture of the README'
 
 .PHONY: load-pictures
-load-pictures: build e2e/node_modules/.package-lock.json ## take the pictures of docs/loadtest.md anew, from a run of the scenario chaos; two minutes
+load-pictures: build test/e2e/node_modules/.package-lock.json ## take the pictures of docs/loadtest.md anew, from a run of the scenario chaos; two minutes
 	@tools/browser
-	@cd e2e && LOADTEST="$(CURDIR)/bin/loadtest" PICTURES="$(CURDIR)/docs" ../$(STEP) load-pictures \
+	@cd test/e2e && LOADTEST="$(CURDIR)/bin/loadtest" PICTURES="$(CURDIR)/docs" ../../$(STEP) load-pictures \
 		node_modules/.bin/playwright test loadtest.spec.ts
 
 .PHONY: demo-cluster
@@ -231,7 +231,7 @@ generate-check: $(GENERATORS) ## fail when the generated code is not up to date
 
 .PHONY: clean
 clean: ## remove what was built, installed and printed by tests; keeps Go's own caches
-	rm -rf bin dist e2e/node_modules e2e/test-results examples/dist examples/next/.next examples/next/node_modules sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
+	rm -rf bin dist test/e2e/node_modules test/e2e/test-results examples/dist examples/next/.next examples/next/node_modules sdk/dist sdk/node_modules tools/node_modules tools/oidc/node_modules
 
 # Tools: built or installed only when missing or when their pins changed.
 
@@ -266,8 +266,8 @@ tools/node_modules/.package-lock.json: tools/package.json tools/package-lock.jso
 	@cd tools && ../$(STEP) "npm packages of tools" $(NPM_CI)
 	@touch $@
 
-e2e/node_modules/.package-lock.json: e2e/package.json e2e/package-lock.json
-	@cd e2e && ../$(STEP) "npm packages of e2e" $(NPM_CI)
+test/e2e/node_modules/.package-lock.json: test/e2e/package.json test/e2e/package-lock.json
+	@cd test/e2e && ../../$(STEP) "npm packages of e2e" ../$(NPM_CI)
 	@touch $@
 
 sdk/node_modules/.package-lock.json: sdk/package.json sdk/package-lock.json

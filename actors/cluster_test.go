@@ -7,8 +7,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/presence"
 )
 

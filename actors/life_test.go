@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/presence"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/presence"
 )
 

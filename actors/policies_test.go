@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/presence"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )

@@ -12,8 +12,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/presence"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"

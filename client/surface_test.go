@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 var writeSurface = flag.String("client.surface", "", "file to which the package's surface is written: done once, for each release")

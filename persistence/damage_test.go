@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/presence"
 )
 

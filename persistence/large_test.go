@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/norace"
 	"rollcall/messages"
-	"rollcall/norace"
 	"rollcall/presence"
 )
 

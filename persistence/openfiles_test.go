@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/presence"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/presence"
 )
 

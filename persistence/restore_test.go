@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/presence"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/shard"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 func joined(a, b *Record) *Record {

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 // shed is what an owner does when applications keep too much.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 const many = 16

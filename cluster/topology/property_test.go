@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"

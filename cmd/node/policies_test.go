@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 func TestTableIsBounded(t *testing.T) {

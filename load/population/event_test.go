@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 func events(t *testing.T, p *People, a Activity, d Disturbance, length time.Duration) []Event {

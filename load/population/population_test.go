@@ -13,7 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 var office = Config{

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/norace"
 	"rollcall/load/population"
-	"rollcall/norace"
 )
 
 // played reads a scenario of 1,000 people in teams of 5.

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.uber.org/goleak"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 	"rollcall/persistence"
 	"rollcall/presence"
 )

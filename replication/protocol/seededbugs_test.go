@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 // Each seeded bug must be found within so many seeds.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"rollcall/norace"
+	"rollcall/internal/norace"
 )
 
 func TestMain(m *testing.M) {

@@ -1,6 +1,6 @@
 // The node that the tests speak to, and the people of its demo directory.
 process.env.ROLLCALL_NODE ??= new URL('../../bin/node', import.meta.url).pathname;
-export const { Node } = await import('../../e2e/graph/node.mjs');
+export const { Node } = await import('../../test/e2e/graph/node.mjs');
 
 export const ids = {
   alice: '8:orgid:a11ce000-6c1f-4f0e-a9be-000000000001',

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/internal/norace"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
-	"rollcall/norace"
 )
 
 // The whole way from a node and the floor to the document, as small as it can be.

@@ -4,7 +4,7 @@
 //
 //	go test ./gateway/internal/apispec -rewrite
 //
-// The package has no state and validates nothing. The tests in clustertest/contract compare the
+// The package has no state and validates nothing. The tests in test/clustertest/contract compare the
 // description with real nodes.
 package apispec
 

@@ -1,0 +1,168 @@
+package clustertest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/internal/skip"
+	"rollcall/test/clustertest/calls"
+)
+
+// TestClusterAnybody makes legal calls of every kind at three nodes, with faults
+// between them: the plan of a seed, of one after the other for as long as it is
+// told, or one that is played again. Then it looks at what they have left.
+func TestClusterAnybody(t *testing.T) {
+	if !*runShort && !*runFull && *anybodyFor == 0 && *anybodyPlan == "" {
+		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short, make fuzz-user") //nolint:forbidigo // CI runs it in make cluster-test-short
+	}
+	removeLeftovers()
+	r := &rehearsal{t: t, net: newNetwork(), without: regexp.MustCompile("(?i)" + *anybodyWithout)}
+	t.Cleanup(func() {
+		if err := r.net.close(); err != nil {
+			t.Error(err)
+		}
+	})
+	defer interruptible(r.net)()
+	if *anybodyPlan != "" {
+		r.again(*anybodyPlan)
+		return
+	}
+	began, faults := time.Now(), possible(t)
+	for seed := *anybodySeed; ; seed++ {
+		progress("seed %d", seed)
+		r.rehearse(fmt.Sprintf("SEED=%d", seed), calls.Make(seed, faults))
+		if t.Failed() || time.Since(began) > *anybodyFor {
+			return
+		}
+	}
+}
+
+// possible are the faults that can be made on this machine. Each fault that
+// cannot is reported as a skipped subtest, which fails in CI.
+func possible(t *testing.T) []string {
+	all := []string{calls.Restart, calls.Kill, calls.Drain}
+	add := func(fault, lack string) {
+		if lack == "" {
+			all = append(all, fault)
+			return
+		}
+		t.Run(fault, func(t *testing.T) { skip.OutsideCI(t, "%s", lack) })
+	}
+	add(calls.Broken, traceable())
+	add(calls.Full, mountable(t.TempDir()))
+	return all
+}
+
+// rehearsal plays plans, each with nodes of its own.
+type rehearsal struct {
+	t       *testing.T
+	net     *network
+	without *regexp.Regexp // calls that are left out
+}
+
+// rehearse plays a plan. What goes wrong is told with the fewest calls that show
+// it.
+func (r *rehearsal) rehearse(name string, plan []calls.Call) {
+	if *anybodyWithout != "" {
+		plan = slices.DeleteFunc(plan, func(c calls.Call) bool { return r.without.MatchString(c.Whole()) })
+	}
+	found := r.play(plan)
+	if len(found) == 0 {
+		return
+	}
+	r.t.Errorf("%s: %s", name, found)
+	least := r.least(plan, found)
+	file, err := keepPlan(least)
+	if err != nil {
+		r.t.Error(err)
+	}
+	var text strings.Builder
+	for i := range least {
+		fmt.Fprintf(&text, "\t%s\n", &least[i])
+	}
+	r.t.Errorf("%s with %d of %d calls:\n%s\tthese again: make fuzz-user PLAN=%s\n\tall again: make fuzz-user SECONDS=0 %s",
+		found.main().kind, len(least), len(plan), &text, file, name)
+}
+
+// again plays a plan that was kept.
+func (r *rehearsal) again(name string) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	var plan []calls.Call
+	if err := json.Unmarshal(text, &plan); err != nil {
+		r.t.Fatalf("%s: %v", name, err)
+	}
+	if found := r.play(plan); len(found) > 0 {
+		r.t.Error(found)
+	}
+}
+
+// keepPlan writes a plan into a file, a call to a line.
+func keepPlan(plan []calls.Call) (string, error) {
+	lines := make([]string, len(plan))
+	for i := range plan {
+		lines[i] = plan[i].Whole()
+	}
+	f, err := os.CreateTemp(*logsTo, "rollcall-calls-*.json")
+	if err != nil {
+		return "", err
+	}
+	_, err = f.WriteString("[" + strings.Join(lines, ",\n") + "]\n")
+	return f.Name(), errors.Join(err, f.Close())
+}
+
+// play plays a plan with new nodes. What may come of a machine that stood still
+// has to be seen twice.
+func (r *rehearsal) play(plan []calls.Call) findings {
+	s := newStall()
+	found := r.once(plan, true)
+	if stood := s.close(); stood > tooLong && len(found) > 0 && found.late() {
+		progress("the test itself stood still for %s: it is played once more, after %s", short(stood), found)
+		found = r.once(plan, true)
+	}
+	return found
+}
+
+// once plays a plan. Without looks it is over with the last answer.
+func (r *rehearsal) once(plan []calls.Call, looks bool) findings {
+	dir, err := os.MkdirTemp("", "rollcall-anybody-")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	c, err := newCluster(r.net, dir, &script{})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	a := newAnybody(r.t.Context(), c)
+	if err := errors.Join(smallDisks(c, plan), c.form(calls.Nodes)); err != nil {
+		r.t.Fatal(err)
+	}
+	a.play(plan)
+	progress("answers: %v", a.answers)
+	a.leave()
+	if looks {
+		a.end()
+	}
+	a.http.CloseIdleConnections()
+	if err := errors.Join(c.keepLogs("anybody"), c.close(), os.RemoveAll(dir)); err != nil {
+		r.t.Error(err)
+	}
+	return a.found
+}
+
+func encoded(v any) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // texts and numbers cannot fail to encode
+	}
+	return text
+}

@@ -1,0 +1,294 @@
+package contract
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"rollcall/gateway"
+	"rollcall/gateway/auth"
+	"rollcall/gateway/explain"
+	"rollcall/internal/norace"
+	"rollcall/presence"
+	"rollcall/test/clustertest/internal/surface"
+)
+
+const root = "../../../"
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	must(t, err)
+	return string(text)
+}
+
+func readDescription(t *testing.T) *description {
+	t.Helper()
+	return parseDescription(t, []byte(readFile(t, root+"gateway/internal/apispec/openapi.json")))
+}
+
+// readSource returns the text of the Go files that match the patterns, without tests.
+func readSource(t *testing.T, patterns ...string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, pattern := range patterns {
+		files, _ := filepath.Glob(root + pattern)
+		if len(files) == 0 {
+			t.Fatal("no file matches", pattern)
+		}
+		for _, name := range files {
+			if !strings.HasSuffix(name, "_test.go") {
+				all.WriteString(readFile(t, name))
+			}
+		}
+	}
+	return all.String()
+}
+
+// submatches returns the first group of each match, sorted and without duplicates.
+func submatches(pattern, text string) (list []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		list = append(list, m[1])
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func expectEqual(t *testing.T, what string, described, actual []string) {
+	t.Helper()
+	slices.Sort(actual)
+	if !slices.Equal(described, actual) {
+		t.Errorf("%s: gateway/internal/apispec/src has\n%q, want\n%q", what, described, actual)
+	}
+}
+
+// foreignRoutes are the page, Microsoft Graph's API and Go's profiler.
+var foreignRoutes = regexp.MustCompile(`^/$|^/v1\.0/|^/beta/|^/debug/pprof/`)
+
+func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	s, err := surface.Read(root)
+	must(t, err)
+	for pattern, where := range s.Routes {
+		mux := http.NewServeMux()
+		mux.Handle(pattern, http.NotFoundHandler())
+		if !foreignRoutes.MatchString(pattern) && !slices.ContainsFunc(keys(d.operations()), func(operation string) bool {
+			method, path, _ := strings.Cut(operation, " ")
+			_, matched := mux.Handler(httptest.NewRequest(method, path, nil))
+			return matched != ""
+		}) {
+			t.Errorf("the route %s (%s) is not described in gateway/internal/apispec/src", pattern, where)
+		}
+	}
+	expectEqual(t, "frames of clients", keys(d.get(schemas.at("ClientFrame", "discriminator", "mapping"))), keys(s.Frames))
+	expectEqual(t, "sources", texts(d.get(schemas.at("SourceKind"))["enum"]), keys(s.Sources))
+}
+
+func TestEveryQueryParameterIsDescribed(t *testing.T) {
+	norace.Only(t)
+	c := newClient(t, t.TempDir())
+	source := readSource(t, "gateway/server.go", "gateway/native/ignored.go")
+	for pattern, operation := range c.api.operations() {
+		declared := strings.Join(submatches(`"`+regexp.QuoteMeta(pattern)+`"(.*)`, source), " ")
+		read := submatches(`"(\w+)\.*"`, declared)
+		switch {
+		case pattern == "GET /dev/token":
+			read = submatches(`Form\.Get\("(\w+)"`, readSource(t, "gateway/auth/devissuer/serve.go"))
+		case pattern == "GET /v1/explain":
+			read = submatches(`"(\w+)\.*"`, submatches(`unread\.Parts\((.*?)\)`, readSource(t, "gateway/explain.go"))[0])
+		case strings.Contains(declared, "withQuery"): // its refusal lists the parameters
+			refusal := c.call(400, "operator", pattern+"?unknown=1", "")["error"].(object)["message"].(string)
+			_, list, _ := strings.Cut(refusal, "want ")
+			read = strings.Split(list, ", ")
+		}
+		read = slices.DeleteFunc(read, func(name string) bool { return name == "ticket" }) // a security scheme
+		expectEqual(t, "parameters of "+pattern, keys(c.api.parameters(operation, "query")), read)
+	}
+}
+
+// TestEveryNativeFieldIsDescribed reads the source, because most of these types are not exported.
+func TestEveryNativeFieldIsDescribed(t *testing.T) {
+	norace.Only(t)
+	described := map[string]bool{}
+	d := readDescription(t)
+	for _, schema := range d.clientSchemas() {
+		for name := range d.get(schema.at("properties")) {
+			described[name] = true
+		}
+	}
+	for _, name := range submatches(`json:"(\w+)`, readSource(t, "gateway/native/*.go", "gateway/front/*.go", "gateway/policy.go", "messages/item.go")) {
+		if !described[name] {
+			t.Errorf("the field %s is not described in gateway/internal/apispec/src", name)
+		}
+	}
+}
+
+// TestReceivedValuesAreExtensible guards generated clients, which reject a whole message for one unknown value.
+func TestReceivedValuesAreExtensible(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	received := []place{schemas.at("ServerFrame")}
+	for _, operation := range d.operations() {
+		received = append(received, operation.at("responses"))
+	}
+	for _, p := range d.reachable(received) {
+		walk(d.get(p), func(o object) {
+			if values := texts(o["enum"]); len(values) > 1 && o["x-extensible-enum"] == nil { // a frame's type has one value
+				t.Errorf("%s has the closed enum %q: use x-extensible-enum", p, values)
+			}
+		})
+	}
+}
+
+func TestServersLeadToTheListeners(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	first := func(p place) string { return d.get(p.at("servers", "0"))["url"].(string) }
+	for _, base := range []string{"https://presence.example.com/", "https://example.com/presence/"} {
+		document, err := url.Parse(base + "v1/openapi.json")
+		must(t, err)
+		if server, err := document.Parse(first("")); err != nil || server.String() != base {
+			t.Errorf("the server of %s is %s (%v), want %s", document, server, err, base)
+		}
+	}
+	for pattern, operation := range d.operations() {
+		if o := d.get(operation); slices.Contains(texts(o["tags"]), "admin") != (o["servers"] != nil) {
+			t.Errorf("%s has the tags %v and the servers %v: exactly the admin operations need their own", pattern, o["tags"], o["servers"])
+		}
+	}
+}
+
+// clientSchemas returns the schemas that frames and the routes of the public listener use.
+func (d *description) clientSchemas() []place {
+	next := []place{schemas.at("ClientFrame"), schemas.at("ServerFrame")}
+	for _, operation := range d.operations() {
+		if !slices.Contains(texts(d.get(operation)["tags"]), "admin") {
+			next = append(next, operation)
+		}
+	}
+	return slices.DeleteFunc(d.reachable(next), func(p place) bool { return !strings.HasPrefix(string(p), string(schemas)) })
+}
+
+// reachable returns the given places and all that they refer to.
+func (d *description) reachable(next []place) []place {
+	for i := 0; i < len(next); i++ {
+		walk(d.get(next[i]), func(o object) {
+			if ref, ok := o["$ref"].(string); ok && !slices.Contains(next, place(ref[1:])) {
+				next = append(next, place(ref[1:]))
+			}
+		})
+	}
+	return next
+}
+
+// TestReportsHaveTheFieldsOfTheirTypes also covers fields that are rarely sent.
+func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	for _, report := range []any{
+		gateway.CheckLine{}, gateway.ClusterReport{}, gateway.ConnectionsReport{}, gateway.DeliveryReport{}, gateway.DevicesReport{},
+		gateway.DiagnosisReport{}, gateway.DigestReport{}, gateway.DrainStatus{}, gateway.EraseReport{}, gateway.ForgetReport{},
+		gateway.ReloadReport{}, gateway.RevocationsReport{}, gateway.RevokeReport{}, gateway.TopReport{},
+	} {
+		compareType(t, d, schemas.at(reflect.TypeOf(report).Name()), reflect.TypeOf(report))
+	}
+	compareType(t, d, schemas.at("Explanation"), reflect.TypeFor[explain.Report]())
+	compareType(t, d, schemas.at("TokenExplanation"), reflect.TypeFor[auth.Explanation]())
+}
+
+func compareType(t *testing.T, d *description, schema place, of reflect.Type) {
+	t.Helper()
+	schema = d.follow(schema)
+	switch of.Kind() {
+	case reflect.Pointer:
+		compareType(t, d, schema, of.Elem())
+	case reflect.Slice:
+		compareType(t, d, schema.at("items"), of.Elem())
+	case reflect.Map:
+		compareType(t, d, schema.at("additionalProperties"), of.Elem())
+	}
+	if of.Kind() != reflect.Struct || of.PkgPath() == "time" {
+		return
+	}
+	var always, sometimes []string
+	for _, f := range reflect.VisibleFields(of) {
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch {
+		case name == "" || name == "-":
+			continue
+		case strings.Contains(options, "omit"):
+			sometimes = append(sometimes, name)
+		default:
+			always = append(always, name)
+		}
+		compareType(t, d, schema.at("properties", name), f.Type)
+	}
+	if schema == schemas.at("Presence") {
+		sometimes = append(sometimes, "unknown") // a read adds it
+	}
+	required, optional := d.fields(schema)
+	expectEqual(t, "required fields of "+of.String(), required, always)
+	expectEqual(t, "optional fields of "+of.String(), optional, sometimes)
+}
+
+func TestEveryValueIsDescribed(t *testing.T) {
+	norace.Only(t)
+	d := readDescription(t)
+	values := func(name string) []string { return texts(d.get(schemas.at(name))["enum"]) }
+	expectEqual(t, "availability", values("Availability"), namesFrom[presence.Availability](0))
+	expectEqual(t, "activity", values("Activity"), namesFrom[presence.Activity](0))
+	expectEqual(t, "device", values("Device"), namesFrom[presence.Device](1))
+	expectEqual(t, "location type", values("LocationType"), namesFrom[presence.LocationType](0))
+	expectEqual(t, "location source", values("LocationSource"), namesFrom[presence.Source](1))
+	expectEqual(t, "error codes", values("ErrorCode"), submatches(`"(\w+)": +http\.Status`, readSource(t, "gateway/front/errors.go")))
+}
+
+// namesFrom returns the names of an enumeration, from a value on.
+func namesFrom[T interface {
+	~uint8
+	String() string
+}](first T) (names []string) {
+	for v := first; regexp.MustCompile(`^[A-Za-z]+$`).MatchString(v.String()); v++ {
+		names = append(names, v.String())
+	}
+	return names
+}
+
+// TestManualListsFieldsAndValues compares docs/protocol.md with the description.
+func TestManualListsFieldsAndValues(t *testing.T) {
+	norace.Only(t)
+	d, page := readDescription(t), readFile(t, root+"docs/protocol.md")
+	words := func(text string) []string { return submatches("`([^`]+)`", text) }
+	listed := map[place]bool{}
+	for _, row := range regexp.MustCompile(`(?m)^\| [^|]+ \| (\w+(?:Frame|Request|Result|Entry)|Presence) \|([^|]*)\|([^|]*)\|$`).FindAllStringSubmatch(page, -1) {
+		required, optional := d.fields(schemas.at(row[1]))
+		if strings.HasPrefix(row[1], "Publish") && !strings.HasSuffix(row[1], "Result") {
+			row[3] += strings.Join(submatches(`(?m)^The fields of sources are (.*?)\. `, page), "")
+		}
+		required = slices.DeleteFunc(required, func(name string) bool { return name == "type" })
+		if !slices.Equal(required, words(row[2])) || !slices.Equal(optional, words(row[3])) {
+			t.Errorf("docs/protocol.md: the row of %s must have the required fields %q and the optional ones %q", row[1], required, optional)
+		}
+		listed[schemas.at(row[1])] = true
+	}
+	for _, schema := range d.clientSchemas() {
+		if strings.HasSuffix(string(schema), "Frame") && d.get(schema)["oneOf"] == nil && !listed[schema] {
+			t.Errorf("docs/protocol.md has no row for %s", schema)
+		}
+		walk(d.get(schema), func(o object) {
+			for _, value := range texts(o["enum"]) {
+				if !strings.Contains(page, "`"+value+"`") {
+					t.Errorf("docs/protocol.md does not list the value %s of %s", value, schema)
+				}
+			}
+		})
+	}
+}

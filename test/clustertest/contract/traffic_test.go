@@ -1,0 +1,232 @@
+package contract
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/norace"
+)
+
+// TestTrafficIsAsDescribed uses every operation, frame and field of a request at a member of a cluster.
+func TestTrafficIsAsDescribed(t *testing.T) {
+	norace.Only(t)
+	dir := t.TempDir()
+	c := newClient(t, dir, "--cluster=contract", "--gossip-listen=127.0.0.1:0")
+	c.await("the node is ready", func() bool { return !strings.Contains(string(c.download("/readyz")), "not ready") })
+	for _, story := range []func(*client){publishAndRead, frames, eventStreams, tenantRoutes, refusals, operatorRoutes} {
+		story(c)
+	}
+	secondMember(c, dir)
+	drain(c)
+	for _, name := range c.described() {
+		if !c.seen[name] {
+			t.Errorf("%s is described, but no story uses it", name)
+		}
+	}
+}
+
+// described lists what the stories must use, in the form of client.seen.
+func (c *client) described() (names []string) {
+	var sent []place
+	for pattern, operation := range c.api.operations() {
+		names = append(names, pattern)
+		sent = append(sent, c.api.follow(operation.at("requestBody", "content", "application/json", "schema")))
+	}
+	for _, ref := range c.api.get(schemas.at("ClientFrame", "discriminator", "mapping")) {
+		sent = append(sent, place(ref.(string)[1:]))
+	}
+	for _, schema := range sent {
+		for name := range c.api.get(schema.at("properties")) {
+			names = append(names, string(schema.at(name)))
+		}
+	}
+	for _, ref := range c.api.get(schemas.at("ServerFrame", "discriminator", "mapping")) {
+		names = append(names, ref.(string)[1:]+"/type")
+	}
+	for _, event := range []string{"welcome", "batch", "done", "notice", "close"} { // error needs a failing node
+		names = append(names, "event "+event)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == string(schemas.at("Policy", "version")) }) // nodes set it
+}
+
+func (c *client) await(what string, holds func() bool) {
+	c.t.Helper()
+	for deadline := time.Now().Add(maxWait); !holds(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.t.Fatal("timed out waiting until", what)
+		}
+	}
+}
+
+func (c *client) now() string { return number(c.call(200, "", "GET /v1/time", "")["time"]) }
+
+// sources returns the members of a publish of each source that an application may send.
+func sources() []string {
+	start, end := time.Now().Add(-time.Hour).Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339)
+	entry := `{"kind":%q,"start":%q,"end":%q,"message":"Back on Monday"}`
+	return []string{
+		`"source":"app","key":"s","availability":"Busy","activity":"InACall","duration":"PT1H"`,
+		`"source":"note","note":"Lunch","pinned":true,"duration":"PT1H"`,
+		`"source":"calendar","entries":[` + fmt.Sprintf(entry+","+entry, "outOfOffice", start, end, "focus", end, start) + `]`,
+		`"source":"location","key":"manual","locationType":"office","placeId":"hq"`,
+		`"source":"call","key":"c","parties":3,"presenting":true`,
+		`"source":"call","key":"c","clear":true`,
+		`"source":"preferred","availability":"DoNotDisturb"`,
+	}
+}
+
+func publishAndRead(c *client) {
+	for _, source := range sources() {
+		c.call(200, "app", "POST /v1/publish", `{"user":"`+alice+`",`+source+`}`, "Rollcall-Sent-At", c.now())
+	}
+	c.call(200, "bob", "POST /v1/publish", `{"source":"note"}`)
+	c.call(200, "alice", "GET /v1/presence?user="+alice+"&user="+bob, "")
+	c.call(200, "bob", "POST /v1/presence", `{"users":["`+alice+`","8:orgid:00000000-0000-4000-8000-000000000000"]}`)
+	c.call(200, "bob", "POST /v1/ids", `{"users":["`+alice+`",""]}`)
+	c.call(204, "alice", "PUT /v1/me/blocks/"+bob, "")
+	c.call(200, "alice", "GET /v1/me/blocks", "")
+	c.call(200, "app", "GET /v1/explain?user="+alice+"&viewer="+bob+"&at=now&if=unblocked&tz=Europe/Berlin", "")
+	c.call(204, "alice", "DELETE /v1/me/blocks/"+bob, "")
+	c.call(200, "alice", "GET /v1/explain?offsets=7200", "")
+	c.call(200, "alice", "PUT /v1/me/settings", `{"lastSeen":true}`)
+	c.call(200, "alice", "GET /v1/me/settings", "")
+	for _, path := range []string{"/livez", "/readyz", "/v1/openapi.json", "/v1/frames.schema.json", "/dev/token?user=bob", "/dev/token?app=1"} {
+		c.call(200, "", "GET "+path, "")
+	}
+}
+
+func frames(c *client) {
+	s, welcome := c.connect(c.token("bob"), "tab", `,"device":"Web","lazyAcks":true`)
+	s.do(`{"type":"watch","id":1,"sentAt":` + c.now() + `,"add":["` + alice + `"],"remove":[],"replace":true}`)
+	seq := number(s.next("batch")["seq"])
+	s.send(`{"type":"ack","seq":` + seq + `}`)
+	s.do(`{"type":"publish","id":2,"sentAt":` + c.now() + `,"source":"client","availability":"Available","idleMs":5}`)
+	c.call(200, "bob", "POST /v1/publish", `{"source":"client","endpoint":"tab","device":"Web","availability":"Busy","idleMs":5}`)
+	s.do(`{"type":"activity","id":3,"active":false,"asleep":true}`)
+	s.do(`{"type":"token","id":4,"token":"` + c.token("bob") + `"}`)
+	s.send(`{"type":"ping"}`)
+	s.next("pong")
+	s, _ = c.connect(c.token("bob"), "tab", fmt.Sprintf(`,"session":%q,"ack":%s`, welcome["session"], seq))
+	s.do(`{"type":"unwatch","id":5,"sentAt":` + c.now() + `,"users":["` + alice + `"]}`)
+	s.sendInvalid(`{"type":"watch","id":6,"add":["nobody"]}`)
+	s.next("error")
+	s.sendInvalid(`{"type":"publish","id":7,"source":"note","note":"x","colour":"red"}`)
+	s.next("done")
+	s.do(`{"type":"bye","id":8,"sentAt":` + c.now() + `}`)
+
+	s, _ = c.connect(c.token("app"), "bot", "")
+	for i, source := range sources() { // of several users, to stay within the rate of each
+		s.do(fmt.Sprintf(`{"type":"publish","id":1,"user":"8:orgid:00000000-0000-4000-8000-00000000010%d",%s}`, i, source))
+	}
+}
+
+func eventStreams(c *client) {
+	next := c.events("bob", "/v1/events?endpoint=page&device=Web&client=test")
+	welcome := next("welcome")
+	endpoint, err := url.Parse(welcome["url"].(string))
+	must(c.t, err)
+	c.call(200, "bob", "POST /v1/watch", `{"url":"`+endpoint.String()+`","add":["`+alice+`"],"remove":[],"replace":true}`)
+	seq := number(next("batch")["seq"])
+	c.call(204, "bob", "POST "+endpoint.Path+"ack", `{"seq":`+seq+`}`)
+	c.events("bob", "/v1/events?endpoint=page", "Last-Event-ID", fmt.Sprint(welcome["session"], "/", seq))("welcome")
+	next("close")
+
+	ticket := c.call(200, "bob", "POST /v1/ticket", "")["ticket"].(string)
+	c.events("", "/v1/events?ticket="+ticket+"&watch="+alice)("done")
+}
+
+func tenantRoutes(c *client) {
+	policy := "/admin/v1/tenants/" + devissuer.HomeTenant.String() + "/policy"
+	version := c.call(200, "app", "GET "+policy, "")["version"].(string)
+	c.call(200, "app", "PUT "+policy, `{"org":"contoso","federation":"allowList","tenants":[],"privacyMode":false,"lastSeen":true,
+		"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT1S","history":"P1D","quotas":{"endpoints":19}}`,
+		"If-Match", `"`+version+`"`)
+	c.await("the feed has a change", func() bool {
+		return c.call(200, "app", "GET /v1/changes?after=start&follow=false&user="+alice, "")["item"] != nil
+	})
+	c.call(200, "app", "POST /v1/changes?checkpoints=true", `{"users":["`+alice+`"]}`)
+	c.call(200, "app", "DELETE /v1/users/8:orgid:00000000-0000-4000-8000-000000000100", "")
+}
+
+func refusals(c *client) {
+	c.call(401, "", "GET /v1/presence?user="+alice, "")
+	c.call(403, "bob", "GET /v1/changes", "")
+	c.call(400, "bob", "POST /v1/publish", `{"source":"preferred","availability":"Busy","activity":"Away"}`)
+	c.call(400, "", "GET /dev/token", "")
+	c.call(400, "operator", "GET /admin/v1/devices", "")
+}
+
+// TestRefusalsOutsideTheRoutesAreAsDescribed covers the answers of the HTTP server and the WebSocket handshake.
+func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
+	norace.Only(t)
+	dir := t.TempDir()
+	c := newClient(t, dir)
+	handshake := []string{"Upgrade", "websocket", "Connection", "Upgrade", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA=="}
+	c.call(426, "", "GET /v1/stream", "")
+	c.call(403, "", "GET /v1/stream", "", append(handshake, "Origin", "https://other.example")...)
+	c.call(400, "", "GET /v1/stream", "", append(handshake, "Sec-WebSocket-Protocol", "other")...)
+
+	var fields []string
+	for i := range 65 {
+		fields = append(fields, fmt.Sprint("X-", i), "x")
+	}
+	for login, request := range map[string]string{"bob": "GET /v1/presence", "": "GET /livez", "operator": "GET /metrics"} {
+		c.call(431, login, request+"?"+strings.Repeat("&user="+alice, 650), "")
+		c.call(431, login, request, "", fields...)
+	}
+
+	production := *c
+	production.node = startNode(t, dir, "production", "--issuer="+c.issuerConfig.URL, "--audience="+c.issuerConfig.Audience)
+	defer func() { must(t, production.node.Close()) }()
+	production.call(404, "", "GET /dev/token?user=bob", "")
+}
+
+func operatorRoutes(c *client) {
+	for _, request := range []string{
+		"GET /metrics", "GET /admin/v1/config", "POST /admin/v1/reload", "GET /admin/v1/explain?user=alice&viewer=bob",
+		"GET /admin/v1/top", "GET /admin/v1/top?by=bytes&minutes=1&limit=2", "GET /admin/v1/diagnose?seconds=0",
+		"GET /admin/v1/delivery?user=alice", "GET /admin/v1/devices?user=bob", "GET /admin/v1/connections?kind=events",
+		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
+		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",
+		"GET /admin/v1/backup?part=1&of=1", "GET /admin/v1/check", "GET /admin/v1/digests",
+	} {
+		c.call(200, "operator", request, "")
+	}
+	for _, token := range []string{c.token("bob"), "no token"} {
+		c.call(200, "operator", "POST /admin/v1/token", `{"token":"`+token+`"}`)
+	}
+}
+
+// secondMember lets another node join and leave.
+func secondMember(c *client, dir string) {
+	report := func() object { return c.call(200, "operator", "GET /admin/v1/cluster?of=alice", "") }
+	first := report()
+	second := startNode(c.t, dir, "second", "--cluster=contract", "--gossip-listen=127.0.0.1:0", "--join="+first["gossip"].(object)["addr"].(string))
+	c.await("the node has a peer", func() bool { return len(report()["peers"].([]any)) > 0 })
+	must(c.t, second.Close())
+	c.await("the member has left", func() bool {
+		for _, m := range report()["members"].([]any) {
+			if m := m.(object); m["state"] == "left" || m["state"] == "dead" {
+				c.call(200, "operator", "POST /admin/v1/forget?member="+m["id"].(string), "")
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func drain(c *client) {
+	s, _ := c.connect(c.token("alice"), "last", "")
+	next := c.events("alice", "/v1/events?endpoint=last-page")
+	next("welcome")
+	c.call(202, "operator", "POST /admin/v1/drain", "")
+	s.next("notice")
+	next("notice")
+	must(c.t, s.ws.CloseNow())
+	c.call(200, "operator", "POST /admin/v1/drain?wait=true", "")
+}

@@ -1,0 +1,159 @@
+package repo_test
+
+import (
+	"go/ast"
+	"slices"
+	"testing"
+
+	"rollcall/internal/norace"
+)
+
+// A panic ends the process, unless the function that a goroutine begins with defers one
+// of these: panics.Log's, or what stands for it.
+var guards = []string{"One", "All", "caught", "endDrain"}
+
+// guarded are the folders whose goroutines run in nodes and in programs of others.
+var guarded = []string{"cmd/serve", "gateway", "changefeed", "actors", "cluster", "replication", "persistence", "wheel", "client"}
+
+// unguarded are the functions that start goroutines without a guard, with the reason.
+var unguarded = map[string]string{
+	"client New":                       "it calls functions of the program that uses it, whose panics are its own",
+	"client link.serve":                "as New",
+	"client link.close":                "it only cancels",
+	"client pool.start":                "as New",
+	"client feedReader.read":           "it only cancels",
+	"cmd/serve Main.closeAfterFailure": "the node ends already",
+	"cmd/serve Signalled":              "it only waits",
+	"gateway/native API.serveChanges":  "it only cancels",
+	"gateway/wsconn workerPool.start":  "what a peer sends is handled under a guard",
+	"gateway/wsconn pollers.start":     "it only queues connections",
+	"actors/testnet Link.post":         "it runs in tests",
+	"gateway/wsconn hijackStream":      "it forgets what it reads",
+	"persistence Store.endBadger":      "the store is closed: with the node, or by a command",
+	"persistence verifier.openTables":  "openTable recovers, and the node is not ready yet",
+	"wheel Wheel.StartBy":              "each Fire has a guard",
+}
+
+// start is a place where a goroutine begins.
+type start struct {
+	folder, in string // the function that it is in
+	at         string
+	body       ast.Expr
+}
+
+func TestGoroutinesOutliveAPanic(t *testing.T) {
+	norace.Only(t)
+	files, err := scan(repository)
+	if err != nil {
+		t.Fatal(err)
+	}
+	functions := map[string][]*ast.FuncDecl{} // by folder and name
+	var starts []start
+	for _, s := range files {
+		if s.test || !under(s.folder, guarded) {
+			continue
+		}
+		for _, d := range s.file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Body != nil {
+				functions[s.folder+" "+f.Name.Name] = append(functions[s.folder+" "+f.Name.Name], f)
+				starts = append(starts, s.starts(f)...)
+			}
+		}
+	}
+	if len(starts) < 30 {
+		t.Fatalf("only %d places found where goroutines begin", len(starts))
+	}
+	used := map[string]bool{}
+	for _, one := range starts {
+		if outlives(one.body, one.folder, functions) {
+			continue
+		}
+		key := one.folder + " " + one.in
+		if used[key] = true; unguarded[key] == "" {
+			t.Errorf("%s: a panic in this goroutine of %s ends the process: defer One or All of panics.Log in it", one.at, key)
+		}
+	}
+	for key := range unguarded {
+		if !used[key] {
+			t.Errorf("%s starts no goroutine without a guard: take it off the list", key)
+		}
+	}
+}
+
+// starts finds go statements, Go of wait groups, and AfterFunc. Go of a node guards by
+// itself.
+func (s source) starts(f *ast.FuncDecl) (found []start) {
+	add := func(n ast.Node, body ast.Expr) {
+		found = append(found, start{s.folder, functionName(f), s.at(n.Pos()), body})
+	}
+	ast.Inspect(f.Body, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.GoStmt:
+			add(n, n.Call.Fun)
+		case *ast.CallExpr:
+			sel, ok := n.Fun.(*ast.SelectorExpr)
+			if ok && (sel.Sel.Name == "Go" && lastName(sel.X) != "node" || sel.Sel.Name == "AfterFunc") {
+				add(n, n.Args[len(n.Args)-1])
+			}
+		}
+		return true
+	})
+	return found
+}
+
+// outlives says whether a function defers a guard, or does nothing but call one that does
+// after some defers.
+func outlives(body ast.Expr, folder string, functions map[string][]*ast.FuncDecl) bool {
+	literal, ok := body.(*ast.FuncLit)
+	if !ok {
+		all := functions[folder+" "+lastName(body)]
+		return len(all) > 0 && !slices.ContainsFunc(all, func(f *ast.FuncDecl) bool { return !defersGuard(f.Body) })
+	}
+	rest := slices.DeleteFunc(slices.Clone(literal.Body.List), func(s ast.Stmt) bool {
+		_, is := s.(*ast.DeferStmt)
+		return is
+	})
+	if only, ok := rest[0].(*ast.ExprStmt); ok && len(rest) == 1 {
+		if call, ok := only.X.(*ast.CallExpr); ok && outlives(call.Fun, folder, functions) {
+			return true
+		}
+	}
+	return defersGuard(literal.Body)
+}
+
+func defersGuard(b *ast.BlockStmt) bool {
+	return slices.ContainsFunc(b.List, func(s ast.Stmt) bool {
+		d, ok := s.(*ast.DeferStmt)
+		if !ok {
+			return false
+		}
+		recovers := slices.Contains(guards, lastName(d.Call.Fun))
+		ast.Inspect(d.Call.Fun, func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			recovers = recovers || ok && lastName(call.Fun) == "recover"
+			return true
+		})
+		return recovers
+	})
+}
+
+func lastName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.SelectorExpr:
+		return e.Sel.Name
+	case *ast.Ident:
+		return e.Name
+	}
+	return ""
+}
+
+func functionName(f *ast.FuncDecl) string {
+	if f.Recv == nil {
+		return f.Name.Name
+	}
+	of := f.Recv.List[0].Type
+	if p, ok := of.(*ast.StarExpr); ok {
+		of = p.X
+	}
+	return lastName(of) + "." + f.Name.Name
+}
