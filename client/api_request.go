@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/messages"
 )
 
@@ -92,7 +93,7 @@ func (a *API) retry(ctx context.Context, attempt func(to *gateway, token string)
 			a.turn.Store(int64(at))
 		case (errors.Is(err, messages.ErrMoved) || errors.Is(err, errRate)) && retries < maxRetries:
 			wait := retryIn(err, retries)
-			if !sleep(ctx, wait+a.cfg.jitter(wait/2)) {
+			if pause.For(ctx, wait+a.cfg.jitter(wait/2)) != nil {
 				return fmt.Errorf("%w: %w", err, ctx.Err())
 			}
 			retries++

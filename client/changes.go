@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/messages"
 )
 
@@ -144,7 +145,7 @@ func (r *feedReader) follow(ctx context.Context) error {
 		}
 		wait += r.api.cfg.jitter(backoff(tries))
 		r.api.cfg.Log.Info("the change feed was interrupted", "error", err, "retryIn", wait)
-		if !sleep(ctx, wait) {
+		if pause.For(ctx, wait) != nil {
 			return ctx.Err()
 		}
 	}

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,18 +18,6 @@ const (
 // retryIn is the wait after a refusal, when the request was sent again so often.
 func retryIn(err error, retries int) time.Duration {
 	return max(messages.ErrorOf(err).RetryAfter, firstRetry<<retries)
-}
-
-// sleep is false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // again puts off a refused call, and reports whether it has: one of this package's own whenever

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"rollcall/internal/pause"
 	"rollcall/messages"
 )
 
@@ -91,7 +92,7 @@ func (c *Client) pause(d time.Duration, err error) {
 	c.failures++
 	c.move(State{Status: Waiting, Err: err, Retry: time.Now().Add(d)})
 	c.mu.Unlock()
-	sleep(c.ctx, d)
+	_ = pause.For(c.ctx, d)
 }
 
 // end is final: every waiting call gets the reason.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/pause"
 	"rollcall/persistence/merge"
 	"rollcall/shard"
 )
@@ -45,7 +46,7 @@ func (s *Store) checkDigests(ctx context.Context, k *check) error {
 			err = s.failure()
 		}
 		if err == nil && len(left) == before {
-			err = pause(ctx, digestPoll)
+			err = pause.For(ctx, digestPoll)
 		}
 		if err != nil {
 			return err
@@ -74,7 +75,7 @@ func (s *Store) checkDigest(ctx context.Context, shard uint16, r *CheckReport) e
 		if sum == root {
 			return nil
 		}
-		if err := pause(ctx, digestPoll); err != nil {
+		if err := pause.For(ctx, digestPoll); err != nil {
 			return err
 		}
 	}
@@ -97,15 +98,4 @@ func (s *Store) digest(ctx context.Context, txn *badger.Txn, shard uint16) (sum 
 		return nil
 	})
 	return sum, err
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -14,6 +14,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
 	"rollcall/messages"
 	"rollcall/wheel"
 )
@@ -258,11 +259,11 @@ func (n *fakeNet) set(m map[[2]string]bool, from, to *fakeNode, on bool) {
 func (c *fakeConn) run(ctx context.Context) {
 	n, from := c.net, c.from.member.Addr
 	for n.is(n.down, from, c.to) {
-		if !pause(ctx, 10*time.Millisecond) {
+		if pause.For(ctx, 10*time.Millisecond) != nil {
 			return
 		}
 	}
-	if !pause(ctx, n.delay) {
+	if pause.For(ctx, n.delay) != nil {
 		return
 	}
 	if p := c.from.roster.Load().byAddr[c.to]; p != nil {
@@ -274,7 +275,7 @@ func (c *fakeConn) run(ctx context.Context) {
 			return
 		case b := <-c.frames:
 			for wait := n.delay; wait > 0 || n.is(n.hang, from, c.to); wait = 0 {
-				if !pause(ctx, max(wait, time.Millisecond)) {
+				if pause.For(ctx, max(wait, time.Millisecond)) != nil {
 					return
 				}
 			}

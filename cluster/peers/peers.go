@@ -15,6 +15,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/wheel"
@@ -316,21 +317,9 @@ func (p *Peers) flush() {
 			s := n.out.status()
 			busy = busy || s.State == stateNames[connected] && s.Queued+s.InFlight > 0
 		}
-		if !busy || !pause(ctx, 5*time.Millisecond) {
+		if !busy || pause.For(ctx, 5*time.Millisecond) != nil {
 			return
 		}
-	}
-}
-
-// pause waits and says whether the context still holds.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

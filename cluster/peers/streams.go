@@ -12,6 +12,8 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"rollcall/internal/pause"
 )
 
 // streams are the streams to other nodes. They stand between protoactor's
@@ -149,7 +151,7 @@ func (st *clientStream) RecvMsg(m any) error {
 		<-st.ctx.Done()
 		err = st.ctx.Err()
 	case err != nil:
-		pause(st.ctx, failPause)
+		_ = pause.For(st.ctx, failPause)
 	default:
 		err = st.ClientStream.RecvMsg(m)
 	}

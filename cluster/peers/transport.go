@@ -15,6 +15,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
 	"rollcall/messages"
 )
 
@@ -152,7 +153,7 @@ func (t *transport) setMembers(r *roster, list []topology.Member) {
 // sweep ends writers that are left over and looks after the certificates.
 func (t *transport) sweep(ctx context.Context) {
 	defer t.peers.panics.All("the connections to other nodes")
-	for reload := reloadEvery; pause(ctx, sweepEvery); reload -= sweepEvery {
+	for reload := reloadEvery; pause.For(ctx, sweepEvery) == nil; reload -= sweepEvery {
 		addrs, _ := t.streams.leftover()
 		for _, addr := range addrs {
 			t.terminate(addr)
@@ -180,7 +181,7 @@ func (t *transport) close() {
 		if open > 0 {
 			quiet = 0
 		}
-		if !pause(ctx, 10*time.Millisecond) {
+		if pause.For(ctx, 10*time.Millisecond) != nil {
 			break
 		}
 	}

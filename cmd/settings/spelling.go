@@ -3,6 +3,8 @@ package settings
 import (
 	"slices"
 	"strings"
+
+	"rollcall/internal/spelling"
 )
 
 // normal is a name as flags spell it.
@@ -17,7 +19,7 @@ func nearest(name string, known []string) (best string) {
 		if len(name) > len(k)+least {
 			continue
 		}
-		if d := distance(name, k); d < least {
+		if d := spelling.Distance(name, k); d < least {
 			best, least = k, d
 		}
 	}
@@ -45,23 +47,4 @@ func contained(name string, known []string) (best string) {
 		}
 	}
 	return best
-}
-
-// distance is Levenshtein's, in bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/usage"
+	"rollcall/internal/pause"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
@@ -155,7 +156,7 @@ func (k *subscription) announce(s *actors.HostedSubscription, event string) {
 			f.calls++
 			k.metrics.failed.Inc()
 			k.report(s, "lifecycleNotificationUrl", f)
-			wait(k.running, trouter.Backoff(f.calls))
+			_ = pause.For(k.running, trouter.Backoff(f.calls))
 		}
 	})
 }

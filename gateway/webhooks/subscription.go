@@ -8,6 +8,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/usage"
+	"rollcall/internal/pause"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
@@ -96,7 +97,7 @@ func (k *subscription) run() {
 		if k.now().Sub(began) > time.Minute {
 			try = 0
 		}
-		wait(k.ending, trouter.Backoff(try))
+		_ = pause.For(k.ending, trouter.Backoff(try))
 	}
 }
 
@@ -125,15 +126,6 @@ func (k *subscription) allKnown() []presence.Known {
 		}
 	}
 	return all
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // connect tells the receiver as long as one connection to the endpoint lasts. It is true when

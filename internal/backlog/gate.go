@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"rollcall/internal/pause"
 )
 
 // Config describes a Gate. Only Unfinished is optional.
@@ -70,7 +72,9 @@ func (g *Gate) Wait(ctx context.Context) error {
 func (g *Gate) nextBatch(ctx context.Context, usedIn time.Duration) error {
 	asked := time.Now()
 	for rest := minInterval - usedIn; g.credit == 0; rest = minInterval {
-		sleep(ctx, rest)
+		if rest > 0 {
+			_ = pause.For(ctx, rest)
+		}
 		m := measurement{delay: g.config.Delay(ctx)}
 		if err := ctx.Err(); err != nil {
 			return err
@@ -87,17 +91,4 @@ func (g *Gate) nextBatch(ctx context.Context, usedIn time.Duration) error {
 		}
 	}
 	return nil
-}
-
-// sleep returns after d, or when ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"rollcall/internal/pause"
 )
 
 // fullCalendar is the publish of somebody who does not work on Fridays: as large as
@@ -102,7 +104,7 @@ func persist(ctx context.Context, do func() error) error {
 		if err == nil || try == tries || !retryable[code(err)] && retryAfter(err) == 0 {
 			return err
 		}
-		if err := pause(ctx, max(retryAfter(err), 100*time.Millisecond)); err != nil {
+		if err := pause.For(ctx, max(retryAfter(err), 100*time.Millisecond)); err != nil {
 			return err
 		}
 	}

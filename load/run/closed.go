@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 )
@@ -41,7 +42,7 @@ func (l *closedLoop) play(ctx context.Context, a population.Activity) {
 	for n := 0; len(turns) > 0; n++ {
 		u := turns[n%len(turns)]
 		if l.awaits[u].Load() > 0 {
-			if n%len(turns) == 0 && pause(ctx, time.Millisecond) != nil { // perhaps all are in flight
+			if n%len(turns) == 0 && pause.For(ctx, time.Millisecond) != nil { // perhaps all are in flight
 				return
 			}
 			continue
@@ -53,7 +54,7 @@ func (l *closedLoop) play(ctx context.Context, a population.Activity) {
 		}
 		if wait := time.Until(last[u].Add(a.Pause)); wait > 0 {
 			l.paused += wait
-			if pause(ctx, wait) != nil {
+			if pause.For(ctx, wait) != nil {
 				return
 			}
 		}

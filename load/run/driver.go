@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 )
@@ -24,14 +25,14 @@ func (r *Run) load(ctx context.Context, logins, events iter.Seq[population.Event
 	}
 	if s.Warmup > 0 {
 		parts = append(parts, func() {
-			if pause(ctx, s.Warmup) == nil {
+			if pause.For(ctx, s.Warmup) == nil {
 				r.startCounting()
 			}
 		})
 	}
 	if end := s.Activity.SurgeEnd(); end > 0 {
 		parts = append(parts, func() {
-			if pause(ctx, time.Until(began.Add(end))) == nil {
+			if pause.For(ctx, time.Until(began.Add(end))) == nil {
 				r.faults.endSurge(began.Add(end))
 			}
 		})
@@ -72,7 +73,7 @@ func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[popula
 	for e := range events {
 		due := began.Add(e.At)
 		if wait := time.Until(due); wait > 0 {
-			if pause(ctx, wait) != nil {
+			if pause.For(ctx, wait) != nil {
 				return
 			}
 		} else if ctx.Err() != nil {
@@ -129,7 +130,7 @@ func (r *Run) do(e population.Event, due time.Time) {
 // reportInput has the desktops say in turn that somebody uses them.
 func (r *Run) reportInput(ctx context.Context) {
 	every, began := r.cfg.Scenario.Activity.InputEvery, time.Now()
-	for done := 0; every > 0 && pause(ctx, wheelTick) == nil; {
+	for done := 0; every > 0 && pause.For(ctx, wheelTick) == nil; {
 		for due := int(float64(len(r.clients)) * float64(time.Since(began)) / float64(every)); done < due; done++ {
 			c := &r.clients[done%len(r.clients)]
 			c.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 	"rollcall/load/target"
@@ -42,7 +43,7 @@ func (t symptoms) none() bool { return t == symptoms{} }
 
 // play does one fault: to the node at its moment, and the way back.
 func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault) {
-	if pause(ctx, time.Until(began.Add(what.At))) != nil {
+	if pause.For(ctx, time.Until(began.Add(what.At))) != nil {
 		return
 	}
 	n := f.nodes[what.Node-1]
@@ -50,7 +51,7 @@ func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault)
 	f.active[what.Node-1].Store(int32(i + 1))
 	f.run.eachClient(func(c *client) { c.displace() })
 	err := f.inject(n, what)
-	if err == nil && pause(ctx, what.For) != nil && !isOver(ctx) {
+	if err == nil && pause.For(ctx, what.For) != nil && !isOver(ctx) {
 		_ = n.Resume() // it is not needed any more, but asked for its figures
 		return
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"rollcall/internal/pause"
 )
 
 const (
@@ -17,7 +19,7 @@ const (
 // leave ends every connection.
 func (r *Run) leave(ctx context.Context) {
 	if r.isPart() {
-		_ = pause(ctx, clockSlack) // the others may still count; an interrupt does not wait for them
+		_ = pause.For(ctx, clockSlack) // the others may still count; an interrupt does not wait for them
 	}
 	r.await(r.conflict.told)
 	r.enter(Leaving)
@@ -32,7 +34,7 @@ func (r *Run) leave(ctx context.Context) {
 // await is false when a condition has not come true within leaveTime.
 func (r *Run) await(condition func() bool) bool {
 	for deadline := time.Now().Add(leaveTime); !condition(); {
-		if time.Now().After(deadline) || pause(r.ctx, time.Millisecond) != nil {
+		if time.Now().After(deadline) || pause.For(r.ctx, time.Millisecond) != nil {
 			return false
 		}
 	}
@@ -108,7 +110,7 @@ func (r *Run) Clean(ctx context.Context, devices []int32) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", to.URL, err)
 		}
-		return pause(ctx, time.Until(next))
+		return pause.For(ctx, time.Until(next))
 	})
 	if err != nil {
 		return err

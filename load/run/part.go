@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/measure"
 	"rollcall/load/report"
 )
@@ -21,7 +22,7 @@ func (r *Run) awaitLogins(ctx context.Context) error {
 		return nil
 	}
 	over := r.cfg.Scenario.Connect.Over
-	return pause(ctx, time.Until(r.cfg.StartAt)-over-max(over, gatherTime))
+	return pause.For(ctx, time.Until(r.cfg.StartAt)-over-max(over, gatherTime))
 }
 
 // awaitStart waits for the agreed beginning of the load.
@@ -32,7 +33,7 @@ func (r *Run) awaitStart(ctx context.Context) error {
 	if late := time.Since(r.cfg.StartAt); late > clockSlack {
 		return fmt.Errorf("the people were there only %s after --start-at: name a later time", late.Round(time.Second))
 	}
-	return pause(ctx, time.Until(r.cfg.StartAt))
+	return pause.For(ctx, time.Until(r.cfg.StartAt))
 }
 
 // part is what Merge needs beside the figures. A part cannot tell what its devices lack of

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -50,7 +51,7 @@ func (r *Run) step(ctx context.Context, events iter.Seq[population.Event]) error
 	r.enter(Load)
 	began := time.Now()
 	r.drive(ctx, began, events)
-	err := pause(ctx, time.Until(began.Add(r.cfg.Scenario.Activity.Step)))
+	err := pause.For(ctx, time.Until(began.Add(r.cfg.Scenario.Activity.Step)))
 	r.series.markEnd()
 	r.enter(Quiet)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/identity"
 	"rollcall/load/measure"
 	"rollcall/load/population"
@@ -299,7 +300,7 @@ func (r *Run) gathered(ctx context.Context) error {
 	most := max(gatherTime, r.cfg.Scenario.Connect.Over)
 	deadline := time.Now().Add(most)
 	for calm := 0; calm < 4; {
-		if err := pause(ctx, 250*time.Millisecond); err != nil {
+		if err := pause.For(ctx, 250*time.Millisecond); err != nil {
 			return err
 		}
 		absent := r.disconnectedDevices()
@@ -329,25 +330,13 @@ func (r *Run) settle(ctx context.Context) error {
 		}
 		if lost == 0 && len(unanswered) == 0 {
 			if r.isPart() { // it cannot know what the others have on the way
-				return pause(ctx, time.Until(deadline))
+				return pause.For(ctx, time.Until(deadline))
 			}
 			r.settled = true
 			return nil
 		}
-		if err := pause(ctx, max(250*time.Millisecond, 4*time.Since(began))); err != nil {
+		if err := pause.For(ctx, max(250*time.Millisecond, 4*time.Since(began))); err != nil {
 			return err
 		}
-	}
-}
-
-// pause waits, or gives the reason why it did not.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -166,7 +167,7 @@ func (s *series) tick(ctx context.Context) {
 	cpu, _ := target.OwnUsage()
 	for last := false; !last; {
 		<-time.After(shortMoment)
-		last = pause(ctx, (time.Until(origin)%length+length)%length) != nil
+		last = pause.For(ctx, (time.Until(origin)%length+length)%length) != nil
 		cpu = s.moment(time.Now(), cpu, last)
 	}
 }

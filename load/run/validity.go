@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -19,7 +20,7 @@ const timerTick = 10 * time.Millisecond
 // timeSelf measures how late the load tester is, whatever the nodes do. Every tick counts
 // from when it was due, also those that fall into a stall.
 func (r *Run) timeSelf(ctx context.Context) {
-	for due := time.Now(); pause(ctx, time.Until(due)) == nil; {
+	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; {
 		runtime.Gosched() // a timer's goroutine jumps the queue in which readers wait
 		loading := Phase(r.phase.Load()) == Load
 		for now := time.Now(); !due.After(now); due = due.Add(timerTick) {
