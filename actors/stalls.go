@@ -1,10 +1,10 @@
 package actors
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
+	nodeclock "rollcall/cluster/clock"
 	"rollcall/wheel"
 )
 
@@ -18,17 +18,16 @@ const (
 // stalls counts how often this process was stopped. The first caller after a
 // stop finds it: nothing is handled in between.
 type stalls struct {
-	sys   *System
-	begun time.Time
-	timer wheel.Timer
-	beat  atomic.Int64 // ns since begun
-	ended atomic.Int64 // ns since begun at which the last stall was noticed; 0: there was none
-	n     atomic.Uint32
-	mu    sync.Mutex
+	sys    *System
+	begun  time.Time
+	timer  wheel.Timer
+	pauses nodeclock.PauseDetector
+	n      atomic.Uint32
 }
 
 func (s *stalls) start(sys *System) {
 	s.sys, s.begun = sys, time.Now()
+	s.pauses.Limit, s.pauses.OnPause = stallTime, s.resync
 	s.timer.Target = s
 	sys.wheel.Schedule(&s.timer, sys.now().Add(stallBeat))
 }
@@ -37,31 +36,24 @@ func (s *stalls) start(sys *System) {
 func (s *stalls) Fire(_ *wheel.Timer, now time.Time) {
 	s.sys.wheel.Schedule(&s.timer, now.Add(stallBeat))
 	s.count()
-	s.beat.Store(int64(time.Since(s.begun)))
+	s.pauses.Beat(time.Since(s.begun))
 }
 
 func (s *stalls) close() { s.sys.wheel.Stop(&s.timer) }
 
-func (s *stalls) stopped() bool {
-	return time.Since(s.begun)-time.Duration(s.beat.Load()) > stallTime
+// resync marks as stale all state that other nodes may have changed during a stall.
+func (s *stalls) resync() {
+	if s.sys.replicator != nil {
+		s.sys.replicator.MarkAllOutOfSync()
+	}
+	s.sys.policySync.restart()
+	s.sys.metrics.stalls.Inc()
+	s.n.Add(1)
 }
 
-// count looks at the clock that runs on while a process is stopped.
+// count returns the number of stalls so far, including one that has only just ended.
 func (s *stalls) count() uint32 {
-	if s.stopped() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.stopped() {
-			if s.sys.replicator != nil {
-				s.sys.replicator.MarkAllOutOfSync()
-			}
-			s.sys.policySync.restart()
-			s.sys.metrics.stalls.Inc()
-			s.n.Add(1)
-			s.ended.Store(int64(time.Since(s.begun)))
-			s.beat.Store(int64(time.Since(s.begun)))
-		}
-	}
+	s.pauses.Check(time.Since(s.begun))
 	return s.n.Load()
 }
 
@@ -71,6 +63,5 @@ func (s *System) PausedWithin(d time.Duration) bool { return s.stalls.endedAfter
 // endedAfter reports whether the last stall ended after t.
 func (s *stalls) endedAfter(t time.Time) bool {
 	s.count()
-	ended := s.ended.Load()
-	return ended != 0 && time.Duration(ended) > t.Sub(s.begun)
+	return s.pauses.EndedAfter(t.Sub(s.begun))
 }

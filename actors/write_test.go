@@ -301,7 +301,7 @@ func TestWritesAreRefusedAfterAStall(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		remote := inbound.NewContext(context.Background(), inbound.Request{Remote: true})
 		s.must(s.live.Publish(remote, s.user, note("before")))
-		s.live.stalls.beat.Add(-int64(2 * stallTime))
+		s.live.stalls.pauses.Beat(time.Since(s.live.stalls.begun) - 2*stallTime)
 		if _, err := s.live.Publish(remote, s.user, note("during")); !errors.Is(err, messages.ErrMoved) {
 			t.Errorf("a request that waited: %v", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/cluster/clock"
 	"rollcall/cluster/ratelog"
 )
 
@@ -28,24 +29,25 @@ const (
 func (g *Gossip) seek() {
 	defer g.panics.All("the search for members")
 	failures := 0
-	last := g.config.Now()
-	begun, next := last, last
+	begun := g.config.Now()
+	next := begun
+	pauses := clock.PauseDetector{Limit: heartbeat + stoppedFor}
 	for {
 		now := g.config.Now()
-		stood := now.Sub(last) > heartbeat+stoppedFor
-		last = now
-		if (stood || !now.Before(next)) && !g.leaving.Load() {
-			if stood || !g.joined.Load() || g.incomplete() {
-				failures = g.search(stood, failures)
+		paused := pauses.Check(now.Sub(begun))
+		if (paused || !now.Before(next)) && !g.leaving.Load() {
+			if paused || !g.joined.Load() || g.incomplete() {
+				failures = g.search(paused, failures)
 				g.goAlone(begun)
 			} else {
 				g.lastJoin.Store(nil) // the others have found this node
 			}
-			last = g.config.Now()
-			next = last.Add(g.delay(failures))
+			now = g.config.Now()
+			next = now.Add(g.delay(failures))
 		}
+		pauses.Beat(now.Sub(begun))
 		g.remember()
-		if !g.pause(min(heartbeat, max(next.Sub(last), time.Millisecond))) {
+		if !g.pause(min(heartbeat, max(next.Sub(now), time.Millisecond))) {
 			return
 		}
 	}
@@ -82,10 +84,10 @@ func (g *Gossip) strayed() bool {
 
 // search tries to reach seeds and missing members, and returns how many searches
 // in a row have reached nobody.
-func (g *Gossip) search(stood bool, failures int) int {
+func (g *Gossip) search(paused bool, failures int) int {
 	ctx, cancel := context.WithTimeout(g.ctx, g.tuning.lastJoin)
 	defer cancel()
-	addrs, err := g.targets(ctx, stood)
+	addrs, err := g.targets(ctx, paused)
 	reached, failed := g.contact(addrs)
 	err = errors.Join(err, failed)
 	g.metrics.joins.WithLabelValues("reached").Add(float64(reached))
@@ -120,13 +122,13 @@ func (g *Gossip) search(stood bool, failures int) int {
 }
 
 // targets are the seeds and the missing members, some of each if there are many.
-func (g *Gossip) targets(ctx context.Context, stood bool) ([]netip.AddrPort, error) {
+func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, error) {
 	addrs, err := g.tuning.lookup.resolve(ctx, g.seeds)
 	addrs = some(g.dice, addrs)
 	var others []netip.AddrPort
 	for _, p := range g.roster.known() {
 		at, bad := netip.ParseAddrPort(p.Gossip)
-		if bad == nil && (p.State == Dead || stood && p.live()) {
+		if bad == nil && (p.State == Dead || paused && p.live()) {
 			others = append(others, at)
 		}
 	}

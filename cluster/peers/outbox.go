@@ -112,6 +112,7 @@ func newOutbox(p *Peers, to topology.Member) *outbox {
 		stream: p.streams.Add(1), stalledSince: now, retryAt: now,
 	}
 	o.timer.Target = o
+	o.suspicion.pauses.Limit = checkEvery + stallAfter
 	if p.transport != nil && to.Protocol >= linkProtocol {
 		o.link = &link{out: o, transport: p.transport}
 	}

@@ -1,6 +1,10 @@
 package peers
 
-import "time"
+import (
+	"time"
+
+	"rollcall/cluster/clock"
+)
 
 const (
 	suspectAfter = 300 * time.Millisecond // without acknowledgement
@@ -13,11 +17,12 @@ const (
 // acknowledgement. An envelope without messages asks for one when nothing else is sent.
 type suspicion struct {
 	suspected bool
-	since     time.Time // of the suspicion
-	asked     bool      // Answers wants an acknowledgement
-	everAcked bool      // the process has acknowledged something
-	checked   time.Time // the last look; zero: there is nothing to acknowledge
-	countFrom time.Time // a wait before does not count: this process was stalled
+	since     time.Time           // of the suspicion
+	asked     bool                // Answers wants an acknowledgement
+	everAcked bool                // the process has acknowledged something
+	waiting   bool                // the last check found unacknowledged messages
+	pauses    clock.PauseDetector // gets a beat at each such check
+	countFrom time.Time           // a wait before does not count: this process was stalled
 	patience  patience
 }
 
@@ -70,12 +75,14 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 	switch {
 	case s.suspected:
 	case !o.hasUndelivered():
-		s.checked = time.Time{}
+		s.waiting = false
 	default:
-		if s.checked.IsZero() || now.Sub(s.checked) > checkEvery+stallAfter {
+		uptime := now.Sub(o.peers.started)
+		if !s.waiting || s.pauses.Check(uptime) {
 			s.countFrom = now
 		}
-		s.checked = now
+		s.waiting = true
+		s.pauses.Beat(uptime)
 		timeout := s.patience.timeout(now) + 2*o.rtt.least // a lost packet is sent again only after that
 		if !s.everAcked {
 			timeout = suspectFirst
@@ -97,7 +104,7 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 // releases.
 func (o *outbox) report() bool {
 	o.reported = o.suspicion.suspected
-	o.suspicion.checked = time.Time{}
+	o.suspicion.waiting = false
 	suspected := o.reported
 	o.mu.Unlock()
 	o.peers.config.Node.Suspect(o.to.ID, suspected)
