@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/gateway"
 	"rollcall/persistence"
@@ -29,7 +31,7 @@ type Backup struct {
 	Cluster string   `help:"With --data: name of the cluster, to be noted in the backup."`
 	Output  string   `short:"o" required:"" placeholder:"FILE" help:"File to write, which must not exist; - is the standard output."`
 
-	AdminToken `embed:""`
+	adminapi.Credential `embed:""`
 }
 
 // Run writes the backup; remarks go to the standard error.
@@ -40,16 +42,16 @@ func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return errors.New("--all is for running nodes: give their --admin, or leave it out")
 	}
 	if b.Data == "" && b.Cluster != "" {
-		warnOfFlag(stderr, "--cluster", "without --data: running nodes know the name of their cluster")
+		display.UnusedFlag(stderr, "--cluster", "without --data: running nodes know the name of their cluster")
 	}
-	if f, ok := stdout.(*os.File); ok && b.Output == "-" && terminal(f) {
+	if f, ok := stdout.(*os.File); ok && b.Output == "-" && display.IsTerminal(f) {
 		return errors.New("a backup is not written to a terminal: redirect the output, or name a file with -o")
 	}
 	out, err := b.create(stdout)
 	if err != nil {
 		return err
 	}
-	m := newProgressLine(stderr)
+	m := display.NewProgress(stderr)
 	if b.Data != "" {
 		err = b.fromDirectory(ctx, out, m)
 	} else {
@@ -116,7 +118,7 @@ func (o *output) end(err error) error {
 }
 
 // fromDirectory reads a directory that no node uses.
-func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *progressLine) error {
+func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *display.Progress) error {
 	flags := serve.ClusterFlags{Cluster: b.Cluster}
 	if b.Cluster != "" {
 		if err := flags.Check(); err != nil {
@@ -129,26 +131,26 @@ func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *progressLi
 	}
 	head := persistence.BackupHead{Cluster: b.Cluster, Part: 1, Of: 1}
 	count, err := s.Backup(ctx, out, head, func(c persistence.BackupCount) {
-		m.show("%d users, %s", c.Users, size(c.Bytes))
+		m.Update("%d users, %s", c.Users, display.Size(c.Bytes))
 	})
 	if err = errors.Join(err, s.Close()); err != nil {
 		return err
 	}
-	m.say("%s: %d users, %d policies, %s in %s", b.Data, count.Users, count.Policies, size(count.Bytes), m.since())
+	m.Printf("%s: %d users, %d policies, %s in %s", b.Data, count.Users, count.Policies, display.Size(count.Bytes), m.Elapsed())
 	return nil
 }
 
 // source is a node that is asked for its part.
 type source struct {
-	AdminClient
+	adminapi.Client
 	report gateway.ClusterReport
 }
 
 func (s *source) label() string { return labelIn(&s.report, s.report.Self) }
 
 // fromNodes asks every node for its part, one after the other.
-func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *progressLine) error {
-	sources, err := findNodes(ctx, b.Admin, b.AdminToken)
+func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *display.Progress) error {
+	sources, err := findNodes(ctx, b.Admin, b.Credential)
 	if err != nil {
 		return err
 	}
@@ -157,7 +159,7 @@ func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *progressLine) 
 		if b.All {
 			return fmt.Errorf("%s: name the --admin of each as well, or leave out --all", text)
 		}
-		m.say("%s. What only they have is missing; of each change two nodes have it, unless --ack was 1", plain(text))
+		m.Printf("%s. What only they have is missing; of each change two nodes have it, unless --ack was 1", display.Plain(text))
 	}
 	for i := range sources {
 		if err := sources[i].copy(ctx, out, i+1, len(sources), m); err != nil {
@@ -168,15 +170,15 @@ func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *progressLine) 
 }
 
 // findNodes asks nodes who they are; they must be different ones of one cluster.
-func findNodes(ctx context.Context, admins []string, token AdminToken) ([]source, error) {
+func findNodes(ctx context.Context, admins []string, token adminapi.Credential) ([]source, error) {
 	if len(admins) > persistence.MaxBackupParts {
 		return nil, fmt.Errorf("--admin: %d nodes are more than %d", len(admins), persistence.MaxBackupParts)
 	}
 	sources := make([]source, len(admins))
 	for i, admin := range admins {
 		s := &sources[i]
-		s.AdminClient = AdminClient{admin, token}
-		body, err := s.ask(ctx, "GET", "/admin/v1/cluster")
+		s.Client = adminapi.Client{Admin: admin, Credential: token}
+		body, err := s.Do(ctx, "GET", "/admin/v1/cluster")
 		if err != nil {
 			return nil, err
 		}
@@ -185,7 +187,7 @@ func findNodes(ctx context.Context, admins []string, token AdminToken) ([]source
 		}
 		if s.report.Cluster != sources[0].report.Cluster {
 			return nil, fmt.Errorf("%s is of cluster %q, %s of %q: one backup is of one cluster",
-				admins[0], plain(sources[0].report.Cluster), admin, plain(s.report.Cluster))
+				admins[0], display.Plain(sources[0].report.Cluster), admin, display.Plain(s.report.Cluster))
 		}
 		for j := range i {
 			if sources[j].report.Self == s.report.Self {
@@ -215,9 +217,9 @@ func missingMembers(sources []source) (labels []string) {
 }
 
 // copy writes a node's part to out, and verifies it on the way.
-func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *progressLine) error {
+func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *display.Progress) error {
 	began := time.Now()
-	body, err := s.stream(ctx, fmt.Sprintf("/admin/v1/backup?part=%d&of=%d", part, of))
+	body, err := s.Stream(ctx, fmt.Sprintf("/admin/v1/backup?part=%d&of=%d", part, of))
 	if err != nil {
 		return err
 	}
@@ -225,19 +227,62 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *progr
 	r := persistence.NewBackupReader(io.TeeReader(bufio.NewReaderSize(body, outputBuffer), out))
 	head, err := r.NextPart(part, of)
 	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != s.report.Self {
-		return fmt.Errorf("%s was %s and is %s now: begin again", s.AdminClient.Admin, s.label(), id)
+		return fmt.Errorf("%s was %s and is %s now: begin again", s.Admin, s.label(), id)
 	}
 	for err == nil {
 		if _, err = r.Read(); err == nil {
-			m.show("%s: %d users, %s", s.label(), r.Count().Users, size(r.Count().Bytes))
+			m.Update("%s: %d users, %s", s.label(), r.Count().Users, display.Size(r.Count().Bytes))
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s did not send its part whole: %w", s.AdminClient.Admin, err)
+		return fmt.Errorf("%s did not send its part whole: %w", s.Admin, err)
 	}
 	c := r.Count()
-	from := cmp.Or(plain(nameIn(&s.report, s.report.Self)), s.Admin)
-	m.say("%s: %d users, %d policies, %s in %.1f s, as of %s, from %s", plain(s.report.Self), c.Users, c.Policies, size(c.Bytes),
+	from := cmp.Or(display.Plain(nameIn(&s.report, s.report.Self)), s.Admin)
+	m.Printf("%s: %d users, %d policies, %s in %.1f s, as of %s, from %s", display.Plain(s.report.Self), c.Users, c.Policies, display.Size(c.Bytes),
 		time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"), from)
 	return nil
+}
+
+// Restore are the flags of node restore.
+type Restore struct {
+	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
+	Cluster string   `help:"Cluster that the backups must be of. Default: any, but all of them of one."`
+	JSON    bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
+}
+
+// Run makes the directory; remarks go to the standard error.
+func (r *Restore) Run(ctx context.Context) error { return r.run(ctx, os.Stdout, os.Stderr) }
+
+func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
+	m := display.NewProgress(stderr)
+	report, err := persistence.Restore(ctx, persistence.RestoreConfig{
+		Dir: r.Data, Files: r.Files, Cluster: r.Cluster,
+		Progress: func(p persistence.RestoreProgress) {
+			switch {
+			case p.Total > 0:
+				m.Update("%s: %d of %d records, %s", p.Stage, p.Done, p.Total, m.Elapsed())
+			default:
+				m.Update("%s: %d records, %s", p.Stage, p.Done, m.Elapsed())
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range report.Parts {
+		m.Printf("from node n%s as of %s", strconv.FormatUint(p.Node, 36), display.Time(p.Taken))
+	}
+	m.Printf("%s: %d users, %d policies, verified, in %s; the node will be n%s",
+		r.Data, report.Users, report.Policies, m.Elapsed(), strconv.FormatUint(report.Node, 36))
+	var faults strings.Builder
+	storeFaults(&faults, r.Data, &report.Check)
+	if text := strings.TrimSpace(faults.String()); text != "" {
+		m.Printf("%s", text)
+	}
+	if !r.JSON {
+		return nil
+	}
+	return display.JSON(stdout, report)
 }

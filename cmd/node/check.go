@@ -2,15 +2,22 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+	"text/tabwriter"
 	"time"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/persistence"
 )
@@ -22,7 +29,7 @@ type Check struct {
 	Data  string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
 	JSON  bool     `name:"json" help:"Print the result as JSON, one value a line."`
 
-	AdminToken `embed:""`
+	adminapi.Credential `embed:""`
 
 	every time.Duration // between two rounds; 0: compareEvery
 }
@@ -49,9 +56,9 @@ func (c *Check) Run(ctx context.Context) error { return c.run(ctx, os.Stdout, os
 
 func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if c.Data != "" && c.Quick {
-		warnOfFlag(stderr, "--quick", "with --data")
+		display.UnusedFlag(stderr, "--quick", "with --data")
 	}
-	m := newProgressLine(stderr)
+	m := display.NewProgress(stderr)
 	var f Findings
 	var err error
 	if c.Data != "" {
@@ -77,33 +84,33 @@ func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
 
 func (c *Check) show(out io.Writer, f *Findings) error {
 	if c.JSON {
-		return writeJSON(out, f)
+		return display.JSON(out, f)
 	}
 	_, err := io.WriteString(out, f.text())
 	return err
 }
 
 // directory opens the store as the node would.
-func (c *Check) directory(ctx context.Context, f *Findings, m *progressLine) error {
+func (c *Check) directory(ctx context.Context, f *Findings, m *display.Progress) error {
 	s, err := persistence.OpenExisting(persistence.Config{Dir: c.Data, Ballast: -1, Fatal: func(error) {}})
 	if err != nil {
 		return err
 	}
 	report, err := s.Check(ctx, persistence.CheckConfig{Progress: func(users int) {
-		m.show("%d users read, %s", users, m.since())
+		m.Update("%d users read, %s", users, m.Elapsed())
 	}})
 	f.Stores = []StoreFindings{{Of: c.Data, Report: report}}
 	return errors.Join(err, s.Close())
 }
 
 // nodes has every node read its store, then compares what they say.
-func (c *Check) nodes(ctx context.Context, f *Findings, m *progressLine) error {
-	sources, err := findNodes(ctx, c.Admin, c.AdminToken)
+func (c *Check) nodes(ctx context.Context, f *Findings, m *display.Progress) error {
+	sources, err := findNodes(ctx, c.Admin, c.Credential)
 	if err != nil {
 		return err
 	}
 	if missing := missingMembers(sources); len(missing) > 0 {
-		m.say("not asked: %s; what they have is not compared", plain(strings.Join(missing, ", ")))
+		m.Printf("not asked: %s; what they have is not compared", display.Plain(strings.Join(missing, ", ")))
 	}
 	for i := range sources {
 		if c.Quick {
@@ -124,8 +131,8 @@ func (c *Check) nodes(ctx context.Context, f *Findings, m *progressLine) error {
 const maxLine = 1 << 20
 
 // check has a node read its store.
-func (s *source) check(ctx context.Context, m *progressLine) (report persistence.CheckReport, err error) {
-	body, err := s.stream(ctx, "/admin/v1/check")
+func (s *source) check(ctx context.Context, m *display.Progress) (report persistence.CheckReport, err error) {
+	body, err := s.Stream(ctx, "/admin/v1/check")
 	if err != nil {
 		return report, err
 	}
@@ -135,15 +142,265 @@ func (s *source) check(ctx context.Context, m *progressLine) (report persistence
 	for lines.Scan() {
 		var l gateway.CheckLine
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			return report, fmt.Errorf("%s did not answer with a check: is it a node of this version? (%w)", s.AdminClient.Admin, err)
+			return report, fmt.Errorf("%s did not answer with a check: is it a node of this version? (%w)", s.Admin, err)
 		}
 		switch {
 		case l.Error != "":
-			return report, fmt.Errorf("%s: %s", s.AdminClient.Admin, plain(l.Error))
+			return report, fmt.Errorf("%s: %s", s.Admin, display.Plain(l.Error))
 		case l.Report != nil:
 			return *l.Report, nil
 		}
-		m.show("%s: %d users read, %s", s.label(), l.Users, m.since())
+		m.Update("%s: %d users read, %s", s.label(), l.Users, m.Elapsed())
 	}
-	return report, errors.Join(fmt.Errorf("%s went silent before its check was over", s.AdminClient.Admin), lines.Err())
+	return report, errors.Join(fmt.Errorf("%s went silent before its check was over", s.Admin), lines.Err())
+}
+
+// Comparison is what the digests of several nodes say. A shard differs, or is
+// not known, if it was so in every round.
+type Comparison struct {
+	Rounds   int               `json:"rounds"`
+	Nodes    int               `json:"nodes"`
+	Compared int               `json:"compared"` // shards of which at least two holders were asked
+	Alone    int               `json:"alone"`    // shards of which one was
+	Partly   int               `json:"partly"`   // of compared: not every holder was asked
+	Differ   []ShardDifference `json:"differ,omitempty"`
+	Unknown  []int             `json:"unknown,omitempty"` // shards with a holder that has not read its own yet
+	Leftover int               `json:"leftover"`          // copies at nodes that need not hold them any more
+	Settled  bool              `json:"settled"`           // no node hands over or takes shards
+	Tables   map[string]string `json:"tables,omitempty"`  // by node, where they are not the same
+}
+
+// ShardDifference is a shard that its holders have different copies of.
+type ShardDifference struct {
+	Shard int               `json:"shard"`
+	Roots map[string]string `json:"roots"` // by node
+}
+
+func (c *Comparison) wrong() bool { return len(c.Differ)+len(c.Unknown)+len(c.Tables) > 0 }
+
+// Rounds of a comparison: what is being written differs for a moment.
+const (
+	compareRounds = 10
+	compareEvery  = time.Second
+)
+
+// compare asks again while something differs.
+func (c *Check) compare(ctx context.Context, sources []source, m *display.Progress) (*Comparison, error) {
+	var sum *Comparison
+	tick := time.NewTicker(cmp.Or(c.every, compareEvery))
+	defer tick.Stop()
+	for round := 1; ; round++ {
+		reports, err := digests(ctx, sources)
+		if err != nil {
+			return nil, err
+		}
+		sum = compareDigests(reports).since(sum)
+		sum.Rounds = round
+		if !sum.wrong() || round == compareRounds {
+			return sum, nil
+		}
+		m.Update("round %d: %d shards differ, %d are not known yet", round, len(sum.Differ), len(sum.Unknown))
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// digests asks all nodes, at nearly the same moment.
+func digests(ctx context.Context, sources []source) ([]gateway.DigestReport, error) {
+	reports := make([]gateway.DigestReport, len(sources))
+	failed := make(chan error, len(sources))
+	for i := range sources {
+		go func() { // all are waited for below
+			s := &sources[i]
+			body, err := s.Do(ctx, "GET", "/admin/v1/digests")
+			if err == nil {
+				if err = json.Unmarshal(body, &reports[i]); err != nil || reports[i].Self == "" {
+					err = errors.Join(fmt.Errorf("%s did not answer with digests: is it a node of this version?", s.Admin), err)
+				}
+			}
+			failed <- err
+		}()
+	}
+	var err error
+	for range sources {
+		err = errors.Join(err, <-failed)
+	}
+	return reports, err
+}
+
+// compareDigests holds what nodes say against each other.
+func compareDigests(reports []gateway.DigestReport) *Comparison {
+	c := &Comparison{Nodes: len(reports), Settled: true}
+	tables := map[string]string{}
+	same := true
+	shards := map[int][]holding{}
+	for i := range reports {
+		r := &reports[i]
+		tables[r.Self] = r.TableHash
+		same = same && r.TableHash == reports[0].TableHash
+		c.Settled = c.Settled && r.Settled
+		for _, d := range r.Shards {
+			switch {
+			case d.Holder:
+				shards[d.Shard] = append(shards[d.Shard], holding{r.Self, d.Root, d.Of})
+			case d.Root != "":
+				c.Leftover++
+			}
+		}
+	}
+	if !same { // they do not agree on who holds what
+		c.Tables = tables
+		return c
+	}
+	for shard, holders := range shards {
+		c.shard(shard, holders)
+	}
+	slices.SortFunc(c.Differ, func(a, b ShardDifference) int { return cmp.Compare(a.Shard, b.Shard) })
+	slices.Sort(c.Unknown)
+	return c
+}
+
+// holding is what one holder says of a shard.
+type holding struct {
+	node, root string
+	of         int
+}
+
+func (c *Comparison) shard(shard int, holders []holding) {
+	if len(holders) < 2 {
+		c.Alone++
+		return
+	}
+	c.Compared++
+	if len(holders) < holders[0].of {
+		c.Partly++
+	}
+	known, differs := true, false
+	for _, h := range holders {
+		known = known && h.root != ""
+		differs = differs || h.root != holders[0].root
+	}
+	switch {
+	case !known:
+		c.Unknown = append(c.Unknown, shard)
+	case differs:
+		d := ShardDifference{Shard: shard, Roots: map[string]string{}}
+		for _, h := range holders {
+			d.Roots[h.node] = h.root
+		}
+		c.Differ = append(c.Differ, d)
+	}
+}
+
+// since keeps of what is wrong only what was wrong before as well.
+func (c *Comparison) since(before *Comparison) *Comparison {
+	if before == nil || len(before.Tables) > 0 {
+		return c
+	}
+	was := map[int]bool{}
+	for _, d := range before.Differ {
+		was[d.Shard] = true
+	}
+	for _, s := range before.Unknown {
+		was[s] = true
+	}
+	c.Differ = slices.DeleteFunc(c.Differ, func(d ShardDifference) bool { return !was[d.Shard] })
+	c.Unknown = slices.DeleteFunc(c.Unknown, func(s int) bool { return !was[s] })
+	return c
+}
+
+// text shows the findings to a person: what is there, then what is wrong and
+// what to do about it.
+func (f *Findings) text() string {
+	var b strings.Builder
+	if len(f.Stores) > 0 {
+		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+		display.Row(w, "STORE", "USERS", "SESSIONS", "LEASED", "LISTS", "BLOCKS", "EXPIRED", "CLEARED", "POLICIES", "FEED", "SHARDS", "NAME")
+		for i := range f.Stores {
+			s := &f.Stores[i]
+			r := &s.Report
+			cells := []string{s.Of}
+			for _, n := range []int{r.Users, r.Sessions, r.Leased, r.Lists, r.Blocks, r.Expired, r.Cleared, r.Policies, r.Feed, r.Shards} {
+				cells = append(cells, strconv.Itoa(n))
+			}
+			display.Row(w, append(cells, s.Name)...)
+		}
+		_ = w.Flush() // into memory
+		b.WriteString("\n")
+	}
+	for i := range f.Stores {
+		storeFaults(&b, memberLabel(f.Stores[i].Name, f.Stores[i].Of), &f.Stores[i].Report)
+	}
+	if f.Compare != nil {
+		f.Compare.text(&b)
+	}
+	if !f.Wrong {
+		b.WriteString("nothing is wrong\n")
+	}
+	return display.TrimLines(b.String())
+}
+
+func storeFaults(b *strings.Builder, of string, r *persistence.CheckReport) {
+	of = display.Plain(of)
+	fault := func(n int, what, do string, which []string) {
+		if n == 0 {
+			return
+		}
+		fmt.Fprintf(b, "! %s: %d %s: %s\n", of, n, what, do)
+		for _, w := range which {
+			fmt.Fprintf(b, "    %s\n", display.Plain(w))
+		}
+		if n > len(which) && len(which) > 0 {
+			fmt.Fprintf(b, "    and %d more\n", n-len(which))
+		}
+	}
+	fault(r.Orphans, "values that nothing reads", "another version wrote them, or a bug did: report it", r.OrphanKeys)
+	fault(r.Ghosts, "ghosts, sessions of devices that nothing would end", "anything published for these users ends them; report it", r.GhostUsers)
+	fault(r.Ahead, "users with a time in the future", "a clock is or was wrong: see docs/guarantees.md, clocks", r.AheadUsers)
+	fault(r.Aside, "values that could not be read and were put aside", "what other nodes had of them was fetched, what they had not is lost; they are shown for a week; report it", r.AsideOf)
+	fault(r.WrongDigests, "shards with a wrong digest", "restart the node, which computes them anew; report it", numbers(r.WrongShards))
+}
+
+func numbers[N int | uint16](list []N) (texts []string) {
+	for _, n := range list {
+		texts = append(texts, "shard "+strconv.Itoa(int(n)))
+	}
+	return texts
+}
+
+// shownShards bounds how many shards are named.
+const shownShards = 10
+
+func (c *Comparison) text(b *strings.Builder) {
+	fmt.Fprintf(b, "%d nodes, %d rounds: %d shards compared (%d of them not with every holder), %d with one holder asked; %d old copies wait to be dropped\n",
+		c.Nodes, c.Rounds, c.Compared, c.Partly, c.Alone, c.Leftover)
+	if len(c.Tables) > 0 {
+		b.WriteString("! the nodes do not agree on who holds what, so nothing was compared: a node is joining or leaving, or they do not see each other; see the command members at each\n")
+		for _, id := range slices.Sorted(maps.Keys(c.Tables)) {
+			fmt.Fprintf(b, "    %s: table %s\n", display.Plain(id), display.Plain(c.Tables[id]))
+		}
+	}
+	if n := len(c.Unknown); n > 0 {
+		fmt.Fprintf(b, "! %d shards are still being read by a holder after its start: run the check again later\n", n)
+	}
+	if n := len(c.Differ); n > 0 {
+		fmt.Fprintf(b, "! %d shards differ: the nodes compare them every minute and fetch what they lack", n)
+		if !c.Settled {
+			b.WriteString(", and shards are on their way now")
+		}
+		b.WriteString("; if it stays so, report it\n")
+		for _, d := range c.Differ[:min(n, shownShards)] {
+			fmt.Fprintf(b, "    shard %d:", d.Shard)
+			for _, id := range slices.Sorted(maps.Keys(d.Roots)) {
+				fmt.Fprintf(b, " %s %s", display.Plain(id), display.Plain(d.Roots[id]))
+			}
+			b.WriteString("\n")
+		}
+		if n > shownShards {
+			fmt.Fprintf(b, "    and %d more\n", n-shownShards)
+		}
+	}
 }

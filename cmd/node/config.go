@@ -10,9 +10,12 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"rollcall/cmd/internal/mangled"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
@@ -93,8 +96,8 @@ func (c *ConfigShow) Run(ctx context.Context) error {
 		return showSettings(os.Stdout, c.Settings())
 	}
 	var inForce []gateway.SettingReport
-	node := AdminClient{Admin: c.Admin, AdminToken: AdminToken{c.AdminTokenFile}}
-	if err := node.askJSON(ctx, http.MethodGet, "/admin/v1/config", &inForce); err != nil {
+	node := adminapi.Client{Admin: c.Admin, Credential: adminapi.Credential{AdminTokenFile: c.AdminTokenFile}}
+	if err := node.DoJSON(ctx, http.MethodGet, "/admin/v1/config", &inForce); err != nil {
 		return err
 	}
 	return showSettings(os.Stdout, inForce)
@@ -110,7 +113,7 @@ func showSettings(out io.Writer, all []gateway.SettingReport) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(&b, "%-44s # %s\n", plain(s.Name+": "+value), plain(s.Source))
+		fmt.Fprintf(&b, "%-44s # %s\n", display.Plain(s.Name+": "+value), display.Plain(s.Source))
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
@@ -134,4 +137,79 @@ func asYAML(value any) (string, error) {
 		return "!!str " + string(encoded), err
 	}
 	return string(encoded), err
+}
+
+// checkCommand is the start of the arguments of config check.
+var checkCommand = []string{"config", "check"}
+
+// withOtherMistakes completes the error of a config check whose arguments cannot be parsed. The parser
+// stops at the first mistake, so each flag is parsed alone, and the check runs with those that pass.
+// The result keeps the exit status of first.
+func withOtherMistakes(first error, args []string) error {
+	var mistakes []error
+	var dropped []string
+	kept := slices.Clone(checkCommand)
+	for _, flag := range splitFlags(args) {
+		if _, err := newParser(&commands{}).Parse(slices.Concat(checkCommand, flag)); err != nil {
+			name, _, _ := strings.Cut(flag[0], "=")
+			mistakes, dropped = append(mistakes, err), append(dropped, name)
+			continue
+		}
+		kept = append(kept, flag...)
+	}
+	var c commands
+	if _, err := newParser(&c).Parse(kept); err != nil { // the arguments do not fit together
+		return errors.Join(append(mistakes, err)...)
+	}
+	if len(mistakes) == 0 {
+		return first
+	}
+	if _, err := c.Config.Check.verify(context.Background()); err != nil {
+		for line := range strings.SplitSeq(err.Error(), "\n") {
+			if !namesAny(line, dropped) { // such a line is about the flag's absence
+				mistakes = append(mistakes, errors.New(display.Plain(line)))
+			}
+		}
+	}
+	return errors.Join(mistakes...)
+}
+
+// splitFlags groups each flag with the word after it, which may be its value.
+func splitFlags(args []string) (flags [][]string) {
+	for len(args) > 0 {
+		n := 1
+		if len(args) > 1 && strings.HasPrefix(args[0], "-") && !strings.Contains(args[0], "=") && !strings.HasPrefix(args[1], "--") {
+			n = 2
+		}
+		flags, args = append(flags, args[:n]), args[n:]
+	}
+	return flags
+}
+
+// namesAny reports whether one of the flags is a word of the line.
+func namesAny(line string, flags []string) bool {
+	return slices.ContainsFunc(strings.Fields(line), func(word string) bool { return slices.Contains(flags, strings.TrimRight(word, ":,")) })
+}
+
+// Reload are the flags of node reload.
+type Reload struct {
+	adminapi.Client `embed:""`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
+}
+
+// Run says what the node has applied and what needs a restart.
+func (c *Reload) Run(ctx context.Context) error {
+	var r gateway.ReloadReport
+	if err := c.DoJSON(ctx, http.MethodPost, "/admin/v1/reload", &r); err != nil {
+		return err
+	}
+	if c.JSON {
+		return display.JSON(os.Stdout, r)
+	}
+	text := "applied: " + cmp.Or(display.Plain(strings.Join(r.Applied, ", ")), "nothing new")
+	if len(r.NeedsRestart) > 0 {
+		text += "\nneeds a restart: " + display.Plain(strings.Join(r.NeedsRestart, ", "))
+	}
+	_, err := fmt.Println(text)
+	return err
 }

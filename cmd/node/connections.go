@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 
@@ -64,12 +65,12 @@ func (d *Disconnect) Run(ctx context.Context) error {
 
 func drawConnections(state string) func(io.Writer, *gateway.ConnectionsReport) {
 	return func(w io.Writer, r *gateway.ConnectionsReport) {
-		writeLine(w, "%s %s", quantity(r.Total, "connection"), state)
+		display.Line(w, "%s %s", display.Quantity(r.Total, "connection"), state)
 		if r.Total > 0 {
-			writeRow(w, "ID", "NODE", "USER", "NAME", "ENDPOINT", "DEVICE", "KIND", "ADDRESS", "AGE", "WATCHES", "QUEUE", "LAG", "CLIENT")
+			display.Row(w, "ID", "NODE", "USER", "NAME", "ENDPOINT", "DEVICE", "KIND", "ADDRESS", "AGE", "WATCHES", "QUEUE", "LAG", "CLIENT")
 		}
 		for _, c := range r.Connections {
-			writeRow(w, c.ID, c.Node, shortUser(c.User), c.Name, c.Endpoint, c.Device, c.Kind, c.Address, age(time.Since(c.Since)),
+			display.Row(w, c.ID, c.Node, shortUser(c.User), c.Name, c.Endpoint, c.Device, c.Kind, c.Address, display.Age(time.Since(c.Since)),
 				strconv.Itoa(c.Watching), strconv.Itoa(c.Queue), lagCell(c.LagMS), c.Client)
 		}
 		writeLeftOut(w, len(r.Connections), r.Total)

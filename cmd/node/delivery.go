@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rollcall/actors"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 
@@ -30,11 +31,11 @@ func (d *Delivery) Run(ctx context.Context) error {
 func (d *Delivery) draw(w io.Writer, r *gateway.DeliveryReport) {
 	switch {
 	case r.Version == "":
-		writeLine(w, "%s has never published.", d.User)
+		display.Line(w, "%s has never published.", d.User)
 	case r.Availability == "":
-		writeLine(w, "The change of %s at %s (%s).", d.User, timeCell(r.At), r.Version)
+		display.Line(w, "The change of %s at %s (%s).", d.User, display.Time(r.At), r.Version)
 	default:
-		writeLine(w, "The last change of %s: %s at %s (%s).", d.User, stateCell(r.ChangeReport), timeCell(r.At), r.Version)
+		display.Line(w, "The last change of %s: %s at %s (%s).", d.User, stateCell(r.ChangeReport), display.Time(r.At), r.Version)
 	}
 	var counts []string
 	total := 0
@@ -45,15 +46,15 @@ func (d *Delivery) draw(w io.Writer, r *gateway.DeliveryReport) {
 	}
 	switch {
 	case total > 0:
-		writeLine(w, "%s: %s.", quantity(total, "device"), strings.Join(counts, ", "))
-		writeRow(w, "STATUS", "LAG", "USER", "NAME", "ENDPOINT", "DEVICE", "NODE", "WHY")
+		display.Line(w, "%s: %s.", display.Quantity(total, "device"), strings.Join(counts, ", "))
+		display.Row(w, "STATUS", "LAG", "USER", "NAME", "ENDPOINT", "DEVICE", "NODE", "WHY")
 	case d.Viewer != nil:
-		writeLine(w, "No connected device of %s was found.", *d.Viewer)
+		display.Line(w, "No connected device of %s was found.", *d.Viewer)
 	default:
-		writeLine(w, "No connected device was found that watches %s.", d.User)
+		display.Line(w, "No connected device was found that watches %s.", d.User)
 	}
 	for _, x := range r.Devices {
-		writeRow(w, string(x.Status), lagCell(x.LagMS), shortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node, x.Why)
+		display.Row(w, string(x.Status), lagCell(x.LagMS), shortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node, x.Why)
 	}
 	writeLeftOut(w, len(r.Devices), total)
 	writeWarnings(w, r.Warnings)
@@ -87,25 +88,25 @@ func (d *Devices) Run(ctx context.Context) error {
 }
 
 func (d *Devices) draw(w io.Writer, r *gateway.DevicesReport) {
-	writeLine(w, "%s of %s", quantity(len(r.Devices), "device"), d.User)
+	display.Line(w, "%s of %s", display.Quantity(len(r.Devices), "device"), d.User)
 	for _, x := range r.Devices {
 		state := "connected"
 		if !x.Disconnected.IsZero() {
-			state = "disconnected since " + timeCell(x.Disconnected)
+			state = "disconnected since " + display.Time(x.Disconnected)
 		}
-		writeRow(w)
-		writeLine(w, "%s at %s: %s, watches %s, %s not acknowledged",
-			memberLabel(x.Device, x.Endpoint), x.Node, state, quantity(x.Watching, "user"), quantity(x.Queue, "state"))
+		display.Row(w)
+		display.Line(w, "%s at %s: %s, watches %s, %s not acknowledged",
+			memberLabel(x.Device, x.Endpoint), x.Node, state, display.Quantity(x.Watching, "user"), display.Quantity(x.Queue, "state"))
 		if len(x.Watches) > 0 {
-			writeRow(w, "STATUS", "LAG", "ABOUT", "STATE", "AS OF", "WHY")
+			display.Row(w, "STATUS", "LAG", "ABOUT", "STATE", "AS OF", "WHY")
 		}
 		for _, watch := range x.Watches {
-			writeRow(w, string(watch.Status), lagCell(watch.LagMS), shortUser(watch.User), stateCell(watch.ChangeReport), timeCell(watch.At), watch.Why)
+			display.Row(w, string(watch.Status), lagCell(watch.LagMS), shortUser(watch.User), stateCell(watch.ChangeReport), display.Time(watch.At), watch.Why)
 		}
 		if d.About == nil {
 			writeLeftOut(w, len(x.Watches), x.Watching)
 		} else if len(x.Watches) == 0 {
-			writeLine(w, "It does not watch %s.", *d.About)
+			display.Line(w, "It does not watch %s.", *d.About)
 		}
 	}
 	writeWarnings(w, r.Warnings)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/gateway"
 	"rollcall/presence"
 )
@@ -157,7 +158,7 @@ func watchAnn(t *testing.T, m *member, token string) {
 // checkTop allows for requests and batches that were repeated.
 func checkTop(t *testing.T, m *member) {
 	t.Helper()
-	top := Top{AdminClient: AdminClient{Admin: m.admin}, Minutes: 15}
+	top := Top{Client: adminapi.Client{Admin: m.admin}, Minutes: 15}
 	render := func() string { return fmt.Sprint(top.render(t.Context())) }
 	for _, row := range []string{ // publishes, deliveries, refusals, bytes, fanout, watchers
 		`([3-9]|\d\d+) 0 N N N 1 \S+ planted-ann`, `1 N N N 0 0 \S+ planted-ben`, `([4-9]|\d\d+) N N N N 1 ` + plantedTenant,

@@ -11,13 +11,15 @@ import (
 	"os"
 	"time"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 
 // Drain are the flags of node drain.
 type Drain struct {
-	AdminClient `embed:""`
-	JSON        bool `name:"json" help:"Print the result as JSON, one value a line."`
+	adminapi.Client `embed:""`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run drains the node and shows how far it is. It fails when the node has run out
@@ -32,7 +34,7 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	defer cancel()
 	silence := time.AfterFunc(drainSilence, cancel)
 	defer silence.Stop()
-	body, err := d.open(ctx, http.MethodPost, "/admin/v1/drain?wait", nil)
+	body, err := d.Open(ctx, http.MethodPost, "/admin/v1/drain?wait", nil)
 	if err != nil {
 		return err
 	}
@@ -51,7 +53,7 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	}
 	switch {
 	case last.Error != "":
-		return fmt.Errorf("%s: %s", d.Admin, plain(last.Error))
+		return fmt.Errorf("%s: %s", d.Admin, display.Plain(last.Error))
 	case !last.Done:
 		return errors.Join(fmt.Errorf("%s went silent before the drain was over, which goes on there unless it has ended", d.Admin), lines.Err())
 	}
@@ -64,12 +66,12 @@ func over(s gateway.DrainStatus) bool { return s.Done || s.Error != "" }
 // show writes a report: a line each, or in a terminal one line that changes.
 func (d *Drain) show(out io.Writer, s gateway.DrainStatus, raw string) error {
 	f, ok := out.(*os.File)
-	screen := ok && terminal(f)
+	screen := ok && display.IsTerminal(f)
 	const again, toEndOfLine = "\r", "\x1b[K"
 	var text string
 	switch {
 	case d.JSON:
-		return writeJSON(out, json.RawMessage(raw))
+		return display.JSON(out, json.RawMessage(raw))
 	case screen && over(s):
 		text = again + outcome(s) + toEndOfLine + "\n"
 	case screen:
@@ -97,7 +99,7 @@ func outcome(s gateway.DrainStatus) string {
 	text := fmt.Sprintf("%s after %s: %d users handed over, %d clients moved; left: %d shards, %d clients",
 		verdict, elapsed(s), s.Users, s.Moved, s.ShardsLeft, s.EndpointsLeft)
 	if s.Note != "" {
-		text += " (" + plain(s.Note) + ")"
+		text += " (" + display.Plain(s.Note) + ")"
 	}
 	return text
 }

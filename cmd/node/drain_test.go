@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -144,7 +145,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	watch := observe(t, bob)
 	began := time.Now()
 	var out bytes.Buffer
-	if err := (&Drain{AdminClient: AdminClient{Admin: a.admin}}).run(t.Context(), &out); err != nil {
+	if err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).run(t.Context(), &out); err != nil {
 		t.Errorf("drain: %v\n%s", err, a.log)
 	}
 	if !strings.Contains(out.String(), "drained after ") || !strings.Contains(out.String(), "1 clients moved; left: 0 shards, 0 clients\n") {
@@ -215,7 +216,7 @@ func TestDrainThatRunsOutOfTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer // at once: in a second b is taken for dead, and nobody is left to take anything
-	err := (&Drain{AdminClient: AdminClient{Admin: a.admin}}).run(t.Context(), &out)
+	err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).run(t.Context(), &out)
 	if err == nil || !strings.Contains(out.String(), "not drained after ") || !strings.Contains(err.Error(), "the drain has run out of time: ") {
 		t.Errorf("drain: %v\n%s", err, &out)
 	}
@@ -251,7 +252,7 @@ func TestDrainSaysWhatIsLeft(t *testing.T) {
 			}))
 			defer s.Close()
 			var out bytes.Buffer
-			err := (&Drain{AdminClient: AdminClient{Admin: s.URL}}).run(t.Context(), &out)
+			err := (&Drain{Client: adminapi.Client{Admin: s.URL}}).run(t.Context(), &out)
 			if out.String() != tt.prints {
 				t.Errorf("printed %q, want %q", &out, tt.prints)
 			}
@@ -261,7 +262,7 @@ func TestDrainSaysWhatIsLeft(t *testing.T) {
 		})
 	}
 	for _, admin := range []string{"http://127.0.0.1:1", "::", ""} {
-		if err := (&Drain{AdminClient: AdminClient{Admin: admin}}).run(t.Context(), io.Discard); err == nil {
+		if err := (&Drain{Client: adminapi.Client{Admin: admin}}).run(t.Context(), io.Discard); err == nil {
 			t.Errorf("a drain of %q went well", admin)
 		}
 	}

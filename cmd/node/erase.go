@@ -10,16 +10,18 @@ import (
 	"os"
 	"slices"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/internal/parse"
 )
 
 // Erase are the flags of node erase.
 type Erase struct {
-	AdminClient `embed:""`
-	Users       []string `arg:"" name:"user" help:"GUID or name of a user."`
-	Tenant      string   `help:"GUID or name of the users' tenant, where the node has several."`
-	JSON        bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	adminapi.Client `embed:""`
+	Users           []string `arg:"" name:"user" help:"GUID or name of a user."`
+	Tenant          string   `help:"GUID or name of the users' tenant, where the node has several."`
+	JSON            bool     `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
 // Run fails for a user of whom nothing is stored, since the name may be mistyped.
@@ -32,16 +34,16 @@ func (e *Erase) run(ctx context.Context, out io.Writer) (failed error) {
 	}
 	for _, user := range users {
 		var r gateway.EraseReport
-		if err := e.askJSON(ctx, http.MethodPost, "/admin/v1/erase?"+url.Values{"user": {user}, "tenant": {e.Tenant}}.Encode(), &r); err != nil {
-			return errors.Join(failed, fmt.Errorf("stopped at %s: %w", plain(user), err))
+		if err := e.DoJSON(ctx, http.MethodPost, "/admin/v1/erase?"+url.Values{"user": {user}, "tenant": {e.Tenant}}.Encode(), &r); err != nil {
+			return errors.Join(failed, fmt.Errorf("stopped at %s: %w", display.Plain(user), err))
 		}
 		lines := r.Warnings
 		if r.Found {
 			lines = append([]string{"erased: " + user}, lines...)
 		} else {
-			failed = errors.Join(failed, fmt.Errorf("nothing is stored of %s (%s)", plain(user), plain(r.User)))
+			failed = errors.Join(failed, fmt.Errorf("nothing is stored of %s (%s)", display.Plain(user), display.Plain(r.User)))
 		}
-		if err := writeResult(out, e.JSON, r, lines...); err != nil {
+		if err := display.Result(out, e.JSON, r, lines...); err != nil {
 			return err
 		}
 	}

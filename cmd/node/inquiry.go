@@ -9,13 +9,17 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
+	"rollcall/gateway"
 )
 
 // Inquiry are the flags of the commands that have one node ask all others.
 type Inquiry struct {
-	AdminClient `embed:""`
-	Tenant      *string `help:"The tenant's GUID or name. Needed with a user where there are several."`
-	JSON        bool    `name:"json" help:"Print the result as JSON, one value a line."`
+	adminapi.Client `embed:""`
+	Tenant          *string `help:"The tenant's GUID or name. Needed with a user where there are several."`
+	JSON            bool    `name:"json" help:"Print the result as JSON, one value a line."`
 
 	out io.Writer // nil: the standard output
 }
@@ -37,7 +41,7 @@ func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p par
 		}
 	}
 	report := new(R)
-	if err := q.askJSON(ctx, method, "/admin/v1/"+route+"?"+query.Encode(), report); err != nil {
+	if err := q.DoJSON(ctx, method, "/admin/v1/"+route+"?"+query.Encode(), report); err != nil {
 		return nil, err
 	}
 	out := q.out
@@ -45,27 +49,17 @@ func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p par
 		out = os.Stdout
 	}
 	if q.JSON {
-		return report, writeJSON(out, report)
+		return report, display.JSON(out, report)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	draw(w, report)
 	return report, w.Flush()
 }
 
-// writeLine writes a sentence, which may hold other people's words.
-func writeLine(w io.Writer, format string, args ...any) { writeRow(w, fmt.Sprintf(format, args...)) }
-
 func writeLeftOut(w io.Writer, shown, total int) {
 	if shown < total {
-		writeLine(w, "%d of %d are shown: see --limit", shown, total)
+		display.Line(w, "%d of %d are shown: see --limit", shown, total)
 	}
-}
-
-func quantity(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // shortUser is a user without the tenant, as commands take it.
@@ -81,10 +75,16 @@ func lagCell(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).String()
 }
 
-// timeCell has the offset, so that it is unambiguous when the clocks go back, and flags accept it.
-func timeCell(t time.Time) string {
-	if t.IsZero() {
-		return ""
+// writeWarnings marks the lines as explain does.
+func writeWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		display.Line(w, "! %s", warning)
 	}
-	return t.Local().Format(time.DateTime + " -07:00")
+}
+
+// printMissing names the nodes whose part is not in an answer.
+func printMissing(w io.Writer, missing []gateway.MissingNode) {
+	for _, m := range missing {
+		_, _ = fmt.Fprintf(w, "without node %s: %s\n", memberLabel(m.Name, m.ID), display.Plain(m.Reason)) // as the answer before it
+	}
 }

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -12,6 +17,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 
@@ -32,13 +39,13 @@ func drawMembers(out io.Writer, r *gateway.ClusterReport, now time.Time) {
 	var b strings.Builder
 	b.WriteString(heading(r) + "\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	writeRow(w, "", "ID", "STATE", "SINCE", "ZONE", "ROLES", "PEER ADDRESS", "CLIENTS", "PROTOCOL", "SHARDS", "UP", "NAME", "VERSION")
+	display.Row(w, "", "ID", "STATE", "SINCE", "ZONE", "ROLES", "PEER ADDRESS", "CLIENTS", "PROTOCOL", "SHARDS", "UP", "NAME", "VERSION")
 	for i := range r.Members {
-		writeRow(w, memberCells(r, &r.Members[i], now)...)
+		display.Row(w, memberCells(r, &r.Members[i], now)...)
 	}
 	_ = w.Flush() // into memory
 	b.WriteString("\n* answers\n" + replicationLine(r) + keyLines(r) + warnings(r))
-	_, _ = io.WriteString(out, trimmed(b.String())) // into memory
+	_, _ = io.WriteString(out, display.TrimLines(b.String())) // into memory
 }
 
 // heading says whose view this is and which table it has.
@@ -84,7 +91,7 @@ func ageOrTime(then, now time.Time) string {
 	if now.IsZero() {
 		return then.Local().Format("01-02T15:04:05")
 	}
-	return age(now.Sub(then))
+	return display.Age(now.Sub(then))
 }
 
 // replicationLine says how well what the node holds is copied.
@@ -117,9 +124,9 @@ func keyLines(r *gateway.ClusterReport) string {
 	var b strings.Builder
 	for _, keys := range slices.Sorted(maps.Keys(holders)) {
 		if len(holders) > 1 {
-			fmt.Fprintf(&b, "gossip keys of %s: %s\n", strings.Join(holders[keys], ", "), plain(keys))
+			fmt.Fprintf(&b, "gossip keys of %s: %s\n", strings.Join(holders[keys], ", "), display.Plain(keys))
 		} else if keys != unknown {
-			fmt.Fprintf(&b, "gossip keys of all members: %s\n", plain(keys))
+			fmt.Fprintf(&b, "gossip keys of all members: %s\n", display.Plain(keys))
 		}
 	}
 	return b.String()
@@ -128,9 +135,9 @@ func keyLines(r *gateway.ClusterReport) string {
 // memberLabel is a member in a sentence. The id comes first: scripts read it, and names need not be unique.
 func memberLabel(name, id string) string {
 	if name == "" {
-		return plain(id)
+		return display.Plain(id)
 	}
-	return plain(id + " (" + name + ")")
+	return display.Plain(id + " (" + name + ")")
 }
 
 func labelIn(r *gateway.ClusterReport, id string) string { return memberLabel(nameIn(r, id), id) }
@@ -154,14 +161,14 @@ func warnings(r *gateway.ClusterReport) string {
 	}
 	for _, m := range r.Members {
 		if m.State == "alive" && !m.Admitted {
-			fmt.Fprintf(&b, "! %s takes no part for %s, which has not reached its data port %s yet\n", memberLabel(m.Name, m.ID), labelIn(r, r.Self), plain(m.Addr))
+			fmt.Fprintf(&b, "! %s takes no part for %s, which has not reached its data port %s yet\n", memberLabel(m.Name, m.ID), labelIn(r, r.Self), display.Plain(m.Addr))
 		}
 	}
 	if g := r.Gossip; g != nil && g.NotReady != "" {
-		fmt.Fprintf(&b, "! %s is not ready: %s\n", labelIn(r, r.Self), plain(g.NotReady))
+		fmt.Fprintf(&b, "! %s is not ready: %s\n", labelIn(r, r.Self), display.Plain(g.NotReady))
 	}
 	if g := r.Gossip; g != nil && g.LastJoin != "" {
-		fmt.Fprintf(&b, "! the last join of %s failed: %s\n", plain(strings.Join(g.Seeds, ", ")), plain(g.LastJoin))
+		fmt.Fprintf(&b, "! the last join of %s failed: %s\n", display.Plain(strings.Join(g.Seeds, ", ")), display.Plain(g.LastJoin))
 	}
 	for _, p := range r.Peers {
 		if p.Shed+p.Lost > 0 {
@@ -171,22 +178,173 @@ func warnings(r *gateway.ClusterReport) string {
 	return b.String()
 }
 
-// writeRow writes cells, which may be another node's words.
-func writeRow(w io.Writer, cells ...string) {
-	for i, c := range cells {
-		if c = plain(c); c == "" && i > 0 {
-			c = "-"
-		}
-		cells[i] = c
-	}
-	_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // into memory
+// ClusterView are the flags of what shows the cluster.
+type ClusterView struct {
+	adminapi.Client `embed:""`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
+	Watch           bool `help:"Again every second: redrawn in a terminal, elsewhere lines when they change."`
+
+	every time.Duration // with Watch; 0: a second
 }
 
-// trimmed has no spaces at the ends of lines.
-func trimmed(s string) string {
-	lines := strings.Split(s, "\n")
-	for i, l := range lines {
-		lines[i] = strings.TrimRight(l, " ")
+const watchEvery = time.Second
+
+// drawing writes a report; with the present time it shows ages, else times.
+type drawing func(out io.Writer, r *gateway.ClusterReport, now time.Time)
+
+// show draws what the node says, once or until the context ends. A node that
+// has answered and does not any more may come back.
+func (e *ClusterView) show(ctx context.Context, out io.Writer, query string, draw drawing) error {
+	return e.repeat(ctx, out, func(now time.Time) (string, error) { return e.render(ctx, query, draw, now) })
+}
+
+func (e *ClusterView) repeat(ctx context.Context, out io.Writer, render func(now time.Time) (string, error)) error {
+	f, ok := out.(*os.File)
+	screen := e.Watch && !e.JSON && ok && display.IsTerminal(f)
+	last := ""
+	tick := time.NewTicker(cmp.Or(e.every, watchEvery))
+	defer tick.Stop()
+	for {
+		now := time.Now()
+		if e.Watch && !screen {
+			now = time.Time{} // what is the same shall look the same
+		}
+		text, err := render(now)
+		if ctx.Err() != nil {
+			return nil // interrupted
+		}
+		if err != nil {
+			if !e.Watch || last == "" {
+				return err
+			}
+			text = err.Error() + "\n"
+		}
+		if err := display.Redraw(out, text, &last, screen); err != nil || !e.Watch {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
 	}
-	return strings.Join(lines, "\n")
+}
+
+func (e *ClusterView) render(ctx context.Context, query string, draw drawing, now time.Time) (string, error) {
+	body, err := e.Do(ctx, http.MethodGet, "/admin/v1/cluster"+query)
+	if err != nil {
+		return "", err
+	}
+	if e.JSON {
+		return display.JSONLine(body)
+	}
+	var r gateway.ClusterReport
+	if err := json.Unmarshal(body, &r); err != nil || r.Self == "" {
+		return "", errors.Join(fmt.Errorf("%s did not answer with a cluster: is it a node of this version?", e.Admin), err)
+	}
+	var b strings.Builder
+	draw(&b, &r, now)
+	return b.String(), nil
+}
+
+// Shards are the flags of node shards.
+type Shards struct {
+	ClusterView `embed:""`
+	Of          string `placeholder:"USER" help:"Say which members hold a user: a GUID, or the name in the user's tokens."`
+	Tenant      string `help:"With --of: GUID or name of the user's tenant, where the node has several."`
+}
+
+// Run shows which member has how many shards.
+func (s *Shards) Run(ctx context.Context) error { return s.run(ctx, os.Stdout) }
+
+func (s *Shards) run(ctx context.Context, out io.Writer) error {
+	query := ""
+	if s.Of != "" {
+		query = "?" + url.Values{"of": {s.Of}, "tenant": {s.Tenant}}.Encode()
+	} else if s.Tenant != "" {
+		return errors.New("--tenant needs --of")
+	}
+	return s.show(ctx, out, query, drawShards)
+}
+
+const barWidth = 30
+
+func drawShards(out io.Writer, r *gateway.ClusterReport, _ time.Time) {
+	var b strings.Builder
+	b.WriteString(heading(r) + "\n\n")
+	if r.User != nil {
+		drawHolders(&b, r)
+	}
+	total, most, owners := 0, 1, 0
+	for _, m := range r.Members {
+		total += m.Shards
+		most = max(most, m.Shards)
+		if m.Shards > 0 {
+			owners++
+		}
+	}
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	display.Row(w, "", "ID", "STATE", "SHARDS", "SHARE", "TO AVERAGE", "NAME", " ")
+	for _, m := range r.Members {
+		mark := " "
+		if m.ID == r.Self {
+			mark = "*"
+		}
+		share := fmt.Sprintf("%.1f %%", 100*float64(m.Shards)/float64(max(total, 1)))
+		ratio := fmt.Sprintf("%.3f", float64(m.Shards*owners)/float64(max(total, 1)))
+		bar := strings.Repeat("█", m.Shards*barWidth/most)
+		display.Row(w, mark, m.ID, m.State, strconv.Itoa(m.Shards), share, ratio, m.Name, bar+" ")
+	}
+	_ = w.Flush() // into memory
+	s, v := &r.Shards, &r.Moves
+	fmt.Fprintf(&b, "\nlargest share over the average: %.3f\n", s.Imbalance)
+	fmt.Fprintf(&b, "%s: %d served, %d awaited, %d taking, %d held, %d yielding, %d activations\n",
+		labelIn(r, r.Self), s.Served, s.Awaited, s.Taking, s.Held, s.Yielding, s.Activations)
+	fmt.Fprintf(&b, "moves from %s: %d under way, %d done with %d users, %d conflicts\n",
+		labelIn(r, r.Self), v.UnderWay, v.Done, v.Users, v.Conflicts)
+	if !s.Settled {
+		b.WriteString("shards are on their way; every one of them is served meanwhile\n")
+	}
+	_, _ = io.WriteString(out, display.TrimLines(b.String())) // into memory
+}
+
+func drawHolders(b *strings.Builder, r *gateway.ClusterReport) {
+	u := r.User
+	fmt.Fprintf(b, "%s is in shard %d: ", display.Plain(u.ID), u.Shard)
+	switch {
+	case u.Owner == "":
+		b.WriteString("no member keeps users\n\n")
+	case len(u.Replicas) < 2:
+		fmt.Fprintf(b, "owner %s, no replica\n\n", labelIn(r, u.Owner))
+	default:
+		var replicas []string
+		for _, id := range u.Replicas[1:] {
+			replicas = append(replicas, labelIn(r, id))
+		}
+		fmt.Fprintf(b, "owner %s, replicas %s\n\n", labelIn(r, u.Owner), strings.Join(replicas, ", "))
+	}
+}
+
+// Forget are the flags of node forget.
+type Forget struct {
+	adminapi.Client `embed:""`
+	Member          string `arg:"" help:"Name or id of a member that is dead or has left."`
+	JSON            bool   `name:"json" help:"Print the result as JSON, one value a line."`
+}
+
+// Run fails if a live member could not be told.
+func (f *Forget) Run(ctx context.Context) error {
+	var r gateway.ForgetReport
+	if err := f.DoJSON(ctx, http.MethodPost, "/admin/v1/forget?member="+url.QueryEscape(f.Member), &r); err != nil {
+		return err
+	}
+	var lines []string
+	for _, m := range r.Forgotten {
+		lines = append(lines, "forgotten: "+memberLabel(m.Name, m.ID))
+	}
+	untold := []error{display.Result(os.Stdout, f.JSON, r, lines...)}
+	for _, m := range r.Untold {
+		untold = append(untold, fmt.Errorf("%s was not reached: run the command with its --admin too", memberLabel(m.Name, m.ID)))
+	}
+	return errors.Join(untold...)
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"rollcall/cluster/peers"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 
@@ -116,7 +118,7 @@ func TestShardsReadsAUserAsOtherCommandsDo(t *testing.T) {
 		"dave": "5c0a7a10-9d3e-4b61-8f21-000000000002/8:orgid:da4e0000-6c1f-4f0e-a9be-000000000004",
 	} {
 		var out strings.Builder
-		s := Shards{ClusterView: ClusterView{AdminClient: AdminClient{Admin: o.Admin}}, Of: name}
+		s := Shards{ClusterView: ClusterView{Client: adminapi.Client{Admin: o.Admin}}, Of: name}
 		if err := s.run(o.ctx, &out); err != nil || !strings.Contains(out.String(), want+" is in shard") {
 			t.Errorf("%s: %v\n%s", name, err, &out)
 		}
@@ -131,7 +133,7 @@ func answering(t *testing.T, status int, body string) ClusterView {
 		_, _ = w.Write([]byte(body)) // the client may have heard enough
 	}))
 	t.Cleanup(s.Close)
-	return ClusterView{AdminClient: AdminClient{Admin: s.URL}}
+	return ClusterView{Client: adminapi.Client{Admin: s.URL}}
 }
 
 func TestAnswersOfNoNodeAreRefused(t *testing.T) {
@@ -142,7 +144,7 @@ func TestAnswersOfNoNodeAreRefused(t *testing.T) {
 		"a page":        {200, "<html>", "did not answer with a cluster"},
 		"other JSON":    {200, `{"a":1}`, "did not answer with a cluster"},
 		"a wrong type":  {200, `{"self":1}`, "did not answer with a cluster"},
-		"endless":       {200, `{"self":"` + strings.Repeat("x", maxAnswer), "did not answer with a cluster"},
+		"endless":       {200, `{"self":"` + strings.Repeat("x", adminapi.MaxResponse), "did not answer with a cluster"},
 		"no such page":  {404, "nothing", "is it a node's --admin-listen"},
 		"public":        {404, `{"error":{"code":"not_found","message":"x"}}`, "is it a node's --admin-listen"},
 		"an error":      {400, `{"error":{"code":"bad_id","message":"no \u001b[2Juser"}}`, "bad_id: no [2Juser"},
@@ -154,12 +156,12 @@ func TestAnswersOfNoNodeAreRefused(t *testing.T) {
 		}
 	}
 	for _, admin := range []string{"", "127.0.0.1:8081", "ftp://x", "http://"} {
-		m := Members{ClusterView{AdminClient: AdminClient{Admin: admin}}}
+		m := Members{ClusterView{Client: adminapi.Client{Admin: admin}}}
 		if err := m.run(t.Context(), t.Output()); err == nil || !strings.Contains(err.Error(), "--admin must be as") {
 			t.Errorf("--admin %q: %v", admin, err)
 		}
 	}
-	m := Members{ClusterView{AdminClient: AdminClient{Admin: "http://127.0.0.1:1"}}}
+	m := Members{ClusterView{Client: adminapi.Client{Admin: "http://127.0.0.1:1"}}}
 	if err := m.run(t.Context(), t.Output()); err == nil || !strings.Contains(err.Error(), "no node answers") {
 		t.Errorf("nobody there: %v", err)
 	}
@@ -194,7 +196,7 @@ func TestWatchWritesWhatHasChanged(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()
 	out := &counted{left: 4, stop: stop}
-	m := Members{ClusterView{AdminClient: AdminClient{Admin: s.URL}, Watch: true, every: time.Millisecond}}
+	m := Members{ClusterView{Client: adminapi.Client{Admin: s.URL}, Watch: true, every: time.Millisecond}}
 	if err := m.run(ctx, out); err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +210,7 @@ func TestScreenIsDrawnOver(t *testing.T) {
 	var out strings.Builder
 	last := ""
 	for range 2 {
-		if err := redraw(&out, "a\nb\n", &last, true); err != nil {
+		if err := display.Redraw(&out, "a\nb\n", &last, true); err != nil {
 			t.Fatal(err)
 		}
 	}

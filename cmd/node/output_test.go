@@ -18,6 +18,7 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/client"
+	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )
@@ -298,7 +299,7 @@ func TestExplainAcrossAClockChange(t *testing.T) {
 	o.until("^true$", func() string { return fmt.Sprint(time.Now().After(change)) })
 	for _, at := range []string{"", then.Format(time.TimeOnly)} {
 		var out strings.Builder
-		e := Explain{AdminClient: AdminClient{Admin: o.Admin}, User: "alice", At: at}
+		e := Explain{Client: adminapi.Client{Admin: o.Admin}, User: "alice", At: at}
 		if err := e.run(o.ctx, &out, time.Now().In(zone)); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"rollcall/client"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/internal/parse"
 	"rollcall/presence"
@@ -81,7 +82,7 @@ func (p *Publish) run(ctx context.Context, out io.Writer) error {
 func (p *Publish) report(out io.Writer, s client.Source, v presence.Version, suffix string) error {
 	source, said, _ := strings.Cut(describe(s), ": ")
 	result := map[string]string{"source": source, "said": said, "version": v.String()}
-	return writeResult(out, p.JSON, result, fmt.Sprintf("%s, version %s%s", describe(s), v, suffix))
+	return display.Result(out, p.JSON, result, fmt.Sprintf("%s, version %s%s", describe(s), v, suffix))
 }
 
 // publication is what the flags say, read.
@@ -145,7 +146,7 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 		{p.Pinned && (p.Note == "" || p.Clear), "--pinned", "without a note to publish"},
 	} {
 		if f.unused {
-			warnOfFlag(stderr, f.flag, f.when)
+			display.UnusedFlag(stderr, f.flag, f.when)
 		}
 	}
 }

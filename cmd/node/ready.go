@@ -10,6 +10,9 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 )
 
 // Ready are the flags of node ready: a health check that needs no other program, as
@@ -25,9 +28,9 @@ const readyEvery = 250 * time.Millisecond
 // Run fails unless the node is ready, with the node's reason.
 func (r *Ready) Run(ctx context.Context) error {
 	if err := r.await(ctx); err != nil {
-		return errors.Join(err, writeResult(os.Stdout, r.JSON, map[string]string{"status": "not ready", "reason": err.Error()}))
+		return errors.Join(err, display.Result(os.Stdout, r.JSON, map[string]string{"status": "not ready", "reason": err.Error()}))
 	}
-	return writeResult(os.Stdout, r.JSON, map[string]string{"status": "ready"}, "ready")
+	return display.Result(os.Stdout, r.JSON, map[string]string{"status": "ready"}, "ready")
 }
 
 func (r *Ready) await(ctx context.Context) error {
@@ -46,7 +49,7 @@ func (r *Ready) await(ctx context.Context) error {
 }
 
 func (r *Ready) ask(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, adminTime)
+	ctx, cancel := context.WithTimeout(ctx, adminapi.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(r.Admin, "/")+"/readyz", nil)
 	if err != nil {
@@ -58,11 +61,11 @@ func (r *Ready) ask(ctx context.Context) error {
 	}
 	defer func() { _ = res.Body.Close() }() // it was read
 	var answer struct{ Status, Reason string }
-	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&answer) != nil || answer.Status == "" {
-		return fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, plain(res.Status))
+	if json.NewDecoder(io.LimitReader(res.Body, adminapi.MaxResponse)).Decode(&answer) != nil || answer.Status == "" {
+		return fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, display.Plain(res.Status))
 	}
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("not ready: %s", plain(answer.Reason))
+		return fmt.Errorf("not ready: %s", display.Plain(answer.Reason))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/internal/parse"
 )
@@ -102,12 +103,12 @@ func (v *Revoke) draw(w io.Writer, r *gateway.RevokeReport) {
 	switch {
 	case r.Nodes == 0: // Run reports it
 	case v.Lift:
-		writeLine(w, "The revocation of %s is lifted on %s.", whose, quantity(r.Nodes, "node"))
+		display.Line(w, "The revocation of %s is lifted on %s.", whose, display.Quantity(r.Nodes, "node"))
 	default:
-		writeLine(w, "Tokens of %s are refused from %s on: %s.", whose, timeCell(x.From), revokedTokens(x))
-		writeLine(w, "Stored on %s; %s closed.", quantity(r.Nodes, "node"), quantity(r.Closed, "connection"))
+		display.Line(w, "Tokens of %s are refused from %s on: %s.", whose, display.Time(x.From), revokedTokens(x))
+		display.Line(w, "Stored on %s; %s closed.", display.Quantity(r.Nodes, "node"), display.Quantity(r.Closed, "connection"))
 		if safe := x.IssuedBefore.Add(backdating); safe.After(time.Now()) {
-			writeLine(w, "Entra dates tokens 5 minutes back, so a sign-in there before %s is refused too.", timeCell(safe))
+			display.Line(w, "Entra dates tokens 5 minutes back, so a sign-in there before %s is refused too.", display.Time(safe))
 		}
 	}
 	writeWarnings(w, r.Warnings)
@@ -118,16 +119,16 @@ func revokedTokens(r *gateway.RevocationReport) string {
 	if r.IssuedBefore.IsZero() {
 		return "all, until lifted"
 	}
-	return "those issued before " + timeCell(r.IssuedBefore)
+	return "those issued before " + display.Time(r.IssuedBefore)
 }
 
 func drawRevocations(w io.Writer, r *gateway.RevocationsReport) {
-	writeRow(w, quantity(r.Total, "revocation"))
+	display.Row(w, display.Quantity(r.Total, "revocation"))
 	if r.Total > 0 {
-		writeRow(w, "TENANT", "USER", "NAME", "APPLICATION", "FROM", "TOKENS", "REASON")
+		display.Row(w, "TENANT", "USER", "NAME", "APPLICATION", "FROM", "TOKENS", "REASON")
 	}
 	for _, x := range r.Revocations {
-		writeRow(w, x.Tenant, shortUser(x.User), x.Name, x.Application, timeCell(x.From), revokedTokens(&x), x.Reason)
+		display.Row(w, x.Tenant, shortUser(x.User), x.Name, x.Application, display.Time(x.From), revokedTokens(&x), x.Reason)
 	}
 	writeLeftOut(w, len(r.Revocations), r.Total)
 	printMissing(w, r.Missing)

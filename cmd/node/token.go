@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,14 +11,20 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
 	"time"
+
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
+	"rollcall/gateway/auth"
+	"rollcall/saved"
 )
 
 // Token are the flags of node token.
 type Token struct {
-	Action      string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and say what the node at --admin makes of it."`
-	AdminClient `embed:""`
+	Action          string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and say what the node at --admin makes of it."`
+	adminapi.Client `embed:""`
 
 	Server string `default:"http://127.0.0.1:8080" help:"URL of a node in development mode."`
 	User   string `help:"Demo user: alice, bob, carol or dave." xor:"who"`
@@ -40,13 +47,13 @@ func (t *Token) Validate() error {
 func (t *Token) Run(ctx context.Context) error {
 	if t.Action != "" {
 		signal.Reset(os.Interrupt) // no context ends a read of standard input
-		if terminal(os.Stdin) {
+		if display.IsTerminal(os.Stdin) {
 			fmt.Fprintln(os.Stderr, "Paste the token, then press Enter and Ctrl-D.")
 		}
 		return t.explain(ctx, os.Stdin, os.Stdout)
 	}
 	if t.Tenant != "" && !t.App {
-		warnOfFlag(os.Stderr, "--tenant", "with --user: a demo user has a fixed tenant")
+		display.UnusedFlag(os.Stderr, "--tenant", "with --user: a demo user has a fixed tenant")
 	}
 	token, err := t.fetch(ctx)
 	if err != nil {
@@ -101,4 +108,95 @@ func devToken(ctx context.Context, server string, form url.Values) (token string
 		return "", 0, errors.New(answer.Reason)
 	}
 	return answer.Token, time.Duration(answer.Seconds) * time.Second, nil
+}
+
+// explain has a running node check the token of in, and fails if the node refuses it.
+func (t *Token) explain(ctx context.Context, in io.Reader, out io.Writer) error {
+	token, err := readToken(in)
+	if err != nil {
+		return fmt.Errorf("standard input: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*adminapi.Timeout) // the node may wait for the issuer
+	defer cancel()
+	body, _ := json.Marshal(map[string]string{"token": token}) // texts cannot fail
+	answer, err := t.Open(ctx, http.MethodPost, "/admin/v1/token", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Close() }() // it was read
+	var e auth.Explanation
+	if err := json.NewDecoder(io.LimitReader(answer, adminapi.MaxResponse)).Decode(&e); err != nil {
+		return fmt.Errorf("answer of %s: %w", t.Admin, err)
+	}
+	for _, f := range e.Findings {
+		verdict := "ok"
+		if !f.OK {
+			verdict = "REFUSED"
+		}
+		if _, err := fmt.Fprintf(out, "%-8s %-12s %s\n", verdict, display.Plain(string(f.Check)), display.Plain(f.Text)); err != nil {
+			return err
+		}
+	}
+	if _, err := io.WriteString(out, proposalsText(e.Proposals)); err != nil {
+		return err
+	}
+	if !e.Accepted {
+		return errors.New("the node refuses this token")
+	}
+	_, err = fmt.Fprintln(out, "the node accepts this token")
+	return err
+}
+
+func proposalsText(all []auth.Proposal) string {
+	var lines []string
+	for _, p := range all {
+		flag := "--" + display.Plain(p.Flag) + "="
+		if p.Replaces != "" {
+			lines = append(lines, "remove   "+flag+shellWord(display.Plain(p.Replaces)))
+		}
+		lines = append(lines, "try      "+flag+shellWord(display.Plain(p.Value)), "         "+display.Plain(p.Note))
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return "proposal: keep the node's other settings, and make all of these changes\n" + strings.Join(lines, "\n") + "\n"
+}
+
+var safeInShell = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord quotes a text for a POSIX shell. Proposals have values from the token, and are meant to be pasted.
+func shellWord(text string) string {
+	if safeInShell.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s+`)
+
+// readToken takes a token as people copy it: in quotation marks, broken into lines, as
+// a header, or inside the answer of a token endpoint.
+func readToken(in io.Reader) (string, error) {
+	const most = 3 * auth.MaxToken
+	data, err := io.ReadAll(io.LimitReader(in, most+1))
+	if err != nil {
+		return "", err
+	}
+	if len(data) > most {
+		return "", fmt.Errorf("too long: a token has at most %d bytes", auth.MaxToken)
+	}
+	if data, err = saved.Text(data); err != nil {
+		return "", err
+	}
+	text := strings.Trim(strings.TrimSpace(string(data)), `"'`)
+	var answer struct {
+		Token string `json:"access_token"`
+	}
+	if json.Unmarshal(data, &answer) == nil {
+		text = answer.Token
+	}
+	if text = strings.Join(strings.Fields(bearerPrefix.ReplaceAllString(text, "")), ""); text == "" {
+		return "", errors.New("want an access token, or JSON with access_token")
+	}
+	return text, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/cmd/serve"
 )
 
@@ -127,7 +128,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantParts(t, wantStatus(t, 200, m.Admin+"/metrics", "", ""), `rollcall_token_refusals_total{reason="audience"} 3`)
 	for token, want := range map[string]string{user: `sub is "auth0|42": 8:orgid:` + namedGUID, wrong: "REFUSED  audience", "opaque": "REFUSED  format"} {
 		var out bytes.Buffer
-		explainer := Token{AdminClient: AdminClient{Admin: m.Admin}}
+		explainer := Token{Client: adminapi.Client{Admin: m.Admin}}
 		if err := explainer.explain(t.Context(), strings.NewReader(token), &out); (err == nil) != (token == user) {
 			t.Errorf("%s: %v", want, err)
 		}

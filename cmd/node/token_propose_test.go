@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/cmd/node/internal/adminapi"
 )
 
 // pathIssuers serves an issuer with a key of its own under every path. sign adds claims to those of a plain token.
@@ -44,7 +46,7 @@ func pathIssuers(t *testing.T) (base string, sign func(path, claims string) stri
 func followProposals(t *testing.T, admin, token string, flags []string) (said string, changed []string) {
 	t.Helper()
 	var out bytes.Buffer
-	explainer := Token{AdminClient: AdminClient{Admin: admin}}
+	explainer := Token{Client: adminapi.Client{Admin: admin}}
 	_ = explainer.explain(t.Context(), strings.NewReader(token), &out) // the output has the verdict
 	changed = slices.Clone(flags)
 	for line := range strings.Lines(out.String()) {

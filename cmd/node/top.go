@@ -12,19 +12,21 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/gateway/usage"
 )
 
 // Top are the flags of node top.
 type Top struct {
-	AdminClient `embed:""`
-	Kind        string `arg:"" optional:"" default:"all" enum:"all,users,tenants,applications,addresses" help:"users, tenants, applications or addresses. Default: all."`
-	By          string `placeholder:"MEASURE" help:"publishes, deliveries, refusals, bytes, fanout or watchers. Default: the leaders by each."`
-	Minutes     int    `default:"5" help:"Whole minutes to count beside the present one, up to 15."`
-	Limit       int    `short:"n" help:"Leaders by a measure, up to 100. Default: 3, with --by 10."`
-	JSON        bool   `name:"json" help:"Print the result as JSON, one value a line."`
-	Watch       bool   `help:"Again every two seconds."`
+	adminapi.Client `embed:""`
+	Kind            string `arg:"" optional:"" default:"all" enum:"all,users,tenants,applications,addresses" help:"users, tenants, applications or addresses. Default: all."`
+	By              string `placeholder:"MEASURE" help:"publishes, deliveries, refusals, bytes, fanout or watchers. Default: the leaders by each."`
+	Minutes         int    `default:"5" help:"Whole minutes to count beside the present one, up to 15."`
+	Limit           int    `short:"n" help:"Leaders by a measure, up to 100. Default: 3, with --by 10."`
+	JSON            bool   `name:"json" help:"Print the result as JSON, one value a line."`
+	Watch           bool   `help:"Again every two seconds."`
 }
 
 // Run shows the busiest callers of the cluster.
@@ -39,7 +41,7 @@ func (t *Top) render(ctx context.Context) (string, error) {
 		q.Set("limit", strconv.Itoa(t.Limit))
 	}
 	var r gateway.TopReport
-	if err := t.askJSON(ctx, http.MethodGet, "/admin/v1/top?"+q.Encode(), &r); err != nil {
+	if err := t.DoJSON(ctx, http.MethodGet, "/admin/v1/top?"+q.Encode(), &r); err != nil {
 		return "", err
 	}
 	if table, ok := r.Tables[t.Kind]; ok {
@@ -47,7 +49,7 @@ func (t *Top) render(ctx context.Context) (string, error) {
 	}
 	if t.JSON {
 		var line strings.Builder
-		err := writeJSON(&line, r)
+		err := display.JSON(&line, r)
 		return line.String(), err
 	}
 	return drawTop(&r), nil
@@ -73,9 +75,9 @@ func drawTopTable(out io.Writer, kind string, t usage.Table) {
 		for _, name := range usage.Measures {
 			cells = append(cells, strconv.FormatUint(counts[name], 10))
 		}
-		writeRow(w, append(cells, "  "+label)...)
+		display.Row(w, append(cells, "  "+label)...)
 	}
-	writeRow(w, append(strings.Fields(strings.ToUpper(strings.Join(usage.Measures[:], " "))), "  "+strings.ToUpper(kind))...)
+	display.Row(w, append(strings.Fields(strings.ToUpper(strings.Join(usage.Measures[:], " "))), "  "+strings.ToUpper(kind))...)
 	for _, r := range t.Rows {
 		row(r.Counts, strings.TrimSpace(r.ID+" "+r.Name))
 	}

@@ -3,11 +3,20 @@ package serve
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
+	"reflect"
+	"strings"
 	"time"
+	"unicode"
+
+	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/settings"
+	"rollcall/gateway"
+	"rollcall/gateway/front"
 	"rollcall/persistence"
 )
 
@@ -113,4 +122,83 @@ func (m *Main) closeAfterFailure(err error) error {
 	case <-time.After(after):
 	}
 	return err
+}
+
+// AfterApply is kong's hook: it adds the configuration file and the environment to the command line.
+// A command that embeds the flags gets their mistakes from Err or Verify instead.
+func (s *Flags) AfterApply(k *kong.Context) error {
+	*s = *load(settings.Input{Flags: settings.Given(k), Environ: os.Environ()})
+	if command := k.Selected(); command != nil && command.Target.Type() != reflect.TypeFor[Flags]() {
+		return nil
+	}
+	if s.mistakes != nil { // Start is not reached, so the other mistakes are reported here
+		return s.Verify(context.Background())
+	}
+	return nil
+}
+
+func load(in settings.Input) *Flags {
+	s := &Flags{input: in}
+	s.settings, s.mistakes = settings.Load(s, in)
+	return s
+}
+
+// Err joins the mistakes that kept settings from being read. Verify includes them.
+func (s *Flags) Err() error { return s.mistakes }
+
+// ReadFile fills the flags anew, as if --config had named the file.
+func (s *Flags) ReadFile(path string) error {
+	s.input.Flags[settings.FileFlag] = path
+	*s = *load(s.input)
+	return s.mistakes
+}
+
+// Settings lists the values with their sources, without secrets.
+func (s *Flags) Settings() []gateway.SettingReport { return report(s.settings, s.implicitDev()) }
+
+// report shows dev as true where it is the default, so that the report can serve as a file.
+func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
+	list := make([]gateway.SettingReport, len(all))
+	for i, s := range all {
+		list[i] = gateway.SettingReport{Name: s.Name, Value: s.Shown(), Source: s.Source}
+		if s.Name == "dev" && implicitDev {
+			list[i].Value = true
+		}
+	}
+	return list
+}
+
+// ProxyFlags say which reverse proxies stand before the node.
+type ProxyFlags struct {
+	TrustedProxy  []string `name:"trusted-proxy" placeholder:"CIDR" help:"Address or network of a reverse proxy whose X-Forwarded-For and Forwarded are believed. Repeatable."`
+	ProxyProtocol bool     `name:"proxy-protocol" help:"Read the PROXY protocol, version 1 or 2, on connections of trusted proxies."`
+}
+
+func (p *ProxyFlags) proxies() (front.Proxies, error) {
+	proxies, err := front.ParseProxies(p.TrustedProxy)
+	if err != nil {
+		return nil, fmt.Errorf("--trusted-proxy: %w", err)
+	}
+	if p.ProxyProtocol && len(proxies) == 0 {
+		return nil, errors.New("--proxy-protocol needs --trusted-proxy: else every client could name its own address")
+	}
+	return proxies, nil
+}
+
+// notifyHosts are the values of --notify-host. The command line may separate them by commas, as the
+// file and the environment do.
+func (s *Flags) notifyHosts() []string {
+	return strings.FieldsFunc(strings.Join(s.NotifyHost, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// notifyWarnings name the values that match no host. A port or a path is not dropped silently, because
+// the whole host would then be allowed.
+func (s *Flags) notifyWarnings() (warnings []string) {
+	for _, host := range s.notifyHosts() {
+		if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && (strings.ContainsAny(host, ":/*@?") || host[0] == '.') {
+			warnings = append(warnings, fmt.Sprintf("--notify-host %q allows nothing: name each host by itself, as hooks.internal or 10.0.0.7, "+
+				"without a scheme, port, network or wildcard", settings.Setting{Value: host}.Shown()))
+		}
+	}
+	return warnings
 }

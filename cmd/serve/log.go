@@ -1,16 +1,21 @@
 package serve
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/lmittmann/tint"
 
+	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
 	"rollcall/presence"
 )
@@ -108,4 +113,95 @@ func (m *Main) logStart() {
 		args = append(args, "cluster", member.Cluster, "id", member.ID, "gossip", member.Gossip, "peers", member.Peer)
 	}
 	m.log.Info("the node has started", args...)
+}
+
+// recentBytes bounds the log that a node keeps for bug reports.
+const recentBytes = 256 << 10
+
+// recentLog is the end of the log, as lines of JSON.
+type recentLog struct {
+	mu    sync.Mutex
+	lines []json.RawMessage
+	size  int
+}
+
+// Write takes one line, as slog's handlers write them.
+func (l *recentLog) Write(line []byte) (int, error) {
+	if len(line) > recentBytes/4 { // it would push out too many others
+		return len(line), nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, slices.Clone(line))
+	for l.size += len(line); l.size > recentBytes; l.lines = l.lines[1:] {
+		l.size -= len(l.lines[0])
+		l.lines[0] = nil
+	}
+	return len(line), nil
+}
+
+func (l *recentLog) all() []json.RawMessage {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.lines)
+}
+
+// keeping is a handler that copies lines to a recentLog. Debug lines and those of --log-requests are
+// left out: they would fill it within seconds.
+type keeping struct {
+	slog.Handler
+	recent slog.Handler
+}
+
+func (h keeping) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level > slog.LevelInfo || r.Level == slog.LevelInfo && r.Message != "request" {
+		_ = h.recent.Handle(ctx, r) // into memory
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h keeping) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return keeping{h.Handler.WithAttrs(attrs), h.recent.WithAttrs(attrs)}
+}
+
+func (h keeping) WithGroup(name string) slog.Handler {
+	return keeping{h.Handler.WithGroup(name), h.recent.WithGroup(name)}
+}
+
+// announce tells a person where to go. A node without a terminal serves as well.
+func (m *Main) announce(w io.Writer) {
+	var b strings.Builder
+	member, clustered := m.node.Membership()
+	serves := !clustered || member.Roles&topology.Gateway != 0
+	if m.dev && serves {
+		b.WriteString("\n  DEVELOPMENT MODE: everybody on this machine can be anybody. Never expose it.\n\n")
+	}
+	switch {
+	case !serves:
+		fmt.Fprintf(&b, "rollcall keeps presence for the gateways of cluster %s; %s serves /livez and /readyz\n", member.Cluster, m.URL)
+	case m.dev:
+		fmt.Fprintf(&b, "  Page     %[1]s/\n  Token    %[2]s token --server %[1]s --user alice\n", m.URL, Program())
+	default:
+		fmt.Fprintf(&b, "rollcall serves %s\n", m.URL)
+	}
+	if clustered {
+		fmt.Fprintf(&b, "  Node     %s of cluster %s, gossip %s, peers %s\n", member.ID, member.Cluster, member.Gossip, member.Peer)
+		fmt.Fprintf(&b, "  Another  %s --join %s%s\n", Program(), member.Gossip, m.joinFlags())
+		if m.Admin != "" {
+			fmt.Fprintf(&b, "  Members  %s members --admin %s\n", Program(), m.Admin)
+		}
+	}
+	if m.dev && serves {
+		b.WriteString("\n")
+	}
+	_, _ = io.WriteString(w, b.String())
+}
+
+// joinFlags are the flags, beyond --join, of another node for development on this
+// machine.
+func (m *Main) joinFlags() string {
+	if !m.dev {
+		return " ..."
+	}
+	return " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --data data2"
 }

@@ -10,6 +10,7 @@ import (
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
+	"rollcall/load/scenario"
 	"rollcall/load/target"
 )
 
@@ -214,4 +215,140 @@ func (r *Run) length(p Phase) time.Duration {
 		return r.cfg.Scenario.Settle
 	}
 	return 0
+}
+
+// warm is the share of the load, at its beginning, that says nothing of growth:
+// caches fill, buffers find their size.
+const warm = 0.25
+
+// A load that is shorter, in seconds, says nothing of growth.
+const shortest = 60
+
+// trends finds what has grown over the load.
+func trends(o *report.Outcome) {
+	if o.Load < shortest {
+		return
+	}
+	for _, metric := range scenario.Slopes {
+		at, values := course(o, metric)
+		t, ok := measure.FitTrend(at, values)
+		if !ok {
+			continue
+		}
+		o.Trends = append(o.Trends, report.Trend{Metric: metric, Level: t.Level, Slope: t.PerHour(), Growth: t.Growth()})
+		o.Values[metric+".slope"], o.Values[metric+".growth"] = t.PerHour(), t.Growth()
+	}
+}
+
+// course is a metric over the load after its warm-up, where it was measured.
+func course(o *report.Outcome, metric string) (at, values []float64) {
+	for i := range o.Series {
+		m := &o.Series[i]
+		if m.Phase != Load.String() || m.T < o.Load*warm {
+			continue
+		}
+		if v, ok := reading(m, metric); ok {
+			at, values = append(at, m.T), append(values, v)
+		}
+	}
+	return at, values
+}
+
+// reading is a metric of a moment.
+func reading(m *report.Moment, metric string) (v float64, ok bool) {
+	switch metric {
+	case "acked.p99":
+		q, ok := m.Latencies[measure.Acked.String()]
+		return q.P99, ok
+	case "received.p99":
+		q, ok := m.Latencies[measure.Received.String()]
+		return q.P99, ok
+	}
+	s := m.Server
+	if s == nil {
+		return 0, false
+	}
+	switch metric {
+	case "server.memory":
+		return s.Memory, true
+	case "server.private":
+		return s.Private, s.Private > 0
+	case "server.heap":
+		return s.Heap, true
+	case "server.goroutines":
+		return s.Goroutines, true
+	case "server.descriptors":
+		return s.Descriptors, true
+	}
+	return s.Store, s.Store > 0
+}
+
+// worstMoments sets the bystanders' highest p99 of one moment: of the whole run, and of each period.
+func worstMoments(o *report.Outcome) {
+	for i := range o.Series {
+		m := &o.Series[i]
+		q, ok := m.Latencies[measure.Bystanders.String()]
+		if !ok {
+			continue
+		}
+		for _, name := range append(periods(m, o.Faults), "worst") {
+			o.Values["bystanders."+name] = max(o.Values["bystanders."+name], q.P99)
+		}
+	}
+}
+
+// periods names the periods in which a moment ends. A return lasts until the next fault.
+func periods(m *report.Moment, faults []report.Fault) (names []string) {
+	if m.Phase == Connecting.String() || m.Waiting > 0 || logins(m) > 0 {
+		names = append(names, "logins")
+	}
+	returned := false
+	for _, f := range faults {
+		switch {
+		case m.T <= f.At:
+		case f.Returning == 0 || m.T <= f.Returning:
+			return append(names, "fault")
+		default:
+			returned = true
+		}
+	}
+	if returned {
+		names = append(names, "return")
+	}
+	return names
+}
+
+func logins(m *report.Moment) float64 { return float64(m.Latencies[measure.Ready.String()].Count) }
+
+// loginWindow is the number of moments over which the login rate is averaged.
+const loginWindow = 5
+
+// loginRates sets the highest login rate, and the lowest as a share of it. A window counts for
+// the lowest only if a second's logins at the highest rate still wait at its end: otherwise
+// the arrivals have limited the rate, not the nodes.
+func loginRates(o *report.Outcome) {
+	var peak float64
+	rates := make([]float64, len(o.Series))
+	first := -1 // the first moment with a login, begun or ended
+	for i := range o.Series {
+		if first < 0 && (o.Series[i].Waiting > 0 || logins(&o.Series[i]) > 0) {
+			first = i
+		}
+		var n, seconds float64
+		for j := max(i+1-loginWindow, 0); j <= i; j++ {
+			n, seconds = n+logins(&o.Series[j]), seconds+o.Series[j].Seconds
+		}
+		rates[i] = n / max(seconds, 1)
+		peak = max(peak, rates[i])
+	}
+	if peak == 0 {
+		return
+	}
+	worst := peak
+	for i := first + loginWindow; i < len(rates); i++ { // logins may begin late in the first moment
+		if float64(o.Series[i].Waiting) >= peak {
+			worst = min(worst, rates[i])
+		}
+	}
+	o.Values["ready.peak_rate"], o.Values["ready.worst_share"] = peak, worst/peak
 }

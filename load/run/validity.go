@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
+	"rollcall/load/socket"
 )
 
 // timerTick is how often the load tester measures its own lateness.
@@ -79,3 +81,90 @@ func testerAtFault(o *report.Outcome, objectives []scenario.Objective) (evidence
 }
 
 func rounded(ns float64) time.Duration { return time.Duration(ns).Round(100 * time.Microsecond) }
+
+// utilisation is how busy everything was during a load. Shares are of what there is, times
+// are means in ns.
+type utilisation struct {
+	tester  float64 // share of its CPUs
+	late    float64 // of its timer
+	machine float64 // share of the CPUs of a machine that nodes and load tester have in common
+	metered bool    // the nodes' figures are known
+	node    float64 // share of its CPUs, of the busiest node
+	store   float64 // share of the time in which it wrote, of the busiest store
+	batch   float64 // one write of that store
+	inside  float64 // from a publish's arrival at a node to its commit
+	acked   float64
+	limited int64 // publishes refused by a quota
+}
+
+// utilisation is of the load that has just ended; the series' mu is held.
+func (r *Run) utilisation(o *report.Outcome) utilisation {
+	s, seconds := &r.series, max(o.Load, 1e-3)
+	u := utilisation{
+		tester: o.Values["tester.cpu"] / float64(runtime.GOMAXPROCS(0)), late: o.Values["timer.mean"], acked: o.Values["acked.mean"],
+		limited: r.recorder.Codes()["publish_rate"],
+	}
+	if slices.ContainsFunc(r.cfg.Targets, socket.Target.Loopback) {
+		u.machine = s.used[1].less(s.used[0]).machine / seconds / float64(runtime.NumCPU())
+	}
+	if _, measured := o.Values["server.cpu"]; !measured || s.failed != nil {
+		return u
+	}
+	u.metered = true
+	u.inside = (s.to.CommitSeconds - s.from.CommitSeconds) / max(s.to.Commits-s.from.Commits, 1) * float64(time.Second)
+	for i, to := range s.nodes[1] {
+		from := s.nodes[0][i]
+		if to.CPUs > 0 {
+			u.node = max(u.node, (to.CPU-from.CPU)/seconds/to.CPUs)
+		}
+		if busy := (to.StoreSeconds - from.StoreSeconds) / seconds; busy > u.store {
+			u.store, u.batch = busy, storeBatch(from, to)
+		}
+	}
+	return u
+}
+
+const (
+	// saturated is the share from which on something is at its limit.
+	saturated = 0.85
+	// starved is the mean lateness at which the load tester sets the pace of a closed loop.
+	starved = 10 * time.Millisecond
+	// distant is a mean time outside the nodes that no local network takes.
+	distant = 20 * time.Millisecond
+)
+
+// kind is what was at its limit. The order matters: without CPU the store is slow too.
+func (u utilisation) kind() string {
+	switch outside := u.acked - u.inside; {
+	case u.tester >= saturated || u.late > float64(starved):
+		return report.LimitTester
+	case u.node >= saturated || u.machine >= saturated:
+		return report.LimitCPU
+	case u.limited > 0:
+		return report.LimitQuota
+	case !u.metered:
+		return report.LimitUnknown
+	case u.inside > 0 && outside > float64(distant) && outside > 2*u.inside:
+		return report.LimitNetwork
+	case u.store >= saturated:
+		return report.LimitDisk
+	}
+	return report.LimitNeither
+}
+
+func (u utilisation) bottleneck() *report.Bottleneck {
+	text := fmt.Sprintf("The load tester used %.0f %% of its CPUs, and its timer was %s late on average.", 100*u.tester, rounded(u.late))
+	if u.metered {
+		text += fmt.Sprintf(" The busiest node used %.0f %% of its CPUs; the busiest store wrote %.0f %% of the time, %s a write."+
+			" An answer took %s, of which %s inside the nodes.", 100*u.node, 100*u.store, rounded(u.batch), rounded(u.acked), rounded(u.inside))
+	} else {
+		text += " The nodes' metrics were not read: that takes --admin for each."
+	}
+	if u.machine > 0 {
+		text += fmt.Sprintf(" The machine that they share was %.0f %% busy.", 100*min(u.machine, 1))
+	}
+	if u.limited > 0 {
+		text += fmt.Sprintf(" %d publishes were over a quota: take more people.", u.limited)
+	}
+	return &report.Bottleneck{Kind: u.kind(), Evidence: text}
+}

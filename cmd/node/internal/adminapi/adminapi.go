@@ -1,0 +1,157 @@
+// Package adminapi is the commands' HTTP client for a node's admin API.
+//
+// It owns the flags for the address and the token, the time and size limits of a request, and the wording of
+// failures. It never retries a request and does not know the individual routes.
+package adminapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/serve"
+)
+
+// Client is how an operator's tools reach a node.
+type Client struct {
+	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	Credential `embed:""`
+}
+
+const (
+	Timeout     = 10 * time.Second
+	MaxResponse = 8 << 20
+)
+
+// ask makes a request of the administration and returns the body of the answer.
+func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	answer, err := o.Open(ctx, method, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = answer.Close() }() // it was read
+	body, err := io.ReadAll(io.LimitReader(answer, MaxResponse))
+	if err != nil {
+		return nil, fmt.Errorf("answer of %s: %w", o.Admin, err)
+	}
+	return body, nil
+}
+
+// refused words an answer that is not the one asked for.
+func StatusError(admin, path string, status int, body []byte) error {
+	var answer struct {
+		Error struct{ Code, Message string }
+	}
+	if json.Unmarshal(body, &answer) != nil || answer.Error.Code == "" || answer.Error.Code == "not_found" {
+		path, _, _ = strings.Cut(path, "?")
+		return fmt.Errorf("%s has no %s (status %d): is it a node's --admin-listen, not its public address, and the node of this version?", admin, path, status)
+	}
+	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.ReplaceAll(display.PlainLines(answer.Error.Message), "\n", "\n  "))
+}
+
+// Credential is an operator's credential. No flag takes the token itself: other users can read command lines.
+type Credential struct {
+	AdminTokenFile string `env:"ROLLCALL_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File whose first token is sent to the administration. Default: the token in ROLLCALL_ADMIN_TOKEN, if any."`
+}
+
+func (a Credential) token() (string, error) {
+	tokens, err := serve.ReadAdminTokens(a.AdminTokenFile)
+	if len(tokens) > 0 {
+		return tokens[0], nil
+	}
+	return strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN")), err
+}
+
+// open makes a request of the administration and returns the body of an answer with status 200.
+func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
+	u, err := url.Parse(o.Admin)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", o.Admin)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(o.Admin, "/")+path, body)
+	if err != nil {
+		return nil, fmt.Errorf("--admin: %w", err)
+	}
+	token, err := o.token()
+	if err != nil {
+		return nil, err
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, fmt.Errorf("no node answers at %s, its --admin-listen is the address to give (%w)", o.Admin, err)
+	}
+	if res.StatusCode == http.StatusOK {
+		return res.Body, nil
+	}
+	text, err := io.ReadAll(io.LimitReader(res.Body, MaxResponse))
+	return nil, errors.Join(StatusError(o.Admin, path, res.StatusCode, text), err, res.Body.Close())
+}
+
+func (o *Client) DoJSON(ctx context.Context, method, path string, answer any) error {
+	body, err := o.Do(ctx, method, path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("%s did not answer as a node of this version does: %w", o.Admin, err)
+	}
+	return nil
+}
+
+// streamSilence is how long a node may say nothing in a long answer.
+const streamSilence = time.Minute
+
+// stream asks the administration for an answer of any length.
+func (o *Client) Stream(ctx context.Context, path string) (io.ReadCloser, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	a := &answer{cancel: cancel}
+	a.silence = time.AfterFunc(streamSilence, func() {
+		cancel(fmt.Errorf("%s has sent nothing for %s", o.Admin, streamSilence))
+	})
+	body, err := o.Open(ctx, http.MethodGet, path, nil)
+	if err != nil {
+		a.silence.Stop()
+		cancel(nil)
+		return nil, err
+	}
+	a.ctx, a.body = ctx, body
+	return a, nil
+}
+
+// answer is a body that is cut off when the node falls silent.
+type answer struct {
+	ctx     context.Context // of the request whose body this is
+	body    io.ReadCloser
+	silence *time.Timer
+	cancel  context.CancelCauseFunc
+}
+
+// Read is that of the body.
+func (a *answer) Read(b []byte) (int, error) {
+	n, err := a.body.Read(b)
+	a.silence.Reset(streamSilence)
+	if err != nil && !errors.Is(err, io.EOF) && a.ctx.Err() != nil {
+		err = context.Cause(a.ctx)
+	}
+	return n, err
+}
+
+// Close ends the request.
+func (a *answer) Close() error {
+	a.silence.Stop()
+	a.cancel(nil)
+	return a.body.Close()
+}

@@ -1,0 +1,227 @@
+// Package display formats the output of the commands: rows, JSON lines, progress and units.
+//
+// Text from nodes and users may contain terminal control characters. Row, Line, Result and the JSON functions remove
+// or escape them; any other such text must go through Plain. The package knows nothing of the node's API.
+package display
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf16"
+)
+
+// JSONLine returns a JSON text as the one line that --json prints. Characters that a terminal could
+// act on are escaped, because JSON itself escapes only those below U+0020.
+func JSONLine(text []byte) (string, error) {
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, text); err != nil {
+		return "", fmt.Errorf("the answer is not JSON: %w", err)
+	}
+	var line strings.Builder
+	for _, r := range compact.String() {
+		if unicode.IsPrint(r) {
+			line.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&line, `\u%04x`, unit)
+		}
+	}
+	return line.String() + "\n", nil
+}
+
+// JSON prints a value for --json.
+func JSON(out io.Writer, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	line, err := JSONLine(text)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(out, line)
+	return err
+}
+
+// Result prints a command's result: the value with --json, and otherwise the lines.
+func Result(out io.Writer, asJSON bool, value any, lines ...string) error {
+	if asJSON {
+		return JSON(out, value)
+	}
+	for _, line := range lines {
+		if _, err := fmt.Fprintln(out, Plain(line)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// UnusedFlag says that a flag has no effect. It is not an error, because earlier releases accept the flag.
+func UnusedFlag(stderr io.Writer, flag, when string) {
+	Line(stderr, "! %s has no effect %s.", flag, when)
+}
+
+// Plain is text of somebody else that can do nothing to a terminal.
+func Plain(s string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == '\n' || r == '\t':
+			return ' '
+		case !unicode.IsPrint(r):
+			return -1
+		}
+		return r
+	}, s)
+}
+
+// PlainLines is plain for a text whose line breaks stay.
+func PlainLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = Plain(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Row writes cells, which may be another node's words.
+func Row(w io.Writer, cells ...string) {
+	for i, c := range cells {
+		if c = Plain(c); c == "" && i > 0 {
+			c = "-"
+		}
+		cells[i] = c
+	}
+	_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // into memory
+}
+
+// TrimLines has no spaces at the ends of lines.
+func TrimLines(s string) string {
+	lines := strings.Split(s, "\n")
+	for i, l := range lines {
+		lines[i] = strings.TrimRight(l, " ")
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Line writes a sentence, which may hold other people's words.
+func Line(w io.Writer, format string, args ...any) { Row(w, fmt.Sprintf(format, args...)) }
+
+func Quantity(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// Time has the offset, so that it is unambiguous when the clocks go back, and flags accept it.
+func Time(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime + " -07:00")
+}
+
+// Age is a time that has passed, in its largest unit.
+func Age(d time.Duration) string {
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", max(int(d.Seconds()), 0))
+	case d < time.Hour:
+		return fmt.Sprintf("%dm", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%dh", int(d.Hours()))
+	}
+	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}
+
+// Size is a number of bytes in its largest unit.
+func Size(n int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	v, i := float64(n), 0
+	for ; v >= 1024 && i < len(units)-1; i++ {
+		v /= 1024
+	}
+	if i == 0 {
+		return fmt.Sprintf("%d B", n)
+	}
+	return fmt.Sprintf("%.1f %s", v, units[i])
+}
+
+func IsTerminal(f *os.File) bool {
+	st, err := f.Stat()
+	return err == nil && st.Mode()&os.ModeCharDevice != 0
+}
+
+// Redraw writes over what is on the screen, or, where there is none, writes what
+// is not what it was.
+func Redraw(out io.Writer, text string, last *string, screen bool) error {
+	same := text == *last
+	*last = text
+	switch {
+	case screen:
+		const home, toEndOfLine, toEnd = "\x1b[H", "\x1b[K", "\x1b[J"
+		clear := home + strings.ReplaceAll(text, "\n", toEndOfLine+"\n") + toEnd
+		_, err := io.WriteString(out, clear)
+		return err
+	case same:
+		return nil
+	}
+	_, err := io.WriteString(out, text)
+	return err
+}
+
+// Progress says how far long work is: in a terminal on one line that changes,
+// elsewhere a line every now and then.
+type Progress struct {
+	out     io.Writer
+	screen  bool
+	began   time.Time
+	shownAt time.Time
+}
+
+const (
+	progressOnScreen = 200 * time.Millisecond
+	progressInLog    = 5 * time.Second
+)
+
+func NewProgress(out io.Writer) *Progress {
+	f, ok := out.(*os.File)
+	now := time.Now()
+	return &Progress{out: out, screen: ok && IsTerminal(f), began: now, shownAt: now}
+}
+
+// show is cheap while it is not time to say something.
+func (m *Progress) Update(format string, args ...any) {
+	every := progressInLog
+	if m.screen {
+		every = progressOnScreen
+	}
+	if now := time.Now(); now.Sub(m.shownAt) >= every {
+		m.shownAt = now
+		m.write(fmt.Sprintf(format, args...), m.screen)
+	}
+}
+
+// say writes a line that stays.
+func (m *Progress) Printf(format string, args ...any) { m.write(fmt.Sprintf(format, args...), false) }
+
+func (m *Progress) write(text string, passing bool) {
+	const again, toEndOfLine = "\r", "\x1b[K"
+	if m.screen {
+		text = again + text + toEndOfLine
+	}
+	if !passing {
+		text += "\n"
+	}
+	_, _ = io.WriteString(m.out, text) // remarks; the work is what counts
+}
+
+// since is the time that the work has taken.
+func (m *Progress) Elapsed() string { return fmt.Sprintf("%.1f s", time.Since(m.began).Seconds()) }
