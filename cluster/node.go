@@ -53,8 +53,8 @@ type Replication interface {
 type Hooks struct {
 	// Notify takes other nodes' states for this gateway's endpoints.
 	Notify func(*messages.Notify)
-	// Control takes a message to this node itself, from the named member;
-	// reply, nil where no answer is wanted, may be called later, once.
+	// Control receives the messages to this node itself that have no handler (see Handle).
+	// reply may be called once, from any goroutine. It is nil if the sender expects no answer.
 	Control func(from string, msg proto.Message, reply func(proto.Message))
 	// Changed is told of every new table, one at a time.
 	Changed func(Change)
@@ -98,6 +98,7 @@ type Node struct {
 
 	log          *slog.Logger
 	hooks        Hooks
+	handlers     handlers
 	replicas     Replication // nil: there are none
 	warnings     *ratelog.Log
 	table        atomic.Pointer[topology.Table]

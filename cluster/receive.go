@@ -244,6 +244,9 @@ func (n *Node) control(p *packet) {
 	case *messages.Holdings:
 		n.replyInventory(reply, n.onInventory(p.from, m))
 	default:
+		if n.handlers.dispatch(p.from, msg, reply) {
+			return
+		}
 		if n.hooks.Control == nil {
 			n.metrics.dropped.Inc()
 			return
