@@ -163,14 +163,12 @@ upgrade-test: ## rolling upgrade from each release and rollback to it, with its 
 	@$(STEP) upgrade-test tools/clustertest upgrade
 
 .PHONY: check
-check: modules fmt-check build check-rows ## everything that must hold before a commit; with -k it goes on after a failure
+check: modules fmt-check build check-rest test ## everything that must hold before a commit; with -k it goes on after a failure
 
-# Tests of real clusters mostly wait, and tell a node that is down by its silence. They come first, beside compilers and
-# tests in virtual time: these give way, and have no deadline.
-.PHONY: check-rows compile-race
-check-rows:
-	@tools/beside "lint compile-race test-go" \
-		"cluster-test-short upgrade-test deploy-test demo-check generate-check page-check e2e acceptance sdk test-norace monitoring bench"
+# check-rest is the part of check that make test does not cover. CI runs the two at the same time.
+.PHONY: check-rest compile-race
+check-rest:
+	@tools/beside lint "cluster-test-short upgrade-test deploy-test demo-check api-check generate-check page-check bench"
 
 compile-race:
 	@$(RACE_ENV) $(COMPILE_ENV) $(STEP) compile-race go list $(RACE) -export -test -f '{{""}}' ./...
@@ -188,8 +186,15 @@ vet: ## go vet alone; make lint has its checks too
 	@$(STEP) vet go vet ./...
 
 .PHONY: lint
-lint: bin/golangci-lint ## golangci-lint, the version pinned in tools/go.mod
+lint: bin/golangci-lint ## golangci-lint, in the version that tools/golangci pins
 	@$(COMPILE_ENV) $(STEP) lint bin/golangci-lint run ./...
+	@cd tools && ./step "lint of tools" ../bin/golangci-lint run ./...
+
+.PHONY: api-check
+api-check: ## fail when a Go program written against the last release would no longer compile
+	@tools/buildrelease cb9ce71
+	@cd tools && ./step "tests of apicheck" go test -vet=off ./apicheck
+	@cd tools && ./step api-check go run ./apicheck ../bin/cb9ce71 ..
 
 .PHONY: bench
 bench: ## every benchmark once
@@ -237,8 +242,7 @@ clean: ## remove what was built, installed and printed by tests; keeps Go's own 
 
 TOOLS := tools/go.mod tools/go.sum
 
-bin/golangci-lint: $(TOOLS) tools/linters/linters.go
-	@echo "building golangci-lint: a minute and a half on two cores, the first time only"
+bin/golangci-lint: tools/golangci
 	@$(COMPILE_ENV) $(STEP) golangci-lint tools/golangci
 
 bin/dex: tools/dex/go.mod tools/dex/go.sum

@@ -51,20 +51,20 @@ func TestTableComparesMediansWithTheBestPeer(t *testing.T) {
 		"b":     {{"connect": 3000, "memory": 60}},
 		ours:    {{"connect": 1, "memory": 9}, {"connect": 7000, "memory": 99}, {"connect": 6000, "memory": 12}},
 	}.table([]system{{name: "floor"}, {name: "a", version: []string{"echo", "v1.2.3"}}, {name: "b", version: []string{"true"}}, {name: ours}})
-	for _, want := range []string{"| floor | a 1.2.3 | b | Rollcall |", "| 6000 | 2.00 | 5000 |", "| 12.0 KiB | 2.00 | 8.0 KiB, missed |"} {
+	for _, want := range []string{"| floor | a 1.2.3 | b | Rollcall |", "| 6000 | 2.00 |\n", "| 12.0 KiB | 2.00 |\n"} {
 		if !strings.Contains(got, want) || strings.Contains(got, "CPU") {
 			t.Errorf("want %q, and only what was measured:\n%s", want, got)
 		}
 	}
 }
 
-func TestClusterTableJudgesTheRatioToEachPeer(t *testing.T) {
+func TestClusterTableShowsTheRatioToEachPeer(t *testing.T) {
 	got := results{
 		"a":  {{"steady.micros": 100, "connect": 50}},
 		"b":  {{"steady.micros": 80, "connect": 400}},
 		ours: {{"steady.micros": 50, "connect": 200}},
 	}.clusterTable([]system{{name: "a", version: []string{"true"}}, {name: "b", version: []string{"true"}}, {name: ours}})
-	for _, want := range []string{"| 100 µs (0.50) | 80 µs (0.62, missed) | 50 µs | 0.50 |", "| 50 (4.00) | 400 (0.50) | 200 |  |"} {
+	for _, want := range []string{"| 100 µs (0.50) | 80 µs (0.62) | 50 µs |\n", "| 50 (4.00) | 400 (0.50) | 200 |\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("want %q in:\n%s", want, got)
 		}

@@ -15,35 +15,34 @@ type (
 
 type row struct {
 	figure, title, format string
-	goal                  float64 // 0: none
-	more                  bool    // is better
+	more                  bool // a higher value is better
 }
 
 var rows = []row{
-	{"steady.cpu", "CPU per delivery in gauges: 200 publishes/s", "%.2f", 2.8, false},
-	{"busy.cpu", "the same, 64 publishes in flight", "%.2f", 1.8, false},
-	{"overload.cpu", "the same, 1,024 in flight", "%.2f", 0.8, false},
-	{"hot.rate", "one user whom all watch, 8 in flight: changes/s delivered or overtaken", "%.0f k", 400, true},
-	{"hot.received", "of these, delivered", "%.0f k", 0, true},
-	{"steady.p50", "200 publishes/s: from a publish to a watcher, p50", "%.1f ms", 2, false},
-	{"steady.p99", "the same, p99", "%.1f ms", 5, false},
-	{"connect", "connections/s that sign in and watch 51", "%.0f", 5000, true},
-	{"memory", "resident memory for each", "%.1f KiB", 8, false},
+	{"steady.p50", "200 publishes/s: from a publish to a watcher, p50", "%.1f ms", false},
+	{"steady.p99", "the same, p99", "%.1f ms", false},
+	{"steady.micros", "CPU per delivery: 200 publishes/s", "%.1f µs", false},
+	{"busy.micros", "the same, 64 publishes in flight", "%.1f µs", false},
+	{"overload.micros", "the same, 1,024 in flight", "%.1f µs", false},
+	{"hot.received", "one user whom all watch, 8 publishes in flight: deliveries/s", "%.0f k", true},
+	{"hot.rate", "the same, also counting states that a newer one replaced", "%.0f k", true},
+	{"connect", "logins/s, each with 51 watches", "%.0f", true},
+	{"memory", "resident memory per connection", "%.1f KiB", false},
 }
 
 var clusterRows = []row{
-	{"steady.micros", "100 publishes/s: CPU of all nodes per delivery", "%.0f µs", 0.5, false},
-	{"steady.p50", "from a publish to a watcher, p50", "%.1f ms", 0, false},
-	{"steady.p99", "the same, p99", "%.1f ms", 1, false},
-	{"busy.micros", "256 publishes in flight: CPU per delivery", "%.1f µs", 0.5, false},
-	{"busy.rate", "deliveries/s", "%.0f k", 0, true},
-	{"busy.p50", "from a publish to a watcher, p50", "%.0f ms", 0, false},
-	{"busy.p99", "the same, p99", "%.0f ms", 1, false},
-	{"busy.skipped", "deliveries skipped for a newer state, in the whole run", "%.0f", 0, false},
-	{"connect", "logins/s", "%.0f", 0, true},
-	{"connect.cpu", "CPU per login", "%.1f ms", 0, false},
-	{"memory", "resident memory per connection", "%.0f KiB", 0, false},
-	{"busy.memory", "resident memory of all nodes at the end", "%.0f MiB", 0, false},
+	{"steady.micros", "100 publishes/s: CPU of all nodes per delivery", "%.0f µs", false},
+	{"steady.p50", "from a publish to a watcher, p50", "%.1f ms", false},
+	{"steady.p99", "the same, p99", "%.1f ms", false},
+	{"busy.micros", "256 publishes in flight: CPU per delivery", "%.1f µs", false},
+	{"busy.rate", "deliveries/s", "%.0f k", true},
+	{"busy.p50", "from a publish to a watcher, p50", "%.0f ms", false},
+	{"busy.p99", "the same, p99", "%.0f ms", false},
+	{"busy.skipped", "deliveries skipped for a newer state, in the whole run", "%.0f", false},
+	{"connect", "logins/s", "%.0f", true},
+	{"connect.cpu", "CPU per login", "%.1f ms", false},
+	{"memory", "resident memory per connection", "%.0f KiB", false},
+	{"busy.memory", "resident memory of all nodes at the end", "%.0f MiB", false},
 }
 
 func (r results) median(system, figure string) (float64, bool) {
@@ -69,14 +68,14 @@ func (r results) highest(figure string) (v float64) {
 	return v
 }
 
-// table sets Rollcall beside the best peer, and its goals are absolute.
+// table compares Rollcall with the best peer of each row.
 func (r results) table(systems []system) string {
-	return r.markdown(systems, rows, r.cells, "times the best peer", "goal")
+	return r.markdown(systems, rows, r.cells, "times the best peer")
 }
 
-// clusterTable sets Rollcall beside each peer, and its goals are ratios.
+// clusterTable compares Rollcall with each peer.
 func (r results) clusterTable(systems []system) string {
-	return r.markdown(systems, clusterRows, r.ratioCells, "goal for the ratio")
+	return r.markdown(systems, clusterRows, r.ratioCells)
 }
 
 // markdown renders the rows that were measured. The extra columns follow those of the systems.
@@ -103,18 +102,11 @@ func (r results) ratioCells(row row, systems []system) []string {
 		v, _ := r.median(s.name, row.figure)
 		cell := fmt.Sprintf(row.format, v)
 		if measured && s.isPeer() && v > 0 {
-			var verdict string
-			if row.goal != 0 && row.better(row.goal, own/v) {
-				verdict = ", missed"
-			}
-			cell += fmt.Sprintf(" (%.2f%s)", own/v, verdict)
+			cell += fmt.Sprintf(" (%.2f)", own/v)
 		}
 		cells = append(cells, cell)
 	}
-	if row.goal == 0 {
-		return append(cells, "")
-	}
-	return append(cells, fmt.Sprintf("%.2f", row.goal))
+	return cells
 }
 
 func (r results) cells(row row, systems []system) []string {
@@ -126,17 +118,12 @@ func (r results) cells(row row, systems []system) []string {
 			best = v
 		}
 	}
-	var ratio, goal string
+	var ratio string
 	v, measured := r.median(ours, row.figure)
 	if measured && best != 0 {
 		ratio = fmt.Sprintf("%.2f", v/best)
 	}
-	if measured && row.goal != 0 {
-		if goal = fmt.Sprintf(row.format, row.goal); row.better(row.goal, v) {
-			goal += ", missed"
-		}
-	}
-	return append(cells, ratio, goal)
+	return append(cells, ratio)
 }
 
 func (r *row) better(a, b float64) bool { return a != b && a > b == r.more }

@@ -1,0 +1,133 @@
+// Command apicheck reports the changes that would stop a Go program written against a release from compiling.
+//
+//	apicheck RELEASE_DIR CURRENT_DIR [PACKAGE...]
+//
+// It compares the packages, by default all that the release lets other modules import, with the library behind
+// apidiff. The apidiff command is not enough: it reports a type as changed when the type has moved to an internal
+// package and left an alias, although programs still compile.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/types"
+	"os"
+	"regexp"
+	"slices"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+// exempt matches the packages without a promise: internal ones, and those that only serve the project's tests.
+var exempt = regexp.MustCompile(`/internal(/|$)|^rollcall/(norace|clustertest)(/|$)`)
+
+// releaseFlags are those of tools/buildrelease, so that the release's packages are found in the build cache.
+var releaseFlags = []string{"-gcflags=rollcall/...=-dwarf=false -l"}
+
+func main() {
+	if len(os.Args) < 3 {
+		fmt.Fprintln(os.Stderr, "usage: apicheck RELEASE_DIR CURRENT_DIR [PACKAGE...]")
+		os.Exit(2)
+	}
+	breaks, err := compare(os.Args[1], os.Args[2], os.Args[3:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "apicheck:", err)
+		os.Exit(2)
+	}
+	for _, b := range breaks {
+		fmt.Println(b)
+	}
+	if len(breaks) > 0 {
+		os.Exit(1)
+	}
+}
+
+// compare returns one line for each incompatible change between the modules in the two directories.
+func compare(releaseDir, currentDir string, patterns []string) (breaks []string, err error) {
+	if len(patterns) == 0 {
+		patterns = []string{"./..."}
+	}
+	released, err := load(releaseDir, releaseFlags, patterns)
+	if err != nil {
+		return nil, err
+	}
+	current, err := load(currentDir, nil, patterns)
+	if err != nil {
+		return nil, err
+	}
+	for path, old := range released {
+		if current[path] != nil {
+			undoMoves(old, current[path])
+		}
+	}
+	for path, old := range released {
+		if current[path] == nil {
+			breaks = append(breaks, path+": package removed")
+			continue
+		}
+		for _, change := range incompatible(old, current[path]) {
+			breaks = append(breaks, path+": "+change)
+		}
+	}
+	slices.Sort(breaks)
+	return slices.Compact(breaks), nil
+}
+
+// load returns the importable packages that match the patterns, by import path.
+func load(dir string, flags, patterns []string) (map[string]*types.Package, error) {
+	listed, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles}, patterns...)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, p := range listed {
+		if p.Name != "main" && len(p.GoFiles) > 0 && !exempt.MatchString(p.PkgPath) {
+			paths = append(paths, p.PkgPath)
+		}
+	}
+	if len(paths) == 0 {
+		return nil, errors.New("no importable package in " + dir)
+	}
+	mode := packages.NeedName | packages.NeedTypes
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, BuildFlags: flags}, paths...)
+	if err != nil {
+		return nil, err
+	}
+	byPath := map[string]*types.Package{}
+	for _, p := range loaded {
+		if len(p.Errors) > 0 {
+			return nil, fmt.Errorf("load %s in %s: %w", p.PkgPath, dir, p.Errors[0])
+		}
+		byPath[p.PkgPath] = p.Types
+	}
+	return byPath, nil
+}
+
+// valueChange matches a constant's new value. Programs still compile, and protocol numbers must be able to rise.
+var valueChange = regexp.MustCompile(`^\w+: value changed from `)
+
+func incompatible(old, current *types.Package) (messages []string) {
+	for _, change := range apidiff.Changes(old, current).Changes {
+		if !change.Compatible && !valueChange.MatchString(change.Message) {
+			messages = append(messages, change.Message)
+		}
+	}
+	return messages
+}
+
+// undoMoves finds each released type that is now an alias of an internal type. It declares that type in its released
+// package again, in memory, so that apidiff compares its fields, its methods and every signature that uses it.
+func undoMoves(old, current *types.Package) {
+	for _, name := range old.Scope().Names() {
+		was, isType := old.Scope().Lookup(name).(*types.TypeName)
+		is, stillType := current.Scope().Lookup(name).(*types.TypeName)
+		if !isType || !stillType || !was.Exported() || was.IsAlias() {
+			continue
+		}
+		target, ok := types.Unalias(is.Type()).(*types.Named)
+		if ok && target.Obj().Pkg() != nil && exempt.MatchString(target.Obj().Pkg().Path()) {
+			*target.Obj() = *types.NewTypeName(is.Pos(), current, name, target)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"testing"
+	"testing/fstest"
+)
+
+func module(t *testing.T, files map[string]string) string {
+	t.Helper()
+	tree := fstest.MapFS{"go.mod": {Data: []byte("module rollcall\ngo 1.26\n")}}
+	for name, text := range files {
+		tree[name] = &fstest.MapFile{Data: []byte(text)}
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, tree); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestBreaksAreFoundBehindAliases(t *testing.T) {
+	const usesKept = `package c; import "rollcall/a"; func Use(a.Kept) {}`
+	release := module(t, map[string]string{
+		"a/a.go": `package a
+			const Protocol = 1
+			type Kept struct{ X int }
+			type Damaged struct{ X, Y int }
+			func (*Damaged) M() {}
+			func Gone() {}
+			func Use(Kept) {}`,
+		"b/b.go":          "package b",
+		"c/c.go":          usesKept,
+		"norace/n.go":     "package norace",
+		"internal/i/i.go": "package i",
+	})
+	current := module(t, map[string]string{
+		"a/a.go": `package a
+			import "rollcall/a/internal/moved"
+			const Protocol = 2
+			type Kept = moved.Kept
+			type Damaged = moved.Damaged
+			func Use(Kept) {}`,
+		"c/c.go": usesKept,
+		"a/internal/moved/moved.go": `package moved
+			type Kept struct{ X, Added int }
+			type Damaged struct{ X int }`,
+	})
+	got, err := compare(release, current, nil)
+	want := []string{
+		"rollcall/a: (*Damaged).M: removed", "rollcall/a: Damaged.Y: removed", "rollcall/a: Gone: removed",
+		"rollcall/b: package removed",
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
