@@ -3,6 +3,7 @@ package messages
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"rollcall/presence"
@@ -252,4 +253,178 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 		return p, fmt.Errorf("%w: quotas: %w", presence.ErrValue, err)
 	}
 	return p, nil
+}
+
+const idSize = 16 // of a UUID
+
+// FromUsers is the message form of a list, in its order: 16 bytes for each user
+// named by a UUID.
+func FromUsers(us []presence.UserID) []*UserRun {
+	var (
+		runs []*UserRun
+		last presence.TenantID
+	)
+	for i, u := range us {
+		id, named := presence.OrgID(u.MRI)
+		if i == 0 || u.Tenant != last || !named || len(runs[len(runs)-1].Orgids) == 0 {
+			run := &UserRun{}
+			if i == 0 || u.Tenant != last {
+				last = u.Tenant
+				run.Tenant = slices.Clone(last[:])
+			}
+			if !named {
+				run.Mri = u.MRI
+			}
+			runs = append(runs, run)
+		}
+		if named {
+			run := runs[len(runs)-1]
+			if run.Orgids == nil {
+				run.Orgids = make([]byte, 0, idSize*(len(us)-i))
+			}
+			run.Orgids = append(run.Orgids, id[:]...)
+		}
+	}
+	return runs
+}
+
+// ToUsers reads a list of users; the first bad one fails it with ErrBadID. The names share their memory: a
+// caller that keeps one of them for long clones it.
+func ToUsers(runs []*UserRun) ([]presence.UserID, error) {
+	n := 0
+	for _, r := range runs {
+		n += max(1, len(r.GetOrgids())/idSize)
+	}
+	out := make([]presence.UserID, 0, n)
+	var tenant presence.TenantID
+	for i, r := range runs {
+		switch size := len(r.GetTenant()); {
+		case size == len(tenant):
+			tenant = presence.TenantID(r.Tenant)
+		case size != 0 || i == 0:
+			return nil, fmt.Errorf("%w: tenant of %d bytes", presence.ErrBadID, size)
+		}
+		switch size := len(r.GetOrgids()); {
+		case size%idSize != 0 || size > 0 && r.Mri != "":
+			return nil, fmt.Errorf("%w: UUIDs of %d bytes with MRI %q", presence.ErrBadID, size, r.Mri)
+		case size == 0:
+			mri, err := presence.ParseMRI(r.GetMri())
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, presence.UserID{Tenant: tenant, MRI: mri})
+		}
+		out = presence.AppendOrgUsers(out, tenant, r.GetOrgids())
+	}
+	return out, nil
+}
+
+func fromSubscription(s *presence.Subscription) *Subscription {
+	if s == nil {
+		return nil
+	}
+	m := &Subscription{
+		Resource: s.Resource, Url: s.URL, LifecycleUrl: s.Lifecycle, ClientState: s.ClientState, Application: s.Application,
+		CertificateId: s.CertificateID, Certificate: []byte(s.Certificate), LowerCaseMaker: s.LowerCaseMaker,
+	}
+	m.setKnown(s.Known)
+	return m
+}
+
+// FromKnown is a Subscription that has only what its receiver knows.
+func FromKnown(known []presence.Known) *Subscription {
+	m := &Subscription{}
+	m.setKnown(known)
+	return m
+}
+
+func (m *Subscription) setKnown(known []presence.Known) {
+	for _, k := range known {
+		m.Known = append(m.Known, uint64(k.Version))
+		m.States = append(m.States, byte(k.Availability), byte(k.Activity))
+	}
+}
+
+func toSubscription(m *Subscription) *presence.Subscription {
+	if m == nil {
+		return nil
+	}
+	return &presence.Subscription{
+		Resource: m.Resource, URL: m.Url, Lifecycle: m.LifecycleUrl, ClientState: m.ClientState, Application: m.Application,
+		CertificateID: m.CertificateId, Certificate: string(m.Certificate), Known: ToKnown(m), LowerCaseMaker: m.LowerCaseMaker,
+	}
+}
+
+// ToKnown is what the receiver of a subscription knows, nil if the message does not say it:
+// then the receiver is told everything once more.
+func ToKnown(m *Subscription) (known []presence.Known) {
+	if len(m.GetStates()) != 2*len(m.GetKnown()) {
+		return nil
+	}
+	for i, v := range m.GetKnown() {
+		known = append(known, presence.Known{
+			Version: presence.Version(v), Availability: presence.Availability(m.States[2*i]), Activity: presence.Activity(m.States[2*i+1]),
+		})
+	}
+	return known
+}
+
+// StoredUser is one user as it lies in the presence store. Blocks and watches lie apart:
+// EncodeStored leaves them out and notes that blocks exist.
+type StoredUser struct {
+	Record  presence.Record
+	State   presence.State
+	Version presence.Version
+	Wake    time.Time // zero: nothing changes by itself
+	Blocks  bool      // block elements lie beside it
+}
+
+// EncodeStored appends nothing to the record and keeps no reference to it.
+func EncodeStored(u *StoredUser) ([]byte, error) {
+	m := &Stored{State: FromState(u.State), Version: uint64(u.Version), Blocks: u.Blocks}
+	if !u.Wake.IsZero() {
+		m.Wake = u.Wake.UnixMilli()
+	}
+	for _, e := range u.Record.Elements() {
+		switch kind, _ := e.Key.Split(); kind {
+		case "block":
+			m.Blocks = true
+		case "watch":
+		default:
+			m.Elements = append(m.Elements, FromElement(e))
+		}
+	}
+	return m.MarshalVT()
+}
+
+// DecodeStored reads what EncodeStored wrote; it checks every element.
+func DecodeStored(b []byte) (*StoredUser, error) {
+	var m Stored
+	if err := m.UnmarshalVT(b); err != nil {
+		return nil, fmt.Errorf("messages: stored user: %w", err)
+	}
+	u := &StoredUser{State: ToState(m.State), Version: presence.Version(m.Version), Blocks: m.Blocks}
+	if m.Wake != 0 {
+		u.Wake = time.UnixMilli(m.Wake)
+	}
+	for _, e := range m.Elements {
+		el, err := ToElement(e)
+		if err != nil {
+			return nil, fmt.Errorf("messages: stored user: %w", err)
+		}
+		u.Record.Merge(el)
+	}
+	return u, nil
+}
+
+// EncodeElement is the stored form of one block or watch element.
+func EncodeElement(e presence.Element) ([]byte, error) { return FromElement(e).MarshalVT() }
+
+// DecodeElement reads what EncodeElement wrote.
+func DecodeElement(b []byte) (presence.Element, error) {
+	var m Element
+	if err := m.UnmarshalVT(b); err != nil {
+		return presence.Element{}, fmt.Errorf("messages: stored element: %w", err)
+	}
+	return ToElement(&m)
 }

@@ -3,8 +3,70 @@ package presence
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 )
+
+// State is what a user's presence is at one moment. It is comparable.
+type State struct {
+	Availability       Availability
+	Activity           Activity
+	Device             Device // behind the session that ranks highest
+	LastActive         int64  // unix ms, at any device; of who is offline see lastSeen; 0: not known, or not to be shown
+	OutOfOffice        bool
+	OutOfOfficeMessage string
+	Note               Note // zero when none is live
+	Location           Location
+	LocationSource     Source
+	Forced             bool  // the preferred presence decides; for the owner only
+	ForcedUntil        int64 // its end, unix ms, 0 never; for the owner only
+}
+
+// Public is what others may get at most: without the times of the note and
+// without what tells a chosen presence from a true one.
+func (s State) Public() State {
+	s.Note.Published, s.Note.Expiry = 0, 0
+	s.Forced, s.ForcedUntil = false, 0
+	if s.Availability == Offline {
+		s.appearOffline()
+	}
+	return s
+}
+
+// appearOffline makes who is offline by choice look like who is not there. The first
+// release names the device of theirs, and its last activity, which is not for others.
+func (s *State) appearOffline() {
+	if s.Device != DeviceUnknown {
+		s.Device, s.LastActive = DeviceUnknown, 0
+	}
+	s.Activity = ActOffline
+	if s.OutOfOffice {
+		s.Activity = ActOutOfOffice
+	}
+}
+
+// Seen is what a viewer gets; the owner gets the State itself. Hidden and
+// Unknown carry nothing of s.
+func (s State) Seen(v View) State {
+	switch v {
+	case Full:
+		return s.Public()
+	case Hidden:
+		return State{Availability: Offline, Activity: ActOffline}
+	}
+	return State{Availability: PresenceUnknown, Activity: ActPresenceUnknown}
+}
+
+// Visible tells whether a viewer with a full view could tell s from o. Of somebody who is
+// there only whether the last activity is shown counts: else every keystroke would be
+// announced.
+func (s State) Visible(o State) bool {
+	s, o = s.Public(), o.Public()
+	if s.Availability != Offline && s.LastActive != 0 && o.LastActive != 0 {
+		s.LastActive = o.LastActive
+	}
+	return s != o
+}
 
 // Rules are the fade times of a tenant: how long after its last activity an
 // Available session shows AvailableIdle, then Away. The zero value means
@@ -230,4 +292,235 @@ func (v *view) fillLocation(s *State) {
 		}
 	}
 	v.holds(until)
+}
+
+// devices is what the live sessions show together, all that is seen of them.
+type devices struct {
+	shown
+	device Device // behind the session that ranks highest
+	active int64  // unix ms, the latest of all live sessions
+	live   bool
+	until  int64 // when any of these may differ
+	end    int64 // of the last session
+}
+
+// sessionView is what one session shows until it fades or ends. Of those that show the
+// same the one with the firmer hold counts, then the greater device.
+type sessionView struct {
+	shown
+	device Device
+	hold   int64
+	until  int64
+}
+
+// look finds the live session that ranks highest, and how long it and those like
+// it show the same.
+func (v *view) look() devices {
+	var some [50]sessionView // as many as are live at once
+	best := some[:0]
+	d := devices{active: math.MinInt64, until: math.MaxInt64}
+	active := int64(math.MaxInt64) // until when d.active is the latest
+	for i := range v.sessions {
+		e := &v.sessions[i]
+		s, ok := e.Value.(Session)
+		if !ok || !e.liveAt(v.ms) {
+			continue
+		}
+		ends := end(e.Expires)
+		if known := s.known(); known > d.active || !d.live {
+			d.active, active = known, ends
+		} else if known == d.active {
+			active = max(active, ends)
+		}
+		d.live, d.end = true, max(d.end, ends)
+		g := v.sessionView(&s, ends)
+		if len(best) > 0 {
+			switch order := g.compare(best[0].shown); {
+			case order < 0:
+				continue
+			case order > 0:
+				best = best[:0]
+			}
+		}
+		best = append(best, g)
+	}
+	if d.live {
+		d.shown, d.device, d.until = lasting(best)
+		d.until = min(d.until, active)
+	}
+	return d
+}
+
+// lasting says what sessions of one rank show, and until when. The one that
+// counts next takes over where those before it have ended.
+func lasting(all []sessionView) (shown, Device, int64) {
+	first := slices.MinFunc(all, firmer)
+	later := slices.DeleteFunc(all, func(g sessionView) bool { return g.until <= first.until })
+	if slices.ContainsFunc(later, func(g sessionView) bool { return !g.looks(&first) }) {
+		slices.SortFunc(later, firmer)
+	}
+	until := first.until
+	for i := range later {
+		g := &later[i]
+		if g.until > until && !g.looks(&first) {
+			break
+		}
+		until = max(until, g.until)
+	}
+	return first.shown, first.device, until
+}
+
+func (g *sessionView) looks(o *sessionView) bool { return g.device == o.device && g.shown == o.shown }
+
+func firmer(a, b sessionView) int {
+	if a.hold != b.hold {
+		return cmp.Compare(b.hold, a.hold)
+	}
+	return cmp.Compare(b.device, a.device)
+}
+
+// sessionView is what one session shows: only Available times out. Of those that show the
+// same the device that was shown before has the firmest hold, so that it stays
+// whichever is used; else the one used last counts.
+func (v *view) sessionView(s *Session, ends int64) sessionView {
+	g := sessionView{shown{s.Availability, s.Activity}, s.Device, s.LastActive, ends}
+	if s.Device == v.last && v.last != DeviceUnknown {
+		g.hold = math.MaxInt64
+	}
+	if s.Availability != Available {
+		return g
+	}
+	idle, away := later(s.LastActive, v.rules.IdleAfter), later(s.LastActive, v.rules.AwayAfter)
+	switch {
+	case v.ms >= away:
+		g.shown = shown{Away, ActAway}
+	case v.ms >= idle:
+		g.shown, g.until = shown{AvailableIdle, ActInactive}, min(ends, away)
+	default:
+		g.until = min(ends, idle, away)
+	}
+	return g
+}
+
+// running is the call that ranks highest, and until when there is one like it.
+type running struct {
+	shown
+	until int64
+}
+
+func (v *view) ring() running {
+	best := running{until: math.MaxInt64}
+	found := false
+	for i := range v.calls {
+		e := &v.calls[i]
+		c, ok := e.Value.(Call)
+		if !ok || !e.liveAt(v.ms) {
+			continue
+		}
+		order := c.shown().compare(best.shown)
+		if !found || order > 0 {
+			best = running{c.shown(), end(e.Expires)}
+		} else if order == 0 {
+			best.until = max(best.until, end(e.Expires))
+		}
+		found = true
+	}
+	return best
+}
+
+func (c Call) shown() shown {
+	switch {
+	case c.Presenting:
+		return shown{DoNotDisturb, ActPresenting}
+	case c.Parties >= 3:
+		return shown{Busy, ActInAConferenceCall}
+	}
+	return shown{Busy, ActInACall}
+}
+
+// sorted is c with its entries in the order of their start; c itself where they are.
+func (c Calendar) sorted() Calendar {
+	order := func(a, b *Entry) int {
+		if a.Start != b.Start {
+			return cmp.Compare(a.Start, b.Start)
+		}
+		return compareEntries(*a, *b)
+	}
+	for i := 1; i < len(c.Entries); i++ {
+		if order(&c.Entries[i-1], &c.Entries[i]) > 0 {
+			entries := slices.Clone(c.Entries)
+			slices.SortFunc(entries, func(a, b Entry) int { return order(&a, &b) })
+			return Calendar{entries}
+		}
+	}
+	return c
+}
+
+// stretch is a time without a gap in which entries of one kind run: that of now
+// or, while none runs, the next one.
+type stretch struct {
+	kind        EntryKind
+	from, until int64
+	rest        []Entry // sorted, those after it
+}
+
+func stretchOf(kind EntryKind, entries []Entry) stretch {
+	return stretch{kind: kind, until: math.MinInt64, rest: entries}
+}
+
+// runs says whether an entry runs now.
+func (v *view) runs(s *stretch) bool {
+	for v.ms >= s.until && len(s.rest) > 0 {
+		s.next()
+	}
+	switch {
+	case v.ms >= s.until:
+		return false
+	case v.ms < s.from:
+		v.holds(s.from)
+		return false
+	}
+	v.holds(s.until)
+	return true
+}
+
+func (s *stretch) next() {
+	found := false
+	for i := range s.rest {
+		e := &s.rest[i]
+		switch {
+		case e.Kind != s.kind || e.Start >= e.End:
+		case !found:
+			s.from, s.until, found = e.Start, e.End, true
+		case e.Start > s.until:
+			s.rest = s.rest[i:]
+			return
+		default:
+			s.until = max(s.until, e.End)
+		}
+	}
+	s.rest = nil
+}
+
+// reply is the message of the running entry that has one and started last.
+func (v *view) reply() string {
+	for ; len(v.comingReplies) > 0; v.comingReplies = v.comingReplies[1:] {
+		e := &v.comingReplies[0]
+		if e.Kind != OutOfOffice || e.Message == "" || e.End <= v.ms || e.End <= e.Start {
+			continue
+		}
+		if e.Start > v.ms {
+			v.holds(e.Start)
+			break
+		}
+		v.replies = append(v.replies, e)
+	}
+	for n := len(v.replies); n > 0; n-- {
+		if e := v.replies[n-1]; e.End > v.ms {
+			v.holds(e.End)
+			return e.Message
+		}
+		v.replies = v.replies[:n-1]
+	}
+	return ""
 }

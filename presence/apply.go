@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -245,4 +246,53 @@ func (b *batch) store(e Element) {
 		return
 	}
 	b.rec.elements[i] = e
+}
+
+// Resolve gives changes of applications' sessions and of calls the keys under
+// which the record has what they name: the same GUID may have been written in
+// another form. A key that is there twice is changed once and cleared otherwise.
+// Clients' own sessions keep the names that their endpoints have. It changes ms.
+func (r *Record) Resolve(ms []Mutation, now time.Time) []Mutation {
+	var clear []Mutation
+	for i := range ms {
+		same := r.others(ms[i].Key, now)
+		if len(same) == 0 {
+			continue
+		}
+		if e, _ := r.Get(ms[i].Key); !e.Live(now) {
+			ms[i].Key, same = same[0], same[1:]
+		}
+		for _, k := range same {
+			clear = append(clear, Mutation{Op: Clear, Key: k})
+		}
+	}
+	return append(ms, clear...)
+}
+
+// others are the keys of live elements that name the same as k in another form.
+func (r *Record) others(k Key, now time.Time) (keys []Key) {
+	id, ok := k.guid()
+	if !ok {
+		return nil
+	}
+	kind, _ := k.Split()
+	for _, e := range r.Kind(kind) {
+		if other, ok := e.Key.guid(); ok && other == id && e.Key != k && e.Live(now) {
+			keys = append(keys, e.Key)
+		}
+	}
+	return keys
+}
+
+// guid is the one that an application has chosen for its session, or a call's.
+func (k Key) guid() (id [16]byte, ok bool) {
+	switch kind, name := k.Split(); kind {
+	case KindCall:
+		return anyGUID(name)
+	case KindSession:
+		if own, app := strings.CutPrefix(name, "@"); app {
+			return anyGUID(own)
+		}
+	}
+	return id, false
 }

@@ -1,9 +1,12 @@
 package presence
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -187,4 +190,254 @@ func (e Element) Live(now time.Time) bool { return e.liveAt(now.UnixMilli()) }
 
 func (e Element) liveAt(ms int64) bool {
 	return e.Value != nil && (e.Expires == 0 || ms < e.Expires)
+}
+
+// Bounds of a subscription, in bytes.
+const (
+	MaxCallbackURL = 2048 // of the address that is told
+	MaxClientState = 512  // 128 characters
+	MaxCertificate = 8 << 10
+	maxResource    = 64 << 10
+)
+
+// Subscription says where the changes of a list are told by HTTP calls. It ends with the
+// element that it is in.
+type Subscription struct {
+	Resource      string // whose changes, as it was asked for
+	URL           string // that is told of changes
+	Lifecycle     string // URL that is told of the subscription itself; may be empty
+	ClientState   string // goes with every call
+	Application   string // client id of the token that made it
+	Certificate   string // X.509 in DER; not empty: states go along, encrypted for its key
+	CertificateID string
+	Known         []Known // what the receiver needs no call for, by target; empty: nothing
+
+	// LowerCaseMaker is set if the maker's name is an e-mail address with capitals. It is the MRI of that
+	// address in lower case, by which the revocation of another spelling finds the subscription.
+	LowerCaseMaker string
+}
+
+// Known is a state that a receiver has, or has seen when it subscribed.
+type Known struct {
+	Version      Version // 0: it may not see the user
+	Availability Availability
+	Activity     Activity
+}
+
+// subscriptionMark begins the id under which a subscription is kept. Clients' ids have
+// no @, so no client can connect as one.
+const subscriptionMark = "@"
+
+// SubscriptionKey names the list of a subscription with an id.
+func SubscriptionKey(id string) Key { return WatchKey(subscriptionMark + id) }
+
+// SubscriptionID is what SubscriptionKey was given; false for every other key.
+func (k Key) SubscriptionID() (string, bool) {
+	kind, id := k.Split()
+	id, ok := strings.CutPrefix(id, subscriptionMark)
+	return id, ok && kind == KindWatch
+}
+
+const (
+	counterBits = 16
+	maxMillis   = 1<<48 - 1
+	// MaxAhead is how far another node's clock may run ahead of ours before
+	// its stamps are refused.
+	MaxAhead = 5 * time.Second
+)
+
+// Version is a time of the hybrid logical clock: 48 bits of unix milliseconds
+// and a 16-bit counter. Versions of one user only rise; the version of the last
+// visible change is the etag on the wire.
+type Version uint64
+
+// Millis is the unix time in milliseconds inside v.
+func (v Version) Millis() int64 { return int64(v >> counterBits) }
+
+// String is "A" and 20 digits, so that text order is version order.
+func (v Version) String() string { return fmt.Sprintf("A%020d", uint64(v)) }
+
+// ParseVersion reads exactly what String writes; all else is ErrValue.
+func ParseVersion(s string) (Version, error) {
+	if len(s) != 21 || s[0] != 'A' || s[1] < '0' || s[1] > '9' {
+		return 0, fmt.Errorf("version is not A and 20 digits: %w", ErrValue)
+	}
+	n, err := strconv.ParseUint(s[1:], 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("version is not A and 20 digits: %w", ErrValue)
+	}
+	return Version(n), nil
+}
+
+// Stamp orders changes across nodes: by version, and by node where two nodes
+// chose the same version.
+type Stamp struct {
+	Version Version
+	Node    uint64
+}
+
+// Compare is negative, zero or positive as s is older than, equal to or newer
+// than o.
+func (s Stamp) Compare(o Stamp) int {
+	return cmp.Or(cmp.Compare(s.Version, o.Version), cmp.Compare(s.Node, o.Node))
+}
+
+// Clock is a hybrid logical clock. The zero value is ready. It reads no time
+// itself and is not safe for concurrent use.
+type Clock struct{ last Version }
+
+// Next returns a version greater than anything the clock has returned or
+// observed, also when now went back. A counter that overflows borrows from the
+// next millisecond.
+func (c *Clock) Next(now time.Time) Version {
+	ms := min(max(now.UnixMilli(), 0), maxMillis)
+	c.last = max(c.last+1, Version(ms)<<counterBits)
+	return c.last
+}
+
+// Last returns the highest version that the clock has returned or observed.
+func (c *Clock) Last() Version { return c.last }
+
+// Observe raises the clock to v without a check: for versions from the node's
+// own store.
+func (c *Clock) Observe(v Version) { c.last = max(c.last, v) }
+
+// Accept observes a version of another node. One more than MaxAhead after now
+// is ErrClockAhead and leaves the clock as it was.
+func (c *Clock) Accept(v Version, now time.Time) error {
+	if ahead := v.Millis() - now.UnixMilli(); ahead > MaxAhead.Milliseconds() {
+		return fmt.Errorf("version is %d ms ahead: %w", ahead, ErrClockAhead)
+	}
+	c.Observe(v)
+	return nil
+}
+
+// compareElements is the total order behind Merge: the greater element wins.
+// Cleared beats kept and the longer life beats the shorter, so that what a lease
+// renewed without a new stamp survives a join.
+func compareElements(a, b Element) int {
+	if c := a.Stamp.Compare(b.Stamp); c != 0 {
+		return c
+	}
+	return cmp.Or(
+		compareBool(a.Value == nil, b.Value == nil),
+		cmp.Compare(end(a.Expires), end(b.Expires)),
+		compareValues(a.Value, b.Value),
+	)
+}
+
+// end makes "never" the latest time.
+func end(expires int64) int64 {
+	if expires == 0 {
+		return math.MaxInt64
+	}
+	return expires
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// compareValues is 0 only for equal content. Of two sessions the one active
+// later is greater.
+func compareValues(a, b Value) int {
+	if c := cmp.Compare(typeRank(a), typeRank(b)); c != 0 {
+		return c
+	}
+	switch a := a.(type) {
+	case Session:
+		return compareSessions(a, b.(Session))
+	case Preferred:
+		o := b.(Preferred)
+		return cmp.Or(cmp.Compare(a.Availability, o.Availability), cmp.Compare(a.Activity, o.Activity))
+	case Note:
+		return compareNotes(a, b.(Note))
+	case Calendar:
+		return slices.CompareFunc(a.Entries, b.(Calendar).Entries, compareEntries)
+	case Call:
+		o := b.(Call)
+		return cmp.Or(
+			cmp.Compare(a.Parties, o.Parties), compareBool(a.Presenting, o.Presenting), cmp.Compare(a.Application, o.Application),
+		)
+	case Location:
+		o := b.(Location)
+		return cmp.Or(cmp.Compare(a.Type, o.Type), cmp.Compare(a.PlaceID, o.PlaceID))
+	case Watch:
+		o := b.(Watch)
+		return cmp.Or(slices.CompareFunc(a.Targets, o.Targets, UserID.Compare), compareSubscriptions(a.Subscription, o.Subscription))
+	}
+	return 0
+}
+
+func typeRank(v Value) int {
+	switch v.(type) {
+	case Session:
+		return 1
+	case Preferred:
+		return 2
+	case Note:
+		return 3
+	case Calendar:
+		return 4
+	case Call:
+		return 5
+	case Location:
+		return 6
+	case Block:
+		return 7
+	case Watch:
+		return 8
+	}
+	return 0
+}
+
+func compareSessions(a, b Session) int {
+	return cmp.Or(
+		cmp.Compare(a.LastActive, b.LastActive),
+		cmp.Compare(a.Availability, b.Availability),
+		cmp.Compare(a.Activity, b.Activity),
+		cmp.Compare(a.Device, b.Device),
+		compareBool(a.App, b.App),
+		compareBool(a.Leased, b.Leased),
+		cmp.Compare(a.Application, b.Application),
+	)
+}
+
+func compareNotes(a, b Note) int {
+	return cmp.Or(
+		cmp.Compare(a.Published, b.Published),
+		cmp.Compare(a.Expiry, b.Expiry),
+		cmp.Compare(a.Content, b.Content),
+		compareBool(a.Pinned, b.Pinned),
+	)
+}
+
+func compareEntries(a, b Entry) int {
+	return cmp.Or(
+		cmp.Compare(a.Start, b.Start),
+		cmp.Compare(a.End, b.End),
+		cmp.Compare(a.Kind, b.Kind),
+		cmp.Compare(a.Message, b.Message),
+	)
+}
+
+// compareSubscriptions is 0 only for equal content; having one is greater.
+func compareSubscriptions(a, b *Subscription) int {
+	if a == nil || b == nil {
+		return compareBool(a != nil, b != nil)
+	}
+	return cmp.Or(
+		cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.URL, b.URL), cmp.Compare(a.Lifecycle, b.Lifecycle),
+		cmp.Compare(a.ClientState, b.ClientState), cmp.Compare(a.Application, b.Application),
+		cmp.Compare(a.Certificate, b.Certificate), cmp.Compare(a.CertificateID, b.CertificateID), cmp.Compare(a.LowerCaseMaker, b.LowerCaseMaker),
+		slices.CompareFunc(a.Known, b.Known, func(a, b Known) int {
+			return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Availability, b.Availability), cmp.Compare(a.Activity, b.Activity))
+		}),
+	)
 }

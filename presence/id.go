@@ -2,8 +2,12 @@ package presence
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"rollcall/shard"
 )
@@ -239,3 +243,179 @@ func isIDText(s string) bool {
 	}
 	return true
 }
+
+// guidAt is where the two digits of each byte begin in the text of a UUID.
+var guidAt = [16]uint8{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34}
+
+const (
+	guidLen  = 36
+	digits   = "0123456789abcdef"
+	noDigit  = 0x80
+	capital  = 0x40
+	lowerHex = 0x0f
+)
+
+// hexDigits is the value of each digit, marked where it is a capital letter.
+var hexDigits = func() (t [256]uint8) {
+	for i := range t {
+		t[i] = noDigit
+	}
+	for i := range digits {
+		t[digits[i]] = uint8(i)
+		if i > 9 {
+			t[digits[i]-'a'+'A'] = uint8(i) | capital
+		}
+	}
+	return t
+}()
+
+// parseGUID reads the 36-character form of a UUID in any case; lower tells
+// whether it has no capital letter.
+func parseGUID(s string) (id [16]byte, lower, ok bool) {
+	if len(s) != guidLen || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+		return id, false, false
+	}
+	seen := uint8(0)
+	for i, at := range guidAt {
+		high, low := hexDigits[s[at]], hexDigits[s[at+1]]
+		seen |= high | low
+		id[i] = high<<4 | low&lowerHex
+	}
+	return id, seen&capital == 0, seen&noDigit == 0
+}
+
+// putGUID writes the lower-case form.
+func putGUID(text []byte, id *[16]byte) {
+	text = text[:guidLen]
+	text[8], text[13], text[18], text[23] = '-', '-', '-', '-'
+	for i, at := range guidAt {
+		text[at], text[at+1] = digits[id[i]>>4], digits[id[i]&lowerHex]
+	}
+}
+
+// Ids are compared as those who gave them mean them. This file alone decides
+// what two texts name the same thing; everything that reads an id asks it.
+
+// PlainID takes off an id what other programs put around and into it: blanks and
+// line ends, braces, marks without width, and letters, digits and hyphens in
+// forms that look like those of ASCII. Letter case stays.
+func PlainID(s string) string {
+	if isIDText(s) {
+		return s
+	}
+	s = strings.TrimSpace(strings.Map(plainRune, s))
+	for _, pair := range []string{"{}", "()"} {
+		if n := len(s); n >= 2 && s[0] == pair[0] && s[n-1] == pair[1] {
+			return strings.TrimSpace(s[1 : n-1])
+		}
+	}
+	return s
+}
+
+// SplitIDs parts ids that were written into one text, as in a cell of a spreadsheet
+// or behind one parameter: none has a comma or a semicolon in it.
+func SplitIDs(list []string) []string {
+	if !slices.ContainsFunc(list, func(s string) bool { return strings.ContainsAny(s, ",;") }) {
+		return list
+	}
+	var ids []string
+	for _, s := range list {
+		for _, id := range strings.FieldsFunc(s, func(c rune) bool { return c == ',' || c == ';' }) {
+			if strings.TrimSpace(id) != "" {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+func plainRune(c rune) rune {
+	const wide, ascii = 0xff01, '!' // where the full-width forms of ASCII begin
+	switch {
+	case c < 0x80:
+		return c
+	case unicode.Is(unicode.Cf, c):
+		return -1
+	case unicode.Is(unicode.Pd, c), c == 0x2212: // hyphens, dashes, and the sign for minus
+		return '-'
+	case c >= wide && c < wide+('~'-ascii)+1:
+		return c - wide + ascii
+	}
+	return c
+}
+
+// anyGUID reads a GUID in every form that is written: in capitals, in braces,
+// without hyphens, as a URN.
+func anyGUID(s string) (id [16]byte, ok bool) {
+	if id, _, ok = parseGUID(s); ok {
+		return id, true
+	}
+	const urn = "urn:uuid:"
+	if s = PlainID(s); len(s) > len(urn) && strings.EqualFold(s[:len(urn)], urn) {
+		s = s[len(urn):]
+	}
+	if len(s) == 32 {
+		s = s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
+	}
+	id, _, ok = parseGUID(s)
+	return id, ok
+}
+
+// GUIDText is a GUID in its usual form, 36 characters in lower case; false for
+// what is none.
+func GUIDText(s string) (string, bool) {
+	id, ok := anyGUID(s)
+	var b [guidLen]byte
+	putGUID(b[:], &id)
+	return string(b[:]), ok
+}
+
+// MaxUserName is in bytes, as OpenID Connect bounds sub.
+const MaxUserName = 255
+
+// NameGUID is the UUID of version 5 of a name (RFC 9562 section 5.5). Users are
+// stored under it, so it must never change.
+func NameGUID(namespace [16]byte, name string) [16]byte {
+	sum := sha1.Sum(append(namespace[:], name...))
+	sum[6], sum[8] = sum[6]&0x0f|0x50, sum[8]&0x3f|0x80
+	return [16]byte(sum[:16])
+}
+
+// IsNameGUID tells whether NameGUID could have made id.
+func IsNameGUID(id [16]byte) bool { return id[6]>>4 == 5 && id[8]>>6 == 2 }
+
+// NamedUser is the work user whose identity provider gives a name instead of a GUID.
+// Letter case counts. Failures are ErrBadID.
+func NamedUser(t TenantID, name string) (UserID, error) {
+	broken := func(r rune) bool { return unicode.IsControl(r) || r == utf8.RuneError }
+	if strings.TrimSpace(name) == "" || len(name) > MaxUserName || strings.ContainsFunc(name, broken) {
+		return UserID{}, fmt.Errorf("a user's name is 1 to %d bytes of text: %w", MaxUserName, ErrBadID)
+	}
+	return UserID{Tenant: t, MRI: OrgMRI(NameGUID(t, name))}, nil
+}
+
+// ParseNamed is ParseTarget that takes a name in place of the MRI too, and returns it.
+// `name:` in front marks a name that would be read as something else.
+func ParseNamed(s string, home TenantID) (u UserID, name string, err error) {
+	if u, err = ParseTarget(s, home); err == nil {
+		return u, "", nil
+	}
+	name = strings.TrimSpace(strings.TrimLeftFunc(s, invisible))
+	if tenant, rest, ok := strings.Cut(name, "/"); ok {
+		if t, err := ParseTenant(tenant); err == nil {
+			home, name = t, rest
+		}
+	}
+	name, marked := strings.CutPrefix(name, "name:")
+	if !marked {
+		name = strings.TrimFunc(name, invisible)
+	}
+	if home == (TenantID{}) || !marked && strings.Contains(strings.ToLower(name), orgPrefix) { // a mistyped id
+		return UserID{}, "", err
+	}
+	u, err = NamedUser(home, name)
+	return u, name, err
+}
+
+// invisible reports whether c is white space or has no width, as the byte order mark that begins a saved list.
+func invisible(c rune) bool { return unicode.IsSpace(c) || unicode.Is(unicode.Cf, c) }

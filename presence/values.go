@@ -180,3 +180,53 @@ func parse(names []string, s, what string) (uint8, error) {
 	}
 	return 0, fmt.Errorf("unknown %s: %w", what, ErrValue)
 }
+
+type pair struct {
+	availability Availability
+	activity     Activity
+}
+
+// Microsoft Graph's list for setPresence, DoNotDisturb from its beta page.
+var appPairs = []pair{
+	{Available, ActAvailable}, {Busy, ActInACall}, {Busy, ActInAConferenceCall},
+	{Away, ActAway}, {DoNotDisturb, ActPresenting},
+}
+
+// Microsoft Graph's list for setUserPreferredPresence.
+var preferredPairs = []pair{
+	{Available, ActAvailable}, {Busy, ActBusy}, {DoNotDisturb, ActDoNotDisturb},
+	{BeRightBack, ActBeRightBack}, {Away, ActAway}, {Offline, ActOffWork},
+}
+
+// clientPairs are the states that a device can know. Meetings, focus time and out of
+// office come from the calendar; appearing offline is a preferred presence.
+var clientPairs = []pair{
+	{Available, ActAvailable}, {AvailableIdle, ActInactive},
+	{Busy, ActBusy}, {Busy, ActInACall}, {Busy, ActInAConferenceCall},
+	{BusyIdle, ActBusy}, {BusyIdle, ActInACall}, {BusyIdle, ActInAConferenceCall},
+	{DoNotDisturb, ActDoNotDisturb}, {DoNotDisturb, ActPresenting}, {DoNotDisturb, ActUrgentInterruptionsOnly},
+	{BeRightBack, ActBeRightBack}, {Away, ActAway},
+}
+
+// CheckAppSession allows what Microsoft Graph's setPresence does; all else is ErrPair.
+func CheckAppSession(a Availability, act Activity) error { return checkPair(appPairs, a, act) }
+
+// CheckPreferred allows what Microsoft Graph's setUserPreferredPresence does;
+// all else is ErrPair.
+func CheckPreferred(a Availability, act Activity) error { return checkPair(preferredPairs, a, act) }
+
+// CheckClient allows what a client may publish about itself; all else is ErrPair.
+func CheckClient(a Availability, act Activity) error { return checkPair(clientPairs, a, act) }
+
+func checkPair(legal []pair, a Availability, act Activity) error {
+	for _, p := range legal {
+		if p == (pair{a, act}) {
+			return nil
+		}
+	}
+	names := make([]string, len(legal))
+	for i, p := range legal {
+		names[i] = p.availability.String() + "/" + p.activity.String()
+	}
+	return fmt.Errorf("availability %s with activity %s cannot be set here; the legal pairs are %s: %w", a, act, strings.Join(names, ", "), ErrPair)
+}

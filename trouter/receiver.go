@@ -122,3 +122,26 @@ func (r *Receiver) owe(at time.Time) {
 		r.due = at
 	}
 }
+
+// SetLazy says whether the node of a new connection has agreed to lazy acknowledgements. It replaces Open.
+func (r *Receiver) SetLazy(agreed bool) {
+	r.window = MaxWindow
+	if agreed {
+		r.window = LazyWindow
+	}
+}
+
+// SizedBatch is Batch for a receiver that may be lazy; size is that of the batch's frame.
+func (r *Receiver) SizedBatch(seq uint64, size int, now time.Time) bool {
+	if r.owedBytes += int32(min(size, LazyAckBytes)); r.window == LazyWindow && r.owedBytes >= LazyAckBytes {
+		r.owe(now)
+	}
+	return r.Batch(seq, now)
+}
+
+func (r *Receiver) delay() time.Duration {
+	if r.window == LazyWindow {
+		return LazyAckDelay
+	}
+	return AckDelay
+}

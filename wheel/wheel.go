@@ -5,6 +5,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"rollcall/shard"
 )
 
 // Defaults for New: a round of 205 s, in which most re-sends and idle times lie.
@@ -206,4 +208,54 @@ func (t *Timer) unlink() {
 		t.next.link = t.link
 	}
 	t.next, t.link = nil, nil
+}
+
+// Start begins to fire timers, on one goroutine, until ctx ends or Close. It is
+// called once.
+func (w *Wheel) Start(ctx context.Context) { w.StartBy(ctx, time.Now) }
+
+// StartBy is Start by a clock of the caller's, which must have a monotonic
+// reading.
+func (w *Wheel) StartBy(ctx context.Context, now func() time.Time) {
+	ctx, w.stop = context.WithCancel(ctx)
+	w.done.Go(func() { w.run(ctx, now) })
+}
+
+// Close ends the goroutine and waits for it. Timers that are armed stay armed
+// and do not fire. It must not be called by Fire.
+func (w *Wheel) Close() {
+	if w.stop != nil {
+		w.stop()
+	}
+	w.done.Wait()
+}
+
+func (w *Wheel) run(ctx context.Context, now func() time.Time) {
+	ticker := time.NewTicker(time.Duration(w.tick))
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			if ctx.Err() == nil {
+				w.Advance(now())
+			}
+		}
+	}
+}
+
+// Jitter moves d by up to 20 % either way, evenly, so that what began together
+// does not stay together. The same seed gives the same answer; neighbouring
+// seeds give unrelated ones. A d of zero or less is returned as it is.
+func Jitter(d time.Duration, seed uint64) time.Duration {
+	fifth := d / 5
+	if fifth <= 0 {
+		return d
+	}
+	moved := d - fifth + time.Duration(shard.SplitMix(seed)%uint64(2*fifth+1))
+	if moved < 0 {
+		return math.MaxInt64
+	}
+	return moved
 }

@@ -1,3 +1,8 @@
+// Package shard holds what every part of a node knows of shards: how many there are, sets of
+// them, and the hash that spreads users over them.
+//
+// All of it is part of the on-disk format and of the protocol between nodes, so that it stays
+// as it is.
 package shard
 
 import (
@@ -6,6 +11,29 @@ import (
 	"iter"
 	"math/bits"
 )
+
+// Count is the number of shards that all users are divided into.
+const Count = 4096
+
+// Mix is the 64-bit finaliser of MurmurHash3: after it every bit of a hash depends on
+// all others, so that the lowest ones choose a shard evenly. It is part of the on-disk
+// format and of the protocol between nodes.
+func Mix(h uint64) uint64 {
+	h ^= h >> 33
+	h *= 0xff51afd7ed558ccd
+	h ^= h >> 33
+	h *= 0xc4ceb9fe1a85ec53
+	return h ^ h>>33
+}
+
+// SplitMix is the output step of SplitMix64. Unlike Mix it does not keep 0, so every
+// number counts in a sum of hashes. Nodes compare such sums: it must not change.
+func SplitMix(x uint64) uint64 {
+	x += 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
 
 // Set is a set of shards, empty at first. Shards are below Count: Add
 // and Has panic for others.
