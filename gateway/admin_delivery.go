@@ -47,7 +47,7 @@ func changeReport(v presence.Version, s *presence.State) (r ChangeReport) {
 		r.Version, r.At = v.String(), time.UnixMilli(v.Millis()).UTC()
 	}
 	if s != nil {
-		r.Availability, r.Activity = s.Availability.String(), s.Activity.String()
+		r.Availability, r.Activity = s.Availability.String(), s.Activity.OrPlain(s.Availability).String()
 	}
 	return r
 }

@@ -54,7 +54,7 @@ type ForcedJSON struct {
 func Item(user string, v presence.Version, s presence.State) ItemJSON {
 	it := ItemJSON{
 		User: user, Version: v.String(),
-		Availability: s.Availability.String(), Activity: s.Activity.String(),
+		Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
 		LastActive: rfc3339(s.LastActive),
 	}
 	if s.Device != presence.DeviceUnknown {
@@ -104,7 +104,7 @@ func EncodeItem(user string, v presence.Version, s presence.State) []byte {
 // ProtoItem gives a state the form of the binary subprotocol.
 func ProtoItem(user string, v presence.Version, s presence.State) *PresenceItem {
 	it := &PresenceItem{
-		User: user, Version: uint64(v), Availability: s.Availability.String(), Activity: s.Activity.String(),
+		User: user, Version: uint64(v), Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
 		LastActive: s.LastActive, OutOfOffice: s.OutOfOffice, OutOfOfficeMessage: s.OutOfOfficeMessage,
 		Note: FromNote(s.Note), PlaceId: s.Location.PlaceID,
 	}

@@ -158,38 +158,6 @@ func (v *view) live(e *Element) bool {
 	return true
 }
 
-// shown is an availability with its detail, ordered by rank.
-type shown struct {
-	availability Availability
-	activity     Activity
-}
-
-// The order of Microsoft Graph's documentation (DoNotDisturb, Busy, Available,
-// Away), made total. Index by value; the greater rank is shown.
-var (
-	availabilityRank = [...]uint8{
-		DoNotDisturb: 8, Busy: 7, BusyIdle: 6, Available: 5, AvailableIdle: 4,
-		BeRightBack: 3, Away: 2, Offline: 1, PresenceUnknown: 0,
-	}
-	activityRank = [...]uint8{
-		ActPresenting: 4, ActFocusing: 3, ActUrgentInterruptionsOnly: 2, ActDoNotDisturb: 1,
-		ActInAConferenceCall: 4, ActInACall: 3, ActInAMeeting: 2, ActBusy: 1,
-	}
-)
-
-func (a shown) compare(b shown) int { return cmp.Compare(a.order(), b.order()) }
-
-func (a shown) order() int {
-	return rank(availabilityRank[:], uint8(a.availability))<<16 | rank(activityRank[:], uint8(a.activity))<<8 | int(a.activity)
-}
-
-func rank(ranks []uint8, n uint8) int {
-	if int(n) < len(ranks) {
-		return int(ranks[n])
-	}
-	return 0
-}
-
 func (v *view) state() State {
 	s := v.all()
 	if v.unseen {
@@ -221,10 +189,10 @@ func (v *view) all() State {
 		return s
 	}
 	v.holds(d.end)
-	best := d.shown
+	best := d.pair
 	if p, ok := v.preferred.Value.(Preferred); ok && v.live(&v.preferred) {
 		s.Forced, s.ForcedUntil = true, v.preferred.Expires
-		best, v.rule = shown{p.Availability, p.Activity}, RulePreferred
+		best, v.rule = pair{p.Availability, p.Activity}, RulePreferred
 	} else {
 		v.holds(d.until)
 		best = v.busier(best, planned)
@@ -234,7 +202,7 @@ func (v *view) all() State {
 		v.holds(d.until)
 		s.Device, s.LastActive = d.device, max(d.active, v.seen) // a device that has left was used, too
 	}
-	if s.OutOfOffice && best == (shown{Available, ActAvailable}) {
+	if s.OutOfOffice && best == (pair{Available, ActAvailable}) {
 		s.Activity = ActOutOfOffice
 	}
 	return s
@@ -242,37 +210,37 @@ func (v *view) all() State {
 
 // busier raises what the sessions show by running calls and calendar entries.
 // Elements that would not raise it are skipped.
-func (v *view) busier(best shown, planned bool) shown {
+func (v *view) busier(best pair, planned bool) pair {
 	meeting := best.inMeeting()
 	v.rule = RuleSession
 	if v.ms >= v.call.until {
 		v.call = v.ring()
 	}
-	if v.call.shown.compare(best) > 0 {
-		best, v.rule = v.call.shown, RuleCall
+	if v.call.pair.compare(best) > 0 {
+		best, v.rule = v.call.pair, RuleCall
 		v.holds(v.call.until)
 	}
 	for _, c := range [...]struct {
-		shown
+		pair
 		when *stretch
 		rule Rule
 	}{{focusing, &v.focus, RuleFocus}, {meeting, &v.meeting, RuleMeeting}} {
 		if planned && c.compare(best) > 0 && v.runs(c.when) {
-			best, v.rule = c.shown, c.rule
+			best, v.rule = c.pair, c.rule
 		}
 	}
 	return best
 }
 
-var focusing = shown{DoNotDisturb, ActFocusing}
+var focusing = pair{DoNotDisturb, ActFocusing}
 
 // inMeeting is what a meeting shows beside sessions that show a. Nobody active at any device
 // makes it BusyIdle; a call or focus time is activity by itself.
-func (a shown) inMeeting() shown {
+func (a pair) inMeeting() pair {
 	if a.availability == Available || a.availability == Busy || a.availability == DoNotDisturb {
-		return shown{Busy, ActInAMeeting}
+		return pair{Busy, ActInAMeeting}
 	}
-	return shown{BusyIdle, ActInAMeeting}
+	return pair{BusyIdle, ActInAMeeting}
 }
 
 // fillLocation takes the first layer that has a live value.
@@ -296,7 +264,7 @@ func (v *view) fillLocation(s *State) {
 
 // devices is what the live sessions show together, all that is seen of them.
 type devices struct {
-	shown
+	pair
 	device Device // behind the session that ranks highest
 	active int64  // unix ms, the latest of all live sessions
 	live   bool
@@ -307,7 +275,7 @@ type devices struct {
 // sessionView is what one session shows until it fades or ends. Of those that show the
 // same the one with the firmer hold counts, then the greater device.
 type sessionView struct {
-	shown
+	pair
 	device Device
 	hold   int64
 	until  int64
@@ -335,7 +303,7 @@ func (v *view) look() devices {
 		d.live, d.end = true, max(d.end, ends)
 		g := v.sessionView(&s, ends)
 		if len(best) > 0 {
-			switch order := g.compare(best[0].shown); {
+			switch order := g.compare(best[0].pair); {
 			case order < 0:
 				continue
 			case order > 0:
@@ -345,7 +313,7 @@ func (v *view) look() devices {
 		best = append(best, g)
 	}
 	if d.live {
-		d.shown, d.device, d.until = lasting(best)
+		d.pair, d.device, d.until = lasting(best)
 		d.until = min(d.until, active)
 	}
 	return d
@@ -353,7 +321,7 @@ func (v *view) look() devices {
 
 // lasting says what sessions of one rank show, and until when. The one that
 // counts next takes over where those before it have ended.
-func lasting(all []sessionView) (shown, Device, int64) {
+func lasting(all []sessionView) (pair, Device, int64) {
 	first := slices.MinFunc(all, firmer)
 	later := slices.DeleteFunc(all, func(g sessionView) bool { return g.until <= first.until })
 	if slices.ContainsFunc(later, func(g sessionView) bool { return !g.looks(&first) }) {
@@ -367,10 +335,10 @@ func lasting(all []sessionView) (shown, Device, int64) {
 		}
 		until = max(until, g.until)
 	}
-	return first.shown, first.device, until
+	return first.pair, first.device, until
 }
 
-func (g *sessionView) looks(o *sessionView) bool { return g.device == o.device && g.shown == o.shown }
+func (g *sessionView) looks(o *sessionView) bool { return g.device == o.device && g.pair == o.pair }
 
 func firmer(a, b sessionView) int {
 	if a.hold != b.hold {
@@ -383,7 +351,7 @@ func firmer(a, b sessionView) int {
 // same the device that was shown before has the firmest hold, so that it stays
 // whichever is used; else the one used last counts.
 func (v *view) sessionView(s *Session, ends int64) sessionView {
-	g := sessionView{shown{s.Availability, s.Activity}, s.Device, s.LastActive, ends}
+	g := sessionView{pair{s.Availability, s.Activity}, s.Device, s.LastActive, ends}
 	if s.Device == v.last && v.last != DeviceUnknown {
 		g.hold = math.MaxInt64
 	}
@@ -393,9 +361,9 @@ func (v *view) sessionView(s *Session, ends int64) sessionView {
 	idle, away := later(s.LastActive, v.rules.IdleAfter), later(s.LastActive, v.rules.AwayAfter)
 	switch {
 	case v.ms >= away:
-		g.shown = shown{Away, ActAway}
+		g.pair = pair{Away, ActAway}
 	case v.ms >= idle:
-		g.shown, g.until = shown{AvailableIdle, ActInactive}, min(ends, away)
+		g.pair, g.until = pair{AvailableIdle, ActInactive}, min(ends, away)
 	default:
 		g.until = min(ends, idle, away)
 	}
@@ -404,7 +372,7 @@ func (v *view) sessionView(s *Session, ends int64) sessionView {
 
 // running is the call that ranks highest, and until when there is one like it.
 type running struct {
-	shown
+	pair
 	until int64
 }
 
@@ -417,9 +385,9 @@ func (v *view) ring() running {
 		if !ok || !e.liveAt(v.ms) {
 			continue
 		}
-		order := c.shown().compare(best.shown)
+		order := c.pair().compare(best.pair)
 		if !found || order > 0 {
-			best = running{c.shown(), end(e.Expires)}
+			best = running{c.pair(), end(e.Expires)}
 		} else if order == 0 {
 			best.until = max(best.until, end(e.Expires))
 		}
@@ -428,14 +396,14 @@ func (v *view) ring() running {
 	return best
 }
 
-func (c Call) shown() shown {
+func (c Call) pair() pair {
 	switch {
 	case c.Presenting:
-		return shown{DoNotDisturb, ActPresenting}
+		return pair{DoNotDisturb, ActPresenting}
 	case c.Parties >= 3:
-		return shown{Busy, ActInAConferenceCall}
+		return pair{Busy, ActInAConferenceCall}
 	}
-	return shown{Busy, ActInACall}
+	return pair{Busy, ActInACall}
 }
 
 // sorted is c with its entries in the order of their start; c itself where they are.

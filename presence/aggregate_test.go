@@ -108,8 +108,8 @@ var order = []string{
 }
 
 func TestOrderOfSessions(t *testing.T) {
-	if len(order) != len(clientPairs) {
-		t.Fatalf("the order has %d of %d pairs", len(order), len(clientPairs))
+	if len(order) != len(byClient.pairs()) {
+		t.Fatalf("the order has %d of %d pairs", len(order), len(byClient.pairs()))
 	}
 	for i, high := range order {
 		for _, low := range order[i:] {

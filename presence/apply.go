@@ -102,6 +102,9 @@ func (b *batch) put(m Mutation, old Element) error {
 		m.Value = repeated(m.Value, old.Value)
 	}
 	e, err := checked(m, b.now.UnixMilli())
+	if err == nil {
+		err = checkUnknownActivity(e.Value, old.Value)
+	}
 	if err != nil {
 		return err
 	}

@@ -121,18 +121,15 @@ func checkID(k Key, kind, id string) error {
 	return nil
 }
 
-func checkValue(v Value) error {
-	switch v := v.(type) {
+func checkValue(value Value) error {
+	switch v := value.(type) {
 	case Session:
 		if v.Device > App {
 			return fmt.Errorf("device %d: %w", v.Device, ErrValue)
 		}
-		if v.App {
-			return CheckAppSession(v.Availability, v.Activity)
-		}
-		return CheckClient(v.Availability, v.Activity)
+		return checkStoredPair(pairIn(value))
 	case Preferred:
-		return CheckPreferred(v.Availability, v.Activity)
+		return checkStoredPair(pairIn(value))
 	case Note:
 		return CheckNote(v.Content)
 	case Calendar:
@@ -155,6 +152,42 @@ func checkValue(v Value) error {
 		return checkTargets(v.Targets)
 	}
 	return nil
+}
+
+// pairIn returns the pair of a Session or Preferred, and the kind of source that set it. For other values it returns zeros.
+func pairIn(v Value) (pair, setter) {
+	switch v := v.(type) {
+	case Session:
+		if v.App {
+			return pair{v.Availability, v.Activity}, byApp
+		}
+		return pair{v.Availability, v.Activity}, byClient
+	case Preferred:
+		return pair{v.Availability, v.Activity}, byPreference
+	}
+	return pair{}, 0
+}
+
+// checkStoredPair accepts the legal pairs, and an unknown activity with any real availability. Such an activity comes
+// from a newer release, and refusing it would fail that node's commits during a rolling upgrade.
+func checkStoredPair(p pair, by setter) error {
+	if !p.activity.known() && p.availability >= Available && p.availability <= Offline {
+		return nil
+	}
+	return by.check(p)
+}
+
+// checkUnknownActivity lets a Put carry an unknown activity only if it repeats the stored pair, as a device does after
+// its user has moved to this node. Any other pair might be illegal, and newer replicas would then refuse the commit.
+func checkUnknownActivity(v, stored Value) error {
+	p, by := pairIn(v)
+	if p.activity.known() {
+		return nil
+	}
+	if old, oldBy := pairIn(stored); old == p && oldBy == by {
+		return nil
+	}
+	return by.check(p)
 }
 
 func checkEntries(entries []Entry) error {

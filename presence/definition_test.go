@@ -90,7 +90,7 @@ func (d *definition) present() State {
 	if best.availability == Offline { // by choice: nothing may tell that a device is there
 		s.Device = DeviceUnknown
 	}
-	if s.OutOfOffice && best == (shown{Available, ActAvailable}) {
+	if s.OutOfOffice && best == (pair{Available, ActAvailable}) {
 		s.Activity = ActOutOfOffice
 	}
 	return s
@@ -99,7 +99,7 @@ func (d *definition) present() State {
 // best finds the live session that ranks highest and fills in the device
 // behind it; of equals that which was shown before, then the one used last, then the
 // greater device.
-func (d *definition) best(s *State) (best shown, live bool) {
+func (d *definition) best(s *State) (best pair, live bool) {
 	var bestActive int64
 	for _, e := range d.record.Kind(KindSession) {
 		one, ok := e.Value.(Session)
@@ -122,46 +122,46 @@ func (d *definition) best(s *State) (best shown, live bool) {
 }
 
 // fade is what one session shows: only Available times out.
-func (d *definition) fade(s Session) shown {
+func (d *definition) fade(s Session) pair {
 	if s.Availability == Available {
 		switch {
 		case d.ms >= later(s.LastActive, d.rules.AwayAfter):
-			return shown{Away, ActAway}
+			return pair{Away, ActAway}
 		case d.ms >= later(s.LastActive, d.rules.IdleAfter):
-			return shown{AvailableIdle, ActInactive}
+			return pair{AvailableIdle, ActInactive}
 		}
 	}
-	return shown{s.Availability, s.Activity}
+	return pair{s.Availability, s.Activity}
 }
 
-func (d *definition) forced(s *State) (shown, bool) {
+func (d *definition) forced(s *State) (pair, bool) {
 	p, ok := d.get(PreferredKey).Value.(Preferred)
 	if !ok || !d.get(PreferredKey).liveAt(d.ms) {
-		return shown{}, false
+		return pair{}, false
 	}
 	s.Forced, s.ForcedUntil = true, d.get(PreferredKey).Expires
-	return shown{p.Availability, p.Activity}, true
+	return pair{p.Availability, p.Activity}, true
 }
 
 // busier raises what the sessions show by running calls and calendar entries.
 // Nobody active at any device makes a meeting BusyIdle; a call or focus time
 // is activity by itself.
-func (d *definition) busier(best shown) shown {
+func (d *definition) busier(best pair) pair {
 	active := best.availability == Available || best.availability == Busy || best.availability == DoNotDisturb
 	for _, e := range d.record.Kind(KindCall) {
 		if c, ok := e.Value.(Call); ok && e.liveAt(d.ms) {
-			best = higher(best, c.shown())
+			best = higher(best, c.pair())
 		}
 	}
 	for _, e := range d.entries() {
 		switch {
 		case !e.runs(d.ms):
 		case e.Kind == Focus:
-			best = higher(best, shown{DoNotDisturb, ActFocusing})
+			best = higher(best, pair{DoNotDisturb, ActFocusing})
 		case e.Kind == Meeting && active:
-			best = higher(best, shown{Busy, ActInAMeeting})
+			best = higher(best, pair{Busy, ActInAMeeting})
 		case e.Kind == Meeting:
-			best = higher(best, shown{BusyIdle, ActInAMeeting})
+			best = higher(best, pair{BusyIdle, ActInAMeeting})
 		}
 	}
 	return best
@@ -250,7 +250,7 @@ func (d *definition) boundary() int64 {
 
 func (d *definition) stays(one Device) bool { return one == d.last.Device && one != DeviceUnknown }
 
-func higher(a, b shown) shown {
+func higher(a, b pair) pair {
 	if b.compare(a) > 0 {
 		return b
 	}

@@ -103,7 +103,7 @@ func (x *Explanation) add(in Input) {
 	x.Inputs = append(x.Inputs, in)
 }
 
-func (in *Input) offers(s shown, won bool) {
+func (in *Input) offers(s pair, won bool) {
 	in.Availability, in.Activity = s.availability, s.activity
 	if won {
 		in.Outcome = OutcomeWon
@@ -118,11 +118,11 @@ func (v *view) input(e Element, state *State) Input {
 	switch value := e.Value.(type) {
 	case Session:
 		g := v.sessionView(&value, end(e.Expires))
-		in.offers(g.shown, v.rule == RuleSession && g.shown == v.devices.shown && g.device == v.devices.device)
+		in.offers(g.pair, v.rule == RuleSession && g.pair == v.devices.pair && g.device == v.devices.device)
 	case Preferred:
-		in.offers(shown{value.Availability, value.Activity}, v.rule == RulePreferred)
+		in.offers(pair{value.Availability, value.Activity}, v.rule == RulePreferred)
 	case Call:
-		in.offers(value.shown(), v.rule == RuleCall && value.shown() == v.call.shown)
+		in.offers(value.pair(), v.rule == RuleCall && value.pair() == v.call.pair)
 	case Note:
 		in.Outcome = OutcomeShown
 	case Location:

@@ -42,7 +42,7 @@ func checkWinner(t *rapid.T, x *Explanation) {
 		t.Fatalf("winner %+v of %+v", w, x.State)
 	}
 	for i, in := range x.Inputs {
-		higher := x.Rule != RulePreferred && (shown{in.Availability, in.Activity}).compare(shown{w.Availability, w.Activity}) > 0
+		higher := x.Rule != RulePreferred && (pair{in.Availability, in.Activity}).compare(pair{w.Availability, w.Activity}) > 0
 		if higher || in.Outcome == OutcomeWon && &x.Inputs[i] != w {
 			t.Fatalf("%+v beside the winner %+v", in, w)
 		}

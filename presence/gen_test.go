@@ -41,7 +41,7 @@ func genValue(t *rapid.T) Element {
 	id := rapid.SampledFrom([]string{"1", "2", "3"}).Draw(t, "id")
 	switch rapid.IntRange(0, 11).Draw(t, "kind") {
 	case 0:
-		p := genPair(t, preferredPairs)
+		p := genPair(t, byPreference.pairs())
 		return Element{Key: PreferredKey, Value: Preferred{p.availability, p.activity}}
 	case 1:
 		return Element{Key: NoteKey, Value: Note{Content: id, Pinned: id == "2"}}
@@ -64,7 +64,7 @@ func genValue(t *rapid.T) Element {
 }
 
 func genSession(t *rapid.T) Session {
-	p := rapid.SampledFrom(append(clientPairs, pair{Available, ActAvailable}, pair{Available, ActAvailable})).Draw(t, "pair")
+	p := rapid.SampledFrom(append(byClient.pairs(), pair{Available, ActAvailable}, pair{Available, ActAvailable})).Draw(t, "pair")
 	return Session{
 		Availability: p.availability, Activity: p.activity, LastActive: genMillis(t, "active"),
 		Device: Device(rapid.IntRange(0, int(App)).Draw(t, "device")), Leased: rapid.Bool().Draw(t, "leased"),

@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,18 +60,179 @@ const (
 	ActFocusing
 )
 
-var activityNames = []string{"PresenceUnknown", "Available", "Away", "BeRightBack", "Busy", "DoNotDisturb",
-	"InACall", "InAConferenceCall", "Inactive", "InAMeeting", "Offline", "OffWork", "OutOfOffice",
-	"Presenting", "UrgentInterruptionsOnly", "Focusing"}
+// activities describes every activity. Names, legal pairs and the order of states all come from this table.
+//
+// Among states with the same availability, the one with the higher rank is shown. client, app and preferred list the
+// availabilities with which each source may set the activity. The last two columns follow Microsoft Graph's setPresence
+// and setUserPreferredPresence. An activity without any is only derived, for example from the calendar.
+var activities = [...]struct {
+	name                   string
+	rank                   uint8
+	client, app, preferred availabilitySet
+}{
+	ActPresenceUnknown:         {name: "PresenceUnknown"},
+	ActAvailable:               {name: "Available", client: setOf(Available), app: setOf(Available), preferred: setOf(Available)},
+	ActAway:                    {name: "Away", client: setOf(Away), app: setOf(Away), preferred: setOf(Away)},
+	ActBeRightBack:             {name: "BeRightBack", client: setOf(BeRightBack), preferred: setOf(BeRightBack)},
+	ActBusy:                    {name: "Busy", rank: 10, client: setOf(Busy, BusyIdle), preferred: setOf(Busy)},
+	ActDoNotDisturb:            {name: "DoNotDisturb", rank: 10, client: setOf(DoNotDisturb), preferred: setOf(DoNotDisturb)},
+	ActInACall:                 {name: "InACall", rank: 30, client: setOf(Busy, BusyIdle), app: setOf(Busy)},
+	ActInAConferenceCall:       {name: "InAConferenceCall", rank: 40, client: setOf(Busy, BusyIdle), app: setOf(Busy)},
+	ActInactive:                {name: "Inactive", client: setOf(AvailableIdle)},
+	ActInAMeeting:              {name: "InAMeeting", rank: 20},
+	ActOffline:                 {name: "Offline"},
+	ActOffWork:                 {name: "OffWork", preferred: setOf(Offline)},
+	ActOutOfOffice:             {name: "OutOfOffice"},
+	ActPresenting:              {name: "Presenting", rank: 40, client: setOf(DoNotDisturb), app: setOf(DoNotDisturb)},
+	ActUrgentInterruptionsOnly: {name: "UrgentInterruptionsOnly", rank: 20, client: setOf(DoNotDisturb)},
+	ActFocusing:                {name: "Focusing", rank: 30},
+}
 
-// String is the PascalCase name used on the wire.
+var activityNames = func() (names []string) {
+	for _, row := range activities {
+		names = append(names, row.name)
+	}
+	return names
+}()
+
+// Activities returns all activities in the order of their numbers.
+func Activities() []Activity {
+	all := make([]Activity, len(activities))
+	for i := range all {
+		all[i] = Activity(i)
+	}
+	return all
+}
+
+// String returns the name that is used on the wire, such as "InACall".
 func (a Activity) String() string { return name(activityNames, uint8(a)) }
 
-// ParseActivity reads a name in any case; others are ErrValue.
+// ParseActivity parses the name of an activity in any letter case. It returns [ErrValue] for an unknown name.
 func ParseActivity(s string) (Activity, error) {
 	n, err := parse(activityNames, s, "activity")
 	return Activity(n), err
 }
+
+// known reports whether this release defines a. Elements and states from a newer node may have other activities.
+func (a Activity) known() bool { return int(a) < len(activities) }
+
+// Settable reports whether a client, an application or a preferred presence can set a.
+func (a Activity) Settable() bool {
+	return byClient.allows(a)|byApp.allows(a)|byPreference.allows(a) != 0
+}
+
+// OrPlain returns a if this release knows it. For an activity of a newer release it returns the plain activity of the
+// given availability, such as ActBusy for Busy. Use it only for display: the original value must be stored and
+// forwarded, so that all replicas stay equal.
+func (a Activity) OrPlain(availability Availability) Activity {
+	switch {
+	case a.known():
+		return a
+	case int(availability) < len(plainActivities):
+		return plainActivities[availability]
+	}
+	return ActPresenceUnknown
+}
+
+var plainActivities = [...]Activity{
+	Available: ActAvailable, AvailableIdle: ActInactive, Busy: ActBusy, BusyIdle: ActBusy,
+	DoNotDisturb: ActDoNotDisturb, BeRightBack: ActBeRightBack, Away: ActAway, Offline: ActOffline,
+}
+
+// availabilitySet is a set of availabilities, with one bit for each.
+type availabilitySet uint16
+
+func setOf(members ...Availability) (set availabilitySet) {
+	for _, a := range members {
+		set |= 1 << a
+	}
+	return set
+}
+
+func (s availabilitySet) has(a Availability) bool { return s>>a&1 != 0 }
+
+// pair is an availability with its activity.
+type pair struct {
+	availability Availability
+	activity     Activity
+}
+
+// availabilityRank orders the availabilities; the highest is shown. It extends the order that Microsoft Graph documents
+// (DoNotDisturb, Busy, Available, Away) to all values.
+var availabilityRank = [...]uint8{
+	DoNotDisturb: 8, Busy: 7, BusyIdle: 6, Available: 5, AvailableIdle: 4,
+	BeRightBack: 3, Away: 2, Offline: 1, PresenceUnknown: 0,
+}
+
+func (p pair) compare(o pair) int { return cmp.Compare(p.order(), o.order()) }
+
+// order returns a sort key: the availability's rank, then the activity's rank, then the activity's number.
+func (p pair) order() int {
+	key := int(p.activity)
+	if p.activity.known() {
+		key |= int(activities[p.activity].rank) << 8
+	}
+	if int(p.availability) < len(availabilityRank) {
+		key |= int(availabilityRank[p.availability]) << 16
+	}
+	return key
+}
+
+// setter is a kind of source that sets a pair. It selects a column of the activities table.
+type setter uint8
+
+const (
+	byClient setter = iota + 1
+	byApp
+	byPreference
+)
+
+// allows returns the availabilities with which s may set the activity a.
+func (s setter) allows(a Activity) availabilitySet {
+	switch {
+	case !a.known():
+		return 0
+	case s == byClient:
+		return activities[a].client
+	case s == byApp:
+		return activities[a].app
+	}
+	return activities[a].preferred
+}
+
+// pairs returns all pairs that s may set.
+func (s setter) pairs() (legal []pair) {
+	for a := range Availability(len(availabilityNames)) {
+		for act := range Activity(len(activities)) {
+			if s.allows(act).has(a) {
+				legal = append(legal, pair{a, act})
+			}
+		}
+	}
+	return legal
+}
+
+// check returns ErrPair, with a list of the legal pairs, unless s may set p.
+func (s setter) check(p pair) error {
+	if s.allows(p.activity).has(p.availability) {
+		return nil
+	}
+	var names []string
+	for _, legal := range s.pairs() {
+		names = append(names, legal.availability.String()+"/"+legal.activity.String())
+	}
+	return fmt.Errorf("availability %s with activity %s cannot be set here; the legal pairs are %s: %w",
+		p.availability, p.activity, strings.Join(names, ", "), ErrPair)
+}
+
+// CheckClient returns [ErrPair] unless a client may publish the pair for its own device.
+func CheckClient(a Availability, act Activity) error { return byClient.check(pair{a, act}) }
+
+// CheckAppSession returns [ErrPair] unless an application may set the pair in a session.
+func CheckAppSession(a Availability, act Activity) error { return byApp.check(pair{a, act}) }
+
+// CheckPreferred returns [ErrPair] unless a user may choose the pair as preferred presence.
+func CheckPreferred(a Availability, act Activity) error { return byPreference.check(pair{a, act}) }
 
 // Device is the kind of client behind a session. Its numbers are stored.
 type Device uint8
@@ -179,54 +341,4 @@ func parse(names []string, s, what string) (uint8, error) {
 		}
 	}
 	return 0, fmt.Errorf("unknown %s: %w", what, ErrValue)
-}
-
-type pair struct {
-	availability Availability
-	activity     Activity
-}
-
-// Microsoft Graph's list for setPresence, DoNotDisturb from its beta page.
-var appPairs = []pair{
-	{Available, ActAvailable}, {Busy, ActInACall}, {Busy, ActInAConferenceCall},
-	{Away, ActAway}, {DoNotDisturb, ActPresenting},
-}
-
-// Microsoft Graph's list for setUserPreferredPresence.
-var preferredPairs = []pair{
-	{Available, ActAvailable}, {Busy, ActBusy}, {DoNotDisturb, ActDoNotDisturb},
-	{BeRightBack, ActBeRightBack}, {Away, ActAway}, {Offline, ActOffWork},
-}
-
-// clientPairs are the states that a device can know. Meetings, focus time and out of
-// office come from the calendar; appearing offline is a preferred presence.
-var clientPairs = []pair{
-	{Available, ActAvailable}, {AvailableIdle, ActInactive},
-	{Busy, ActBusy}, {Busy, ActInACall}, {Busy, ActInAConferenceCall},
-	{BusyIdle, ActBusy}, {BusyIdle, ActInACall}, {BusyIdle, ActInAConferenceCall},
-	{DoNotDisturb, ActDoNotDisturb}, {DoNotDisturb, ActPresenting}, {DoNotDisturb, ActUrgentInterruptionsOnly},
-	{BeRightBack, ActBeRightBack}, {Away, ActAway},
-}
-
-// CheckAppSession allows what Microsoft Graph's setPresence does; all else is ErrPair.
-func CheckAppSession(a Availability, act Activity) error { return checkPair(appPairs, a, act) }
-
-// CheckPreferred allows what Microsoft Graph's setUserPreferredPresence does;
-// all else is ErrPair.
-func CheckPreferred(a Availability, act Activity) error { return checkPair(preferredPairs, a, act) }
-
-// CheckClient allows what a client may publish about itself; all else is ErrPair.
-func CheckClient(a Availability, act Activity) error { return checkPair(clientPairs, a, act) }
-
-func checkPair(legal []pair, a Availability, act Activity) error {
-	for _, p := range legal {
-		if p == (pair{a, act}) {
-			return nil
-		}
-	}
-	names := make([]string, len(legal))
-	for i, p := range legal {
-		names[i] = p.availability.String() + "/" + p.activity.String()
-	}
-	return fmt.Errorf("availability %s with activity %s cannot be set here; the legal pairs are %s: %w", a, act, strings.Join(names, ", "), ErrPair)
 }

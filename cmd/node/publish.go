@@ -99,6 +99,17 @@ const (
 	longSession  = presence.MaxAppSession
 )
 
+// settableActivities returns the names that --activity accepts, separated by commas.
+func settableActivities() string {
+	var names []string
+	for _, a := range presence.Activities() {
+		if a.Settable() {
+			names = append(names, a.String())
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
 func (p *Publish) parse() (s publication, err error) {
 	if p.Availability != "" {
 		if s.availability, err = presence.ParseAvailability(p.Availability); err != nil {
@@ -107,7 +118,7 @@ func (p *Publish) parse() (s publication, err error) {
 	}
 	if p.Activity != "" {
 		if s.activity, err = presence.ParseActivity(p.Activity); err != nil {
-			return s, fmt.Errorf("--activity %s: use the availability's own name or one of InACall, InAConferenceCall, Presenting", p.Activity)
+			return s, fmt.Errorf("--activity %s: use one of %s", p.Activity, settableActivities())
 		}
 	}
 	if s.duration, err = parseDuration(p.Duration); err != nil {

@@ -119,7 +119,7 @@ func (b *builder) connected(e presence.Element) bool {
 func (b *builder) next(state presence.State) *Change {
 	if !b.At.IsZero() {
 		for _, c := range b.report.History.Entries {
-			differs := c.Availability != state.Availability.String() || c.Activity != state.Activity.String()
+			differs := c.Availability != state.Availability.String() || c.Activity != state.Activity.OrPlain(state.Availability).String()
 			if len(b.If) == 0 && c.At.After(b.At) && differs && c.Availability != presence.PresenceUnknown.String() {
 				return &c
 			}

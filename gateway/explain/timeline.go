@@ -13,7 +13,7 @@ import (
 type cause struct{ kind, text string }
 
 func newChange(s *snapshot, causes []cause) Change {
-	c := Change{At: timeOf(s.at.UnixMilli()), Availability: s.state.Availability.String(), Activity: s.state.Activity.String()}
+	c := Change{At: timeOf(s.at.UnixMilli()), Availability: s.state.Availability.String(), Activity: s.state.Activity.OrPlain(s.state.Availability).String()}
 	var texts []string
 	for _, one := range causes {
 		if !slices.Contains(texts, one.text) {

@@ -64,7 +64,7 @@ func saidText(v presence.Value) string {
 }
 
 func stateText(a presence.Availability, act presence.Activity) string {
-	return StatusText(a.String(), act.String())
+	return StatusText(a.String(), act.OrPlain(a).String())
 }
 
 // StatusText adds the activity to an availability where it says more.

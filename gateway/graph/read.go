@@ -55,7 +55,7 @@ type workLocation struct {
 // owner may see are absent from the snapshots of others.
 func resourceOf(id string, s actors.Snapshot) resource {
 	r := resource{
-		ID: id, Availability: s.State.Availability.String(), Activity: s.State.Activity.String(),
+		ID: id, Availability: s.State.Availability.String(), Activity: s.State.Activity.OrPlain(s.State.Availability).String(),
 		OutOfOffice:  outOfOffice{present(s.State.OutOfOfficeMessage), s.State.OutOfOffice},
 		WorkLocation: locationOf(s.State),
 	}

@@ -86,7 +86,7 @@ func change(h *actors.HostedSubscription, u *actors.Update, name string, lock *e
 	n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id, UserName: name}
 	if lock != nil {
 		full := *n.Data
-		full.Availability, full.Activity = u.State.Availability.String(), u.State.Activity.String()
+		full.Availability, full.Activity = u.State.Availability.String(), u.State.Activity.OrPlain(u.State.Availability).String()
 		if n.Content, err = lock.encrypt(full); err != nil {
 			return nil, err
 		}

@@ -157,7 +157,7 @@ test('the lists are those of the node', async () => {
   const values = await text('presence/values.go');
   const names = (list) => new RegExp(`${list} = \\[\\]string\\{([^}]*)\\}`).exec(values)[1].match(/\w+/g).sort();
   assert.deepEqual([...availabilities].sort(), names('availabilityNames'));
-  assert.deepEqual([...activities].sort(), names('activityNames'));
+  assert.deepEqual([...activities].sort(), values.match(/(?<=Act\w+: +\{name: ")\w+/g).sort());
   const limits = await text('docs/limits.md');
   const codes = new Set(limits.match(/`[a-z]+_[a-z_]+`/g).map((code) => code.slice(1, -1)));
   for (const code of [...nodeErrors, 'slow_consumer']) codes.delete(code); // that one is the reason of a close frame

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"rollcall/presence"
 )
 
 var rewrite = flag.Bool("rewrite", false, "build the JSON files from the files in src")
@@ -47,6 +49,7 @@ func readSources(t *testing.T) object {
 		if err != nil {
 			t.Fatal(err)
 		}
+		text = bytes.ReplaceAll(text, []byte("ACTIVITIES"), []byte(activityNames()))
 		var part object
 		if err := yaml.Unmarshal(text, &part); err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -59,6 +62,14 @@ func readSources(t *testing.T) object {
 		}
 	}
 	return document
+}
+
+// activityNames returns the names of all activities, separated by commas, with PresenceUnknown last.
+func activityNames() (list string) {
+	for _, a := range presence.Activities()[1:] {
+		list += a.String() + ", "
+	}
+	return list + presence.ActPresenceUnknown.String()
 }
 
 func merge(t *testing.T, into, from object) {

@@ -8,8 +8,7 @@ components:
     Activity:
       type: string
       description: A newer node may add values. Show an unknown one as PresenceUnknown.
-      x-extensible-enum: &activities [Available, Away, BeRightBack, Busy, DoNotDisturb, InACall, InAConferenceCall, Inactive, InAMeeting, Offline, OffWork,
-        OutOfOffice, Presenting, UrgentInterruptionsOnly, Focusing, PresenceUnknown]
+      x-extensible-enum: &activities [ACTIVITIES] # filled in from the table in package presence
     PublishedAvailability: {type: string, enum: *availabilities}
     PublishedActivity: {type: string, enum: *activities}
     Device: {type: string, x-extensible-enum: [Desktop, Web, Mobile, App]}
