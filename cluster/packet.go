@@ -69,6 +69,10 @@ type encodable interface {
 	UnmarshalVT([]byte) error
 }
 
+// convertible is a message that local actors receive as it is. It is converted to a message of
+// package messages only if it leaves the node.
+type convertible interface{ Wire() proto.Message }
+
 func (p *packet) decode() error {
 	if p.msg != nil {
 		return nil
@@ -92,7 +96,11 @@ func (p *packet) encode() error {
 	if p.name != "" {
 		return nil
 	}
-	m, ok := p.msg.(encodable)
+	msg := p.msg
+	if local, ok := msg.(convertible); ok {
+		msg = local.Wire()
+	}
+	m, ok := msg.(encodable)
 	if !ok {
 		return fmt.Errorf("cluster: %T cannot leave its node", p.msg)
 	}
