@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"rollcall/gateway/internal/unread"
+	"rollcall/internal/unread"
 )
 
 // MaxBody bounds a request's body, in bytes, packed and unpacked.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"rollcall/cluster/ratelog"
-	"rollcall/gateway/internal/unread"
+	"rollcall/internal/unread"
 )
 
 // pages are the origins, other than the node's own, whose pages the operator

@@ -9,8 +9,8 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

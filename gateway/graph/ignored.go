@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unread"
+	"rollcall/internal/unread"
 )
 
 // maxIgnored bounds the names in the header unread.Header.

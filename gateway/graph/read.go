@@ -12,8 +12,8 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph/internal/odata"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/presence"
 )
 

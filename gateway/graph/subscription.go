@@ -13,9 +13,9 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

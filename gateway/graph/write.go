@@ -9,9 +9,9 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/usage"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

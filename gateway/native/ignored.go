@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"rollcall/gateway/auth"
-	"rollcall/gateway/internal/unread"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/unread"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

@@ -14,8 +14,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

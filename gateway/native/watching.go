@@ -9,9 +9,9 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/unseen"
 	"rollcall/internal/order"
 	"rollcall/internal/parse"
+	"rollcall/internal/unseen"
 	"rollcall/messages"
 	"rollcall/presence"
 )

@@ -25,7 +25,7 @@ func TestRoutesAndFlagsShareTheirParsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range files {
-		if s.test || !under(s.folder, []string{"gateway", "cmd"}) || slices.Contains(storedValueReaders, s.name) {
+		if s.test || !under(s.folder, []string{"gateway", "internal/node", "internal/admin", "cmd"}) || slices.Contains(storedValueReaders, s.name) {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -95,7 +95,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 func TestEveryQueryParameterIsDescribed(t *testing.T) {
 	norace.Only(t)
 	c := newClient(t, t.TempDir())
-	source := readSource(t, "gateway/server.go", "gateway/native/ignored.go")
+	source := readSource(t, "internal/admin/api.go", "gateway/native/ignored.go")
 	for pattern, operation := range c.api.operations() {
 		declared := strings.Join(submatches(`"`+regexp.QuoteMeta(pattern)+`"(.*)`, source), " ")
 		read := submatches(`"(\w+)\.*"`, declared)
@@ -103,7 +103,7 @@ func TestEveryQueryParameterIsDescribed(t *testing.T) {
 		case pattern == "GET /dev/token":
 			read = submatches(`Form\.Get\("(\w+)"`, readSource(t, "gateway/auth/devissuer/serve.go"))
 		case pattern == "GET /v1/explain":
-			read = submatches(`"(\w+)\.*"`, submatches(`unread\.Parts\((.*?)\)`, readSource(t, "gateway/explain.go"))[0])
+			read = submatches(`"(\w+)\.*"`, submatches(`unread\.Parts\((.*?)\)`, readSource(t, "internal/admin/explain.go"))[0])
 		case strings.Contains(declared, "withQuery"): // its refusal lists the parameters
 			refusal := c.call(400, "operator", pattern+"?unknown=1", "")["error"].(object)["message"].(string)
 			_, list, _ := strings.Cut(refusal, "want ")
@@ -124,7 +124,7 @@ func TestEveryNativeFieldIsDescribed(t *testing.T) {
 			described[name] = true
 		}
 	}
-	for _, name := range submatches(`json:"(\w+)`, readSource(t, "gateway/native/*.go", "gateway/front/*.go", "gateway/policy.go", "messages/item.go")) {
+	for _, name := range submatches(`json:"(\w+)`, readSource(t, "gateway/native/*.go", "gateway/front/*.go", "internal/admin/policy.go", "messages/item.go")) {
 		if !described[name] {
 			t.Errorf("the field %s is not described in gateway/internal/apispec/src", name)
 		}

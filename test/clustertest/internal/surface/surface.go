@@ -40,12 +40,15 @@ const module = "rollcall/"
 // elsewhere are packages whose input is none of clients': tokens and tests.
 var elsewhere = []string{"auth", "gatewaytest", "testdata"}
 
-// Read reads all packages below gateway. root is the repository's folder, with a slash at its end.
+// servers are the folders whose packages accept requests.
+var servers = []string{"gateway", "internal/admin", "internal/node"}
+
+// Read reads all packages in the folders of servers. root is the repository's folder, with a slash at its end.
 func Read(root string) (*Surface, error) {
 	r := &reader{fset: token.NewFileSet(), known: map[string]*types.Package{}, root: root, Surface: Surface{
 		Routes: map[string]string{}, Fields: map[string]string{}, Frames: map[string]string{}, Sources: map[string]string{}, Graph: map[string]string{},
 	}}
-	err := filepath.WalkDir(root+"gateway", func(name string, d fs.DirEntry, err error) error {
+	visit := func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
@@ -57,8 +60,13 @@ func Read(root string) (*Surface, error) {
 			return nil
 		}
 		return err
-	})
-	return &r.Surface, err
+	}
+	for _, folder := range servers {
+		if err := filepath.WalkDir(root+folder, visit); err != nil {
+			return nil, err
+		}
+	}
+	return &r.Surface, nil
 }
 
 // Import implements types.Importer.
@@ -85,7 +93,8 @@ func (r *reader) Import(name string) (*types.Package, error) {
 		}
 		files = append(files, file)
 	}
-	served := strings.HasPrefix(own, "gateway") && !slices.Contains(elsewhere, path.Base(own))
+	served := slices.ContainsFunc(servers, func(folder string) bool { return strings.HasPrefix(own, folder) }) &&
+		!slices.Contains(elsewhere, path.Base(own))
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	c := types.Config{Importer: r, IgnoreFuncBodies: !served, Error: func(error) {}} // of packages that are not known
 	p, _ := c.Check(name, r.fset, files, info)

@@ -1,6 +1,0 @@
-package gateway
-
-import "math"
-
-// openFiles has no limit here.
-func openFiles() int { return math.MaxInt32 }

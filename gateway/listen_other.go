@@ -1,9 +1,0 @@
-//go:build !linux
-
-package gateway
-
-import "syscall"
-
-// peerControl does nothing where there is no such setting: keep-alive finds a
-// peer that is gone.
-func peerControl(_, _ string, _ syscall.RawConn) error { return nil }

@@ -1,0 +1,214 @@
+// Package admin serves a node's administration: all routes of the admin listener, the health probes, and the
+// routes for tenant administrators on the public listener (policy, explain, erase).
+//
+//	operator ─▶ guarded: may the caller use the route? ─▶ handler ─▶ survey ─▶ localNode of every member
+//	                                                         └─▶ actors, store, drain
+//
+// It owns the admin listener's access rules and the JSON reports. A question about the whole cluster is sent to every
+// member, and the report lists each member that did not answer. A write with an unknown parameter is refused. The
+// package stores nothing itself and never opens a listener.
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"rollcall/actors"
+	"rollcall/cluster/gossip"
+	"rollcall/cluster/peers"
+	"rollcall/gateway/front"
+	"rollcall/gateway/native"
+	"rollcall/internal/unread"
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/replication"
+)
+
+// Config holds the parts of a node that the API uses.
+type Config struct {
+	Front    *front.Front // also supplies the actors, the token verifier, the clock and the log
+	Clients  Clients
+	Store    Store
+	Drain    Drain
+	Registry *prometheus.Registry
+	Panics   *panics.Log
+
+	ID      string         // the node's member id
+	Profile gossip.Profile // the node's name and version
+	Program string         // the line that --version prints
+	Demo    bool           // the development issuer's users can sign in
+
+	Cluster string                    // the cluster's name; empty for a standalone node
+	Gossip  func() *gossip.Gossip     // returns nil while the node is not a member of a cluster
+	Peers   func() []peers.Status     // called only after Gossip has returned a value
+	Copies  func() replication.Status // returns the state of replication
+	Joined  func() error              // returns the reason why the node has not finished joining, or nil
+	Ready   func() error              // returns the reason why the node should get no traffic, or nil
+
+	Tokens    func() []string                             // returns the valid admin tokens; may be nil
+	Settings  func() []SettingReport                      // if nil, GET /admin/v1/config answers 404
+	Reload    func(context.Context) (ReloadReport, error) // if nil, POST /admin/v1/reload answers 404
+	RecentLog func() []json.RawMessage                    // returns the log lines for a diagnosis; may be nil
+}
+
+// Clients lists and closes the client connections of a node.
+type Clients interface {
+	Connections() []native.Connection
+	EndRevoked([]native.Connection) (ended int)
+}
+
+// API serves the administration routes of one node.
+type API struct {
+	config Config
+	front  *front.Front
+	actors *actors.System
+	log    *slog.Logger
+	now    func() time.Time
+
+	names    resolver
+	view     *clusterView
+	surveyor *surveyor
+	surveys  *surveyServer
+	policies *policies
+}
+
+// New returns an API that already answers the surveys of other nodes. Call it before the node joins a cluster.
+func New(c Config) *API {
+	f := c.Front
+	a := &API{
+		config: c, front: f, actors: f.Actors, log: f.Log, now: f.Now,
+		names: resolver{f.Verifier, c.Demo}, policies: &policies{front: f},
+		view: &clusterView{
+			actors: f.Actors, id: c.ID, profile: c.Profile, cluster: c.Cluster,
+			gossip: c.Gossip, peers: c.Peers, copies: c.Copies, joined: c.Joined,
+		},
+	}
+	c.Registry.MustRegister(a.view)
+	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
+	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.ID, name: c.Profile.Name}
+	a.surveys = newSurveyServer(surveyTopics(local, a.localDiagnosis), c.Panics)
+	f.Actors.ServeSurveys(a.surveys.serve)
+	return a
+}
+
+// Close stops answering surveys and waits for the answers in progress.
+func (a *API) Close() { a.surveys.close() }
+
+// Report returns the cluster as this node sees it.
+func (a *API) Report() *ClusterReport { return a.view.report() }
+
+// Handler returns the handler of the admin listener.
+func (a *API) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(a.config.Registry, promhttp.HandlerOpts{}))
+	a.AddHealthRoutes(mux)
+	mux.Handle("/admin/v1/tenants/", a.policies)
+	mux.HandleFunc("GET /v1/time", a.front.ServeTime)
+	mux.HandleFunc("GET /admin/v1/cluster", accepts(a.cluster, "of", "tenant"))
+	mux.HandleFunc("GET /admin/v1/explain", accepts(a.explainForOperator, "user", "tenant", "viewer", "at", "if...", "tz", "offsets"))
+	mux.HandleFunc("POST /admin/v1/erase", accepts(a.eraseForOperator, "user", "tenant"))
+	mux.HandleFunc("POST /admin/v1/drain", accepts(a.drain, "wait"))
+	mux.HandleFunc("POST /admin/v1/forget", accepts(a.forget, "member"))
+	mux.HandleFunc("GET /admin/v1/config", accepts(a.settings))
+	mux.HandleFunc("POST /admin/v1/reload", accepts(a.reload))
+	mux.HandleFunc("POST /admin/v1/token", accepts(a.explainToken, unread.Body))
+	mux.HandleFunc("GET /admin/v1/top", accepts(a.top, "by", "minutes", "limit"))
+	mux.HandleFunc("GET /admin/v1/diagnose", accepts(a.diagnose, "seconds"))
+	mux.HandleFunc("GET /admin/v1/delivery", withQuery(a, a.delivery))
+	mux.HandleFunc("GET /admin/v1/devices", withQuery(a, a.devices))
+	mux.HandleFunc("GET /admin/v1/connections", withQuery(a, a.listConnections))
+	mux.HandleFunc("DELETE /admin/v1/connections", withQuery(a, a.closeConnections))
+	mux.HandleFunc("GET /admin/v1/revocations", withQuery(a, a.listRevocations))
+	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(a, a.revoke))
+	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(a, a.liftRevocation))
+	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.config.ID, cluster: a.config.Cluster}
+	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
+	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))
+	mux.HandleFunc("GET /admin/v1/digests", accepts(store.digests))
+	mux.HandleFunc("/debug/pprof/", pprof.Index)
+	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	return a.guarded(mux)
+}
+
+// AddTenantRoutes adds the routes of the public listener that need a tenant's token, not the admin token.
+func (a *API) AddTenantRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /v1/explain", a.explainForClient)
+	mux.HandleFunc("DELETE /v1/users/{user}", accepts(a.eraseForClient))
+	mux.Handle("/admin/v1/tenants/", a.policies)
+}
+
+// AddHealthRoutes adds the liveness and readiness probes, which both listeners serve.
+func (a *API) AddHealthRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("/livez", live)
+	mux.HandleFunc("/readyz", a.ready)
+}
+
+// live says that the process answers.
+func live(w http.ResponseWriter, _ *http.Request) {
+	front.WriteJSON(w, http.StatusOK, map[string]string{"status": "live"})
+}
+
+// ready says whether the node should get traffic.
+func (a *API) ready(w http.ResponseWriter, _ *http.Request) {
+	if err := a.config.Ready(); err != nil {
+		front.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not ready", "reason": err.Error()})
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, map[string]string{"status": "ready"})
+}
+
+// SettingReport is one item of the answer of GET /admin/v1/config.
+type SettingReport struct {
+	Name   string `json:"name"`
+	Value  any    `json:"value"`
+	Source string `json:"source"`
+}
+
+// ReloadReport is the answer of POST /admin/v1/reload: the names of the settings that have changed.
+type ReloadReport struct {
+	Applied      []string `json:"applied"`
+	NeedsRestart []string `json:"needsRestart"`
+}
+
+func (a *API) settings(w http.ResponseWriter, _ *http.Request) {
+	if a.config.Settings == nil {
+		front.WriteError(w, front.ErrNotFound)
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, a.config.Settings())
+}
+
+func (a *API) reload(w http.ResponseWriter, r *http.Request) {
+	if a.config.Reload == nil {
+		front.WriteError(w, front.ErrNotFound)
+		return
+	}
+	report, err := a.config.Reload(r.Context())
+	if err != nil {
+		front.WriteError(w, messages.ErrBadRequest.With("nothing was changed:\n"+err.Error()))
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, report)
+}
+
+// explainToken answers POST /admin/v1/token.
+func (a *API) explainToken(w http.ResponseWriter, r *http.Request) {
+	var body struct {
+		Token string `json:"token"`
+	}
+	if err := front.DecodeJSON(w, r, &body); err != nil {
+		front.WriteError(w, err)
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, a.front.Verifier.Explain(r.Context(), body.Token))
+}

@@ -1,0 +1,310 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/actors"
+	"rollcall/cluster"
+	"rollcall/cluster/gossip"
+	"rollcall/cluster/peers"
+	"rollcall/cluster/topology"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/replication"
+	"rollcall/shard"
+)
+
+// ClusterReport is the answer of GET /admin/v1/cluster: the cluster as one node
+// sees it. Its parts may be of slightly different moments.
+type ClusterReport struct {
+	Cluster   string         `json:"cluster,omitempty"` // empty: the node is alone
+	Self      string         `json:"self"`
+	Epoch     uint64         `json:"epoch"`     // of the shard table; rises, and may differ between nodes
+	TableHash string         `json:"tableHash"` // the same on nodes that assign shards alike
+	Members   []MemberReport `json:"members"`   // by id
+	Shards    ShardReport    `json:"shards"`
+	Moves     MoveReport     `json:"moves"`
+	Copies    CopyReport     `json:"copies"`
+	Interest  InterestReport `json:"interest"`
+	Peers     []peers.Status `json:"peers"`            // as the metrics rollcall_peer_*
+	Gossip    *GossipReport  `json:"gossip,omitempty"` // none where the node is alone
+	User      *UserReport    `json:"user,omitempty"`   // with ?of=
+}
+
+// MemberReport is a member and what is known of it. Shards counts those that it
+// owns by this node's table.
+type MemberReport struct {
+	ID          string    `json:"id"`
+	Name        string    `json:"name"` // empty, as the next two, for a member of an earlier release
+	Version     string    `json:"version"`
+	GossipKeys  []string  `json:"gossipKeys"` // fingerprints; the first key encrypts
+	State       string    `json:"state"`      // alive, suspect, dead, left
+	Since       time.Time `json:"since"`
+	Incarnation uint64    `json:"incarnation"` // ms since 1970: when its process started
+	Zone        string    `json:"zone"`
+	Roles       []string  `json:"roles"`
+	Leaving     bool      `json:"leaving"`
+	SlowDisk    bool      `json:"slowDisk"`
+	Protocol    uint32    `json:"protocol"`
+	Addr        string    `json:"addr"` // its data port
+	URL         string    `json:"url"`
+	Admitted    bool      `json:"admitted"` // in this node's table, once its data port was reached
+	Shards      int       `json:"shards"`
+}
+
+// ShardReport counts this node's shards by the states of docs/internals.md. Imbalance is that of
+// the whole table: the largest share over the average.
+type ShardReport struct {
+	Total       int     `json:"total"`
+	Served      int     `json:"served"`
+	Awaited     int     `json:"awaited"`
+	Taking      int     `json:"taking"`
+	Held        int     `json:"held"`
+	Yielding    int     `json:"yielding"`
+	Settled     bool    `json:"settled"` // nothing is to be handed over or taken
+	Handles     []byte  `json:"handles"` // bitmap of those served and held, the lowest shard in the lowest bit
+	Activations int     `json:"activations"`
+	Imbalance   float64 `json:"imbalance"`
+}
+
+// MoveReport counts shards that this node hands over, since its start but for
+// UnderWay.
+type MoveReport struct {
+	UnderWay  int `json:"underWay"`
+	Done      int `json:"done"`
+	Users     int `json:"users"`
+	Conflicts int `json:"conflicts"` // users that two nodes had at once
+}
+
+// CopyReport is the state of replication of this node's shards.
+type CopyReport struct {
+	Durability int `json:"durability"` // nodes that are to hold each user of this node's shards
+	Unsettled  int `json:"unsettled"`  // shards of which other nodes may have something that this one has not
+	Pulls      int `json:"pulls"`      // shards that are being fetched
+	Extra      int `json:"extra"`      // shards held until their new holders have everything
+}
+
+// InterestReport counts the watches of this node's endpoints. Digests are comparisons
+// with owners, Differences what they found.
+type InterestReport struct {
+	Endpoints     int    `json:"endpoints"`
+	Publishers    int    `json:"publishers"`
+	Registrations int    `json:"registrations"`
+	Digests       uint64 `json:"digests"`
+	Differences   uint64 `json:"differences"`
+}
+
+// GossipReport is how the node finds the others.
+type GossipReport struct {
+	Addr     string   `json:"addr"`
+	Seeds    []string `json:"seeds"`
+	LastJoin string   `json:"lastJoin"` // why the last attempt failed, empty: it did not
+	Joined   bool     `json:"joined"`   // a seed was reached, or none was needed
+	Expect   int      `json:"expect"`
+	Health   int      `json:"health"`   // 0 is well; more: this node is late with its own work
+	NotReady string   `json:"notReady"` // what /readyz says of it, empty: nothing
+}
+
+// UserReport says which members hold a user.
+type UserReport struct {
+	ID       string   `json:"id"`
+	Shard    int      `json:"shard"`
+	Owner    string   `json:"owner"`
+	Replicas []string `json:"replicas"` // the owner first
+}
+
+// cluster serves GET /admin/v1/cluster?of=<user>&tenant=<tenant>.
+func (a *API) cluster(w http.ResponseWriter, r *http.Request) {
+	report := a.view.report()
+	if of := r.URL.Query().Get("of"); of != "" {
+		u, err := a.names.user(of, r.URL.Query().Get("tenant"))
+		if err != nil {
+			front.WriteError(w, messages.ErrBadID.With("of: "+front.Refusal(err).Text))
+			return
+		}
+		report.User = holders(a.actors.Table(), u)
+	}
+	front.WriteJSON(w, http.StatusOK, report)
+}
+
+// ForgetReport is the answer of POST /admin/v1/forget.
+type ForgetReport struct {
+	Forgotten []MemberReport `json:"forgotten"`
+	Untold    []MemberReport `json:"untold"` // live members that were not reached
+}
+
+// forget serves POST /admin/v1/forget?member=<name or id>.
+func (a *API) forget(w http.ResponseWriter, r *http.Request) {
+	g := a.view.gossip()
+	if g == nil {
+		front.WriteError(w, messages.ErrBadRequest.With("this node is alone: it has no members"))
+		return
+	}
+	forgotten, untold, err := g.Forget(r.URL.Query().Get("member"))
+	if err != nil {
+		front.WriteError(w, messages.ErrBadRequest.With(err.Error()))
+		return
+	}
+	table := a.actors.Table()
+	front.WriteJSON(w, http.StatusOK, ForgetReport{members(forgotten, table), members(untold, table)})
+}
+
+// clusterView describes the cluster as this node sees it. Its fields are documented in Config.
+type clusterView struct {
+	actors  *actors.System
+	id      string
+	profile gossip.Profile
+	cluster string
+	gossip  func() *gossip.Gossip
+	peers   func() []peers.Status
+	copies  func() replication.Status
+	joined  func() error
+}
+
+// report is the cluster as this node sees it.
+func (v *clusterView) report() *ClusterReport {
+	c, i, copies := v.actors.Cluster().Status(), v.actors.Interest(), v.copies()
+	r := &ClusterReport{
+		Self: v.id, Epoch: c.Table.Epoch, TableHash: fmt.Sprintf("%016x", c.Table.Hash()),
+		Shards: shards(&c), Peers: []peers.Status{},
+		Moves:  MoveReport{UnderWay: c.UnderWay, Done: c.Done, Users: c.Users, Conflicts: c.Conflicts},
+		Copies: CopyReport{Durability: copies.Durability, Unsettled: copies.OutOfSync, Pulls: copies.Pulls, Extra: copies.Extra},
+		Interest: InterestReport{
+			Endpoints: i.Endpoints, Publishers: i.Publishers, Registrations: i.Registrations,
+			Digests: i.Digests, Differences: i.Differences,
+		},
+	}
+	membership := v.gossip()
+	if membership == nil {
+		for _, m := range c.Table.Members {
+			r.Members = append(r.Members, describe(m, v.profile, "alive", started(m), c.Table))
+		}
+		return r
+	}
+	g := membership.Status()
+	r.Cluster, r.Peers = v.cluster, v.peers()
+	r.Gossip = &GossipReport{
+		Addr: g.Addr, Seeds: append([]string{}, g.Seeds...), LastJoin: g.LastJoin, Joined: g.Joined, Expect: g.Expect, Health: g.Health,
+	}
+	if err := v.joined(); err != nil {
+		r.Gossip.NotReady = err.Error()
+	}
+	r.Members = members(g.Members, c.Table)
+	return r
+}
+
+// membersAway are the ids of members that kept users and have gone without a word.
+func (v *clusterView) membersAway() (ids []string) {
+	g := v.gossip()
+	if g == nil {
+		return nil
+	}
+	for _, p := range g.Status().Members {
+		if p.State == gossip.Dead && p.Roles&topology.Presence != 0 {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+func (v *clusterView) nameOrID(id string) string {
+	if id == v.id {
+		return cmp.Or(v.profile.Name, id)
+	}
+	if g := v.gossip(); g != nil {
+		return cmp.Or(g.NameOf(id), id)
+	}
+	return id
+}
+
+func members(known []gossip.Peer, t *topology.Table) []MemberReport {
+	list := make([]MemberReport, 0, len(known))
+	for _, p := range known {
+		list = append(list, describe(p.Member, p.Profile, string(p.State), p.Since, t))
+	}
+	slices.SortFunc(list, func(a, b MemberReport) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+func started(m topology.Member) time.Time { return time.UnixMilli(int64(m.Incarnation)) }
+
+func describe(m topology.Member, p gossip.Profile, state string, since time.Time, t *topology.Table) MemberReport {
+	_, admitted := t.Member(m.ID)
+	return MemberReport{
+		Name: p.Name, Version: p.Version, GossipKeys: fingerprints(p),
+		ID: m.ID, State: state, Since: since.UTC(), Incarnation: m.Incarnation, Zone: m.Zone, Roles: topology.RoleNames(m.Roles),
+		Leaving: m.Leaving, SlowDisk: m.SlowDisk, Protocol: m.Protocol, Addr: m.Addr, URL: m.URL, Admitted: admitted, Shards: t.Shards(m.ID),
+	}
+}
+
+func shards(c *cluster.Status) ShardReport {
+	r := ShardReport{
+		Total: shard.Count, Served: c.Served, Awaited: c.Waiting, Taking: c.Importing, Held: c.Holding,
+		Yielding: c.Exporting, Settled: c.Settled, Handles: c.Delivering.Bytes(), Activations: c.Activations,
+	}
+	owners, most := 0, 0
+	for i := range c.Table.Members {
+		m := &c.Table.Members[i]
+		if m.Owns() {
+			owners++
+		}
+		most = max(most, c.Table.Shards(m.ID))
+	}
+	r.Imbalance = float64(most*owners) / shard.Count
+	return r
+}
+
+func holders(t *topology.Table, u presence.UserID) *UserReport {
+	shard := u.Shard()
+	r := &UserReport{ID: u.String(), Shard: int(shard), Replicas: []string{}}
+	for _, m := range t.ReplicaSet(shard) {
+		r.Replicas = append(r.Replicas, m.ID)
+	}
+	if owner, ok := t.Owner(shard); ok {
+		r.Owner = owner.ID
+	}
+	return r
+}
+
+var (
+	memberInfoDesc = prometheus.NewDesc("rollcall_member_info",
+		"1 for each member that this node knows, itself included. Join on peer to show names in place of ids.", []string{"peer", "name", "version"}, nil)
+	keyInfoDesc = prometheus.NewDesc("rollcall_gossip_key_primary",
+		"For each gossip key of this node: 1 if it encrypts, 0 if it only decrypts.", []string{"fingerprint"}, nil)
+)
+
+func (*clusterView) Describe(out chan<- *prometheus.Desc) {
+	out <- memberInfoDesc
+	out <- keyInfoDesc
+}
+
+// Collect exports the members' names and versions, and this node's gossip keys.
+func (v *clusterView) Collect(out chan<- prometheus.Metric) {
+	known := []gossip.Peer{{Member: topology.Member{ID: v.id}, Profile: v.profile}}
+	if g := v.gossip(); g != nil {
+		known = g.Status().Members
+	}
+	for _, p := range known {
+		out <- prometheus.MustNewConstMetric(memberInfoDesc, prometheus.GaugeValue, 1, p.ID, cmp.Or(p.Profile.Name, p.ID), p.Profile.Version)
+		if p.ID != v.id {
+			continue
+		}
+		primary := 1.0
+		for _, key := range fingerprints(p.Profile) {
+			out <- prometheus.MustNewConstMetric(keyInfoDesc, prometheus.GaugeValue, primary, key)
+			primary = 0
+		}
+	}
+}
+
+func fingerprints(p gossip.Profile) []string {
+	return strings.FieldsFunc(p.Keys, func(r rune) bool { return r == ',' })
+}

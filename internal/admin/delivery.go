@@ -1,0 +1,223 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"rollcall/actors"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// DeliveryReport is the answer of GET /admin/v1/delivery: how far one change has got.
+type DeliveryReport struct {
+	User string `json:"user"`
+	ChangeReport
+	Counts   map[actors.DeliveryStatus]int `json:"counts"`
+	Devices  []DeviceDelivery              `json:"devices"` // up to the limit; those that lag come first
+	Missing  []MissingNode                 `json:"missing"`
+	Warnings []string                      `json:"warnings,omitempty"`
+}
+
+// ChangeReport is one version of a user's presence.
+type ChangeReport struct {
+	Version      string    `json:"version,omitempty"`
+	At           time.Time `json:"at,omitzero"`
+	Availability string    `json:"availability,omitempty"` // empty: the state of that version is not kept
+	Activity     string    `json:"activity,omitempty"`
+}
+
+// ProgressReport is how far a change has got on its way to one device.
+type ProgressReport struct {
+	Status actors.DeliveryStatus `json:"status"`
+	Why    string                `json:"why,omitempty"`
+	LagMS  int64                 `json:"lagMs"`
+}
+
+// DeviceDelivery is one device of a watcher.
+type DeviceDelivery struct {
+	DeviceName
+	ProgressReport
+}
+
+func changeReport(v presence.Version, s *presence.State) (r ChangeReport) {
+	if v.Millis() != 0 {
+		r.Version, r.At = v.String(), time.UnixMilli(v.Millis()).UTC()
+	}
+	if s != nil {
+		r.Availability, r.Activity = s.Availability.String(), s.Activity.OrPlain(s.Availability).String()
+	}
+	return r
+}
+
+func progressReport(p actors.Progress) ProgressReport {
+	return ProgressReport{p.Status, p.Why, p.Lag.Milliseconds()}
+}
+
+// withReceiver adds the last failure of a subscription's receiver to the reason for its lag.
+func (l *localNode) withReceiver(key actors.EndpointKey, p actors.Progress) actors.Progress {
+	if p.Status != actors.Lagging {
+		return p
+	}
+	if failure := l.front.Webhooks.Failure(key); failure != "" {
+		p.Why += "; " + failure
+	}
+	return p
+}
+
+func compareStatuses(a, b actors.DeliveryStatus) int {
+	order := []actors.DeliveryStatus{actors.Lagging, actors.Uncertain, actors.Untold, actors.Acknowledged}
+	return cmp.Compare(slices.Index(order, a), slices.Index(order, b))
+}
+
+func compareDeliveries(a, b DeviceDelivery) int {
+	return cmp.Or(compareStatuses(a.Status, b.Status), cmp.Compare(a.User, b.User), cmp.Compare(a.Endpoint, b.Endpoint))
+}
+
+type deliveryQuestion struct {
+	User, Viewer presence.UserID
+	Version      presence.Version
+	Limit        int
+}
+
+func (a *API) delivery(q *query) (*DeliveryReport, error) {
+	d := deliveryQuestion{q.user("user"), q.user("viewer"), parameter(q, "version", presence.ParseVersion), q.limit()}
+	if err := q.check("user"); err != nil {
+		return nil, err
+	}
+	q.audit("delivery asked for")
+	last, err := a.actors.Read(q.request.Context(), d.User, d.User)
+	if err != nil {
+		return nil, err
+	}
+	state := new(last.State.Public())
+	switch d.Version = cmp.Or(d.Version, last.Version); {
+	case d.Version > last.Version:
+		return nil, messages.ErrBadRequest.With("version: the user's last change is " + last.Version.String())
+	case d.Version < last.Version:
+		state = nil
+	}
+	answers, missing := survey[DeliveryReport](q.request.Context(), a.surveyor, "delivery", d)
+	r := &DeliveryReport{User: d.User.String(), ChangeReport: changeReport(d.Version, state), Missing: missing, Warnings: q.unseenWarnings()}
+	r.Counts = map[actors.DeliveryStatus]int{actors.Acknowledged: 0, actors.Lagging: 0, actors.Untold: 0, actors.Uncertain: 0}
+	for _, from := range answers {
+		for status, count := range from.Answer.Counts {
+			r.Counts[status] += count
+		}
+		r.Devices = append(r.Devices, from.Answer.Devices...)
+	}
+	r.Devices = firstRows(r.Devices, d.Limit, compareDeliveries)
+	return r, nil
+}
+
+func (l *localNode) localDelivery(ctx context.Context, q deliveryQuestion) (r DeliveryReport, err error) {
+	list, err := l.actors.Deliveries(ctx, q.User, q.Version, q.Viewer)
+	if len(list) == 0 {
+		return r, err
+	}
+	names := l.connectedNames()
+	r.Counts = map[actors.DeliveryStatus]int{}
+	for _, d := range list {
+		r.Counts[d.Status]++
+		d.Progress = l.withReceiver(d.Key, d.Progress)
+		r.Devices = append(r.Devices, DeviceDelivery{l.deviceName(d.Key, d.Device, names[d.Key.User]), progressReport(d.Progress)})
+	}
+	r.Devices = firstRows(r.Devices, q.Limit, compareDeliveries)
+	return r, nil
+}
+
+// DevicesReport is the answer of GET /admin/v1/devices: what one user's devices were told.
+type DevicesReport struct {
+	User     string         `json:"user"`
+	Devices  []DeviceReport `json:"devices"`
+	Missing  []MissingNode  `json:"missing"`
+	Warnings []string       `json:"warnings,omitempty"`
+}
+
+// DeviceReport is one of them.
+type DeviceReport struct {
+	DeviceName
+	Disconnected time.Time     `json:"disconnected,omitzero"`
+	Watching     int           `json:"watching"`
+	Queue        int           `json:"queue"`
+	LagMS        int64         `json:"lagMs"`
+	Watches      []WatchReport `json:"watches"` // up to the limit: those that wait, then the newest
+}
+
+// WatchReport is the last state of one user that a device was told, or that waits for it.
+type WatchReport struct {
+	User string `json:"user"`
+	ChangeReport
+	ProgressReport
+}
+
+// maxWatchRows bounds the watches of all devices in one node's answer.
+const maxWatchRows = 4000
+
+type devicesQuestion struct {
+	User, About presence.UserID
+	Device      string
+	Limit       int
+}
+
+func (a *API) devices(q *query) (*DevicesReport, error) {
+	d := devicesQuestion{q.user("user"), q.user("about"), q.text("device"), q.limit()}
+	if err := q.check("user"); err != nil {
+		return nil, err
+	}
+	q.audit("devices asked for")
+	answers, missing := survey[[]DeviceReport](q.request.Context(), a.surveyor, "devices", d)
+	r := &DevicesReport{User: d.User.String(), Devices: []DeviceReport{}, Missing: missing, Warnings: q.unseenWarnings()}
+	for _, from := range answers {
+		r.Devices = append(r.Devices, from.Answer...)
+	}
+	slices.SortFunc(r.Devices, func(a, b DeviceReport) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	return r, nil
+}
+
+func (l *localNode) localDevices(ctx context.Context, q devicesQuestion) (devices []DeviceReport, err error) {
+	list, err := l.actors.DeviceStatuses(ctx, func(k actors.EndpointKey) bool { return k.User == q.User })
+	list = slices.DeleteFunc(list, func(s actors.EndpointStatus) bool { return !isDevice(q.Device, s.Key, s.Device) })
+	ctx, cancel := context.WithTimeout(ctx, surveyWait/2) // an owner that is away must not cost the whole answer
+	defer cancel()
+	for _, s := range list {
+		watches := slices.DeleteFunc(s.Watches, func(w actors.WatchStatus) bool { return q.About != presence.UserID{} && w.User != q.About })
+		watches = firstRows(watches, min(q.Limit, maxWatchRows/len(list)), func(a, b actors.WatchStatus) int {
+			return cmp.Or(compareStatuses(a.Status, b.Status), cmp.Compare(b.Version, a.Version), a.User.Compare(b.User))
+		})
+		for i := range watches {
+			watches[i].Progress = l.withReceiver(s.Key, watches[i].Progress)
+		}
+		devices = append(devices, DeviceReport{
+			DeviceName: l.deviceName(s.Key, s.Device, ""), Disconnected: s.Lost.UTC(),
+			Watching: s.Watching, Queue: s.Queue, LagMS: s.Lag.Milliseconds(), Watches: l.watchReports(ctx, q.User, watches),
+		})
+	}
+	return devices, err
+}
+
+// watchReports asks the owners for the states that are acknowledged: a gateway keeps only their versions.
+func (l *localNode) watchReports(ctx context.Context, viewer presence.UserID, watches []actors.WatchStatus) []WatchReport {
+	users := make([]presence.UserID, len(watches))
+	for i, w := range watches {
+		users[i] = w.User
+	}
+	present, err := l.actors.ReadMany(ctx, viewer, users)
+	reports := make([]WatchReport, len(watches))
+	for i, w := range watches {
+		switch {
+		case err != nil || w.Status != actors.Acknowledged:
+		case present[i].Version > w.Version:
+			w.Status, w.Why = actors.Lagging, "it has this version, not the last one: ask about the delivery of that"
+			w.Lag = max(l.now().Sub(time.UnixMilli(present[i].Version.Millis())), 0)
+		case present[i].State.Availability == presence.PresenceUnknown:
+			w.Why = "a policy hides the user, or the user's node does not answer"
+		default:
+			w.State = new(present[i].State.Public())
+		}
+		reports[i] = WatchReport{w.User.String(), changeReport(w.Version, w.State), progressReport(w.Progress)}
+	}
+	return reports
+}

@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/front"
+	"rollcall/internal/unseen"
+	"rollcall/presence"
+)
+
+// EraseReport is the answer of DELETE /v1/users/{user} and POST /admin/v1/erase.
+type EraseReport struct {
+	User     string   `json:"user"`
+	Found    bool     `json:"found"` // something was stored of the user
+	Warnings []string `json:"warnings"`
+}
+
+// eraseForClient serves DELETE /v1/users/{user}.
+func (a *API) eraseForClient(w http.ResponseWriter, r *http.Request) {
+	id, err := a.front.Authenticate(r)
+	if err != nil {
+		front.WriteError(w, err)
+		return
+	}
+	var report EraseReport
+	u, err := front.ParseUser(id, r.PathValue("user"))
+	if err == nil {
+		err = requireAdministrator(id, u, auth.PresenceReadWriteAll)
+	}
+	if err == nil {
+		report, err = a.erase(r.Context(), typedUser{u, r.PathValue("user")})
+	} else if tooOften := a.front.TakeQuery(id); tooOften != nil { // refusals must not fill the log
+		front.WriteError(w, tooOften)
+		return
+	}
+	a.auditUser(w, r, "erase", front.Viewer(id).String(), u, err)
+	a.writeReport(w, report, err)
+}
+
+// eraseForOperator serves POST /admin/v1/erase.
+func (a *API) eraseForOperator(w http.ResponseWriter, r *http.Request) {
+	var report EraseReport
+	u, err := a.names.user(r.URL.Query().Get("user"), r.URL.Query().Get("tenant"))
+	if err == nil {
+		report, err = a.erase(r.Context(), typedUser{u, r.URL.Query().Get("user")})
+	}
+	if err == nil {
+		report.Warnings = append(report.Warnings, a.stillConnected(r.Context(), u)...)
+	}
+	a.auditUser(w, r, "erase", "operator", u, err)
+	a.writeReport(w, report, err)
+}
+
+func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
+	u := user.id
+	if !u.Tracked() {
+		return EraseReport{}, errNoPresence
+	}
+	e, err := a.actors.Erase(ctx, u)
+	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
+	away := append(e.Silent, a.view.membersAway()...)
+	for _, id := range away {
+		report.Warnings = append(report.Warnings, a.view.nameOrID(id)+" was not reached: its disk keeps what it has until it is back.")
+	}
+	if err != nil {
+		return report, err
+	}
+	if !e.Found {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("Nothing was stored of %.255q: check the spelling.", user.text))
+		report.Warnings = append(report.Warnings, unseen.ListWarnings(user.text)...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has waited for the silent nodes already
+	defer cancel()
+	_, missing := survey[struct{}](ctx, a.surveyor, "erased", u)
+	for _, m := range missing {
+		if !slices.Contains(away, m.ID) {
+			report.Warnings = append(report.Warnings, a.view.nameOrID(m.ID)+" may keep a device's watch list in memory until a minute after its connection: "+m.Reason+".")
+		}
+	}
+	return report, nil
+}
+
+func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
+	return struct{}{}, l.actors.EndErased(ctx, u)
+}
+
+// stillConnected warns if an erased user has connections, which store new data at once.
+func (a *API) stillConnected(ctx context.Context, u presence.UserID) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has named the silent nodes already
+	defer cancel()
+	if a.surveyConnections(ctx, &connectionsQuestion{User: u}).Total > 0 {
+		warnings = append(warnings, "The user is still connected, and a device may publish again: revoke or disconnect the user, then erase again.")
+	}
+	return warnings
+}

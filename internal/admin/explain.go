@@ -1,0 +1,184 @@
+package admin
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/explain"
+	"rollcall/gateway/front"
+	"rollcall/internal/parse"
+	"rollcall/internal/unread"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+const maxSuppositions = 16
+
+// explainForClient serves GET /v1/explain.
+func (a *API) explainForClient(w http.ResponseWriter, r *http.Request) {
+	id, q, err := a.admitExplain(r)
+	var report *explain.Report
+	if err == nil {
+		report, err = a.explain(r, q)
+	}
+	if err == nil {
+		report.UserName = front.UserNames(id, r.URL.Query()["user"])[q.User]
+		ignored, _ := unread.Parts(r, "user", "viewer", "at", "if...", "tz", "offsets") // explain has refused a malformed query
+		unread.Report(w, ignored...)
+		report.Warnings = append(report.Warnings, a.unseenInQuestion(r, id, q)...)
+	}
+	if id != nil {
+		a.auditUser(w, r, "explain", front.Viewer(id).String(), q.User, err)
+	}
+	a.writeReport(w, report, err)
+}
+
+// unseenInQuestion warns a client of users that were never seen. An administrator learns this of
+// all users of the tenant, a user only of a viewer whom they name and may read.
+func (a *API) unseenInQuestion(r *http.Request, id *auth.Identity, q explain.Question) []string {
+	query := r.URL.Query()
+	var users []typedUser
+	if id.Application {
+		users = append(users, typedUser{q.User, query.Get("user")})
+	}
+	named := q.Viewer != id.User && front.UserNames(id, query["viewer"])[q.Viewer] != ""
+	if q.Viewer.Tenant == id.Tenant && (id.Application ||
+		named && id.Scopes.Has(auth.PresenceReadAll) && a.front.TakeTargets(id, []presence.UserID{q.Viewer}) == nil) {
+		users = append(users, typedUser{q.Viewer, query.Get("viewer")})
+	}
+	return a.unseenWarnings(r.Context(), users...)
+}
+
+// admitExplain lets people ask about themselves, and administrators about their tenant. A
+// caller beyond its rate has no identity here, and so cannot fill the log.
+func (a *API) admitExplain(r *http.Request) (id *auth.Identity, q explain.Question, err error) {
+	if id, err = a.front.Authenticate(r); err == nil {
+		err = a.front.TakeQuery(id)
+	}
+	if err != nil {
+		return nil, q, err
+	}
+	query := r.URL.Query()
+	if q.User = id.User; query.Get("user") != "" {
+		q.User, err = front.ParseUser(id, query.Get("user"))
+	}
+	if err == nil && query.Get("viewer") != "" {
+		q.Viewer, err = front.ParseUser(id, query.Get("viewer"))
+	}
+	switch {
+	case err != nil:
+		return id, q, err
+	case q.User == presence.UserID{}:
+		return id, q, messages.ErrBadRequest.With("name a user: an application has no presence")
+	case q.User == id.User:
+		return id, q, front.Require(id, auth.PresenceRead|auth.PresenceReadAll)
+	}
+	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
+}
+
+// requireAdministrator wants a right to people's presence too: the right to set a policy has never given that.
+func requireAdministrator(id *auth.Identity, u presence.UserID, also auth.Scope) error {
+	switch want := auth.PolicyWrite | also; {
+	case !id.Application:
+		return messages.ErrForbidden.With("this token is a user's, and this is for the tenant's administrators: an application's token with " +
+			strings.Join(want.Names(), " and "))
+	case !id.Scopes.Has(want):
+		return messages.ErrForbidden.With("this is for the tenant's administrators: an application's token with " + strings.Join(want.Names(), " and "))
+	case u.Tenant != id.Tenant:
+		return messages.ErrForbidden.With("the user is of another tenant")
+	}
+	return nil
+}
+
+// explainForOperator serves GET /admin/v1/explain.
+func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
+	var (
+		q      explain.Question
+		report *explain.Report
+		err    error
+	)
+	query := r.URL.Query()
+	q.User, err = a.names.user(query.Get("user"), query.Get("tenant"))
+	if err == nil && query.Get("viewer") != "" {
+		q.Viewer, err = a.names.user(query.Get("viewer"), q.User.Tenant.String())
+		if err != nil && a.names.demo { // a demo user of the other tenant
+			q.Viewer, err = a.names.user(query.Get("viewer"), "")
+		}
+	}
+	if err == nil {
+		report, err = a.explain(r, q)
+	}
+	if err == nil {
+		users := []typedUser{{q.User, query.Get("user")}, {q.Viewer, query.Get("viewer")}}
+		report.Warnings = append(report.Warnings, a.unseenWarnings(r.Context(), users...)...)
+	}
+	a.auditUser(w, r, "explain", "operator", q.User, err)
+	a.writeReport(w, report, err)
+}
+
+// auditUser logs who has asked for what about whom, also where it was refused.
+func (a *API) auditUser(w http.ResponseWriter, r *http.Request, what, by string, u presence.UserID, err error) {
+	outcome := "ok"
+	if err != nil {
+		outcome = front.Refusal(err).Code
+	}
+	a.log.Info("audit: "+what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcome, "id", w.Header().Get("request-id"))
+}
+
+func (a *API) writeReport(w http.ResponseWriter, report any, err error) {
+	if err != nil {
+		front.WriteError(w, a.front.Actor(err))
+		return
+	}
+	front.WriteJSON(w, http.StatusOK, report)
+}
+
+// explain answers a question whose user and viewer are admitted.
+func (a *API) explain(r *http.Request, q explain.Question) (*explain.Report, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, messages.ErrBadRequest.With("query: " + err.Error())
+	}
+	if err := a.completeQuestion(&q, query); err != nil {
+		return nil, err
+	}
+	evidence, err := a.actors.Evidence(r.Context(), q.User, q.Viewer)
+	if err != nil {
+		return nil, err
+	}
+	report, err := explain.Build(q, evidence)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range a.view.membersAway() {
+		report.MayBeOld(a.view.nameOrID(id) + " is away, and may know more if it is only cut off")
+	}
+	return report, nil
+}
+
+var errNoPresence = messages.ErrBadID.With("this kind of address has no presence")
+
+func (a *API) completeQuestion(q *explain.Question, query url.Values) (err error) {
+	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, changedPolicy
+	switch {
+	case !q.User.Tracked():
+		return errNoPresence
+	case len(q.If) > maxSuppositions:
+		return messages.ErrBadRequest.With("if: at most 16 in one question")
+	}
+	if err := front.Query(query, "user", "viewer", "at", "if", "tz", "offsets"); err != nil {
+		return err
+	}
+	if q.Zone, err = explain.ParseZone(query.Get("tz")); err != nil {
+		return err
+	}
+	if query.Has("offsets") {
+		if q.Zone, err = parse.Offsets(query.Get("offsets")); err != nil {
+			return messages.ErrBadRequest.With("offsets: " + err.Error())
+		}
+	}
+	q.At, err = explain.ParseMoment(query.Get("at"), a.now().In(q.Zone))
+	return err
+}

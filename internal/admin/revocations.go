@@ -1,0 +1,225 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rollcall/actors"
+	"rollcall/internal/parse"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// RevocationReport is the refusal of a user's or an application's tokens.
+type RevocationReport struct {
+	Tenant       string    `json:"tenant"`
+	User         string    `json:"user,omitempty"`
+	Name         string    `json:"name,omitempty"` // by which the operator called the user
+	Application  string    `json:"application,omitempty"`
+	From         time.Time `json:"from"`
+	IssuedBefore time.Time `json:"issuedBefore,omitzero"` // zero: all tokens
+	Reason       string    `json:"reason,omitempty"`
+}
+
+// RevocationsReport is the answer of GET /admin/v1/revocations.
+type RevocationsReport struct {
+	Total       int                `json:"total"`
+	Revocations []RevocationReport `json:"revocations"` // up to the limit, the newest first
+	Missing     []MissingNode      `json:"missing"`     // nodes that are not known to have the same
+}
+
+// RevokeReport is the answer of PUT and DELETE /admin/v1/revocations.
+type RevokeReport struct {
+	Revocation RevocationReport `json:"revocation"`
+	Nodes      int              `json:"nodes"`  // that have stored it
+	Closed     int              `json:"closed"` // connections
+	Missing    []MissingNode    `json:"missing"`
+	Warnings   []string         `json:"warnings,omitempty"`
+	// UnknownName says that the user was called by a name that the cluster has never seen. The
+	// revocation is stored all the same.
+	UnknownName bool `json:"unknownName,omitempty"`
+}
+
+func revocationReport(r *messages.Revocation) RevocationReport {
+	report := RevocationReport{
+		Tenant: presence.TenantID(r.Tenant).String(), Name: r.Name, Application: r.Application, From: time.UnixMilli(r.From).UTC(), Reason: r.Reason,
+	}
+	if r.Mri != "" {
+		report.User = report.Tenant + "/" + r.Mri
+	}
+	if r.IssuedBefore != 0 {
+		report.IssuedBefore = time.UnixMilli(r.IssuedBefore).UTC()
+	}
+	return report
+}
+
+func (a *API) listRevocations(q *query) (*RevocationsReport, error) {
+	tenant, limit := parameter(q, "tenant", a.names.tenant), cmp.Or(q.number("limit", actors.MaxRevocations), maxRows)
+	if err := q.check(); err != nil {
+		return nil, err
+	}
+	sums, missing := survey[uint64](q.request.Context(), a.surveyor, "revocations", nil)
+	for _, from := range sums {
+		if from.Answer != a.actors.Revocations().Sum() {
+			missing = append(missing, MissingNode{from.ID, from.Name, "its list differs; nodes compare theirs every 5 s"})
+		}
+	}
+	list := slices.DeleteFunc(a.actors.Revocations().List(), func(r *messages.Revocation) bool {
+		return tenant != presence.TenantID{} && tenant != presence.TenantID(r.Tenant)
+	})
+	report := &RevocationsReport{Total: len(list), Revocations: []RevocationReport{}, Missing: missing}
+	for _, r := range firstRows(list, limit, func(a, b *messages.Revocation) int { return cmp.Compare(b.Version, a.Version) }) {
+		report.Revocations = append(report.Revocations, revocationReport(r))
+	}
+	return report, nil
+}
+
+func (l *localNode) localRevocationSum(context.Context, struct{}) (uint64, error) {
+	return l.actors.Revocations().Sum(), nil
+}
+
+// readRevoked reads whose tokens a request is about.
+func readRevoked(q *query, now time.Time) *messages.Revocation {
+	u, app := q.user("user"), q.application()
+	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(app.ID), From: now.UnixMilli()}
+	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // its mistakes are noted
+	if u.Application() {
+		q.fail("user", "that is an application: name it with --application (application=)")
+	}
+	if r.Application != "" && r.Mri != "" {
+		q.fail("application", "name either a user or an application")
+	}
+	if r.Application != "" {
+		u.Tenant = app.Tenant
+	}
+	if r.Application != "" && u.Tenant == (presence.TenantID{}) {
+		var err error
+		if u.Tenant, err = q.api.names.tenant(""); err != nil {
+			q.fail("application", err.Error())
+		}
+	}
+	r.Tenant = u.Tenant[:]
+	return r
+}
+
+func (a *API) revoke(q *query) (*RevokeReport, error) {
+	now := a.now()
+	r := readRevoked(q, now)
+	r.Reason, r.From = q.text("reason"), max(r.From, q.moment("from", now, false).UnixMilli())
+	if before := q.moment("issuedBefore", now, true); before.After(now) {
+		q.fail("issuedBefore", "must not be in the future")
+	} else if !before.IsZero() {
+		r.IssuedBefore = before.UnixMilli()
+	}
+	replace := parameter(q, "replace", parse.Bool)
+	if err := q.check("user", "application"); err != nil {
+		return nil, err
+	}
+	if old := a.currentRevocation(r); old != nil {
+		if !replace && weakens(r, old, now) {
+			return nil, errWeaker(old)
+		}
+		r.Name = cmp.Or(r.Name, old.Name) // by which it covers other letter cases
+	}
+	report, err := a.spreadRevocation(q, r, "tokens revoked")
+	if err != nil || report.Closed > 0 {
+		return report, err
+	}
+	report.Warnings = q.unseenWarnings()
+	named, name, _ := parse.User(q.text("user"), presence.TenantID(r.Tenant), true) // a demo user's id is not derived from the name
+	report.UnknownName = len(report.Warnings) > 0 && name != "" && named.MRI == r.Mri
+	return report, nil
+}
+
+// currentRevocation returns the revocation that r would replace, or nil.
+func (a *API) currentRevocation(r *messages.Revocation) *messages.Revocation {
+	key := r.Key()
+	for _, old := range a.actors.Revocations().List() {
+		if old.Key() == key {
+			return old
+		}
+	}
+	return nil
+}
+
+// weakens reports whether r would accept a token that old refuses, now or later.
+func weakens(r, old *messages.Revocation, now time.Time) bool {
+	later := r.From > max(old.From, now.UnixMilli())
+	fewer := r.IssuedBefore != 0 && (old.IssuedBefore == 0 || r.IssuedBefore < old.IssuedBefore)
+	return later || fewer
+}
+
+func errWeaker(old *messages.Revocation) error {
+	report, tokens := revocationReport(old), "all tokens"
+	if old.IssuedBefore != 0 {
+		tokens = "the tokens issued before " + report.IssuedBefore.Format(time.RFC3339)
+	}
+	return messages.ErrBadRequest.With(fmt.Sprintf(
+		"nothing was changed: an earlier revocation refuses %s from %s on (reason %q), and this one would accept some of them again. "+
+			"To replace it all the same, add --replace (replace=true)", tokens, report.From.Format(time.RFC3339), old.Reason))
+}
+
+// liftRevocation also lifts the revocations of other letter cases of an e-mail address, since each
+// of them refuses the user's tokens.
+func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
+	r := readRevoked(q, a.now())
+	if err := q.check("user", "application"); err != nil {
+		return nil, err
+	}
+	key := addressKey(cmp.Or(a.currentRevocation(r), r))
+	// The second release stores an application as it was typed, also as 28:id.
+	typed := (&messages.Revocation{Tenant: r.Tenant, Mri: r.Mri, Application: strings.ToLower(q.text("application"))}).Key()
+	lifts := slices.DeleteFunc(a.actors.Revocations().List(), func(old *messages.Revocation) bool {
+		return addressKey(old) != key && old.Key() != typed
+	})
+	if len(lifts) == 0 {
+		lifts = append(lifts, r) // a repeated lift is stored too, which orders it among the writes
+	}
+	for _, old := range lifts {
+		lift := &messages.Revocation{Tenant: r.Tenant, Mri: old.Mri, Application: old.Application, Name: old.Name, From: r.From, Lifted: true}
+		one, err := a.spreadRevocation(q, lift, "revocation lifted")
+		if err != nil {
+			return nil, err
+		}
+		if report == nil || one.Nodes < report.Nodes {
+			report = one
+		}
+	}
+	return report, nil
+}
+
+// addressKey is the key of a revocation, and the same for all letter cases of an e-mail address.
+func addressKey(r *messages.Revocation) string {
+	if u, ok := parse.LowerCaseAddress(presence.TenantID(r.Tenant), r.Name); ok {
+		return (&messages.Revocation{Tenant: r.Tenant, Mri: u.MRI}).Key()
+	}
+	return r.Key()
+}
+
+func (a *API) spreadRevocation(q *query, r *messages.Revocation, what string) (*RevokeReport, error) {
+	if err := a.actors.Revocations().StampContext(q.request.Context(), r); err != nil {
+		return nil, err
+	}
+	answers, missing := survey[int](q.request.Context(), a.surveyor, "revoke", r.Encode())
+	report := &RevokeReport{Revocation: revocationReport(r), Nodes: len(answers), Missing: missing}
+	for _, from := range answers {
+		report.Closed += from.Answer
+	}
+	q.audit(what, "nodes", report.Nodes, "missing", len(missing))
+	return report, nil
+}
+
+// localRevoke counts the connections that a revocation ends.
+func (l *localNode) localRevoke(ctx context.Context, encoded []byte) (int, error) {
+	r := &messages.Revocation{}
+	if err := r.UnmarshalVT(encoded); err != nil {
+		return 0, err
+	}
+	open := l.clients.Connections() // before enforceRevocations ends them
+	err := l.actors.Revocations().Put(ctx, r)
+	return l.clients.EndRevoked(open), err
+}

@@ -1,0 +1,204 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors"
+	"rollcall/cluster"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/panics"
+)
+
+const (
+	surveyWait      = 3 * time.Second // for answers, unless the context has a deadline
+	surveyWork      = time.Minute     // on one answer
+	maxSurveys      = 64              // that a node answers at once
+	maxSurveyAnswer = 2 << 20
+)
+
+var errOlderRelease = messages.ErrOldMember.With("it is of an older release")
+
+// localNode answers surveys about this node.
+type localNode struct {
+	front    *front.Front
+	actors   *actors.System
+	clients  Clients
+	now      func() time.Time
+	id, name string
+}
+
+// surveyTopics are what a node can be asked about itself. Neighbouring releases ask each other,
+// so names and JSON fields stay.
+func surveyTopics(l *localNode, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
+	return map[string]surveyTopic{
+		"top":         topic(l.localTop),
+		"diagnose":    topic(diagnose),
+		"connections": topic(l.localConnections),
+		"delivery":    topic(l.localDelivery),
+		"devices":     topic(l.localDevices),
+		"application": topic(l.localApplication),
+		"erased":      topic(l.localErased),
+		"revoke":      topic(l.localRevoke),
+		"revocations": topic(l.localRevocationSum),
+	}
+}
+
+// surveyTopic answers a question; both are JSON.
+type surveyTopic func(ctx context.Context, question []byte) ([]byte, error)
+
+func topic[Q, A any](answer func(context.Context, Q) (A, error)) surveyTopic {
+	return func(ctx context.Context, question []byte) ([]byte, error) {
+		var q Q
+		if err := json.Unmarshal(question, &q); err != nil {
+			return nil, messages.ErrBadRequest.With(err.Error())
+		}
+		a, err := answer(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(a)
+	}
+}
+
+// MissingNode is a member whose part is not in an answer about the cluster.
+type MissingNode struct {
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+type nodeAnswer[A any] struct {
+	ID, Name string
+	Answer   A
+}
+
+// surveyor sends questions to the members of the cluster.
+type surveyor struct {
+	view   *clusterView
+	node   *cluster.Node
+	panics *panics.Log
+}
+
+// survey asks all members at once, this one included. Both lists are sorted by id. A dead member
+// is missing too: it may be cut off, and still have clients.
+func survey[A any](ctx context.Context, s *surveyor, topic string, question any) ([]nodeAnswer[A], []MissingNode) {
+	members := s.view.report().Members
+	got, failed := make([]A, len(members)), make([]error, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		failed[i] = fmt.Errorf("it is %s and takes no part in the cluster", m.State)
+		if m.Admitted || m.ID == s.view.id {
+			wg.Go(func() {
+				defer s.panics.One("a question to a node")
+				got[i], failed[i] = askNode[A](ctx, s, m.ID, topic, question)
+			})
+		}
+	}
+	wg.Wait()
+	var answers []nodeAnswer[A]
+	missing := []MissingNode{}
+	for i, m := range members {
+		if failed[i] == nil {
+			answers = append(answers, nodeAnswer[A]{m.ID, cmp.Or(m.Name, m.ID), got[i]})
+		} else if m.State != "left" {
+			missing = append(missing, MissingNode{m.ID, m.Name, failed[i].Error()})
+		}
+	}
+	return answers, missing
+}
+
+// askNode asks one member.
+func askNode[A any](ctx context.Context, s *surveyor, id, topic string, question any) (answer A, err error) {
+	if m, ok := s.node.Table().Member(id); ok && m.Protocol < actors.SurveyProtocol {
+		return answer, errOlderRelease
+	}
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, surveyWait)
+		defer cancel()
+	}
+	body, err := json.Marshal(question)
+	if err != nil {
+		return answer, err
+	}
+	reply, err := s.node.RequestNode(ctx, id, &messages.Survey{Topic: topic, Question: body})
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, messages.ErrTimeout) || errors.Is(err, messages.ErrMoved) {
+		return answer, messages.ErrTimeout.With("it did not answer")
+	}
+	if err != nil {
+		return answer, err
+	}
+	a, _ := reply.(*messages.SurveyAnswer)
+	err = json.Unmarshal(a.GetAnswer(), &answer)
+	return answer, err
+}
+
+// surveyServer answers each question in a goroutine of its own.
+type surveyServer struct {
+	panics *panics.Log
+	topics map[string]surveyTopic
+	slots  chan struct{}
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	mu sync.Mutex // no goroutine starts after cancel
+	wg sync.WaitGroup
+}
+
+func newSurveyServer(topics map[string]surveyTopic, p *panics.Log) *surveyServer {
+	s := &surveyServer{panics: p, topics: topics, slots: make(chan struct{}, maxSurveys)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+func (s *surveyServer) serve(m *messages.Survey, reply func(proto.Message)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		reply(messages.StatusOf(messages.ErrClosing.With("it is shutting down")))
+		return
+	}
+	select {
+	case s.slots <- struct{}{}:
+		s.wg.Go(func() {
+			defer func() { <-s.slots }()
+			defer s.panics.One("an answer to a node")
+			reply(s.answer(m))
+		})
+	default:
+		reply(messages.StatusOf(messages.ErrOverloaded))
+	}
+}
+
+func (s *surveyServer) answer(m *messages.Survey) proto.Message {
+	answer := s.topics[m.Topic]
+	if answer == nil {
+		return messages.StatusOf(errOlderRelease)
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, surveyWork)
+	defer cancel()
+	body, err := answer(ctx, m.Question)
+	if len(body) > maxSurveyAnswer {
+		err = messages.ErrBadRequest.With("its answer is larger than 2 MiB: ask for less")
+	}
+	if err != nil {
+		return messages.StatusOf(messages.ErrorOf(err).With(err.Error()))
+	}
+	return &messages.SurveyAnswer{Answer: body}
+}
+
+func (s *surveyServer) close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.wg.Wait()
+}

@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
+	"rollcall/messages"
+)
+
+// TopReport is the answer of GET /admin/v1/top.
+type TopReport struct {
+	usage.Top
+	Nodes   int           `json:"nodes"` // whose counts it has
+	Missing []MissingNode `json:"missing"`
+}
+
+func (l *localNode) localTop(_ context.Context, q usage.Query) (usage.Top, error) {
+	return l.front.Usage.Top(q), nil
+}
+
+// top serves GET /admin/v1/top?by=&minutes=&limit=.
+func (a *API) top(w http.ResponseWriter, r *http.Request) {
+	q, err := topQuery(r.URL.Query())
+	if err != nil {
+		front.WriteError(w, err)
+		return
+	}
+	candidates := q
+	candidates.Limit = usage.MaxRows
+	q.IDs = a.surveyTop(r.Context(), candidates).IDs()
+	front.WriteJSON(w, http.StatusOK, a.surveyTop(r.Context(), q))
+}
+
+func (a *API) surveyTop(ctx context.Context, q usage.Query) TopReport {
+	answers, missing := survey[usage.Top](ctx, a.surveyor, "top", q)
+	shares := make([]usage.Top, len(answers))
+	for i, from := range answers {
+		shares[i] = from.Answer
+	}
+	return TopReport{usage.Merge(q, shares), len(shares), missing}
+}
+
+func topQuery(v url.Values) (usage.Query, error) {
+	q := usage.Query{By: usage.Measures[:], Minutes: 5, Limit: 3}
+	if by := strings.ToLower(strings.TrimSpace(v.Get("by"))); by != "" {
+		if !slices.Contains(q.By, by) {
+			return q, messages.ErrBadRequest.With("by must be one of " + strings.Join(q.By, ", "))
+		}
+		q.By, q.Limit = []string{by}, 10
+	}
+	err := cmp.Or(intParameter(v, "minutes", 1, usage.MaxMinutes, &q.Minutes), intParameter(v, "limit", 1, usage.MaxRows, &q.Limit))
+	return q, err
+}
+
+// intParameter leaves n as it is where the parameter is absent.
+func intParameter(v url.Values, name string, least, most int, n *int) (err error) {
+	if v.Get(name) == "" {
+		return nil
+	}
+	if *n, err = strconv.Atoi(v.Get(name)); err != nil || *n < least || *n > most {
+		return messages.ErrBadRequest.With(fmt.Sprintf("%s must be a number from %d to %d", name, least, most))
+	}
+	return nil
+}

@@ -1,0 +1,6 @@
+package node
+
+import "math"
+
+// openFiles has no limit here.
+func openFiles() int { return math.MaxInt32 }

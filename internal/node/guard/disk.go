@@ -1,0 +1,97 @@
+package guard
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/cluster/gossip"
+	"rollcall/cluster/topology"
+)
+
+const (
+	diskCheckEvery = 250 * time.Millisecond
+	// slowSync is the shortest sync that counts as slow.
+	slowSync = 200 * time.Millisecond
+	// slowRatio is how many times longer than the other members' a slow sync takes.
+	slowRatio = 4
+	// slowChecks in a row make a disk slow, and wellChecks in a row make it well again.
+	slowChecks = int(1500 * time.Millisecond / diskCheckEvery)
+	wellChecks = int(10 * time.Second / diskCheckEvery)
+)
+
+// Disk decides whether this node's disk is slow. Such a node keeps its copies, and other
+// members of each replica set own its shards. The guard counts checks and not time, so that a stop
+// of the process counts once.
+type Disk struct {
+	syncTime func() time.Duration
+	gauge    prometheus.Gauge
+
+	slow    bool
+	against int // checks in a row that contradict slow
+}
+
+// check takes the sync times of this node and of other owners, and reports whether slow has changed.
+func (g *Disk) check(own time.Duration, others []time.Duration) (changed bool) {
+	unknown := len(others) == 0 // lost probes must not restart the count
+	contradicts, needed := own >= slowSync && (unknown || slowerThanMost(own, others)), slowChecks
+	if g.slow {
+		contradicts, needed = own < slowSync, wellChecks
+	}
+	if g.against++; !contradicts {
+		g.against = 0
+	}
+	if g.against < needed || unknown && !g.slow {
+		return false
+	}
+	g.slow, g.against = !g.slow, 0
+	return true
+}
+
+func slowerThanMost(own time.Duration, others []time.Duration) bool {
+	quicker := 0
+	for _, d := range others {
+		if slowRatio*d <= own {
+			quicker++
+		}
+	}
+	return 2*quicker > len(others)
+}
+
+// NewDisk returns the guard of a disk and registers its metrics. syncTime returns the duration of the last probe.
+func NewDisk(syncTime func() time.Duration, r prometheus.Registerer) *Disk {
+	slow := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "rollcall_store_disk_slow", Help: "1 while the disk is so much slower than the other nodes' that they serve this node's users.",
+	})
+	r.MustRegister(slow, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "rollcall_store_disk_sync_seconds", Help: "Time of the last probe of the disk, a sync of one byte. 0 outside a cluster.",
+	}, func() float64 { return syncTime().Seconds() }))
+	return &Disk{syncTime: syncTime, gauge: slow}
+}
+
+// Run tells the other members whether the disk is slow, until ctx ends.
+func (g *Disk) Run(ctx context.Context, members *gossip.Gossip, log *slog.Logger) {
+	tick := time.NewTicker(diskCheckEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		own, others := g.syncTime(), members.SyncTimes()
+		if !g.check(own, others) {
+			continue
+		}
+		members.Update(func(m *topology.Member) { m.SlowDisk = g.slow })
+		if g.slow {
+			g.gauge.Set(1)
+			log.Warn("the disk is slow: other nodes take over this node's shards", "sync", own, "others", others)
+		} else {
+			g.gauge.Set(0)
+			log.Info("the disk is well again: this node takes its shards back", "sync", own)
+		}
+	}
+}
