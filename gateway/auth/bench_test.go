@@ -13,7 +13,7 @@ import (
 // BenchmarkVerify: cold pays for a signature, cached for one SHA-256.
 func BenchmarkVerify(b *testing.B) {
 	for _, s := range []signer{es256(b, "k"), edDSA(b, "k"), rs256(b, "k")} {
-		b.Run("cold/"+s.method.Alg(), func(b *testing.B) { benchCold(b, s) })
+		b.Run("cold/"+string(s.method), func(b *testing.B) { benchCold(b, s) })
 	}
 	b.Run("cached", func(b *testing.B) {
 		s := es256(b, "k")

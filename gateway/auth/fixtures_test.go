@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
-
 	"rollcall/gateway/auth"
 )
 
@@ -22,7 +20,7 @@ type fixture struct {
 	Mapping      auth.Mapping
 	Access       auth.Access
 	Life         int64 // seconds; 0: a day
-	Claims       jwt.MapClaims
+	Claims       map[string]any
 	Want         caller
 }
 

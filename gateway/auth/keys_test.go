@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"github.com/go-jose/go-jose/v4"
 
 	"rollcall/gateway/auth"
 )
@@ -164,7 +164,7 @@ func TestHangingIssuerDelaysNoGoodToken(t *testing.T) {
 
 func TestFetchedKeysAreStrongAndHaveOneAlgorithm(t *testing.T) {
 	short, err := rsa.GenerateKey(rand.Reader, 1024)
-	weak, strong, ed := signer{jwt.SigningMethodRS256, must(t, short, err), "weak"}, rs256(t, "strong"), edDSA(t, "ed")
+	weak, strong, ed := signer{jose.RS256, must(t, short, err), "weak"}, rs256(t, "strong"), edDSA(t, "ed")
 	unmarked, renamed := strong.public(), ed.public()
 	unmarked.KeyID, unmarked.Algorithm, renamed.Algorithm = "unmarked", "", "Ed25519"
 	p := newProvider(t, weak.public(), strong.public(), unmarked, renamed)
@@ -175,13 +175,13 @@ func TestFetchedKeysAreStrongAndHaveOneAlgorithm(t *testing.T) {
 	}{
 		{strong, "<nil>"},
 		{ed, "<nil>"},
-		{signer{jwt.SigningMethodRS512, strong.key, "unmarked"}, "<nil>"},
-		{signer{jwt.SigningMethodRS512, strong.key, "strong"}, `published for "RS256"`},
-		{signer{jwt.SigningMethodPS256, strong.key, "strong"}, `published for "RS256"`},
+		{signer{jose.RS512, strong.key, "unmarked"}, "<nil>"},
+		{signer{jose.RS512, strong.key, "strong"}, `published for "RS256"`},
+		{signer{jose.PS256, strong.key, "strong"}, `published for "RS256"`},
 		{weak, "shorter than 2,048 bits"},
 	} {
 		if _, err := v.Verify(t.Context(), c.by.sign(t, userClaims(p.URL, start), nil)); !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%s with %s: %v, want %s", c.by.method.Alg(), c.by.kid, err, c.want)
+			t.Errorf("%s with %s: %v, want %s", string(c.by.method), c.by.kid, err, c.want)
 		}
 	}
 }

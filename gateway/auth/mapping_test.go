@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"github.com/go-jose/go-jose/v4"
 
 	"rollcall/gateway/auth"
 )
@@ -43,7 +43,7 @@ func newAdapted(t *testing.T, m issuers, access map[string]auth.Access) mapped {
 
 // token is a user's of the issuer "a", in the form of RFC 9068, with changes.
 func (m mapped) token(change fields) string {
-	return m.key.sign(m.t, with(jwt.MapClaims{
+	return m.key.sign(m.t, with(map[string]any{
 		"iss": "a", "aud": audience, "iat": start.Unix(), "exp": start.Unix() + 60, "sub": "alice", "client_id": "page", "scope": "Presence.Read",
 	}, change), nil)
 }
@@ -69,7 +69,7 @@ func TestAlgorithms(t *testing.T) {
 	for size, curve := range map[string]elliptic.Curve{"256": elliptic.P256(), "384": elliptic.P384(), "512": elliptic.P521()} {
 		ec, err := ecdsa.GenerateKey(curve, rand.Reader)
 		for family, key := range map[string]crypto.Signer{"RS": rsa, "PS": rsa, "ES": must(t, ec, err)} {
-			all = append(all, signer{jwt.GetSigningMethod(family + size), key, family + size})
+			all = append(all, signer{jose.SignatureAlgorithm(family + size), key, family + size})
 		}
 	}
 	for _, s := range all {
@@ -201,7 +201,7 @@ func TestClaimsOfOthersChangeNoTokenOfEntrasForm(t *testing.T) {
 		"sub": appID, "client_id": appID, "cid": 7, "scope": "Presence.Read.All Presence.ReadWrite.All", "clientHost": "h",
 		"preferred_username": "service-account-" + appID, "realm_access": fields{"roles": []string{"Presence.Policy.ReadWrite.All"}},
 	}
-	for _, c := range []jwt.MapClaims{userClaims("a", start), appClaims("a", start)} {
+	for _, c := range []map[string]any{userClaims("a", start), appClaims("a", start)} {
 		if want, got := accept(t, m.Verifier, m.key.sign(t, c, nil)), m.accept(with(c, more)); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}

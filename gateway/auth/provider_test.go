@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/golang-jwt/jwt/v5"
 
 	"rollcall/gateway/auth"
 	"rollcall/presence"
@@ -110,45 +109,47 @@ func writeJSON(t testing.TB, w io.Writer, v any) {
 
 // signer is a key with the method that fits it.
 type signer struct {
-	method jwt.SigningMethod
+	method jose.SignatureAlgorithm
 	key    crypto.Signer
 	kid    string
 }
 
 func (s signer) public() jose.JSONWebKey {
-	return jose.JSONWebKey{Key: s.key.Public(), KeyID: s.kid, Algorithm: s.method.Alg(), Use: "sig"}
+	return jose.JSONWebKey{Key: s.key.Public(), KeyID: s.kid, Algorithm: string(s.method), Use: "sig"}
 }
 
 func es256(t testing.TB, kid string) signer {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	return signer{jwt.SigningMethodES256, must(t, key, err), kid}
+	return signer{jose.ES256, must(t, key, err), kid}
 }
 
 func edDSA(t testing.TB, kid string) signer {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
-	return signer{jwt.SigningMethodEdDSA, must(t, key, err), kid}
+	return signer{jose.EdDSA, must(t, key, err), kid}
 }
 
 func rs256(t testing.TB, kid string) signer {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	return signer{jwt.SigningMethodRS256, must(t, key, err), kid}
+	return signer{jose.RS256, must(t, key, err), kid}
 }
 
 // sign makes a token; header adds to or replaces its header fields.
-func (s signer) sign(t testing.TB, c jwt.MapClaims, header map[string]any) string {
+func (s signer) sign(t testing.TB, c map[string]any, header map[string]any) string {
 	t.Helper()
-	token := jwt.NewWithClaims(s.method, c)
-	token.Header["kid"] = s.kid
+	options := new(jose.SignerOptions).WithType("JWT").WithHeader("kid", s.kid)
 	for name, v := range header {
-		token.Header[name] = v
+		options.WithHeader(jose.HeaderKey(name), v)
 	}
-	raw, err := token.SignedString(s.key)
+	js, err := jose.NewSigner(jose.SigningKey{Algorithm: s.method, Key: s.key}, options)
+	payload, err2 := json.Marshal(c)
+	signed, err := must(t, js, err).Sign(must(t, payload, err2))
+	raw, err := must(t, signed, err).CompactSerialize()
 	return must(t, raw, err)
 }
 
 // userClaims are those of a good delegated token issued at now.
-func userClaims(iss string, now time.Time) jwt.MapClaims {
-	return jwt.MapClaims{
+func userClaims(iss string, now time.Time) map[string]any {
+	return map[string]any{
 		"iss": iss, "aud": audience, "iat": now.Unix(), "nbf": now.Unix(), "exp": now.Add(time.Hour).Unix(),
 		"tid": tenantID, "oid": userID, "azp": appID, "name": "Erin Example",
 		"scp": "openid Presence.Read Presence.ReadWrite",
@@ -156,7 +157,7 @@ func userClaims(iss string, now time.Time) jwt.MapClaims {
 }
 
 // appClaims are those of a good application token.
-func appClaims(iss string, now time.Time) jwt.MapClaims {
+func appClaims(iss string, now time.Time) map[string]any {
 	c := userClaims(iss, now)
 	delete(c, "scp")
 	delete(c, "oid")
@@ -166,8 +167,8 @@ func appClaims(iss string, now time.Time) jwt.MapClaims {
 }
 
 // with copies claims and changes some; nil removes one.
-func with(c jwt.MapClaims, change map[string]any) jwt.MapClaims {
-	out := jwt.MapClaims{}
+func with(c map[string]any, change map[string]any) map[string]any {
+	out := map[string]any{}
 	for k, v := range c {
 		out[k] = v
 	}

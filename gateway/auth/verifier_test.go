@@ -5,8 +5,10 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
@@ -20,7 +22,6 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/golang-jwt/jwt/v5"
 	"github.com/google/go-cmp/cmp"
 
 	"rollcall/gateway/auth"
@@ -50,7 +51,7 @@ func TestGoodTokens(t *testing.T) {
 	noRights.Scopes = 0
 	for name, tt := range map[string]struct {
 		by     signer
-		claims jwt.MapClaims
+		claims map[string]any
 		header map[string]any
 		want   auth.Identity
 	}{
@@ -300,16 +301,22 @@ func TestNewStopsWithItsContext(t *testing.T) {
 	}
 }
 
-func algNone(t *testing.T, c jwt.MapClaims) string {
-	raw, err := jwt.NewWithClaims(jwt.SigningMethodNone, c).SignedString(jwt.UnsafeAllowNoneSignatureType)
-	return must(t, raw, err)
+// signingInput returns a token without its last dot and its signature.
+func signingInput(t *testing.T, header string, c map[string]any) string {
+	payload, err := json.Marshal(c)
+	return base64.RawURLEncoding.EncodeToString([]byte(header)) + "." + base64.RawURLEncoding.EncodeToString(must(t, payload, err))
 }
 
-func hmacSigned(t *testing.T, s signer, c jwt.MapClaims, secret []byte) string {
-	token := jwt.NewWithClaims(jwt.SigningMethodHS256, c)
-	token.Header["kid"] = s.kid
-	raw, err := token.SignedString(secret)
-	return must(t, raw, err)
+func algNone(t *testing.T, c map[string]any) string {
+	return signingInput(t, `{"alg":"none","typ":"JWT"}`, c) + "."
+}
+
+// hmacSigned does not use go-jose, which refuses short secrets.
+func hmacSigned(t *testing.T, s signer, c map[string]any, secret []byte) string {
+	input := signingInput(t, fmt.Sprintf(`{"alg":"HS256","kid":%q,"typ":"JWT"}`, s.kid), c)
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte(input))
+	return input + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
 func publicPEM(t *testing.T, s signer) []byte {
@@ -318,7 +325,7 @@ func publicPEM(t *testing.T, s signer) []byte {
 }
 
 // twice signs claims in which one name is there a second time, at the end.
-func twice(t *testing.T, s signer, c jwt.MapClaims, name, value string) string {
+func twice(t *testing.T, s signer, c map[string]any, name, value string) string {
 	data, err := json.Marshal(c)
 	payload := strings.TrimSuffix(string(must(t, data, err)), "}")
 	return rawSigned(t, s, fmt.Sprintf("%s,%q:%q}", payload, name, value))

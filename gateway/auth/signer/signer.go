@@ -20,28 +20,27 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/golang-jwt/jwt/v5"
 )
 
 // Signer signs with one key. It is safe for concurrent use.
 type Signer struct {
-	key    crypto.Signer
-	method jwt.SigningMethod
+	signer jose.Signer
 	public jose.JSONWebKey
 }
 
 // New takes a P-256 or an Ed25519 key. An empty id is the key's thumbprint.
 func New(key crypto.Signer, id string) (*Signer, error) {
-	s := &Signer{key: key, public: jose.JSONWebKey{Key: key.Public(), Use: "sig", KeyID: id}}
+	s := &Signer{public: jose.JSONWebKey{Key: key.Public(), Use: "sig", KeyID: id}}
+	var algorithm jose.SignatureAlgorithm
 	switch key.(type) {
 	case *ecdsa.PrivateKey:
-		s.method = jwt.SigningMethodES256
+		algorithm = jose.ES256
 	case ed25519.PrivateKey:
-		s.method = jwt.SigningMethodEdDSA
+		algorithm = jose.EdDSA
 	default:
 		return nil, errors.New("signer: neither a P-256 nor an Ed25519 key")
 	}
-	s.public.Algorithm = s.method.Alg()
+	s.public.Algorithm = string(algorithm)
 	if id == "" {
 		thumb, err := s.public.Thumbprint(crypto.SHA256)
 		if err != nil {
@@ -49,11 +48,16 @@ func New(key crypto.Signer, id string) (*Signer, error) {
 		}
 		s.public.KeyID = base64.RawURLEncoding.EncodeToString(thumb)
 	}
+	var err error
+	options := new(jose.SignerOptions).WithType("at+jwt").WithHeader("kid", s.public.KeyID)
+	if s.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, options); err != nil {
+		return nil, fmt.Errorf("signer: %w", err)
+	}
 	return s, nil
 }
 
 // Public is the key that tokens are checked with.
-func (s *Signer) Public() crypto.PublicKey { return s.key.Public() }
+func (s *Signer) Public() crypto.PublicKey { return s.public.Key }
 
 // Token is what all tokens say.
 type Token struct {
@@ -64,23 +68,25 @@ type Token struct {
 
 // Sign adds claims to a token and signs it.
 func (s *Signer) Sign(t Token, claims map[string]any) (string, error) {
-	all := jwt.MapClaims{
+	all := map[string]any{
 		"iss": t.Issuer, "aud": t.Audience, "iat": t.Issued.Unix(), "nbf": t.Issued.Unix(), "exp": t.Issued.Add(t.Life).Unix(),
 	}
 	maps.Copy(all, claims)
-	token := jwt.NewWithClaims(s.method, all)
-	token.Header["kid"], token.Header["typ"] = s.public.KeyID, "at+jwt"
-	signed, err := token.SignedString(s.key)
+	payload, err := json.Marshal(all)
 	if err != nil {
 		return "", fmt.Errorf("signer: %w", err)
 	}
-	return signed, nil
+	signed, err := s.signer.Sign(payload)
+	if err != nil {
+		return "", fmt.Errorf("signer: %w", err)
+	}
+	return signed.CompactSerialize()
 }
 
 // Documents serves what nodes read of an issuer: its name and its key. path is that of its
 // address; more is what else its discovery document says, in plain values.
 func (s *Signer) Documents(mux *http.ServeMux, path, issuer, address string, more map[string]any) {
-	discovery := map[string]any{"issuer": issuer, "jwks_uri": address + "/jwks", "id_token_signing_alg_values_supported": []string{s.method.Alg()}}
+	discovery := map[string]any{"issuer": issuer, "jwks_uri": address + "/jwks", "id_token_signing_alg_values_supported": []string{s.public.Algorithm}}
 	maps.Copy(discovery, more)
 	serve(mux, path+"/.well-known/openid-configuration", discovery)
 	serve(mux, path+"/jwks", jose.JSONWebKeySet{Keys: []jose.JSONWebKey{s.public}})
