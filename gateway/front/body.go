@@ -6,10 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 
+	"golang.org/x/text/encoding/charmap"
+
+	"rollcall/gateway/internal/lenientjson"
 	"rollcall/internal/unread"
 )
 
@@ -38,7 +43,7 @@ func DecodeJSON(w http.ResponseWriter, r *http.Request, v any) error {
 		return err
 	}
 	unknown, err := Usual.decodeKnown(b, v)
-	unread.Report(w, ignoredPaths(unknown)...)
+	unread.Report(w, unknown.Paths()...)
 	if some, ok := v.(interface{ Fields() []string }); ok && err == nil {
 		unread.Report(w, unread.Fields(v, some.Fields())...)
 	}
@@ -116,3 +121,71 @@ func (most Bounds) bodyError(err error) error {
 	}
 	return ErrBadJSON.With("the body could not be read to its end, or is not gzip as it says")
 }
+
+// recoded is a body in UTF-8 whose Content-Type names its charset.
+func recoded(b []byte, charset string) ([]byte, error) {
+	switch strings.ToLower(charset) {
+	case "", "utf-8", "utf8", "us-ascii", "ascii", "utf-16", "utf-16le", "utf-16be", "unicode":
+		return b, nil // saved.Text sees which
+	case "iso-8859-1", "latin1", "windows-1252", "cp1252":
+		return charmap.Windows1252.NewDecoder().Bytes(b)
+	}
+	return nil, ErrEncoding.With("the charset in Content-Type must be utf-8 or absent")
+}
+
+// checkMedia wants JSON, or nothing said, and gives the charset that is named.
+func checkMedia(contentType string) (charset string, err error) {
+	if contentType == "" {
+		return "", nil
+	}
+	media, params, err := mime.ParseMediaType(contentType)
+	if err != nil || media != "application/json" && !strings.HasSuffix(media, "+json") {
+		return "", ErrEncoding.With("Content-Type must be application/json")
+	}
+	return params["charset"], nil
+}
+
+// Bounds of JSON input: the nesting depth, the number of values, and the characters of a number.
+const (
+	MaxDepth  = lenientjson.MaxDepth
+	MaxValues = lenientjson.MaxValues
+	MaxNumber = lenientjson.MaxNumber
+)
+
+// Names is embedded in a request that needs to know whether a missing field may have been sent under an unknown name.
+type Names = lenientjson.Names
+
+// Decode reads one JSON value strictly: valid UTF-8, no name twice in an
+// object, nothing after it, within the bounds above. Failures of the text are
+// ErrBadJSON with the place; the answer never repeats content. Unknown names are
+// ignored, but for those that stand for a field: ErrBadRequest, when into has been
+// read.
+func Decode(b []byte, into any) error { return Usual.Decode(b, into) }
+
+// Decode is the function Decode within these bounds.
+func (most Bounds) Decode(b []byte, into any) error {
+	_, err := most.decodeKnown(b, into)
+	return err
+}
+
+// decodeKnown is like Decode, but also returns the objects with unknown names.
+func (most Bounds) decodeKnown(b []byte, into any) (lenientjson.Unknown, error) {
+	text, unknown, err := lenientjson.Decode(b, into, most.Values)
+	if err != nil {
+		return nil, err
+	}
+	if source, ok := into.(interface{ findOmitted([]byte) }); ok {
+		source.findOmitted(text)
+	}
+	if most.Unknown != nil {
+		unknown.Each(most.Unknown)
+		return unknown, nil
+	}
+	return unknown, unknown.Misspelled(into)
+}
+
+// DecodeStrict is like Decode, but refuses all unknown names. It is for input from administrators.
+func DecodeStrict(b []byte, into any) error { return lenientjson.DecodeStrict(b, into) }
+
+// Query returns an error if q has a misspelling of one of the parameters.
+func Query(q url.Values, parameters ...string) error { return lenientjson.Query(q, parameters...) }

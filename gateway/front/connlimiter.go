@@ -1,6 +1,7 @@
 package front
 
 import (
+	"container/list"
 	"math"
 	"math/rand/v2"
 	"net"
@@ -209,4 +210,160 @@ func (l *ConnLimiter) Sockets() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.total
+}
+
+// SetLimits replaces Sockets, PerAddress and Handshakes. Open connections stay, also beyond a lower limit.
+func (l *ConnLimiter) SetLimits(to Limits) {
+	to = to.defaults()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.limits.Sockets, l.limits.PerAddress, l.limits.Handshakes = to.Sockets, to.PerAddress, to.Handshakes
+}
+
+// Limits are those in force; Config.Limits are those of the start.
+func (l *ConnLimiter) Limits() Limits {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.limits
+}
+
+// firstRequestTime is how long a new connection keeps its place without a request.
+const firstRequestTime = time.Second
+
+// addressConns are the connections of HTTP requests by source. At a source's limit an idle
+// one gives way to a new one: a probe may share its address with any number of clients.
+type addressConns struct {
+	source map[net.Conn]netip.Addr
+	idle   map[netip.Addr]map[net.Conn]time.Time // from when on; zero: a request is under way
+}
+
+func newAddressConns() addressConns {
+	return addressConns{source: make(map[net.Conn]netip.Addr), idle: make(map[netip.Addr]map[net.Conn]time.Time)}
+}
+
+// add returns the connection that has to go, which may be c, or nil.
+func (a *addressConns) add(c net.Conn, from netip.Addr, most int, now time.Time) (surplus net.Conn) {
+	if len(a.idle[from]) >= most {
+		if surplus = a.idlest(from, now); surplus == nil {
+			return c
+		}
+		a.remove(surplus)
+	}
+	if a.idle[from] == nil {
+		a.idle[from] = make(map[net.Conn]time.Time)
+	}
+	a.source[c], a.idle[from][c] = from, now.Add(firstRequestTime)
+	return surplus
+}
+
+func (a *addressConns) idlest(from netip.Addr, now time.Time) (found net.Conn) {
+	earliest := now
+	for c, since := range a.idle[from] {
+		if !since.IsZero() && !since.After(earliest) {
+			found, earliest = c, since
+		}
+	}
+	return found
+}
+
+// track follows what the server reports about a connection that was added.
+func (a *addressConns) track(c net.Conn, s http.ConnState, now time.Time) {
+	from, counted := a.source[c]
+	if !counted {
+		return
+	}
+	switch s {
+	case http.StateActive:
+		a.idle[from][c] = time.Time{}
+	case http.StateIdle:
+		a.idle[from][c] = now
+	case http.StateHijacked, http.StateClosed:
+		a.remove(c)
+	}
+}
+
+func (a *addressConns) remove(c net.Conn) {
+	from := a.source[c]
+	delete(a.source, c)
+	if delete(a.idle[from], c); len(a.idle[from]) == 0 {
+		delete(a.idle, from)
+	}
+}
+
+// requestConns are the connections of HTTP requests. Those between two requests, or
+// before the first, wait in the order in which they fell silent: at the limit
+// a new connection takes the place of the one that is silent longest.
+type requestConns struct {
+	places map[net.Conn]*list.Element // nil: a request is under way
+	silent list.List                  // of net.Conn
+}
+
+func newRequestConns() requestConns { return requestConns{places: make(map[net.Conn]*list.Element)} }
+
+func (c *requestConns) size() int { return len(c.places) }
+
+// track follows what the server reports about a connection.
+func (c *requestConns) track(nc net.Conn, s http.ConnState) {
+	at, here := c.places[nc]
+	if !here && s != http.StateNew {
+		return // it had to go
+	}
+	if at != nil {
+		c.silent.Remove(at)
+	}
+	switch s {
+	case http.StateNew, http.StateIdle:
+		c.places[nc] = c.silent.PushBack(nc)
+	case http.StateActive:
+		c.places[nc] = nil
+	case http.StateHijacked, http.StateClosed:
+		delete(c.places, nc)
+	}
+}
+
+// closeIdlest closes the connection that is silent longest.
+func (c *requestConns) closeIdlest() {
+	if first := c.silent.Front(); first != nil {
+		nc := c.silent.Remove(first).(net.Conn)
+		delete(c.places, nc)
+		hangUp(nc)
+	}
+}
+
+// hangUp closes a connection without a word that might have to wait.
+func hangUp(nc net.Conn) {
+	_ = bare(nc).Close() // the server sees it and reports StateClosed
+}
+
+// bare is the connection under TLS and the PROXY protocol.
+func bare(nc net.Conn) net.Conn {
+	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		return bare(outer.NetConn())
+	}
+	return nc
+}
+
+// Refused is why a connection was closed before anybody was heard.
+type Refused string
+
+// The reasons, as the metric has them.
+const (
+	RefusedAddress     Refused = "address"
+	RefusedFiles       Refused = "files"
+	RefusedError       Refused = "error"
+	RefusedProxyHeader Refused = "proxy_header"
+)
+
+var unheard = map[Refused]string{
+	RefusedAddress:     "connections of one address are closed: there are too many (--max-sockets-per-address)",
+	RefusedFiles:       "connections that say nothing are closed for new ones: raise the limit of open files",
+	RefusedError:       "connections cannot be accepted",
+	RefusedProxyHeader: "a connection of a trusted proxy is closed: its PROXY header cannot be read",
+}
+
+// RefuseConnection counts a connection that was closed unheard or not accepted,
+// and says so once a minute.
+func (f *Front) RefuseConnection(why Refused, about ...any) {
+	f.metrics.connections.WithLabelValues(string(why)).Inc()
+	f.refused.Warn("clients", unheard[why], about...)
 }

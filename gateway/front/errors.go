@@ -11,12 +11,13 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
+	"rollcall/gateway/internal/lenientjson"
 	"rollcall/messages"
 )
 
 // Refusals that only a front end gives.
 var (
-	ErrBadJSON     = &messages.Error{Code: "bad_json", Text: "the body is not JSON of the form expected here"}
+	ErrBadJSON     = lenientjson.ErrBadJSON
 	ErrTooLarge    = &messages.Error{Code: "too_large", Text: "the body is larger than 64 KiB"}
 	ErrTooSlow     = &messages.Error{Code: "too_slow", Text: "the request did not arrive in time"}
 	ErrHeaders     = &messages.Error{Code: "too_many_headers", Text: "the request has more than 64 header fields"}
@@ -189,4 +190,21 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
 	_, _ = w.Write(b) // the caller is gone: nobody to tell
+}
+
+// Actor is an error of a call to an actor as callers are told it: the code of
+// the refusal, or "internal" with the error in the log.
+func (f *Front) Actor(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := Refusal(err)
+	var own *messages.Error
+	if e.Code == messages.ErrInternal.Code && !errors.As(err, &own) {
+		f.Log.Error("request failed", "error", err)
+	}
+	if users := RefusedUsers(err); users != nil {
+		return usersError{e, users}
+	}
+	return e
 }

@@ -1,7 +1,6 @@
 package front
 
 import (
-	"errors"
 	"hash/maphash"
 	"log/slog"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/limit"
-	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/presence"
 	"rollcall/wheel"
@@ -106,71 +104,51 @@ func New(c Config) *Front {
 	return f
 }
 
-// Require refuses with ErrForbidden an identity that has none of the scopes.
-func Require(id *auth.Identity, any auth.Scope) error {
-	if id.Scopes.Any(any) {
-		return nil
-	}
-	return messages.ErrForbidden.With(id.Missing(any))
+type counts struct {
+	requests, tokens, connections *prometheus.CounterVec
+	panics, enumeration           prometheus.Counter
+	latency                       *prometheus.HistogramVec
 }
 
-// Viewer is who reads on behalf of an identity. An application reads as itself:
-// a name of its tenant that no user has.
-func Viewer(id *auth.Identity) presence.UserID {
-	if !id.Application {
-		return id.User
+func newCounts(r prometheus.Registerer) *counts {
+	m := &counts{
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "http_requests_total", Help: "HTTP requests by class of status.",
+		}, []string{"class"}),
+		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "tokens_refused_total", Help: "Tokens refused, by code.",
+		}, []string{"code"}),
+		connections: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "connections_refused_total",
+			Help: "Connections closed unheard: too many of one address, too few open files; or not accepted for an error.",
+		}, []string{"reason"}),
+		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Namespace: "rollcall", Name: "http_request_duration_seconds",
+			Help:    "Time to answer an HTTP request, by route. For a socket or stream, the time until it is open.",
+			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
+		}, []string{"route"}),
+		panics: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "http_panics_total", Help: "Requests that ended in a panic: bugs.",
+		}),
+		enumeration: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "enumeration_refused_total", Help: "Requests for too many different users.",
+		}),
 	}
-	mri, err := presence.AppMRI(id.App)
-	if err != nil {
-		mri = "28:application"
+	m.requests.WithLabelValues("5xx") // an alert sees a counter's first step only if it was there before
+	for why := range unheard {
+		m.connections.WithLabelValues(string(why))
 	}
-	return presence.UserID{Tenant: id.Tenant, MRI: mri}
+	r.MustRegister(m.requests, m.tokens, m.connections, m.panics, m.enumeration, m.latency)
+	return m
 }
 
-// Name is how a caller of tenant home calls a user: by MRI at home, with the
-// tenant elsewhere.
-func Name(u presence.UserID, home presence.TenantID) string {
-	if u.Tenant == home {
-		return u.MRI
+func newTokenRefusals(r prometheus.Registerer) *prometheus.CounterVec {
+	c := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: "rollcall", Name: "token_refusals_total", Help: "Tokens refused, by the check that failed; the log says what came and what is wanted.",
+	}, []string{"reason"})
+	for _, reason := range auth.Reasons() {
+		c.WithLabelValues(string(reason))
 	}
-	return u.String()
-}
-
-// EndpointID reads the id of an endpoint that a client names, as CheckEndpoint
-// allows it.
-func EndpointID(text string) (string, error) {
-	id := presence.PlainID(text)
-	return id, CheckEndpoint(id)
-}
-
-// CheckEndpoint allows the ids that clients may choose for their endpoints: 1
-// to 64 of A-Z a-z 0-9 . _ : -
-func CheckEndpoint(id string) error {
-	ok := id != "" && len(id) <= 64
-	for i := 0; ok && i < len(id); i++ {
-		c := id[i]
-		ok = c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' ||
-			c == '.' || c == '_' || c == ':' || c == '-'
-	}
-	if !ok {
-		return messages.ErrBadID.With("endpoint must be 1 to 64 of A-Z a-z 0-9 . _ : -")
-	}
-	return nil
-}
-
-// Actor is an error of a call to an actor as callers are told it: the code of
-// the refusal, or "internal" with the error in the log.
-func (f *Front) Actor(err error) error {
-	if err == nil {
-		return nil
-	}
-	e := Refusal(err)
-	var own *messages.Error
-	if e.Code == messages.ErrInternal.Code && !errors.As(err, &own) {
-		f.Log.Error("request failed", "error", err)
-	}
-	if users := RefusedUsers(err); users != nil {
-		return usersError{e, users}
-	}
-	return e
+	r.MustRegister(c)
+	return c
 }

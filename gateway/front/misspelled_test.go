@@ -2,7 +2,6 @@ package front
 
 import (
 	"errors"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -74,43 +73,17 @@ func TestNamesThatAreIgnored(t *testing.T) {
 	}
 }
 
-// TestOneSlip: any one slip in the name of a field is found, and no harm is done
-// where the field is there as well.
-func TestOneSlip(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(7, 8))
-	fields := []string{"availability", "activity", "duration", "entries", "locationType", "placeId", "pinned", "parties", "note"}
-	for range 2000 {
-		right := fields[rnd.IntN(len(fields))]
-		wrong := slip(rnd, right)
-		if strings.EqualFold(wrong, right) {
-			continue
+func BenchmarkDecodePublish(b *testing.B) {
+	text := []byte(`{"type":"publish","id":17,"source":"client","availability":"Busy","activity":"InACall"}`)
+	b.ReportAllocs()
+	for b.Loop() {
+		var s struct {
+			Type string `json:"type"`
+			ID   uint64 `json:"id"`
+			Source
 		}
-		if got := meant(wrong, []string{"source", right, "user"}); got != right {
-			t.Fatalf("%q stands for %q, found is %q", wrong, right, got)
-		}
-		o := unknownNames{schema: &schema{fields: fields}, names: append([]string{wrong}, fields...)}
-		if err := misspelled([]unknownNames{o}, nil); err != nil {
-			t.Fatalf("%q beside all fields: %v", wrong, err)
+		if err := Decode(text, &s); err != nil {
+			b.Fatal(err)
 		}
 	}
-	for _, pair := range [][2]string{{"service", "device"}, {"keys", "key"}, {"end", "and"}, {"version", "session"}, {"client", "clear"}, {"active", "activity"}} {
-		if near(pair[0], pair[1]) {
-			t.Errorf("%s counts as %s", pair[0], pair[1])
-		}
-	}
-}
-
-func slip(rnd *rand.Rand, name string) string {
-	i, letter := rnd.IntN(len(name)-1), string(rune('a'+rnd.IntN(26)))
-	switch rnd.IntN(5) {
-	case 0:
-		return name[:i] + name[i+1:]
-	case 1:
-		return name[:i] + letter + name[i:]
-	case 2:
-		return name[:i] + letter + name[i+1:]
-	case 3:
-		return name[:i] + name[i+1:i+2] + name[i:i+1] + name[i+2:]
-	}
-	return name[:i] + "_" + name[i:]
 }

@@ -120,3 +120,14 @@ func (f *Front) logForeignOrigin(page, host string) {
 	}
 	f.refused.Warn("clients", "a page's origin is not allowed: add it with --origin if the page is yours", "origin", ratelog.Truncate(page))
 }
+
+// ValidOrigin reports whether a text of Config.Origins lets any page in.
+func ValidOrigin(text string) bool {
+	return len(readPages([]string{text}, slog.New(slog.DiscardHandler))) > 0
+}
+
+// SetOrigins replaces Config.Origins for requests and sockets to come.
+func (f *Front) SetOrigins(origins []string) {
+	p := readPages(origins, f.Log)
+	f.pages.Store(&p)
+}

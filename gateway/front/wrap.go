@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -206,3 +207,58 @@ func (w *recorder) code() int {
 }
 
 func (w *recorder) class() string { return fmt.Sprintf("%dxx", w.code()/100) }
+
+// Metered gives each request a usage.Meter in its context. It goes around Wrap, which counts the answer.
+func (f *Front) Metered(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m := new(usage.Meter)
+		f.InitMeter(m, r)
+		defer m.Close()
+		r = r.WithContext(usage.With(r.Context(), m))
+		if r.Body != http.NoBody {
+			r.Body = meteredBody{r.Body, m}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// InitMeter prepares the meter of a request, or of a connection that outlives it.
+func (f *Front) InitMeter(m *usage.Meter, r *http.Request) { m.Init(f.Usage, source64(r.RemoteAddr)) }
+
+type meteredBody struct {
+	io.ReadCloser
+	meter *usage.Meter
+}
+
+func (b meteredBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.meter.Add(usage.Bytes, n)
+	return n, err
+}
+
+// Route serves a request by mux, but words 404 and 405 as every other error of
+// ours.
+func Route(mux *http.ServeMux, w http.ResponseWriter, r *http.Request) {
+	// A semicolon separates the entries of a list. Unless it is escaped, net/url drops the parameter.
+	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")
+	h, pattern := mux.Handler(r)
+	if pattern != "" {
+		mux.ServeHTTP(w, r) // sets the path's values
+		return
+	}
+	probe := &refused{header: http.Header{}}
+	h.ServeHTTP(probe, r)
+	if allow := probe.header.Get("Allow"); allow != "" {
+		w.Header().Set("Allow", allow)
+		WriteError(w, ErrMethod.With("this address takes "+allow))
+		return
+	}
+	WriteError(w, ErrNotFound)
+}
+
+// refused takes what the mux itself answers, for its Allow header.
+type refused struct{ header http.Header }
+
+func (w *refused) Header() http.Header         { return w.header }
+func (w *refused) Write(b []byte) (int, error) { return len(b), nil }
+func (w *refused) WriteHeader(int)             {}

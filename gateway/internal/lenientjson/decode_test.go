@@ -1,4 +1,4 @@
-package front
+package lenientjson
 
 import (
 	"encoding/json"
@@ -7,6 +7,11 @@ import (
 	"strings"
 	"testing"
 )
+
+func decode(b []byte, into any) error {
+	_, _, err := Decode(b, into, MaxValues)
+	return err
+}
 
 func TestDecodeTakesJSON(t *testing.T) {
 	for name, text := range map[string]string{
@@ -22,7 +27,7 @@ func TestDecodeTakesJSON(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var v any
-			if err := Decode([]byte(text), &v); err != nil {
+			if err := decode([]byte(text), &v); err != nil {
 				t.Error(err)
 			}
 		})
@@ -67,7 +72,7 @@ func TestDecodeRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var v any
-			if err := Decode([]byte(text), &v); !errors.Is(err, ErrBadJSON) {
+			if err := decode([]byte(text), &v); !errors.Is(err, ErrBadJSON) {
 				t.Errorf("answered %v", err)
 			}
 		})
@@ -88,7 +93,7 @@ func TestDecodeNamesTheField(t *testing.T) {
 			Start int `json:"start"`
 		} `json:"entries"`
 	}
-	err := Decode([]byte(`{"entries":[{"start":"SECRET"}]}`), &v)
+	err := decode([]byte(`{"entries":[{"start":"SECRET"}]}`), &v)
 	if err == nil || !strings.Contains(err.Error(), `"entries.start"`) || strings.Contains(err.Error(), "SECRET") {
 		t.Errorf("error %q", err)
 	}
@@ -121,7 +126,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v any
-		err := Decode(b, &v)
+		err := decode(b, &v)
 		if err != nil {
 			if !errors.Is(err, ErrBadJSON) {
 				t.Fatalf("%v", err)
@@ -135,7 +140,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(again) > 0 && !longNumber(again) && Decode(again, &v) != nil {
+		if len(again) > 0 && !longNumber(again) && decode(again, &v) != nil {
 			t.Fatalf("%q passed, %q does not", b, again)
 		}
 	})
@@ -154,19 +159,4 @@ func longNumber(b []byte) bool {
 		run = 0
 	}
 	return false
-}
-
-func BenchmarkDecodePublish(b *testing.B) {
-	text := []byte(`{"type":"publish","id":17,"source":"client","availability":"Busy","activity":"InACall"}`)
-	b.ReportAllocs()
-	for b.Loop() {
-		var s struct {
-			Type string `json:"type"`
-			ID   uint64 `json:"id"`
-			Source
-		}
-		if err := Decode(text, &s); err != nil {
-			b.Fatal(err)
-		}
-	}
 }

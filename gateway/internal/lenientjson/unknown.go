@@ -1,4 +1,4 @@
-package front
+package lenientjson
 
 import (
 	"fmt"
@@ -22,17 +22,21 @@ type unknownNames struct {
 	names  []string
 }
 
+// Unknown lists the objects of a request that have names without a field.
+type Unknown []unknownNames
+
 // Names is embedded in a request that must know whether what it lacks was
 // written under a name that nobody knows.
-type Names struct{ unknown []unknownNames }
+type Names struct{ unknown Unknown }
 
-func (n *Names) hear(unknown []unknownNames) { n.unknown = unknown }
+func (n *Names) setUnknown(unknown Unknown) { n.unknown = unknown }
 
 // Ignored returns the paths of the unknown names.
-func (n *Names) Ignored() []string { return ignoredPaths(n.unknown) }
+func (n *Names) Ignored() []string { return n.unknown.Paths() }
 
-func ignoredPaths(unknown []unknownNames) (paths []string) {
-	listUnknown(unknown, func(path string) { paths = append(paths, path) })
+// Paths returns the sorted paths of the unknown names, without duplicates.
+func (u Unknown) Paths() (paths []string) {
+	u.Each(func(path string) { paths = append(paths, path) })
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
@@ -54,9 +58,9 @@ func (n *Names) Lost(path string) error {
 	return nil
 }
 
-// listUnknown calls yield with the path of each name that is neither a field nor an annotation.
-func listUnknown(unknown []unknownNames, yield func(path string)) {
-	for _, o := range unknown {
+// Each calls yield with the path of each name that is neither a field nor an annotation.
+func (u Unknown) Each(yield func(path string)) {
+	for _, o := range u {
 		for _, name := range o.names {
 			if !has(o.schema.fields, name) && !annotation(name) {
 				yield(o.path + name)
@@ -65,10 +69,10 @@ func listUnknown(unknown []unknownNames, yield func(path string)) {
 	}
 }
 
-// misspelled looks for a name that stands for a field that is missing. into may
+// Misspelled looks for a name that stands for a field that is missing. into may
 // say which of its fields count.
-func misspelled(unknown []unknownNames, into any) error {
-	for _, o := range unknown {
+func (u Unknown) Misspelled(into any) error {
+	for _, o := range u {
 		fields := o.schema.fields
 		if some, ok := into.(interface{ Fields() []string }); ok && o.path == "" {
 			fields = some.Fields()
@@ -89,7 +93,7 @@ func misspelled(unknown []unknownNames, into any) error {
 // Query refuses a request's query that has the name of a parameter misspelled.
 func Query(q url.Values, parameters ...string) error {
 	f := &schema{fields: parameters}
-	return misspelled([]unknownNames{{schema: f, names: slices.Collect(maps.Keys(q))}}, nil)
+	return Unknown{{schema: f, names: slices.Collect(maps.Keys(q))}}.Misspelled(nil)
 }
 
 func has(names []string, name string) bool {
