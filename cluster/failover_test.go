@@ -274,11 +274,11 @@ func TestLiesAboutTheOwner(t *testing.T) {
 		for _, u := range []presence.UserID{in, out} {
 			p := &packet{to: User(u), msg: &messages.Publish{Id: w.number.Add(1)}, deadline: time.Now().Add(time.Second), failover: true}
 			got := make(chan any, 1)
-			id, err := a.calls.add(func(m any, err error) { got <- m }, p)
+			id, err := a.calls.Add(p, p.deadline, func(m any, err error) { got <- m })
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.sender = a.callPID(id)
+			p.sender = a.calls.pid(id)
 			if err := a.forward("d", p); err != nil {
 				t.Fatal(err)
 			}

@@ -35,8 +35,8 @@ func TestOnlyTheHolderEndsAHandover(t *testing.T) {
 		w.members("a b c", "a", "b", "c")
 		time.Sleep(50 * time.Millisecond)
 		u := userOf(t, func(u presence.UserID) bool { return c.shards.of(u.Shard()) == stateImporting })
-		c.onHandoffEnd("b", &messages.HandoffEnd{Shard: uint32(u.Shard())})
-		c.onHandoffEnd("x", &messages.HandoffEnd{Shard: uint32(u.Shard())})
+		c.shards.onHandoffEnd("b", &messages.HandoffEnd{Shard: uint32(u.Shard())})
+		c.shards.onHandoffEnd("x", &messages.HandoffEnd{Shard: uint32(u.Shard())})
 		if s := c.shards.of(u.Shard()); s != stateImporting {
 			t.Errorf("state %d after an end that is not the holder's", s)
 		}
@@ -89,11 +89,11 @@ func TestAnswersWaitForTheirCaller(t *testing.T) {
 		w.members("a", "a")
 		w.members("c", "a", "c")
 		got := make(chan error, 1)
-		id, err := c.calls.add(func(_ any, err error) { got <- err }, &packet{to: User(userN(1)), deadline: time.Now().Add(5 * time.Second)})
+		id, err := c.calls.Add(&packet{to: User(userN(1)), deadline: time.Now().Add(5 * time.Second)}, time.Now().Add(5*time.Second), func(_ any, err error) { got <- err })
 		if err != nil {
 			t.Fatal(err)
 		}
-		(*answers)(a.Node).SendUserMessage(c.callPID(id), &messages.Published{})
+		a.calls.SendUserMessage(c.calls.pid(id), &messages.Published{})
 		time.Sleep(300 * time.Millisecond)
 		w.members("a", "a", "c")
 		if err := <-got; err != nil {
@@ -112,12 +112,12 @@ func TestCallsThatMoveAreStillWatched(t *testing.T) {
 		w.members("b", "a-", "b")
 		time.Sleep(10 * time.Millisecond)
 		u := userN(1)
-		id, err := a.calls.add(func(any, error) {}, &packet{to: User(u), deadline: time.Now().Add(5 * time.Second)})
+		id, err := a.calls.Add(&packet{to: User(u), deadline: time.Now().Add(5 * time.Second)}, time.Now().Add(5*time.Second), func(any, error) {})
 		if err != nil {
 			t.Fatal(err)
 		}
 		at := "b"
-		p := &packet{to: User(u), msg: &messages.Publish{Id: 1}, sender: a.callPID(id)}
+		p := &packet{to: User(u), msg: &messages.Publish{Id: 1}, sender: a.calls.pid(id)}
 		if !a.calls.follow(p) {
 			t.Fatal("the call is not known")
 		}
@@ -224,10 +224,10 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 			t.Fatalf("%d messages are kept", b.shards.kept)
 		}
 		var both sync.WaitGroup
-		both.Go(func() { b.onHandoffEnd("a", &messages.HandoffEnd{Shard: uint32(u.Shard())}) })
+		both.Go(func() { b.shards.onHandoffEnd("a", &messages.HandoffEnd{Shard: uint32(u.Shard())}) })
 		both.Go(func() { b.calls.reroute("c") })
 		both.Wait()
-		if !b.dir.active(u.Shard()) {
+		if !b.actors.HasActive(u.Shard()) {
 			t.Error("the kept call has not reached its actor")
 		}
 		close(a.block)

@@ -9,22 +9,20 @@ import (
 // inventory lists the shards that this node has and does not own. Members exchange their
 // inventories under each new table: a new owner cannot know from its tables who has a
 // shard, since the last owner may never have taken it over.
-func (n *Node) inventory() *messages.Holdings {
-	s := &n.shards
+func (s *shards) inventory() *messages.Holdings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	mine := s.inState[stateHolding]
 	mine.Join(&s.inState[stateExporting])
-	return &messages.Holdings{Shards: mine.Bytes(), Table: n.Table().Hash()}
+	return &messages.Holdings{Shards: mine.Bytes(), Table: s.table.Load().Hash()}
 }
 
 // onInventory takes the inventory of another member. It is false when that member has
 // another table.
-func (n *Node) onInventory(from string, m *messages.Holdings) bool {
+func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	theirs, err := shard.ParseSet(m.Shards)
-	s := &n.shards
 	s.mu.Lock()
-	t := n.Table()
+	t := s.table.Load()
 	peer, ok := t.Member(from)
 	if err != nil || !ok || m.Table != t.Hash() {
 		s.mu.Unlock()
@@ -33,9 +31,9 @@ func (n *Node) onInventory(from string, m *messages.Holdings) bool {
 	s.inventories[peer.Name()] = &theirs
 	opened, kept := s.resolve(t)
 	s.mu.Unlock()
-	n.announceServing(opened)
+	s.router.announceServing(opened)
 	for _, p := range kept {
-		n.retryLater(p)
+		s.router.retryLater(p)
 	}
 	return true
 }
@@ -47,7 +45,7 @@ func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	held, all := s.heldByOthers(t)
 	for shard, holder := range s.holders {
 		inventory := s.inventories[holder]
-		if s.node.suspects.has(topology.NodeOf(holder)) {
+		if s.suspects.has(topology.NodeOf(holder)) {
 			holder = "" // nobody waits for a suspect
 			s.awaitInventories(shard)
 		}
@@ -74,12 +72,12 @@ func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	for i := range t.Members {
 		m := &t.Members[i]
 		c := s.inventories[m.Name()]
-		if s.node.suspects.has(m.ID) {
+		if s.suspects.has(m.ID) {
 			continue
 		}
 		if c != nil {
 			set.Join(c)
-		} else if m.ID != s.node.ID && m.Roles&topology.Presence != 0 {
+		} else if m.ID != s.self && m.Roles&topology.Presence != 0 {
 			all = false
 		}
 	}
@@ -100,7 +98,7 @@ func (n *Node) HeldElsewhere(shard uint16) bool {
 // not count.
 func (s *shards) otherHolder(shard uint16) (name string) {
 	for n, c := range s.inventories {
-		if c.Has(shard) && (name == "" || n < name) && !s.node.suspects.has(topology.NodeOf(n)) {
+		if c.Has(shard) && (name == "" || n < name) && !s.suspects.has(topology.NodeOf(n)) {
 			name = n
 		}
 	}
@@ -110,15 +108,14 @@ func (s *shards) otherHolder(shard uint16) (name string) {
 // onHandoffBegin answers 1 when this node keeps the shard's messages from now on, 2 when
 // it serves the shard and merges what is handed over, and 0 when it does not know yet
 // that it owns the shard, or lacks the sender's inventory.
-func (n *Node) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
+func (s *shards) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
 	if m.Shard >= shard.Count {
 		return 0
 	}
 	shard := uint16(m.Shard)
-	s := &n.shards
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	peer, ok := n.Table().Member(from)
+	peer, ok := s.table.Load().Member(from)
 	if !ok {
 		return 0
 	}
@@ -142,13 +139,12 @@ func (n *Node) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
 }
 
 // onHandoffEnd serves a shard once nobody else has a part of it.
-func (n *Node) onHandoffEnd(from string, m *messages.HandoffEnd) uint32 {
+func (s *shards) onHandoffEnd(from string, m *messages.HandoffEnd) {
 	if m.Shard < shard.Count {
-		for _, p := range n.shards.handedOver(uint16(m.Shard), from) {
-			n.retryLater(p)
+		for _, p := range s.handedOver(uint16(m.Shard), from) {
+			s.router.retryLater(p)
 		}
 	}
-	return 1
 }
 
 // handedOver notes the end of a handoff. It returns the kept messages where another member
@@ -156,7 +152,7 @@ func (n *Node) onHandoffEnd(from string, m *messages.HandoffEnd) uint32 {
 func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.node.Table()
+	t := s.table.Load()
 	peer, _ := t.Member(from)
 	if c := s.inventories[peer.Name()]; c != nil {
 		c.Remove(shard)
@@ -175,4 +171,31 @@ func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 		s.awaitInventories(shard)
 	}
 	return kept
+}
+
+// stopServing begins the handoff of a shard and returns its activations.
+func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, stood, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was = s.of(shard)
+	o, _ := s.table.Load().Owner(shard)
+	if o.ID != owner || was != stateHolding && was != stateExporting {
+		return nil, was, false, false
+	}
+	return s.export(shard), was, s.backups.Has(shard), true
+}
+
+// release gives up a shard whose users were handed over, and reports false if its owner has
+// changed. It precedes HandoffEnd, so that an inventory taken after that message omits the shard.
+func (s *shards) release(shard uint16, owner string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if o, _ := s.table.Load().Owner(shard); o.ID != owner {
+		return false
+	}
+	if s.of(shard) == stateExporting {
+		s.set(shard, stateAbsent)
+		s.backups.Remove(shard)
+	}
+	return true
 }

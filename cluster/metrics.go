@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/cluster/internal/local"
+)
 
 type nodeMetrics struct {
 	activations, passivations, overflows  prometheus.Counter
@@ -36,13 +40,19 @@ func newNodeMetrics(r prometheus.Registerer) nodeMetrics {
 	}
 }
 
-func (nodeMetrics) gauges(r prometheus.Registerer, n *Node) {
+func (*nodeMetrics) gauges(r prometheus.Registerer, n *Node) {
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "rollcall", Subsystem: "actor", Name: "active",
 		Help: "Virtual actors in memory.",
-	}, func() float64 { return float64(n.dir.count()) }))
+	}, func() float64 { return float64(n.actors.Count()) }))
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "rollcall", Subsystem: "actor", Name: "calls",
 		Help: "Requests that wait for an answer.",
 	}, func() float64 { return float64(n.Waiting()) }))
+}
+
+func (m *nodeMetrics) actors() local.Metrics {
+	return local.Metrics{
+		Activations: m.activations, Passivations: m.passivations, Overflows: m.overflows, Dropped: m.dropped, Panics: m.panics,
+	}
 }

@@ -3,9 +3,8 @@ package cluster
 import (
 	"context"
 	"log/slog"
-	"runtime/debug"
-	"strconv"
-	"sync"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,12 +12,47 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/cluster/internal/local"
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/shard"
 	"rollcall/wheel"
+)
+
+// Types of the local actor runtime.
+type (
+	// Kind is the kind of a virtual actor.
+	Kind = local.Kind
+	// Address names a virtual actor. It is the same on every node.
+	Address = local.Address
+	// Mailbox queues an actor's messages and schedules its turns.
+	Mailbox = local.Mailbox
+	// TurnHooks are the methods that a mailbox calls on its actor in addition to Receive.
+	TurnHooks = local.TurnHooks
+	// Spawn creates the actor for one activation.
+	Spawn = local.Spawn
+	// Idle is the message that asks an unused virtual actor to passivate.
+	Idle = local.Idle
+)
+
+// The kinds of virtual actors.
+const (
+	UserKind   = local.UserKind
+	TenantKind = local.TenantKind
+)
+
+// ErrAddress is returned for a string that is not an actor's address.
+var ErrAddress = local.ErrAddress
+
+// Errors of Tell, Ask and Post. They carry the codes that clients see.
+var (
+	ErrOverloaded = messages.ErrOverloaded // the mailbox, or the way to the owner, is full
+	ErrMoved      = messages.ErrMoved      // no owner took it for about two seconds
+	ErrTimeout    = messages.ErrTimeout    // outcome unknown
+	ErrClosed     = messages.ErrClosing    // the node shuts down, or the actor has ended
+	ErrNoRoute    = messages.ErrMoved.With("the shard has no owner yet, send it again")
 )
 
 // Config of a Node. Self.ID, Log, Wheel, Now and Registerer are required.
@@ -96,32 +130,23 @@ type Node struct {
 	Wheel  *wheel.Wheel
 	Now    func() time.Time
 
-	log          *slog.Logger
-	hooks        Hooks
-	handlers     handlers
-	replicas     Replication // nil: there are none
-	warnings     *ratelog.Log
-	table        atomic.Pointer[topology.Table]
-	assigned     atomic.Int64  // unix ms: when the table's members were
-	highestEpoch atomic.Uint64 // the highest epoch in anybody's envelopes
-	links        atomic.Pointer[Links]
-	shards       shards
-	rebalancer   rebalancer
-	suspects     suspects
-	resends      atomic.Int64
-	run          *runQueues
-	polls        *pollQueue
-	dir          *directory
-	calls        calls
-	metrics      nodeMetrics
-	panics       *panics.Log
-	plain        atomic.Uint64
-	closed       atomic.Bool
-
-	spawning  sync.Mutex // of plain actors, which share one props
-	next      *Mailbox
-	nextActor actor.Actor
-	props     *actor.Props
+	log        *slog.Logger
+	hooks      Hooks
+	handlers   handlers
+	replicas   Replication // nil: there are none
+	warnings   *ratelog.Log
+	assigned   atomic.Int64 // unix ms: when the table's members were
+	links      atomic.Pointer[Links]
+	shards     shards
+	rebalancer rebalancer
+	suspects   suspects
+	resends    atomic.Int64
+	actors     *local.Runtime
+	ingress    ingress
+	calls      calls
+	metrics    nodeMetrics
+	panics     *panics.Log
+	closed     atomic.Bool
 }
 
 // NewNode starts the run queues and registers the virtual address space. Unless
@@ -139,23 +164,24 @@ func NewNode(c Config) *Node {
 		metrics:  newNodeMetrics(c.Registerer),
 	}
 	n.panics = panics.New(c.Log, n.metrics.panics.Inc, c.Fatal)
-	n.run = startRunQueues(n.panics)
-	n.polls = startPollQueue(n)
-	n.props = actor.PropsFromProducer(
-		func() actor.Actor { return n.nextActor },
-		actor.WithMailbox(func() actor.Mailbox { return n.next }))
-	n.calls.start(n)
-	n.shards.start(n)
+	n.actors = local.Start(local.Config{
+		System: system, Spawn: c.Spawn, Wheel: c.Wheel, Now: c.Now, Log: c.Log, Panics: n.panics,
+		Metrics: n.metrics.actors(), Accepts: n.shards.takes, Resend: n.reroute,
+	})
+	n.calls = calls{local.NewCalls[*packet](c.Wheel, n.panics), n}
+	n.ingress = ingress{n}
+	n.shards = shards{
+		self: n.ID, now: c.Now, wheel: c.Wheel, log: c.Log, panics: n.panics, metrics: &n.metrics,
+		suspects: &n.suspects, actors: n.actors, router: n,
+	}
+	n.shards.start()
 	n.rebalancer.start(n)
 	n.suspects.start(n)
-	n.dir = newDirectory(n, c.Spawn)
-	n.table.Store(topology.NewTable(0, nil))
 	if !c.Joining {
 		n.SetMembers([]topology.Member{c.Self})
 	}
 	n.System.ProcessRegistry.RegisterAddressResolver(n.resolve)
 	n.metrics.gauges(c.Registerer, n)
-	n.dir.startSweeps()
 	return n
 }
 
@@ -165,9 +191,6 @@ func (n *Node) Connect(l Links) {
 	n.links.Store(&l)
 	n.rebalancer.begin()
 }
-
-// Table is the current shard table. It never changes once read.
-func (n *Node) Table() *topology.Table { return n.table.Load() }
 
 // Header is the epoch and the hash of the current shard table, for envelopes.
 func (n *Node) Header() (epoch, table uint64) {
@@ -192,12 +215,12 @@ func (n *Node) Owned(id string) (set shard.Set) {
 // Each posts msg to every activation of a kind on this node, however full its
 // mailbox is. One that begins during the call may miss it.
 func (n *Node) Each(kind Kind, msg any) {
-	n.dir.each(kind, func(m *Mailbox) { m.PostOwn(msg) })
+	n.actors.Each(kind, func(m *Mailbox) { m.PostOwn(msg) })
 }
 
 // PostActive posts msg to the activation of an actor on this node, however full
 // its mailbox is. It is false if there is none.
-func (n *Node) PostActive(a Address, msg any) bool { return n.dir.postActive(a, msg) }
+func (n *Node) PostActive(a Address, msg any) bool { return n.actors.PostActive(a, msg) }
 
 // SpawnPlain starts an actor that lives on this node only and is reached by its
 // mailbox, not by an address.
@@ -205,20 +228,19 @@ func (n *Node) SpawnPlain(make func(*Mailbox) actor.Actor) (*Mailbox, error) {
 	if n.closed.Load() {
 		return nil, ErrClosed
 	}
-	id := n.plain.Add(1)
-	m := n.newMailbox(id)
-	n.spawning.Lock()
-	defer n.spawning.Unlock()
-	n.next, n.nextActor = m, make(m)
-	_, err := n.System.Root.SpawnNamed(n.props, "p"+strconv.FormatUint(id, 36))
-	return m, err
+	return n.actors.SpawnPlain(make)
 }
 
-func (n *Node) newMailbox(seq uint64) *Mailbox {
-	m := &Mailbox{node: n, queue: uint8(shard.Mix(seq) % uint64(len(n.run.queues)))}
-	m.link.run = m
-	return m
-}
+// Go runs f on a run queue, after the work that is queued there now. f must not block. A panic in f
+// is logged and ends only f.
+func (n *Node) Go(f func()) { n.actors.Go(f) }
+
+// GoAfterFlushes is like Go, but first lets pending flushes and network input run. Use it to do long
+// work in small pieces.
+func (n *Node) GoAfterFlushes(f func()) { n.actors.GoAfterFlushes(f) }
+
+// Waiting returns the number of this node's requests that wait for a reply.
+func (n *Node) Waiting() (waiting int) { return n.calls.Len() }
 
 // Close lets the actors finish what is queued and waits for the run queues.
 // Later messages are refused with ErrClosed.
@@ -229,15 +251,88 @@ func (n *Node) Close() {
 	n.rebalancer.close()
 	n.suspects.close()
 	n.Wheel.Stop(&n.shards.timer)
-	n.Wheel.Stop(&n.dir.sweep)
-	n.calls.close()
-	n.polls.close()
-	n.run.close()
+	n.calls.Close()
+	n.actors.Close()
 	n.System.Shutdown()
 }
 
-func (n *Node) panicked(reason, msg any) {
-	n.metrics.panics.Inc()
-	n.log.Error("an actor panicked and was ended", "reason", reason,
-		"message", messageName(msg), "stack", string(debug.Stack()))
+// SetMembers makes a list of live members, this node among them and sorted by
+// id, the one that shards are assigned by. It is called by one goroutine. A
+// list without this node is ignored: it would make the node forget itself.
+func (n *Node) SetMembers(list []topology.Member) {
+	old := n.Table()
+	if !slices.ContainsFunc(list, func(m topology.Member) bool { return m.ID == n.ID }) {
+		n.log.Error("a list of members without this node was ignored", "members", len(list))
+		return
+	}
+	if topology.Same(old.Members, list) {
+		return
+	}
+	t := topology.NewTable(0, list)
+	c := Change{Table: t}
+	ended := map[string]bool{} // ids of members whose process has ended
+	for _, m := range old.Members {
+		if now, ok := t.Member(m.ID); !ok || now.Name() != m.Name() {
+			c.Gone = append(c.Gone, m.Name())
+			ended[m.ID] = true
+		}
+	}
+	for _, m := range list {
+		if was, ok := old.Member(m.ID); !ok || was.Name() != m.Name() {
+			c.New = append(c.New, m.ID)
+		}
+	}
+	n.assigned.Store(n.Now().UnixMilli())
+	if n.replicas != nil {
+		n.replicas.SetTable(t)
+	}
+	c.Lost = n.shards.assign(old, t)
+	n.log.Info("members", "epoch", t.Epoch, "live", len(list), "new", c.New, "gone", c.Gone,
+		"own", t.Shards(n.ID), "lost", c.Lost.Len())
+	if len(ended) > 0 {
+		n.calls.resend(ended)
+		n.suspects.forget(ended)
+	}
+	if n.shards.leaving() {
+		n.suspects.endHoldDowns()
+	}
+	if n.hooks.Changed != nil {
+		n.hooks.Changed(c)
+	}
+	n.rebalancer.wake()
+}
+
+// Status is what a node says about its part in the cluster.
+type Status struct {
+	Table       *topology.Table
+	Served      int
+	Waiting     int
+	Importing   int
+	Holding     int
+	Exporting   int
+	Backups     int       // of those held: the owner is suspected
+	Suspected   []string  // ids of members that do not answer
+	Delivering  shard.Set // served and held
+	UnderWay    int       // shards being handed over now
+	Done        int       // shards handed over since the start
+	Users       int       // users handed over since the start
+	Conflicts   int
+	Activations int
+	Settled     bool // no shard waits or is to be handed over
+}
+
+// Status is taken without stopping anything: its parts may be of slightly
+// different moments.
+func (n *Node) Status() Status {
+	c := n.shards.count()
+	s := Status{
+		Table: n.Table(), Served: c[stateServing], Waiting: c[stateWaiting], Importing: c[stateImporting], Holding: c[stateHolding],
+		Exporting: c[stateExporting], Delivering: n.shards.delivering(), UnderWay: int(n.rebalancer.doing.Load()),
+		Done: int(n.rebalancer.done.Load()), Users: int(n.rebalancer.users.Load()),
+		Conflicts: int(n.rebalancer.conflicts.Load()), Activations: n.actors.Count(),
+	}
+	s.Backups = n.shards.countBackups()
+	s.Suspected = slices.Sorted(maps.Keys(*n.suspects.set.Load()))
+	s.Settled = s.Waiting+s.Importing+s.Holding+s.Exporting+s.UnderWay == 0
+	return s
 }

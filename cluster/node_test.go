@@ -3,14 +3,18 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/wheel"
 )
 
 // echo answers a Read with the name of its node.
@@ -79,23 +83,6 @@ func TestPanicEndsTheActivationAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestFullMailboxRefuses(t *testing.T) {
-	n := startNode(t, "a", nil)
-	m := n.newMailbox(1) // never started: nothing is taken out
-	for range maxQueued {
-		if err := m.Post(1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := m.Post(1); !errors.Is(err, ErrOverloaded) {
-		t.Errorf("a full mailbox answered %v", err)
-	}
-	m.PostOwn(2)
-	if m.UserMessageCount() != maxQueued+1 {
-		t.Error("the activation's own message was refused")
-	}
-}
-
 func TestClosedNodeRefuses(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	var got atomic.Value
@@ -112,19 +99,6 @@ func TestClosedNodeRefuses(t *testing.T) {
 	}
 	if _, err := n.SpawnPlain(nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("SpawnPlain answered %v", err)
-	}
-}
-
-func TestParseAddress(t *testing.T) {
-	for _, a := range []Address{User(userN(3)), Tenant(userN(3).Tenant)} {
-		if got, err := ParseAddress(a.String()); err != nil || got != a {
-			t.Errorf("%s came back as %v, %v", a, got, err)
-		}
-	}
-	for _, s := range []string{"", "user", "user/", "user/8:orgid:x", "tenant/", "tenant/x", "endpoint/x/y", "user/x/8:orgid:y"} {
-		if _, err := ParseAddress(s); !errors.Is(err, ErrAddress) {
-			t.Errorf("%q: %v", s, err)
-		}
 	}
 }
 
@@ -161,21 +135,6 @@ func TestVirtualPIDs(t *testing.T) {
 	if counter(n.metrics.dropped) != 1 {
 		t.Error("a message to no address was not counted")
 	}
-}
-
-func FuzzParseAddress(f *testing.F) {
-	f.Add(User(userN(1)).String())
-	f.Add("tenant/" + userN(1).Tenant.String())
-	f.Add("user//")
-	f.Fuzz(func(t *testing.T, s string) {
-		a, err := ParseAddress(s)
-		if err != nil {
-			return
-		}
-		if again, err := ParseAddress(a.String()); err != nil || again != a {
-			t.Errorf("%q reads as %v but not back: %v", s, a, err)
-		}
-	})
 }
 
 func BenchmarkTell(b *testing.B) {
@@ -219,4 +178,48 @@ func BenchmarkRequest(b *testing.B) {
 			}
 		}
 	})
+}
+
+// A call that waits when the node closes, one that comes while it closes, and
+// one after: each gets exactly one answer.
+func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
+	for range 5 {
+		w := wheel.New(time.Millisecond, 256)
+		w.Start(t.Context())
+		n := NewNode(Config{
+			Self: member("a"), Log: slog.New(slog.DiscardHandler), Wheel: w, Now: time.Now,
+			Registerer: prometheus.NewRegistry(), Spawn: echoes("a"),
+		})
+		var asked, answered atomic.Int64
+		var wg sync.WaitGroup
+		stop := make(chan struct{})
+		for s := range 4 {
+			wg.Go(func() {
+				for i := 0; ; i++ {
+					select {
+					case <-stop:
+						return
+					default:
+					}
+					asked.Add(1)
+					var once atomic.Bool
+					n.Ask(User(userN(i%50+s)), &messages.Read{}, 50*time.Millisecond, func(any, error) {
+						if once.Swap(true) {
+							t.Error("answered twice")
+						}
+						answered.Add(1)
+					})
+				}
+			})
+		}
+		eventually(t, "it works", func() bool { return answered.Load() > 100 })
+		n.Close()
+		close(stop)
+		wg.Wait()
+		eventually(t, "every call is answered", func() bool { return asked.Load() == answered.Load() })
+		if n.Waiting() != 0 {
+			t.Error("calls are left over")
+		}
+		w.Close()
+	}
 }

@@ -56,7 +56,7 @@ func TestPanicOfWorkIsItsOwn(t *testing.T) {
 		done := make(chan struct{})
 		a.Go(func() { panic("as told") })
 		a.AskNode("nobody", &messages.EndpointWatch{}, time.Second, func(any, error) {})
-		a.ask(&packet{node: "a", msg: &messages.EndpointWatched{}}, time.Second, func(any, error) { panic("as told") })
+		a.calls.ask(&packet{node: "a", msg: &messages.EndpointWatched{}}, time.Second, func(any, error) { panic("as told") })
 		time.Sleep(2 * time.Second)
 		a.Go(func() { close(done) })
 		<-done

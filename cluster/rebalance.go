@@ -174,7 +174,7 @@ func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table,
 	if self, _ := t.Member(r.node.ID); self.Roles&topology.Presence == 0 {
 		return true
 	}
-	mine := r.node.inventory()
+	mine := r.node.shards.inventory()
 	asked := 0
 	taken := make(chan string, len(t.Members))
 	for i := range t.Members {
@@ -187,7 +187,7 @@ func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table,
 		// overtake it.
 		r.node.AskNode(to.ID, mine, askTime, func(theirs any, err error) {
 			h, ok := theirs.(*messages.Holdings)
-			if ok && err == nil && r.node.onInventory(to.ID, h) {
+			if ok && err == nil && r.node.shards.onInventory(to.ID, h) {
 				taken <- to.ID
 			} else {
 				taken <- ""
@@ -230,10 +230,10 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	n := r.node
 	r.doing.Add(1)
 	defer r.doing.Add(-1)
-	if n.dir.active(shard) {
+	if n.actors.HasActive(shard) {
 		r.busy <- struct{}{}
 		defer func() { <-r.busy }()
-		if n.hooks.PaceHandoff != nil && !n.leaving() {
+		if n.hooks.PaceHandoff != nil && !n.shards.leaving() {
 			if err := n.hooks.PaceHandoff(ctx); err != nil {
 				return err
 			}
@@ -247,7 +247,7 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	if !ok || state.State == 0 {
 		return errNotReady
 	}
-	active, was, stood, ok := n.stopServing(shard, to)
+	active, was, stood, ok := n.shards.stopServing(shard, to)
 	if !ok {
 		return nil // it has come back, or goes to another
 	}
@@ -266,7 +266,7 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 			return err
 		}
 	}
-	if !n.release(shard, to) {
+	if !n.shards.release(shard, to) {
 		// Users may have gone to the new owner, so the former one must not begin to serve.
 		// The new table has started another round, which ends the handoff.
 		return nil
@@ -274,33 +274,6 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	_, err = r.ask(ctx, to, &messages.HandoffEnd{Shard: uint32(shard), Epoch: t.Epoch})
 	r.done.Add(1)
 	return err
-}
-
-// stopServing begins the handoff of a shard and returns its activations.
-func (n *Node) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, stood, ok bool) {
-	n.shards.mu.Lock()
-	defer n.shards.mu.Unlock()
-	was = n.shards.of(shard)
-	o, _ := n.Table().Owner(shard)
-	if o.ID != owner || was != stateHolding && was != stateExporting {
-		return nil, was, false, false
-	}
-	return n.dir.release(shard, stateExporting), was, n.shards.backups.Has(shard), true
-}
-
-// release gives up a shard whose users were handed over, and reports false if its owner has
-// changed. It precedes HandoffEnd, so that an inventory taken after that message omits the shard.
-func (n *Node) release(shard uint16, owner string) bool {
-	n.shards.mu.Lock()
-	defer n.shards.mu.Unlock()
-	if o, _ := n.Table().Owner(shard); o.ID != owner {
-		return false
-	}
-	if n.shards.of(shard) == stateExporting {
-		n.shards.set(shard, stateAbsent)
-		n.shards.backups.Remove(shard)
-	}
-	return true
 }
 
 // announceServing tells all members, this node too, which shards it serves without a

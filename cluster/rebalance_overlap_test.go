@@ -85,7 +85,7 @@ func TestInventoryOmitsAShardWhoseHandoffHasEnded(t *testing.T) {
 		if state := b.shards.of(u.Shard()); state != stateServing {
 			t.Fatalf("the shard has state %d at b", state)
 		}
-		if listed, err := shard.ParseSet(a.inventory().Shards); err != nil || listed.Has(u.Shard()) {
+		if listed, err := shard.ParseSet(a.shards.inventory().Shards); err != nil || listed.Has(u.Shard()) {
 			t.Errorf("the old owner still lists the shard (error: %v)", err)
 		}
 		w.settled("a", "b")

@@ -5,35 +5,40 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/cluster/internal/local"
 	"rollcall/cluster/ratelog"
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 )
+
+// ingress handles the messages that arrive from other nodes.
+type ingress struct{ node *Node }
 
 // Receive takes an envelope of a member. It runs in the goroutine that reads
 // the peer's stream and never blocks it. A message for a shard that is not served here
 // goes back to the sender, which has, or will have, the newer table.
 func (n *Node) Receive(from string, e *messages.Envelope) {
-	n.learnEpoch(e.Epoch, e.Table)
+	n.shards.learnEpoch(e.Epoch, e.Table)
 	for _, r := range e.Routed {
-		if e.Sent >= lateAfter && e.Protocol < StampedWrites && n.mayBeAnswered(r) {
-			n.askIfWanted(from, r)
+		if e.Sent >= lateAfter && e.Protocol < StampedWrites && n.ingress.mayBeAnswered(r) {
+			n.ingress.askIfWanted(from, r)
 			continue
 		}
-		n.receive(from, r)
+		n.ingress.receive(from, r)
 	}
 	for _, r := range e.Returned {
-		n.returned(from, r, e.Epoch)
+		n.ingress.returned(from, r, e.Epoch)
 	}
 	for _, m := range e.Notifies {
 		if n.hooks.Notify != nil {
-			n.notify(m)
+			n.ingress.notify(m)
 		}
 	}
 }
 
-func (n *Node) notify(m *messages.Notify) {
-	defer n.panics.One("rollcall.v1.Notify")
-	n.hooks.Notify(m)
+func (in *ingress) notify(m *messages.Notify) {
+	defer in.node.panics.One("rollcall.v1.Notify")
+	in.node.hooks.Notify(m)
 }
 
 // StampedWrites is the first version of the protocol between nodes in which every write carries its
@@ -47,86 +52,66 @@ const lateAfter = 250
 // and would undo what was done since. It is not asked for a second time: a slow network
 // would send everything to and fro. Where no other member has the shard nobody can have
 // answered, and asking would burden an owner that is behind.
-func (n *Node) mayBeAnswered(r *messages.Routed) bool {
+func (in *ingress) mayBeAnswered(r *messages.Routed) bool {
 	return r.ReplyNode != "" && r.Actor != nodeActor && r.Actor != "" && !r.Handoff && !r.Wanted &&
-		n.Table().Copies() > 1
+		in.node.Table().Copies() > 1
 }
 
 // askIfWanted asks the sender of a late message whether it is still wanted. If it is, it is
 // sent again.
-func (n *Node) askIfWanted(from string, r *messages.Routed) {
-	n.metrics.late.Inc()
+func (in *ingress) askIfWanted(from string, r *messages.Routed) {
+	in.node.metrics.late.Inc()
 	r.Owner = ""
-	links := n.links.Load()
+	links := in.node.links.Load()
 	if links == nil || (*links).Return(from, r) != nil {
-		n.metrics.dropped.Inc()
-	}
-}
-
-// learnEpoch raises the epoch of this node's table to that of others with the same table,
-// so that the next table gets a higher one everywhere.
-func (n *Node) learnEpoch(epoch, hash uint64) {
-	for {
-		heard := n.highestEpoch.Load()
-		if epoch <= heard || n.highestEpoch.CompareAndSwap(heard, epoch) {
-			break
-		}
-	}
-	if t := n.Table(); epoch <= t.Epoch || hash != t.Hash() {
-		return
-	}
-	n.shards.mu.Lock() // no new table comes in between
-	defer n.shards.mu.Unlock()
-	if t := n.Table(); epoch > t.Epoch && hash == t.Hash() {
-		newer := *t
-		newer.Epoch = epoch
-		n.table.Store(&newer)
+		in.node.metrics.dropped.Inc()
 	}
 }
 
 // receive handles one message. If that panics the message is refused, and the others of
 // its envelope are handled.
-func (n *Node) receive(from string, r *messages.Routed) {
+func (in *ingress) receive(from string, r *messages.Routed) {
 	handled := false
 	defer func() {
 		if !handled && r.ReplyNode != "" && r.Actor != "" {
-			if p, err := n.fromWire(from, r); err == nil {
-				n.fail(p, messages.ErrInternal)
+			if p, err := fromWire(from, r, in.node.Now); err == nil {
+				in.node.fail(p, messages.ErrInternal)
 			}
 		}
 	}()
-	defer n.panics.One(r.Type)
-	n.handle(from, r)
+	defer in.node.panics.One(r.Type)
+	in.handle(from, r)
 	handled = true
 }
 
-func (n *Node) handle(from string, r *messages.Routed) {
-	p, err := n.fromWire(from, r)
+func (in *ingress) handle(from string, r *messages.Routed) {
+	p, err := fromWire(from, r, in.node.Now)
 	if err != nil {
-		n.skip(from, r.Type, err)
+		in.skip(from, r.Type, err)
 		return
 	}
 	switch r.Actor {
 	case "":
 		if err := p.decode(); err != nil {
-			n.skip(from, r.Type, err)
+			in.skip(from, r.Type, err)
 			return
 		}
-		if r.ReplyNode == n.Name {
-			n.answered(r.ReplyId, p.msg)
+		if r.ReplyNode == in.node.Name {
+			in.node.calls.answered(r.ReplyId, p.msg)
 		}
 	case nodeActor:
-		n.control(p)
+		in.control(p)
 	default:
-		if err := n.take(p, r); err != nil {
-			n.skip(from, r.Type, err)
+		if err := in.take(p, r); err != nil {
+			in.skip(from, r.Type, err)
 		}
 	}
 }
 
 // take delivers a message for a shard that this node serves, keeps or relays
 // it, and returns it otherwise.
-func (n *Node) take(p *packet, r *messages.Routed) error {
+func (in *ingress) take(p *packet, r *messages.Routed) error {
+	n := in.node
 	shard := p.to.Shard()
 	if p.hops >= maxHops {
 		n.fail(p, ErrMoved)
@@ -135,23 +120,23 @@ func (n *Node) take(p *packet, r *messages.Routed) error {
 	if p.handoff {
 		n.shards.progress(shard)
 	}
-	err := errNotServed
+	err := local.ErrNotServed
 	switch state := n.shards.of(shard); {
 	case state == stateWaiting && p.handoff, state == stateImporting && p.handoff, state == stateServing, state == stateHolding && !p.handoff:
 		err = n.deliver(p, p.handoff)
 	case state == stateImporting:
 		var kept bool
 		if kept, err = n.shards.keep(p); !kept && err == nil {
-			err = errNotServed
+			err = local.ErrNotServed
 		}
 	case state == stateWaiting:
 		p.hops++
 		err = n.route(p)
 	case p.failover && !p.handoff:
-		err = n.takeAsBackup(p)
+		err = in.takeAsBackup(p)
 	}
-	if errors.Is(err, errNotServed) {
-		n.sendBack(p, r)
+	if errors.Is(err, local.ErrNotServed) {
+		in.sendBack(p, r)
 		return nil
 	}
 	if err != nil && p.sender != nil {
@@ -164,7 +149,8 @@ func (n *Node) take(p *packet, r *messages.Routed) error {
 	return err
 }
 
-func (n *Node) sendBack(p *packet, r *messages.Routed) {
+func (in *ingress) sendBack(p *packet, r *messages.Routed) {
+	n := in.node
 	n.metrics.misrouted.Inc()
 	if owner, ok := n.Table().Owner(p.to.Shard()); ok {
 		r.Owner = owner.ID
@@ -177,9 +163,10 @@ func (n *Node) sendBack(p *packet, r *messages.Routed) {
 
 // returned sends a message again that another node has not taken: at once to the owner
 // by that node's table, if it is the newer one, and after a moment otherwise.
-func (n *Node) returned(from string, r *messages.Routed, epoch uint64) {
+func (in *ingress) returned(from string, r *messages.Routed, epoch uint64) {
+	n := in.node
 	defer n.panics.One(r.Type)
-	p, err := n.fromWire("", r)
+	p, err := fromWire("", r, n.Now)
 	if err != nil || r.Actor == "" || r.Actor == nodeActor {
 		n.metrics.dropped.Inc()
 		return
@@ -209,7 +196,7 @@ func (n *Node) returned(from string, r *messages.Routed, epoch uint64) {
 // this node's own calls are sent again by SetMembers.
 func (n *Node) Undelivered(_ string, queued []*messages.Routed) {
 	for _, r := range queued {
-		if p, err := n.fromWire("", r); err == nil && r.Actor != "" && r.Actor != nodeActor && r.ReplyNode != n.Name {
+		if p, err := fromWire("", r, n.Now); err == nil && r.Actor != "" && r.Actor != nodeActor && r.ReplyNode != n.Name {
 			n.retryLater(p)
 		} else if r.ReplyNode != n.Name {
 			n.metrics.dropped.Inc()
@@ -218,9 +205,10 @@ func (n *Node) Undelivered(_ string, queued []*messages.Routed) {
 }
 
 // control handles a message to this node itself.
-func (n *Node) control(p *packet) {
+func (in *ingress) control(p *packet) {
+	n := in.node
 	if err := p.decode(); err != nil {
-		n.skip(p.from, p.name, err)
+		in.skip(p.from, p.name, err)
 		return
 	}
 	msg, ok := p.msg.(proto.Message)
@@ -230,19 +218,24 @@ func (n *Node) control(p *packet) {
 	}
 	var reply func(proto.Message)
 	if to := p.sender; to != nil {
-		reply = func(m proto.Message) { (*answers)(n).SendUserMessage(to, m) }
+		reply = func(m proto.Message) { n.calls.SendUserMessage(to, m) }
 	}
+	var answer proto.Message
 	switch m := msg.(type) {
 	case *messages.HandoffBegin:
-		state := n.onHandoffBegin(p.from, m)
+		state := n.shards.onHandoffBegin(p.from, m)
 		if state != 0 && n.replicas != nil {
 			n.replicas.MarkOutOfSync(uint16(m.Shard))
 		}
-		n.replyState(reply, state)
+		answer = &messages.HandoffState{State: state}
 	case *messages.HandoffEnd:
-		n.replyState(reply, n.onHandoffEnd(p.from, m))
+		n.shards.onHandoffEnd(p.from, m)
+		answer = &messages.HandoffState{State: 1}
 	case *messages.Holdings:
-		n.replyInventory(reply, n.onInventory(p.from, m))
+		answer = &messages.HandoffState{}
+		if n.shards.onInventory(p.from, m) {
+			answer = n.shards.inventory() // so that both members have the other's, whichever got the new table first
+		}
 	default:
 		if n.handlers.dispatch(p.from, msg, reply) {
 			return
@@ -253,29 +246,42 @@ func (n *Node) control(p *packet) {
 		}
 		n.hooks.Control(p.from, msg, reply)
 	}
-}
-
-func (n *Node) replyState(reply func(proto.Message), s uint32) {
-	if reply != nil {
-		reply(&messages.HandoffState{State: s})
-	}
-}
-
-// replyInventory answers with this node's inventory, so that both members know the
-// other's, whichever has the newer table first.
-func (n *Node) replyInventory(reply func(proto.Message), taken bool) {
-	switch {
-	case reply == nil:
-	case taken:
-		reply(n.inventory())
-	default:
-		reply(&messages.HandoffState{})
+	if answer != nil && reply != nil {
+		reply(answer)
 	}
 }
 
 // skip counts a message that this node does not understand: it is invalid, or of a newer
 // node.
-func (n *Node) skip(from, name string, err error) {
-	n.metrics.unknown.Inc()
-	n.log.Warn("skipped a message from another node", "from", from, "type", ratelog.Truncate(name), "err", err)
+func (in *ingress) skip(from, name string, err error) {
+	in.node.metrics.unknown.Inc()
+	in.node.log.Warn("skipped a message from another node", "from", from, "type", ratelog.Truncate(name), "err", err)
+}
+
+// takeAsBackup takes a message whose sender suspects the owner of the shard. A node that
+// does not suspect the owner asks it in the sender's place: each change of the serving
+// node costs the watchers a registration.
+func (in *ingress) takeAsBackup(p *packet) error {
+	n := in.node
+	shard, t := p.to.Shard(), n.Table()
+	if !t.Holds(shard, n.ID) {
+		return local.ErrNotServed
+	}
+	p.hops++
+	if to, _, _ := n.suspects.first(t, shard); to.ID != n.ID {
+		return in.relay(p, t, to)
+	}
+	return n.route(p)
+}
+
+// relay asks a member in the place of a sender that suspects it.
+func (in *ingress) relay(p *packet, t *topology.Table, to topology.Member) error {
+	in.node.metrics.relayed.Inc()
+	if p.sender == nil {
+		owner, _ := t.Owner(p.to.Shard())
+		p.failover = to.ID != owner.ID
+		return in.node.forward(to.ID, p)
+	}
+	in.node.calls.proxy(p)
+	return nil
 }

@@ -1,11 +1,15 @@
 package cluster
 
 import (
+	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"rollcall/cluster/internal/local"
 	"rollcall/cluster/topology"
+	"rollcall/panics"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -42,8 +46,19 @@ const (
 // lock of mu held, and that of the shard's directory slot where a deliverable
 // state ends; mu comes first.
 type shards struct {
-	node  *Node
-	state [shard.Count]atomic.Uint32
+	self     string // this node's id
+	now      func() time.Time
+	wheel    *wheel.Wheel
+	log      *slog.Logger
+	panics   *panics.Log
+	metrics  *nodeMetrics
+	suspects *suspects
+	actors   *local.Runtime
+	router   router
+
+	table        atomic.Pointer[topology.Table] // replaced with mu held
+	highestEpoch atomic.Uint64                  // the highest epoch seen in any member's envelopes
+	state        [shard.Count]atomic.Uint32
 
 	mu          sync.Mutex
 	holders     map[uint16]string     // waiting, importing: the name of the member that has the shard, if known
@@ -61,8 +76,16 @@ type shards struct {
 	generation atomic.Uint64 // rises with every new list of members; written with mu held
 }
 
-func (s *shards) start(n *Node) {
-	s.node = n
+// router sends the messages that shards has kept, and its announcements. Node implements it.
+type router interface {
+	deliver(p *packet, handoff bool) error
+	retryLater(*packet)
+	fail(*packet, error)
+	announceServing(shard.Set)
+}
+
+func (s *shards) start() {
+	s.table.Store(topology.NewTable(0, nil))
 	s.holders, s.deadlines = map[uint16]string{}, map[uint16]time.Time{}
 	s.progressed, s.waiting = map[string]time.Time{}, map[uint16][]*packet{}
 	s.inventories = map[string]*shard.Set{}
@@ -72,6 +95,9 @@ func (s *shards) start(n *Node) {
 	}
 }
 
+// Table is the current shard table. It never changes once read.
+func (n *Node) Table() *topology.Table { return n.shards.table.Load() }
+
 func (s *shards) of(shard uint16) shardState { return shardState(s.state[shard].Load()) }
 
 // set is called with mu held.
@@ -79,6 +105,11 @@ func (s *shards) set(shard uint16, to shardState) {
 	was := s.state[shard].Swap(uint32(to))
 	s.inState[was].Remove(shard)
 	s.inState[to].Add(shard)
+}
+
+// export stops delivering a shard's messages and returns its activations. s.mu must be held.
+func (s *shards) export(shard uint16) []*Mailbox {
+	return s.actors.Release(shard, func() { s.set(shard, stateExporting) })
 }
 
 // takes reports whether an actor of the shard may get a message here.
@@ -137,11 +168,11 @@ func (s *shards) keep(p *packet) (kept bool, err error) {
 // await makes a shard wait for the member that has it; called with mu held.
 func (s *shards) await(shard uint16, state shardState, holder string) {
 	s.set(shard, state)
-	now := s.node.Now()
+	now := s.now()
 	s.holders[shard], s.deadlines[shard], s.progressed[holder] = holder, now.Add(importTime), now
 	if !s.armed {
 		s.armed = true
-		s.node.Wheel.Schedule(&s.timer, now.Add(watchTime))
+		s.wheel.Schedule(&s.timer, now.Add(watchTime))
 	}
 }
 
@@ -149,7 +180,7 @@ func (s *shards) await(shard uint16, state shardState, holder string) {
 // has a part of it; called with mu held.
 func (s *shards) awaitInventories(shard uint16) {
 	s.await(shard, stateImporting, "")
-	s.deadlines[shard] = s.node.Now().Add(inventoryTime)
+	s.deadlines[shard] = s.now().Add(inventoryTime)
 }
 
 // forget ends a wait and returns the messages that were kept; called with mu held.
@@ -171,11 +202,11 @@ func (s *shards) serve(shard uint16) {
 	}
 	for _, p := range s.forget(shard) {
 		var err error = ErrTimeout
-		if !p.expired(s.node.Now()) {
-			err = s.node.deliver(p, true)
+		if !p.expired(s.now()) {
+			err = s.router.deliver(p, true)
 		}
 		if err != nil {
-			s.node.Go(func() { s.node.fail(p, err) }) // outside the lock
+			s.actors.Go(func() { s.router.fail(p, err) }) // outside the lock
 		}
 	}
 	s.set(shard, stateServing)
@@ -183,13 +214,13 @@ func (s *shards) serve(shard uint16) {
 
 // Fire serves the shards that have waited too long for their holder.
 func (s *shards) Fire(_ *wheel.Timer, now time.Time) {
-	defer s.node.panics.All("who serves which users")
+	defer s.panics.All("who serves which users")
 	late := s.late(now)
 	if late.Len() > 0 {
-		s.node.metrics.timeouts.Add(float64(late.Len()))
-		s.node.log.Warn("the old owner of shards did not hand them over in time, they are served without",
+		s.metrics.timeouts.Add(float64(late.Len()))
+		s.log.Warn("the old owner of shards did not hand them over in time, they are served without",
 			"shards", late.Len())
-		s.node.announceServing(late)
+		s.router.announceServing(late)
 	}
 }
 
@@ -207,7 +238,7 @@ func (s *shards) late(now time.Time) (late shard.Set) {
 		}
 	}
 	if s.armed = len(s.holders) > 0; s.armed {
-		s.node.Wheel.Schedule(&s.timer, now.Add(watchTime))
+		s.wheel.Schedule(&s.timer, now.Add(watchTime))
 	} else {
 		clear(s.progressed)
 	}
@@ -219,7 +250,7 @@ func (s *shards) progress(shard uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if holder, ok := s.holders[shard]; ok {
-		now := s.node.Now()
+		now := s.now()
 		s.deadlines[shard], s.progressed[holder] = now.Add(importTime), now
 	}
 }
@@ -248,4 +279,156 @@ func (s *shards) delivering() shard.Set {
 	set := s.inState[stateServing]
 	set.Join(&s.inState[stateHolding])
 	return set
+}
+
+// learnEpoch raises the epoch of this node's table to that of others with the same table,
+// so that the next table gets a higher one everywhere.
+func (s *shards) learnEpoch(epoch, hash uint64) {
+	for {
+		heard := s.highestEpoch.Load()
+		if epoch <= heard || s.highestEpoch.CompareAndSwap(heard, epoch) {
+			break
+		}
+	}
+	if t := s.table.Load(); epoch <= t.Epoch || hash != t.Hash() {
+		return
+	}
+	s.mu.Lock() // no new table comes in between
+	defer s.mu.Unlock()
+	if t := s.table.Load(); epoch > t.Epoch && hash == t.Hash() {
+		newer := *t
+		newer.Epoch = epoch
+		s.table.Store(&newer)
+	}
+}
+
+// assign gives every shard its state under a new table and returns those whose
+// last owner is gone, whoever owns them now.
+func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
+	before := s.before(old, t)
+	var kept []*packet
+	s.mu.Lock()
+	t.Epoch = max(s.table.Load().Epoch, s.highestEpoch.Load()) + 1
+	s.table.Store(t)
+	s.generation.Add(1)
+	clear(s.inventories)
+	for i := range shard.Count {
+		shard := uint16(i)
+		was, had := before.Owner(shard)
+		now, alive := t.Member(was.ID)
+		dead := had && (!alive || now.Name() != was.Name())
+		if dead {
+			lost.Add(shard)
+		}
+		owner, _ := t.Owner(shard)
+		if owner.ID == s.self {
+			s.gain(shard, was, had && !dead, t)
+		} else {
+			kept = append(kept, s.lose(shard)...)
+		}
+	}
+	s.mu.Unlock()
+	for _, p := range kept {
+		s.router.retryLater(p)
+	}
+	return lost
+}
+
+// before is the table of the members that shards are taken over from: for a node that
+// joins, the table of the others. If all of them are leaving, they still serve the shards.
+func (s *shards) before(old, t *topology.Table) *topology.Table {
+	if len(old.Members) > 0 {
+		return old
+	}
+	others := slices.DeleteFunc(slices.Clone(t.Members), func(m topology.Member) bool { return m.ID == s.self })
+	if !slices.ContainsFunc(others, func(m topology.Member) bool { return m.Owns() }) {
+		for i := range others {
+			others[i].Leaving = false
+		}
+	}
+	return topology.NewTable(0, others)
+}
+
+// gain makes this node the owner of a shard. The last owner is was; there says whether it
+// is alive. Called with the lock of the shards held.
+func (s *shards) gain(shard uint16, was topology.Member, there bool, t *topology.Table) {
+	s.backups.Remove(shard)
+	switch s.of(shard) {
+	case stateHolding:
+		s.set(shard, stateServing)
+	case stateExporting: // the member with the other part hands it back
+		s.awaitInventories(shard)
+	case stateWaiting, stateImporting:
+		name := s.holders[shard]
+		if holder, ok := t.Member(topology.NodeOf(name)); name != "" && (!ok || holder.Name() != name) {
+			s.awaitInventories(shard) // another member may have the shard
+		}
+	case stateAbsent:
+		switch {
+		case !there || was.ID == s.self:
+			s.set(shard, stateServing)
+		case s.suspects.has(was.ID):
+			s.awaitInventories(shard) // another member may serve the shard as a backup
+		default:
+			s.await(shard, stateWaiting, was.Name())
+		}
+	}
+}
+
+// lose makes another member the owner of a shard, and returns kept messages, which must go
+// there. Called with the lock of the shards held.
+func (s *shards) lose(shard uint16) []*packet {
+	switch s.of(shard) {
+	case stateServing:
+		s.set(shard, stateHolding)
+	case stateWaiting, stateImporting: // a part of the shard may be here
+		was, kept := s.of(shard), s.forget(shard)
+		if len(s.export(shard)) == 0 && was == stateWaiting {
+			s.set(shard, stateAbsent)
+		}
+		return kept
+	}
+	return nil
+}
+
+// serveAsBackup makes this node serve a shard because it suspects the owner and all
+// members before itself in the replica set. It is false where it does not.
+func (s *shards) serveAsBackup(shard uint16) bool {
+	if to, owner, ok := s.suspects.first(s.table.Load(), shard); !ok || owner || to.ID != s.self {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	to, owner, _ := s.suspects.first(s.table.Load(), shard) // no new table comes in between
+	if owner || to.ID != s.self {
+		return false
+	}
+	if st := s.of(shard); st == stateAbsent || st == stateExporting {
+		s.set(shard, stateHolding)
+		s.backups.Add(shard)
+		s.metrics.failovers.Inc()
+	}
+	return true
+}
+
+// giveUpOn ends the wait for the part that a suspect has of this node's shards. They are
+// served without it; the part is merged when it arrives.
+func (s *shards) giveUpOn(id string) {
+	s.mu.Lock()
+	for shard, holder := range s.holders {
+		if topology.NodeOf(holder) == id {
+			s.awaitInventories(shard)
+		}
+	}
+	opened, kept := s.resolve(s.table.Load())
+	s.mu.Unlock()
+	s.router.announceServing(opened)
+	for _, p := range kept {
+		s.router.retryLater(p)
+	}
+}
+
+func (s *shards) leaving() bool {
+	self, _ := s.table.Load().Member(s.self)
+	return self.Leaving
 }

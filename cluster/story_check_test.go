@@ -63,13 +63,11 @@ func (s *story) check() {
 		if n.Waiting() != 0 || n.resends.Load() != 0 || n.shards.kept != 0 {
 			s.t.Errorf("%s: %d calls, %d resends, %d kept", id, n.Waiting(), n.resends.Load(), n.shards.kept)
 		}
-		for i := range n.dir.slots {
-			for _, m := range n.dir.slots[i].list() {
-				if o, _ := n.Table().Owner(m.addr.Shard()); o.ID != id {
-					s.t.Errorf("%s has an activation of a user of %s", id, o.ID)
-				}
+		n.actors.Each(UserKind, func(m *Mailbox) {
+			if o, _ := n.Table().Owner(m.Address().Shard()); o.ID != id {
+				s.t.Errorf("%s has an activation of a user of %s", id, o.ID)
 			}
-		}
+		})
 	}
 	for u, acked := range s.acked {
 		o, _ := first.Table().Owner(u.Shard())

@@ -123,7 +123,7 @@ func (n *Node) Suspect(id string, suspected bool) {
 		}
 		n.Wheel.Stop(&m.holdDown)
 		s.add(id)
-	case m.history.Flaps(now) && !n.leaving():
+	case m.history.Flaps(now) && !n.shards.leaving():
 		n.Wheel.Schedule(&m.holdDown, now.Add(m.holdTime))
 	default:
 		s.remove(id)
@@ -141,11 +141,6 @@ func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	if !m.silent {
 		m.all.remove(m.id)
 	}
-}
-
-func (n *Node) leaving() bool {
-	self, _ := n.Table().Member(n.ID)
-	return self.Leaving
 }
 
 // endHoldDowns uses every member that answers. A node that leaves has no time to wait,
@@ -196,7 +191,7 @@ func (s *suspects) add(id string) {
 	if n.replicas != nil {
 		n.replicas.Suspect(id, true)
 	}
-	n.reregister(n.bypassed(id))
+	n.reregister(s.bypassed(id))
 	n.calls.reroute(id)
 }
 
@@ -214,10 +209,10 @@ func (s *suspects) remove(id string) {
 }
 
 // bypassed are the shards of a suspect that others serve.
-func (n *Node) bypassed(id string) (set shard.Set) {
-	owned := n.Owned(id)
+func (s *suspects) bypassed(id string) (set shard.Set) {
+	owned := s.node.Owned(id)
 	for shard := range owned.All() {
-		if n.Towards(shard) != id {
+		if s.node.Towards(shard) != id {
 			set.Add(shard)
 		}
 	}

@@ -1,10 +1,14 @@
-package cluster
+package local
 
 import (
 	"errors"
+	"math/bits"
+	"slices"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/messages"
 )
 
 // maxQueued bounds the messages that wait in one mailbox.
@@ -27,8 +31,8 @@ type Mailbox struct {
 	touched   bool   // posted to since the last sweep
 	system    *[]any // hardly ever there
 
-	node  *Node
-	hooks TurnHooks // may be nil
+	runtime *Runtime
+	hooks   TurnHooks // may be nil
 
 	// The worker's own:
 	nextFlush *Mailbox // in its list
@@ -56,11 +60,11 @@ func (m *Mailbox) Post(msg any) error {
 
 func (m *Mailbox) post(msg any) error {
 	if m.closed {
-		return ErrClosed
+		return messages.ErrClosing
 	}
 	if m.waiting() >= maxQueued {
-		m.node.metrics.overflows.Inc()
-		return ErrOverloaded
+		m.runtime.config.Metrics.Overflows.Inc()
+		return messages.ErrOverloaded
 	}
 	m.touched = true
 	m.push(msg)
@@ -127,7 +131,7 @@ func isOwn(msg any) bool {
 func (m *Mailbox) kick() {
 	if m.started && !m.running {
 		m.running = true
-		m.node.run.queues[m.queue].push(&m.link)
+		m.runtime.run.queues[m.queue].push(&m.link)
 	}
 }
 
@@ -136,12 +140,12 @@ func (m *Mailbox) kick() {
 // lost.
 func (m *Mailbox) PostUserMessage(msg any) {
 	err := m.Post(msg)
-	if errors.Is(err, ErrClosed) && m.slot != nil {
-		m.resend(msg)
+	if errors.Is(err, messages.ErrClosing) && m.slot != nil {
+		m.runtime.config.Resend(m.addr, msg)
 		return
 	}
 	if err != nil {
-		m.node.metrics.dropped.Inc()
+		m.runtime.config.Metrics.Dropped.Inc()
 	}
 }
 
@@ -185,7 +189,7 @@ func (m *Mailbox) UserMessageCount() int {
 func (m *Mailbox) Flush() {
 	if !m.flushing {
 		m.flushing = true
-		m.node.run.queues[m.queue].flushes.push(m)
+		m.runtime.run.queues[m.queue].flushes.push(m)
 	}
 }
 
@@ -194,8 +198,8 @@ func (m *Mailbox) flushed() {
 	m.guard(TurnHooks.Flushed)
 }
 
-// self is the PID of the activation: the invoker is its context.
-func (m *Mailbox) self() *actor.PID { return m.invoker.(actor.Context).Self() }
+// stopActor makes protoactor stop the activation. The invoker is the actor's context.
+func (m *Mailbox) stopActor() { m.runtime.config.System.Root.Stop(m.invoker.(actor.Context).Self()) }
 
 func (m *Mailbox) turn() {
 	m.mu.Lock()
@@ -223,15 +227,15 @@ func (m *Mailbox) turn() {
 	m.endTurn()
 }
 
-func (m *Mailbox) handle(messages []any) {
-	for i, msg := range messages {
-		messages[i], m.remaining = nil, int32(len(messages)-i-1)
+func (m *Mailbox) handle(batch []any) {
+	for i, msg := range batch {
+		batch[i], m.remaining = nil, int32(len(batch)-i-1)
 		if !m.invoke(msg) {
-			m.abandon(messages[i+1:])
+			m.abandon(batch[i+1:])
 			return
 		}
 		if m.leaving != nil {
-			m.leave(messages[i+1:])
+			m.leave(batch[i+1:])
 			return
 		}
 	}
@@ -275,9 +279,9 @@ func (m *Mailbox) invokeSystem(msg any) {
 func (m *Mailbox) start(msg any) {
 	defer func() {
 		if r := recover(); r != nil {
-			m.node.metrics.dropped.Add(float64(len(m.close())))
-			m.node.panicked(r, msg)
-			m.node.System.Root.Stop(m.self())
+			m.runtime.config.Metrics.Dropped.Add(float64(len(m.close())))
+			m.runtime.panicked(r, msg)
+			m.stopActor()
 		}
 	}()
 	m.invoker.InvokeSystemMessage(msg)
@@ -297,7 +301,7 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			m.node.panicked(r, msg)
+			m.runtime.panicked(r, msg)
 			ok = false
 		}
 	}()
@@ -311,7 +315,7 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 func (m *Mailbox) guard(f func(TurnHooks)) {
 	defer func() {
 		if r := recover(); r != nil {
-			m.node.panicked(r, nil)
+			m.runtime.panicked(r, nil)
 			m.abandon(nil)
 		}
 	}()
@@ -327,4 +331,178 @@ func (m *Mailbox) sweep() {
 	if idle {
 		m.push(Idle{})
 	}
+}
+
+// TurnHooks are what a mailbox calls in its actor's turns besides Receive. With thousands of actors each
+// pointer on the way to one is a cache miss, so the busiest implement this themselves.
+type TurnHooks interface {
+	// Shortcut may handle a message without protoactor's context, and reports whether it has.
+	Shortcut(msg any) bool
+	// Drained follows each burst.
+	Drained()
+	// Flushed is what Mailbox.Flush asks for.
+	Flushed()
+}
+
+// SetHooks is called by the actor while it starts, instead of OnDrained and OnFlush.
+func (m *Mailbox) SetHooks(h TurnHooks) { m.hooks = h }
+
+// OnDrained sets TurnHooks.Drained alone.
+func (m *Mailbox) OnDrained(f func()) { m.hookFuncs().drained = f }
+
+// OnFlush sets TurnHooks.Flushed alone.
+func (m *Mailbox) OnFlush(f func()) { m.hookFuncs().flushed = f }
+
+type hookFuncs struct{ drained, flushed func() }
+
+func (m *Mailbox) hookFuncs() *hookFuncs {
+	h, ok := m.hooks.(*hookFuncs)
+	if !ok {
+		h = &hookFuncs{drained: func() {}}
+		m.hooks = h
+	}
+	return h
+}
+
+func (*hookFuncs) Shortcut(any) bool { return false }
+func (h *hookFuncs) Drained()        { h.drained() }
+func (h *hookFuncs) Flushed()        { h.flushed() }
+
+// PostAll is Post to up to 64 mailboxes of one node, with one visit to each run queue. refused gets the index
+// of each that is nil or has not taken the message.
+func PostAll(boxes []*Mailbox, msg any, refused func(i int)) {
+	var queues [64]*runQueue
+	for i, m := range boxes { // before any lock, so that the waits for memory overlap
+		if m != nil {
+			queues[i] = &m.runtime.run.queues[m.queue]
+		}
+	}
+	var woken, failed uint64 // a bit for each
+	for i, m := range boxes {
+		if taken, wake := m.offer(msg); !taken {
+			failed |= 1 << i
+		} else if wake {
+			woken |= 1 << i
+		}
+	}
+	for woken != 0 {
+		first := bits.TrailingZeros64(woken)
+		last := &boxes[first].link
+		woken &= woken - 1
+		for rest := woken; rest != 0; rest &= rest - 1 {
+			if i := bits.TrailingZeros64(rest); queues[i] == queues[first] {
+				last.next = &boxes[i].link
+				last, woken = last.next, woken&^(1<<i)
+			}
+		}
+		queues[first].pushChain(&boxes[first].link, last)
+	}
+	for ; failed != 0; failed &= failed - 1 {
+		refused(bits.TrailingZeros64(failed))
+	}
+}
+
+// offer is Post, but with wake it is the caller who puts the mailbox into its run queue.
+func (m *Mailbox) offer(msg any) (taken, wake bool) {
+	if m == nil {
+		return false, false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was := m.running
+	m.running = true
+	taken = m.post(msg) == nil
+	wake = taken && m.started && !was
+	m.running = was || wake
+	return taken, wake
+}
+
+// abandon closes the mailbox after a panic and hands the messages of others to the next
+// activation.
+func (m *Mailbox) abandon(rest []any) {
+	if m.slot != nil {
+		m.runtime.dir.replace(m, rest)
+	} else {
+		m.close()
+	}
+	m.stopActor()
+}
+
+// close refuses further messages and returns those that waited.
+func (m *Mailbox) close() []any {
+	if m.slot != nil {
+		m.slot.mu.Lock()
+		defer m.slot.mu.Unlock()
+	}
+	return m.closeHeld()
+}
+
+// closeHeld is close with the slot's lock held.
+func (m *Mailbox) closeHeld() []any {
+	if m.slot != nil && m.slot.mailboxes[m.addr] == m {
+		delete(m.slot.mailboxes, m.addr)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var waiting []any
+	if !m.empty() {
+		waiting = m.burst().messages
+	}
+	m.closed, m.user = true, nil
+	return waiting
+}
+
+// CloseIfEmpty ends a virtual actor's activation unless a message is waiting.
+// It is called by the actor itself, in its own turn, when everything it holds
+// is stored; the caller must then return. A message sent from now on activates
+// the actor anew.
+func (m *Mailbox) CloseIfEmpty() bool {
+	if !m.closeIfEmpty() {
+		return false
+	}
+	m.runtime.config.Metrics.Passivations.Inc()
+	m.stopActor()
+	return true
+}
+
+func (m *Mailbox) closeIfEmpty() bool {
+	m.slot.mu.Lock()
+	defer m.slot.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.remaining > 0 || !m.empty() || m.closed {
+		return false
+	}
+	m.closed = true
+	delete(m.slot.mailboxes, m.addr)
+	return true
+}
+
+// Stop ends a plain actor: what waits is dropped, later posts get ErrClosed.
+// The actor still gets protoactor's Stopping and Stopped.
+func (m *Mailbox) Stop() {
+	m.close()
+	m.stopActor()
+}
+
+// Leave ends the activation of a virtual actor whose shard has moved away. Waiting
+// messages, and before them those that the actor has kept, follow to the new owner. The
+// actor calls it while it handles a message, which is then its last.
+func (m *Mailbox) Leave(kept []any) { m.leaving = &kept }
+
+// leave sends the rest of the burst, and all messages since, to the shard's new owner.
+func (m *Mailbox) leave(rest []any) {
+	for _, msg := range slices.Concat(*m.leaving, rest, m.close()) {
+		if !isOwn(msg) {
+			m.runtime.config.Resend(m.addr, msg)
+		}
+	}
+	m.stopActor()
+}
+
+// Closed says whether the activation has ended.
+func (m *Mailbox) Closed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.closed
 }

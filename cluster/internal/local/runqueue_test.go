@@ -1,18 +1,15 @@
-package cluster
+package local
 
 import (
 	"testing"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-
-	"rollcall/messages"
 )
 
 // Endpoints that each make a call as they begin share the processors all the
 // same: numbering calls must not decide where actors run.
 func TestPlainActorsSpreadOverTheRunQueues(t *testing.T) {
-	n := startNode(t, "a", echoes("a"))
+	n := startRuntime(t, nil)
 	queues := len(n.run.queues)
 	used := make([]int, queues)
 	const each = 100
@@ -22,7 +19,7 @@ func TestPlainActorsSpreadOverTheRunQueues(t *testing.T) {
 			t.Fatal(err)
 		}
 		used[m.queue]++
-		n.Ask(User(userN(1)), &messages.Read{}, time.Minute, func(any, error) {})
+		n.Go(func() {})
 	}
 	for q, actors := range used {
 		if actors < each/2 {

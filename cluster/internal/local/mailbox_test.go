@@ -1,18 +1,15 @@
-package cluster
+package local
 
 import (
 	"errors"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/messages"
-	"rollcall/wheel"
 )
 
 // fragile panics on what it is told to, and keeps what it has handled.
@@ -70,22 +67,22 @@ func (l *fragileLog) count() int {
 // must not hand it over. What others sent goes on.
 func TestPanicHandsOverOnlyWhatOthersSent(t *testing.T) {
 	var l fragileLog
-	n := startNode(t, "a", l.spawn())
+	n := startRuntime(t, l.spawn())
 	a := User(userN(1))
 	c := crash{make(chan struct{}), make(chan struct{})}
-	if err := n.Tell(a, c); err != nil {
+	if err := n.tell(a, c); err != nil {
 		t.Fatal(err)
 	}
 	<-c.ready
 	m := n.dir.slot(a.Shard()).list()[0]
 	m.PostOwn(ownOf{1})
-	if err := n.Tell(a, "from outside"); err != nil {
+	if err := n.tell(a, "from outside"); err != nil {
 		t.Fatal(err)
 	}
 	m.PostOwn(ownOf{1})
 	close(c.goOn)
 	eventually(t, "the message from outside is handled", func() bool { return l.count() >= 1 })
-	if err := n.Tell(a, "last"); err != nil {
+	if err := n.tell(a, "last"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the last one too", func() bool {
@@ -104,7 +101,7 @@ func TestPanicHandsOverOnlyWhatOthersSent(t *testing.T) {
 // still handled in the order of each.
 func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 	var l fragileLog
-	n := startNode(t, "a", l.spawn())
+	n := startRuntime(t, l.spawn())
 	a := User(userN(1))
 	const each, senders = 2000, 4
 	var wg sync.WaitGroup
@@ -114,11 +111,11 @@ func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 				if i%50 == 0 {
 					c := crash{make(chan struct{}), make(chan struct{})}
 					close(c.goOn)
-					for n.Tell(a, c) != nil {
+					for n.tell(a, c) != nil {
 						time.Sleep(time.Millisecond)
 					}
 				}
-				for n.Tell(a, numbered{s, i}) != nil {
+				for n.tell(a, numbered{s, i}) != nil {
 					time.Sleep(time.Millisecond)
 				}
 			}
@@ -147,12 +144,12 @@ func TestPanicOfAStartOrStopEndsNothingElse(t *testing.T) {
 			panic("at the start")
 		}
 	}
-	n := startNode(t, "a", l.spawn())
-	if err := n.Tell(User(userN(1)), "x"); err != nil {
+	n := startRuntime(t, l.spawn())
+	if err := n.tell(User(userN(1)), "x"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the panic is counted", func() bool { return counter(n.metrics.panics) == 1 })
-	if err := n.Tell(User(userN(1)), "x"); err != nil {
+	eventually(t, "the panic is counted", func() bool { return counter(n.config.Metrics.Panics) == 1 })
+	if err := n.tell(User(userN(1)), "x"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the next activation starts", func() bool { return l.count() == 1 })
@@ -167,8 +164,8 @@ func TestPanicOfAStartOrStopEndsNothingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Stop()
-	eventually(t, "both are counted", func() bool { return counter(n.metrics.panics) == 2 })
-	if err := n.Tell(User(userN(1)), "y"); err != nil {
+	eventually(t, "both are counted", func() bool { return counter(n.config.Metrics.Panics) == 2 })
+	if err := n.tell(User(userN(1)), "y"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the node goes on", func() bool { return l.count() == 2 })
@@ -177,16 +174,16 @@ func TestPanicOfAStartOrStopEndsNothingElse(t *testing.T) {
 // A change of policy must reach an actor however much waits in its mailbox.
 func TestEachReachesAFullMailbox(t *testing.T) {
 	var l fragileLog
-	n := startNode(t, "a", l.spawn())
+	n := startRuntime(t, l.spawn())
 	a := User(userN(1))
-	if err := n.Tell(a, "first"); err != nil {
+	if err := n.tell(a, "first"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "it runs", func() bool { return l.count() == 1 })
 	l.mu.Lock() // the actor's next message waits for this
 	full := false
 	for range 3 * maxQueued {
-		if err := n.Tell(a, "filler"); errors.Is(err, ErrOverloaded) {
+		if err := n.tell(a, "filler"); errors.Is(err, messages.ErrOverloaded) {
 			full = true
 			break
 		}
@@ -194,7 +191,7 @@ func TestEachReachesAFullMailbox(t *testing.T) {
 	if !full {
 		t.Fatal("the mailbox is never full")
 	}
-	n.Each(UserKind, "policy")
+	n.Each(UserKind, func(m *Mailbox) { m.PostOwn("policy") })
 	l.mu.Unlock()
 	eventually(t, "it is handled", func() bool {
 		l.mu.Lock()
@@ -203,46 +200,19 @@ func TestEachReachesAFullMailbox(t *testing.T) {
 	})
 }
 
-// A call that waits when the node closes, one that comes while it closes, and
-// one after: each gets exactly one answer.
-func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
-	for range 5 {
-		w := wheel.New(time.Millisecond, 256)
-		w.Start(t.Context())
-		n := NewNode(Config{
-			Self: member("a"), Log: slog.New(slog.DiscardHandler), Wheel: w, Now: time.Now,
-			Registerer: prometheus.NewRegistry(), Spawn: echoes("a"),
-		})
-		var asked, answered atomic.Int64
-		var wg sync.WaitGroup
-		stop := make(chan struct{})
-		for s := range 4 {
-			wg.Go(func() {
-				for i := 0; ; i++ {
-					select {
-					case <-stop:
-						return
-					default:
-					}
-					asked.Add(1)
-					var once atomic.Bool
-					n.Ask(User(userN(i%50+s)), &messages.Read{}, 50*time.Millisecond, func(any, error) {
-						if once.Swap(true) {
-							t.Error("answered twice")
-						}
-						answered.Add(1)
-					})
-				}
-			})
+func TestFullMailboxRefuses(t *testing.T) {
+	n := startRuntime(t, nil)
+	m := n.newMailbox(1) // never started: nothing is taken out
+	for range maxQueued {
+		if err := m.Post(1); err != nil {
+			t.Fatal(err)
 		}
-		eventually(t, "it works", func() bool { return answered.Load() > 100 })
-		n.Close()
-		close(stop)
-		wg.Wait()
-		eventually(t, "every call is answered", func() bool { return asked.Load() == answered.Load() })
-		if n.Waiting() != 0 {
-			t.Error("calls are left over")
-		}
-		w.Close()
+	}
+	if err := m.Post(1); !errors.Is(err, messages.ErrOverloaded) {
+		t.Errorf("a full mailbox answered %v", err)
+	}
+	m.PostOwn(2)
+	if m.UserMessageCount() != maxQueued+1 {
+		t.Error("the activation's own message was refused")
 	}
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package cluster
+package local
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ func readsFromPipe(r *os.File, read *atomic.Bool) {
 // of pieces go by in the 10 ms until Go looks at the network by itself.
 func TestLongWorkLetsInputGoFirst(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	n := startNode(t, "a", new(fragileLog).spawn())
+	n := startRuntime(t, new(fragileLog).spawn())
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func waitsForInput(function string) bool {
 }
 
 func TestWorkGoesOnWithoutAPipe(t *testing.T) {
-	n := startNode(t, "a", new(fragileLog).spawn())
+	n := startRuntime(t, new(fragileLog).spawn())
 	step := func() {
 		done := make(chan struct{})
 		n.GoAfterFlushes(func() { close(done) })

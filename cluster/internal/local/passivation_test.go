@@ -1,4 +1,4 @@
-package cluster
+package local
 
 import (
 	"math/rand"
@@ -55,7 +55,7 @@ func TestPassivationLosesNothing(t *testing.T) {
 		index[userN(i).MRI], users[i] = i, User(userN(i))
 		last[i] = []int{-1, -1, -1, -1}
 	}
-	n := startNode(t, "a", map[Kind]Spawn{UserKind: func(a Address, m *Mailbox) actor.Actor {
+	n := startRuntime(t, map[Kind]Spawn{UserKind: func(a Address, m *Mailbox) actor.Actor {
 		i := index[a.ID.MRI]
 		return &passer{mailbox: m, live: &live[i], handled: &handled, twice: &doubled, last: last[i]}
 	}})
@@ -64,7 +64,7 @@ func TestPassivationLosesNothing(t *testing.T) {
 		wg.Go(func() {
 			r := rand.New(rand.NewSource(int64(s)))
 			for i := range each {
-				for n.Tell(users[r.Intn(actors)], numbered{s, i}) != nil {
+				for n.tell(users[r.Intn(actors)], numbered{s, i}) != nil {
 					runtime.Gosched() // full: wait for the actor
 				}
 			}
@@ -96,11 +96,11 @@ func (b *busy) Receive(ctx actor.Context) {
 
 func TestSweepFindsIdleActors(t *testing.T) {
 	var idle atomic.Int64
-	n := startNode(t, "a", map[Kind]Spawn{UserKind: func(_ Address, m *Mailbox) actor.Actor {
+	n := startRuntime(t, map[Kind]Spawn{UserKind: func(_ Address, m *Mailbox) actor.Actor {
 		return &busy{m, &idle}
 	}})
 	a := User(userN(1))
-	if err := n.Tell(a, "hello"); err != nil {
+	if err := n.tell(a, "hello"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the mailbox is empty", func() bool { return n.dir.slot(a.Shard()).list()[0].UserMessageCount() == 0 })
@@ -110,9 +110,9 @@ func TestSweepFindsIdleActors(t *testing.T) {
 		}
 	}
 	sweep() // was used since the last sweep
-	if n.dir.count() != 1 || idle.Load() != 0 {
+	if n.Count() != 1 || idle.Load() != 0 {
 		t.Fatal("an actor that was just used was asked to passivate")
 	}
 	sweep()
-	eventually(t, "the idle actor has passivated", func() bool { return n.dir.count() == 0 })
+	eventually(t, "the idle actor has passivated", func() bool { return n.Count() == 0 })
 }

@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"errors"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/messages"
+	"rollcall/wheel"
+)
+
+// maxHops bounds how often a message is sent on or sent again; the waits in
+// between add up to about two seconds.
+const maxHops = 12
+
+// maxResends bounds the messages that wait for their next try.
+const maxResends = 100_000
+
+// fail tells the caller that there will be no answer.
+func (n *Node) fail(p *packet, err error) {
+	if p.caller != "" && errors.Is(err, messages.ErrTooLarge) && n.route(&packet{msg: messages.StatusOf(err), caller: p.caller, call: p.call}) == nil {
+		return
+	}
+	if p.sender == nil {
+		n.metrics.dropped.Inc()
+		return
+	}
+	n.calls.SendUserMessage(p.sender, messages.StatusOf(err))
+}
+
+// retryLater tries again after a few milliseconds: members learn of changes one after
+// another.
+func (n *Node) retryLater(p *packet) {
+	p.hops++
+	if p.hops > maxHops || n.resends.Add(1) > maxResends {
+		if p.hops <= maxHops {
+			n.resends.Add(-1)
+		}
+		n.fail(p, ErrMoved)
+		return
+	}
+	n.metrics.resent.Inc()
+	wait := min(time.Millisecond<<p.hops, 256*time.Millisecond)
+	now := n.Now()
+	r := &resend{node: n, packet: p}
+	r.timer.Target = r
+	n.Wheel.Schedule(&r.timer, now.Add(wheel.Jitter(wait, uint64(now.UnixNano())^uint64(p.hops))))
+}
+
+// resend is a packet that waits for its next try.
+type resend struct {
+	node   *Node
+	packet *packet
+	timer  wheel.Timer
+}
+
+// Fire is called by the wheel.
+func (r *resend) Fire(*wheel.Timer, time.Time) {
+	defer r.node.panics.One(r.packet.name)
+	r.node.resends.Add(-1)
+	var err error = ErrTimeout
+	if !r.packet.expired(r.node.Now()) {
+		err = r.node.route(r.packet)
+	}
+	if err != nil {
+		r.node.fail(r.packet, err)
+	}
+}
+
+// ownCall returns the id of the call that waits for p's reply, if that call was made on this node.
+func (c *calls) ownCall(p *packet) (id uint64, own bool, err error) {
+	if p.sender == nil || p.sender.Address != callSpace {
+		return 0, false, nil
+	}
+	from, id, err := parseCall(p.sender.Id)
+	return id, err == nil && from == c.node.Name, err
+}
+
+// owns reports whether p is the request of a waiting call of this node.
+func (c *calls) owns(p *packet) (same bool) {
+	if id, own, _ := c.ownCall(p); own {
+		c.Visit(id, func(request **packet) { same = *request == p })
+	}
+	return same
+}
+
+// follow makes p the request of the call that waits for p's reply, if that call was made on this
+// node. It reports false if the call has ended, so that p need not be sent.
+func (c *calls) follow(p *packet) bool {
+	id, own, err := c.ownCall(p)
+	if !own {
+		return err == nil
+	}
+	return c.Visit(id, func(request **packet) { p.deadline, *request = (*request).deadline, p })
+}
+
+// takeBack returns the request of a call that the member from has refused. It returns nil if the call
+// has ended, or if the request has since been sent to another member.
+func (c *calls) takeBack(id uint64, from string) (p *packet) {
+	c.Visit(id, func(request **packet) {
+		if (*request).takeBackFrom(from) {
+			p = *request
+		}
+	})
+	return p
+}
+
+// resend retries the calls that were sent to members that are gone. A call addressed to such a member
+// itself fails, because no other member can answer it.
+func (c *calls) resend(gone map[string]bool) {
+	for id, p := range c.Select(func(p *packet) bool {
+		at := p.sentTo.Load()
+		return at != nil && gone[*at] && p.takeBack()
+	}) {
+		if p.node != "" {
+			c.Finish(id, nil, ErrMoved)
+		} else {
+			c.node.retryLater(p)
+		}
+	}
+}
+
+// reroute immediately sends the calls that wait for a suspected member to the member that stands in
+// for it. Calls without a stand-in keep waiting.
+func (c *calls) reroute(member string) {
+	t := c.node.Table()
+	for _, p := range c.Select(func(p *packet) bool {
+		return p.node == "" && !p.handoff && c.node.suspects.bypasses(t, p.to.Shard(), member) && p.takeBackFrom(member)
+	}) {
+		if err := c.node.route(p); err != nil {
+			c.node.fail(p, err)
+		}
+	}
+}
+
+// reroute routes a message again because the activation that it was meant for has ended.
+func (n *Node) reroute(to Address, envelope any) {
+	_, msg, sender := actor.UnwrapEnvelope(envelope)
+	p := &packet{to: to, msg: msg, sender: sender}
+	_, p.handoff = msg.(*messages.Adopt) // if it were relayed, it could come back to its sender
+	if !n.calls.follow(p) {
+		return
+	}
+	if err := n.route(p); err != nil {
+		n.fail(p, err)
+	}
+}
+
+// proxy makes another node's call one of this node, which asks again elsewhere when
+// the member that gets it dies or is suspected.
+func (c *calls) proxy(p *packet) {
+	n := c.node
+	left := futureTimeout
+	if !p.deadline.IsZero() {
+		left = p.deadline.Sub(n.Now())
+	}
+	q := &packet{to: p.to, name: p.name, body: p.body, from: p.from, hops: p.hops}
+	n.calls.ask(q, left, func(answer any, err error) {
+		if err != nil {
+			n.fail(p, err)
+			return
+		}
+		n.calls.SendUserMessage(p.sender, answer)
+	})
+}
+
+// takeBack takes a packet back from the member that it was sent to. Of several callers
+// one succeeds, and goes on with the packet.
+func (p *packet) takeBack() bool {
+	at := p.sentTo.Load()
+	return at != nil && p.sentTo.CompareAndSwap(at, nil)
+}
+
+// takeBackFrom is takeBack for a packet that was sent to the given member last.
+func (p *packet) takeBackFrom(member string) bool {
+	at := p.sentTo.Load()
+	return at != nil && *at == member && p.sentTo.CompareAndSwap(at, nil)
+}
