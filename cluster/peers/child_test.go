@@ -232,10 +232,10 @@ func (c *child) command(words []string) string {
 		c.system.Root.Send(actor.NewPID(words[1], words[2]), &messages.Frame{Envelope: []byte("invalid data")})
 		return "ok"
 	case "huge": // address, bytes: a frame of that size
-		c.system.Root.Send(actor.NewPID(words[1], ingressName), &messages.Frame{Envelope: make([]byte, number(2))})
+		c.system.Root.Send(actor.NewPID(words[1], "in"), &messages.Frame{Envelope: make([]byte, number(2))})
 		return "ok"
 	case "old": // an envelope of an older protocol than any
-		c.system.Root.Send(actor.NewPID(words[1], ingressName), framed(&messages.Envelope{
+		c.system.Root.Send(actor.NewPID(words[1], "in"), framed(&messages.Envelope{
 			Cluster: c.settings.Cluster, From: c.settings.ID, Incarnation: c.settings.Incarnation, Seq: 1, Stream: 1,
 			Routed: []*messages.Routed{{Actor: "user/x"}},
 		}))

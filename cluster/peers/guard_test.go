@@ -1,7 +1,11 @@
 package peers
 
 import (
+	"bufio"
+	"encoding/binary"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -14,6 +18,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"rollcall/cluster/peers/internal/link"
+	"rollcall/cluster/peers/internal/remoting"
 	"rollcall/cluster/topology"
 )
 
@@ -40,7 +46,7 @@ func TestSlowConnections(t *testing.T) {
 			at := time.Now()
 			a.do("send b 1000 100 wait")
 			b.eventually("messages arrive", routed(1000))
-			if took := time.Since(at); took > handshakeTime {
+			if took := time.Since(at); took > link.HandshakeTime {
 				t.Errorf("they took %v", took)
 			}
 			open.Wait()
@@ -58,7 +64,7 @@ func TestSlowConnections(t *testing.T) {
 func trickle(t *testing.T, conn net.Conn, send bool) {
 	defer func() { _ = conn.Close() }()
 	buffer := make([]byte, 1024)
-	for deadline := time.Now().Add(4 * handshakeTime); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(4 * link.HandshakeTime); time.Now().Before(deadline); {
 		if send {
 			_, _ = conn.Write([]byte("P"))
 		}
@@ -85,13 +91,13 @@ func TestHugeFrames(t *testing.T) {
 		a.do("huge %s %d", b.addr, maxEnvelope+1)
 	}
 	b.eventually("they are refused", func(r childReport) bool { return r.Refused["size"] == 3 })
-	a.do("huge %s %d", b.addr, maxBatch+1)
+	a.do("huge %s %d", b.addr, remoting.MaxBatch+1)
 	a.do("send b 10 100 wait")
 	r := b.eventually("messages arrive", routed(20))
 	if r.Disorder != 0 || r.Routed != 20 {
 		t.Errorf("%+v", r)
 	}
-	if grown := r.RSS - before; grown > 4*maxBatch>>10 {
+	if grown := r.RSS - before; grown > 4*remoting.MaxBatch>>10 {
 		t.Errorf("memory grew by %d KiB", grown)
 	}
 	if n := b.logged("larger than 4 MiB"); n != 1 {
@@ -132,6 +138,7 @@ func TestNodesThatDoNotBelong(t *testing.T) {
 // Calls that nodes do not make of each other are refused.
 func TestStrangeCalls(t *testing.T) {
 	t.Parallel()
+	const receiveMethod = "/remote.Remoting/Receive"
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
 	meet(a, b)
 	conn, err := grpc.NewClient(b.addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -151,7 +158,7 @@ func TestStrangeCalls(t *testing.T) {
 	if err := s.RecvMsg(&emptypb.Empty{}); err == nil || !strings.Contains(err.Error(), "not the process") {
 		t.Errorf("a stream that is for nobody: %v", err)
 	}
-	ctx := metadata.AppendToOutgoingContext(t.Context(), addressee, (&topology.Member{ID: "b", Incarnation: b.settings.Incarnation}).Name(), spoken, "1")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "rollcall-to", (&topology.Member{ID: "b", Incarnation: b.settings.Incarnation}).Name(), "rollcall-protocol", "1")
 	if s, err = conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, receiveMethod); err != nil {
 		t.Fatal(err)
 	}
@@ -162,19 +169,37 @@ func TestStrangeCalls(t *testing.T) {
 	b.eventually("messages arrive", routed(10))
 }
 
-// A release that does not say which version it writes writes the second.
-func TestWhoIsListenedTo(t *testing.T) {
-	for _, c := range []struct {
-		said   string
-		oldest uint64
-		want   bool
-	}{{"", 2, true}, {"", 3, false}, {"2", 3, false}, {"3", 3, true}, {"4", 3, true}, {"x", 1, false}} {
-		ctx := t.Context()
-		if c.said != "" {
-			ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(spoken, c.said))
+func TestLinkRefusals(t *testing.T) {
+	t.Parallel()
+	b := startProcess(t, childSettings{ID: "b"})
+	name := (&topology.Member{ID: "b", Incarnation: b.settings.Incarnation}).Name()
+	for _, c := range []struct{ hello, answer, then, reason string }{
+		{hello: fmt.Sprint(Protocol, " b#1"), answer: "not the process", reason: "addressee"},
+		{hello: "1 " + name, answer: "and not 1: see how to upgrade", reason: "protocol"},
+		{hello: fmt.Sprint(Protocol, " ", name), then: "\x00\x40\x00\x01", reason: "size"},
+	} {
+		conn, err := net.Dial("tcp", b.addr)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if got := checkVersion(ctx, c.oldest) == nil; got != c.want {
-			t.Errorf("who says %q is listened to from version %d on: %t", c.said, c.oldest, got)
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
+		_, _ = conn.Write(append(binary.BigEndian.AppendUint32([]byte{'L'}, uint32(len(c.hello))), c.hello+c.then...))
+		r := bufio.NewReader(conn)
+		var length uint32
+		if err := binary.Read(r, binary.BigEndian, &length); err != nil {
+			t.Fatal(err)
+		}
+		answer := make([]byte, length)
+		_, err = io.ReadFull(r, answer)
+		if err != nil || !strings.Contains(string(answer), c.answer) || (len(answer) == 0) != (c.answer == "") {
+			t.Errorf("%s: the answer is %q, %v", c.reason, answer, err)
+		}
+		if _, err := r.ReadByte(); !errors.Is(err, io.EOF) {
+			t.Errorf("%s: the link was not closed: %v", c.reason, err)
+		}
+		_ = conn.Close()
+		if refused := b.report().Refused; refused[c.reason] != 1 {
+			t.Errorf("%s: counted %v", c.reason, refused)
 		}
 	}
 }

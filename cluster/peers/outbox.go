@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/wheel"
@@ -18,6 +19,32 @@ var (
 	ErrTooLarge   = messages.ErrTooLarge
 	ErrClosed     = messages.ErrClosing
 )
+
+const (
+	maxQueued       = 10_000              // messages that wait for one peer
+	maxStates       = 100_000             // the same of states: two seconds of a login storm
+	maxQueuedBytes  = 32 << 20            // of both
+	maxUnacked      = 64                  // envelopes without acknowledgement
+	maxUnackedBytes = 4 << 20             // of them
+	envelopeBytes   = 1<<20 - headerBytes // of messages in an envelope, before one more that may be larger
+	headerBytes     = 1 << 10             // of its header, at most
+	envelopeItems   = 4096                // messages and states in an envelope
+	maxItemBytes    = 3 << 20             // of one message
+	maxEnvelope     = 4 << 20             // that is read, encoded
+	maxItems        = 16 << 10            // that are read in an envelope
+)
+
+// maxBuffered is a full window and one more envelope, with room for their framing.
+const maxBuffered = maxUnackedBytes + maxEnvelope + 1<<20
+
+// routedSize and notifySize are never below the encoded size.
+func routedSize(r *messages.Routed) int {
+	return 96 + len(r.Actor) + len(r.Type) + len(r.Body) + len(r.ReplyNode) + len(r.Owner)
+}
+
+func notifySize(n *messages.Notify) int {
+	return 96 + len(n.Publisher.GetTenant()) + len(n.Publisher.GetMri()) + len(n.State) + len(n.Trace) + 5*len(n.Endpoints)
+}
 
 type state uint8
 
@@ -46,8 +73,7 @@ const (
 type outbox struct {
 	peers *Peers
 	to    topology.Member
-	name  string // of the process
-	link  *link  // nil: frames go by the wire of Peers
+	link  *link.Link // nil: frames go by the wire of Peers
 
 	wake chan struct{}
 	done chan struct{}
@@ -108,13 +134,13 @@ type counts struct{ sent, shed, coalesced, lost, suspicions uint64 }
 func newOutbox(p *Peers, to topology.Member) *outbox {
 	now := p.config.Now()
 	o := &outbox{
-		peers: p, to: to, name: to.Name(), wake: make(chan struct{}, 1), done: make(chan struct{}),
+		peers: p, to: to, wake: make(chan struct{}, 1), done: make(chan struct{}),
 		stream: p.streams.Add(1), stalledSince: now, retryAt: now,
 	}
 	o.timer.Target = o
 	o.suspicion.pauses.Limit = checkEvery + stallAfter
 	if p.transport != nil && to.Protocol >= linkProtocol {
-		o.link = &link{out: o, transport: p.transport}
+		o.link = p.transport.newLink(o)
 	}
 	return o
 }
@@ -312,7 +338,7 @@ func (o *outbox) close() []*messages.Routed {
 	o.mu.Unlock()
 	<-o.done
 	if o.link != nil {
-		o.link.close()
+		o.link.Close()
 	}
 	o.peers.config.Wheel.Stop(&o.timer)
 	return queued

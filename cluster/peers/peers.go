@@ -3,9 +3,12 @@ package peers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -132,11 +135,12 @@ func Start(c Config) (*Peers, error) {
 		return nil, err
 	}
 	p := newPeers(c)
-	t, err := openTransport(p)
-	if err != nil {
+	t := newTransport(p)
+	if err := t.open(); err != nil {
 		return nil, err
 	}
-	p.config.Self.Addr = t.addr
+	p.config.Self.Addr = t.port.Addr()
+	p.wire = wire{deliver: t.port.Deliver, cut: t.port.Cut}
 	p.transport = t
 	p.metrics.register(c.Registerer)
 	if c.Credentials != nil {
@@ -334,4 +338,28 @@ func (c *Config) validate() error {
 		return err
 	}
 	return validBind(c.Bind, c.Credentials != nil, c.Advertise != "")
+}
+
+// validBind checks the address of the data port.
+func validBind(bind string, secure, advertised bool) error {
+	host, _, err := net.SplitHostPort(bind)
+	if err != nil {
+		return fmt.Errorf("peers: the data port's address %q is not host:port: %w", bind, err)
+	}
+	ip := net.ParseIP(host)
+	switch {
+	case !advertised && (host == "" || ip.IsUnspecified()):
+		return fmt.Errorf("peers: %q is no address that others can reach: give the one of the cluster's network", bind)
+	case !secure && host != "localhost" && (ip == nil || !ip.IsLoopback()):
+		return fmt.Errorf("peers: %q is not a loopback address: certificates are required (give a directory of secrets)", bind)
+	}
+	return nil
+}
+
+// validCluster checks a name that is part of an identity in certificates.
+func validCluster(name string) error {
+	if name == "" || len(name) > 64 || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
+		return fmt.Errorf("peers: the cluster's name %q must be 1 to 64 of a-z 0-9 . - _", ratelog.Truncate(name))
+	}
+	return nil
 }

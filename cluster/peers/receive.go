@@ -2,8 +2,10 @@ package peers
 
 import (
 	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
@@ -45,25 +47,6 @@ func (b *inbounds) of(m topology.Member) *inbound {
 	b.byID[m.ID] = in
 	return in
 }
-
-// ingress is the process that protoactor's remote hands frames to. It runs in
-// the goroutine that reads the peer's stream.
-type ingress struct{ peers *Peers }
-
-const ingressName = "in"
-
-func (g ingress) SendUserMessage(_ *actor.PID, envelope any) {
-	_, msg, _ := actor.UnwrapEnvelope(envelope)
-	f, ok := msg.(*messages.Frame)
-	if !ok {
-		g.peers.metrics.refuse("type")
-		return
-	}
-	g.peers.receive(f.Envelope)
-}
-
-func (g ingress) SendSystemMessage(*actor.PID, any) { g.peers.metrics.refuse("type") }
-func (g ingress) Stop(*actor.PID)                   { g.peers.metrics.refuse("type") }
 
 // receive takes an encoded envelope from anybody.
 func (p *Peers) receive(b []byte) {
@@ -188,4 +171,113 @@ func (in *inbound) take(e *messages.Envelope, handle func()) (was, now position)
 		handle()
 	}
 	return was, in.done
+}
+
+// countItems counts the messages in an encoded envelope before anything is made
+// of them: an empty one takes two bytes here and two hundred in memory.
+func countItems(b []byte) (n int, ok bool) {
+	for len(b) > 0 {
+		field, kind, size := protowire.ConsumeTag(b)
+		if size < 0 {
+			return n, false
+		}
+		b = b[size:]
+		if size = protowire.ConsumeFieldValue(field, kind, b); size < 0 {
+			return n, false
+		}
+		b = b[size:]
+		switch field {
+		case 4, 5, 10: // routed, notifies, returned
+			n++
+		}
+	}
+	return n, true
+}
+
+const (
+	// meetTime is how long the stream of a node is held up until this node
+	// hears of it: two nodes do not hear of each other at the same moment.
+	meetTime   = 3 * time.Second
+	meetAgain  = time.Minute // after a wait in vain
+	maxWaits   = 64          // streams that are held up at once
+	maxUnknown = 1024        // that are remembered
+)
+
+// unknownPeers are nodes that send before they are known as members.
+type unknownPeers struct {
+	waiting atomic.Int32
+	mu      sync.Mutex
+	began   map[string]time.Time // since when a node is waited for
+}
+
+// wait holds up a stream until there is another roster than r. False: long
+// enough, or the same node has been waited for in vain, or done is closed.
+func (s *unknownPeers) wait(done <-chan struct{}, r *roster, m topology.Member, now time.Time) bool {
+	left := s.left(m.Name(), now)
+	if left <= 0 {
+		return false
+	}
+	if s.waiting.Add(1) > maxWaits {
+		s.waiting.Add(-1)
+		return false
+	}
+	defer s.waiting.Add(-1)
+	t := time.NewTimer(left)
+	defer t.Stop()
+	select {
+	case <-r.changed:
+		return true
+	case <-t.C:
+		return false
+	case <-done:
+		return false
+	}
+}
+
+// left is how long a node is waited for: from its first envelope on, and again
+// a minute later.
+func (s *unknownPeers) left(name string, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	began, ok := s.began[name]
+	if !ok || now.Sub(began) >= meetAgain {
+		if len(s.began) >= maxUnknown {
+			clear(s.began)
+		}
+		if s.began == nil {
+			s.began = map[string]time.Time{}
+		}
+		s.began[name] = now
+		return meetTime
+	}
+	return meetTime - now.Sub(began)
+}
+
+// lateness compares a peer's clock with this process's. How far apart the two are is
+// not known, so an envelope is late by how much longer it took than the fastest
+// one of the last 10 to 20 s in which there were any: clocks that drift apart, or
+// stand still while a machine is suspended, are followed.
+type lateness struct {
+	began       int64 // of the present period; 0: nothing has come yet
+	least, last int64 // ms, arrival less sending: of the fastest in the present period, and in the one before
+}
+
+const latenessPeriod = 10_000 // ms
+
+// of is how many ms late an envelope is; 0 if its sender did not say when it
+// was sent. Both times are ms since the start of a process, from 1.
+func (l *lateness) of(sent, now uint64) uint64 {
+	if sent == 0 {
+		return 0
+	}
+	took := int64(now - sent)
+	switch {
+	case l.began == 0:
+		l.began, l.least, l.last = int64(now), took, took
+	case int64(now)-l.began >= latenessPeriod:
+		l.began, l.least, l.last = int64(now), took, l.least
+	case took < l.least:
+		l.least = took
+	}
+	return uint64(took - min(took, l.least, l.last))
 }

@@ -13,8 +13,7 @@ import (
 
 // Both ends of a connection between nodes send again soon what was lost.
 func TestLostPacketsAreSentAgainSoon(t *testing.T) {
-	d := newHandshaker(newPeers(Config{Log: slog.New(slog.DiscardHandler), Now: time.Now}))
-	d.once.Do(func() {}) // gRPC's logger stays
+	d := newTransport(newPeers(Config{Log: slog.New(slog.DiscardHandler), Now: time.Now})).handshaker
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

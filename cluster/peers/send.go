@@ -23,7 +23,7 @@ func (o *outbox) run() {
 // deliver gives a frame to the connection, and starts one if there is none. It never blocks.
 func (o *outbox) deliver(f *messages.Frame) {
 	if o.link != nil {
-		o.link.deliver(f.Envelope)
+		o.link.Deliver(f.Envelope)
 		return
 	}
 	o.peers.wire.deliver(o.to.Addr, f)
@@ -32,7 +32,7 @@ func (o *outbox) deliver(f *messages.Frame) {
 // cut ends the connection.
 func (o *outbox) cut() {
 	if o.link != nil {
-		o.link.cut()
+		o.link.Cut()
 		return
 	}
 	o.peers.wire.cut(o.to.Addr)

@@ -2,135 +2,136 @@ package peers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/eventstream"
-	"github.com/asynkron/protoactor-go/remote"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 
+	"rollcall/cluster/peers/internal/link"
+	"rollcall/cluster/peers/internal/remoting"
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
-	"rollcall/messages"
 )
 
-// transport owns the data port: protoactor's remote with what was put around it, and the links that share its port.
+// Protocol is the version of the envelopes that this node writes, which all
+// members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes,
+// 6 forwards requests for endpoints and tickets, 7 accepts links and heeds slow disks. It reads those from Oldest up
+// and skips what newer ones add. Raising Oldest shuts the releases before out of the cluster.
+const (
+	Protocol = 7
+	Oldest   = 2
+)
+
+// linkProtocol is the first protocol version whose nodes accept links.
+const linkProtocol = 7
+
+// VirtualSpace is the address part of a virtual actor's PID. Such a PID names the same actor on every node.
+const VirtualSpace = remoting.VirtualSpace
+
+const (
+	sweepEvery  = time.Second
+	reloadEvery = 5 * time.Second // interval between checks for new certificates
+)
+
+// transport owns the data port, which gRPC streams and links share, and passes their events to Peers.
 type transport struct {
 	peers      *Peers
-	addr       string
-	system     *actor.ActorSystem
-	cluster    *protoCluster
-	streams    *streams
+	name       string // this process's name
+	port       *remoting.Port
 	handshaker *handshaker
-	events     *eventstream.Subscription
 
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
-const (
-	sweepEvery  = time.Second
-	reloadEvery = 5 * time.Second
-	closeTime   = 3 * time.Second
-)
+func newTransport(p *Peers) *transport {
+	t := &transport{peers: p, name: p.config.Self.Name()}
+	t.handshaker = &handshaker{
+		TransportCredentials: insecure.NewCredentials(), peers: p,
+		links: link.Acceptor{Receiver: t, MaxEnvelope: maxEnvelope, Panics: p.panics},
+	}
+	if c := p.config.Credentials; c != nil {
+		t.handshaker.TransportCredentials = c.transport()
+	}
+	return t
+}
 
-func openTransport(p *Peers) (*transport, error) {
-	c := &p.config
-	host, port, err := hostPort(c.Bind)
+func (t *transport) open() (err error) {
+	c := &t.peers.config
+	t.port, err = remoting.Open(remoting.Config{
+		System: c.System, Cluster: c.Cluster, Self: c.Self, Bind: c.Bind, Advertise: c.Advertise,
+		Version: Protocol, Window: maxUnacked, RetryMin: retryMin, RetryMax: retryMax,
+		Credentials: t.handshaker, Owner: t, Log: c.Log, Warnings: t.peers.warnings,
+	})
 	if err != nil {
-		return nil, fmt.Errorf("peers: the data port's address %q is not host:port: %w", c.Bind, err)
+		t.handshaker.links.Close()
+		return err
 	}
-	t := &transport{peers: p, system: c.System}
-	t.streams = &streams{open: map[*clientStream]struct{}{}, opened: t.opened, failed: t.failed}
-	t.handshaker = newHandshaker(p)
-	c.System.ProcessRegistry.Add(ingress{p}, ingressName)
-	rc := t.remoteConfig(host, int(port))
-	rc.AdvertisedHost = c.Advertise
-	if t.cluster, err = startProtoCluster(c.System, c.Cluster, rc); err != nil {
-		return nil, err
-	}
-	t.addr = c.System.Address()
-	self := c.Self
-	self.Addr = t.addr
-	t.cluster.update([]topology.Member{self})
-	t.events = c.System.EventStream.Subscribe(t.event)
-	p.wire = wire{deliver: t.deliver, cut: t.cut}
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	t.done.Go(func() { t.sweep(ctx) })
-	if err := t.selfCheck(); err != nil {
-		t.close()
-		return nil, err
-	}
-	return t, nil
+	return nil
 }
 
-// selfCheck connects to the data port once and waits until the handshaker has seen it.
-func (t *transport) selfCheck() error {
-	addr := t.addr
-	if c := &t.peers.config; c.Advertise != "" { // which need not be reachable from inside
-		addr = c.Bind
-	}
-	conn, err := net.DialTimeout("tcp", addr, closeTime)
-	if err != nil {
-		return fmt.Errorf("peers: the data port %s does not answer: %w", addr, err)
-	}
-	defer func() { _ = conn.Close() }()
-	late := time.NewTimer(closeTime)
-	defer late.Stop()
-	select {
-	case <-t.handshaker.used:
-		// gRPC logs a connection that is reset, while the start of another node in this process
-		// replaces its logger without a lock. So this one ends in order, and before the start does.
-		_ = conn.SetDeadline(time.Now().Add(closeTime))
-		_ = conn.(*net.TCPConn).CloseWrite()
-		_, _ = io.Copy(io.Discard, conn)
-		return nil
-	case <-late.C:
-		return fmt.Errorf("peers: the data port %s does not answer", addr)
-	}
+// newLink returns the link that carries the envelopes of o.
+func (t *transport) newLink(o *outbox) *link.Link {
+	return link.New(link.Config{
+		Addr: o.to.Addr, To: o.to.Name(), Version: Protocol, MaxBuffered: maxBuffered,
+		Warnings: t.peers.warnings, Panics: t.peers.panics,
+		Secure: func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error) {
+			conn, _, err := t.handshaker.secure(ctx, addr, raw)
+			return conn, err
+		},
+		Opened: func() {
+			t.peers.metrics.connections.WithLabelValues("opened").Inc()
+			o.opened()
+		},
+		Failed: func(err error) { t.Failed(o.to.Addr, err) },
+		Broken: o.broken,
+	})
 }
 
-// deliver gives a frame to protoactor's writer for the address, which makes a
-// connection if there is none.
-func (t *transport) deliver(addr string, f *messages.Frame) {
-	t.system.Root.Send(actor.NewPID(addr, ingressName), f)
-}
-
-// cut ends the connection to an address.
-func (t *transport) cut(addr string) {
-	if !t.streams.cut(addr) {
-		t.terminate(addr)
+// CheckCaller refuses a link or stream that is meant for another process, or whose sender is too old.
+// A member that cannot connect gives this node no shards.
+func (t *transport) CheckCaller(host, to string, version uint64) (refusal string) {
+	switch {
+	case to != t.name:
+		t.Refused("addressee")
+		t.peers.warnings.Warn(host, "a stream for another process was refused")
+		return "this is not the process that the stream is for"
+	case version < Oldest:
+		t.Refused("protocol")
+		t.peers.warnings.Warn(host, "the stream of a node was refused: "+refusals["protocol"])
+		return fmt.Sprintf("this node reads version %d and later of the protocol between nodes, and not %d: see how to upgrade", Oldest, version)
 	}
+	return ""
 }
 
-// terminate makes protoactor forget the endpoint of an address.
-func (t *transport) terminate(addr string) {
-	t.system.EventStream.Publish(&remote.EndpointTerminatedEvent{Address: addr})
-}
+func (t *transport) Receive(envelope []byte) { t.peers.receive(envelope) }
+func (t *transport) Refused(reason string)   { t.peers.metrics.refuse(reason) }
+func (t *transport) Oversized()              { t.peers.refused("unknown", "size") }
 
-func (t *transport) opened(addr string) {
+func (t *transport) Opened(addr string) {
 	t.peers.metrics.connections.WithLabelValues("opened").Inc()
 	if n := t.peers.roster.Load().byAddr[addr]; n != nil && n.out.link == nil {
 		n.out.opened()
 	}
 }
 
-func (t *transport) failed(addr string, err error) {
+func (t *transport) Failed(addr string, err error) {
 	t.peers.metrics.connections.WithLabelValues("lost").Inc()
 	t.peers.warnings.Warn(addr, "a connection to another node has ended", "err", ratelog.Truncate(err.Error()))
 }
 
-func (t *transport) event(e any) {
-	if gone, ok := e.(*remote.EndpointTerminatedEvent); ok {
-		if n := t.peers.roster.Load().byAddr[gone.Address]; n != nil && n.out.link == nil {
-			n.out.broken()
-		}
+func (t *transport) Broken(addr string) {
+	if n := t.peers.roster.Load().byAddr[addr]; n != nil && n.out.link == nil {
+		n.out.broken()
 	}
 }
 
@@ -139,25 +140,14 @@ func (t *transport) setMembers(r *roster, list []topology.Member) {
 	for addr, n := range r.byAddr {
 		wanted[addr] = n.member.Name()
 	}
-	t.streams.want(wanted)
-	all := make([]topology.Member, len(list))
-	for i, m := range list {
-		if m.ID == t.peers.config.Self.ID {
-			m.Addr = t.addr
-		}
-		all[i] = m
-	}
-	t.cluster.update(all)
+	t.port.SetMembers(list, wanted)
 }
 
-// sweep ends writers that are left over and looks after the certificates.
+// sweep periodically ends unused gRPC writers and reloads the certificates.
 func (t *transport) sweep(ctx context.Context) {
 	defer t.peers.panics.All("the connections to other nodes")
 	for reload := reloadEvery; pause.For(ctx, sweepEvery) == nil; reload -= sweepEvery {
-		addrs, _ := t.streams.leftover()
-		for _, addr := range addrs {
-			t.terminate(addr)
-		}
+		t.port.Sweep()
 		if reload <= 0 && t.peers.config.Credentials != nil {
 			t.peers.config.Credentials.Reload()
 			reload = reloadEvery
@@ -165,54 +155,53 @@ func (t *transport) sweep(ctx context.Context) {
 	}
 }
 
-// close ends the writers, then the server. The outboxes have ended: nothing is
-// delivered any more.
+// close closes the port and all incoming links. The outboxes must be closed first.
 func (t *transport) close() {
 	t.stop()
 	t.done.Wait()
-	t.streams.want(nil)
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
-	defer cancel()
-	for quiet := 0; quiet < 5; quiet++ { // a writer may just be beginning
-		addrs, open := t.streams.leftover()
-		for _, addr := range addrs {
-			t.terminate(addr)
-		}
-		if open > 0 {
-			quiet = 0
-		}
-		if pause.For(ctx, 10*time.Millisecond) != nil {
-			break
-		}
-	}
-	t.system.EventStream.Unsubscribe(t.events)
-	if err := t.cluster.close(); err != nil {
-		t.peers.config.Log.Warn("connections to other nodes did not end in time", "err", err)
-	}
-	t.handshaker.links.close()
-	t.system.ProcessRegistry.Remove(actor.NewPID(t.addr, ingressName))
+	t.port.Close()
+	t.handshaker.links.Close()
 }
 
-// validBind checks the address of the data port.
-func validBind(bind string, secure, advertised bool) error {
-	host, _, err := net.SplitHostPort(bind)
+// handshaker does the handshake of every connection, counts the failures, and takes links away from gRPC.
+type handshaker struct {
+	credentials.TransportCredentials
+	peers *Peers
+	links link.Acceptor
+}
+
+// ServerHandshake is called by gRPC for each incoming connection, with a deadline of link.HandshakeTime.
+func (h *handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	link.Tune(raw, h.peers.warnings)
+	conn, info, err := h.TransportCredentials.ServerHandshake(link.Wrap(raw))
+	if err != nil && !errors.Is(err, io.EOF) {
+		h.peers.metrics.refuse("handshake")
+		h.peers.warnings.Warn(link.Host(raw.RemoteAddr()), "a connection was refused", "err", ratelog.Truncate(err.Error()))
+	}
+	if err == nil {
+		conn, err = h.links.Dispatch(conn)
+	}
+	if errors.Is(err, link.ErrAccepted) {
+		err = credentials.ErrConnDispatched
+	}
+	return conn, info, err
+}
+
+// ClientHandshake is called by gRPC for a connection to a peer.
+func (h *handshaker) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	link.Tune(raw, h.peers.warnings)
+	return h.secure(ctx, authority, raw)
+}
+
+// secure does the client's part of the handshake.
+func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
-		return fmt.Errorf("peers: the data port's address %q is not host:port: %w", bind, err)
+		h.peers.metrics.refuse("handshake")
+		h.peers.warnings.Warn(raw.RemoteAddr().String(), "another node was not accepted", "err", ratelog.Truncate(err.Error()))
 	}
-	ip := net.ParseIP(host)
-	switch {
-	case !advertised && (host == "" || ip.IsUnspecified()):
-		return fmt.Errorf("peers: %q is no address that others can reach: give the one of the cluster's network", bind)
-	case !secure && host != "localhost" && (ip == nil || !ip.IsLoopback()):
-		return fmt.Errorf("peers: %q is not a loopback address: certificates are required (give a directory of secrets)", bind)
-	}
-	return nil
+	return conn, info, err
 }
 
-// validCluster checks a name that is part of an identity in certificates.
-func validCluster(name string) error {
-	if name == "" || len(name) > 64 || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
-		return fmt.Errorf("peers: the cluster's name %q must be 1 to 64 of a-z 0-9 . - _", ratelog.Truncate(name))
-	}
-	return nil
-}
+// Clone is part of credentials.TransportCredentials.
+func (h *handshaker) Clone() credentials.TransportCredentials { return h }

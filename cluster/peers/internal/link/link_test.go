@@ -1,52 +1,23 @@
-package peers
+package link
 
 import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
-	"rollcall/cluster/topology"
+	"go.uber.org/goleak"
+
 	"rollcall/panics"
 )
 
-func TestLinkRefusals(t *testing.T) {
-	t.Parallel()
-	b := startProcess(t, childSettings{ID: "b"})
-	name := (&topology.Member{ID: "b", Incarnation: b.settings.Incarnation}).Name()
-	for _, c := range []struct{ hello, answer, then, reason string }{
-		{hello: fmt.Sprint(Protocol, " b#1"), answer: "not the process", reason: "addressee"},
-		{hello: "1 " + name, answer: "and not 1: see how to upgrade", reason: "protocol"},
-		{hello: fmt.Sprint(Protocol, " ", name), then: "\x00\x40\x00\x01", reason: "size"},
-	} {
-		conn, err := net.Dial("tcp", b.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		_, _ = conn.Write(append(appendFrame([]byte{linkPreface}, []byte(c.hello)), c.then...))
-		r := bufio.NewReader(conn)
-		answer, err := readFrame(r, maxHello)
-		if err != nil || !strings.Contains(string(answer), c.answer) || (len(answer) == 0) != (c.answer == "") {
-			t.Errorf("%s: the answer is %q, %v", c.reason, answer, err)
-		}
-		if _, err := r.ReadByte(); !errors.Is(err, io.EOF) {
-			t.Errorf("%s: the link was not closed: %v", c.reason, err)
-		}
-		_ = conn.Close()
-		if refused := b.report().Refused; refused[c.reason] != 1 {
-			t.Errorf("%s: counted %v", c.reason, refused)
-		}
-	}
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Writes to a peer that does not read return at once until the bound, and all of them arrive in order.
 func TestBufferedSocketNeverBlocks(t *testing.T) {
@@ -59,7 +30,8 @@ func TestBufferedSocketNeverBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &bufferedSocket{socket: newSocket(near), panics: panics.New(slog.Default(), nil, nil)}
+	const maxBuffered = 9 << 20
+	s := &bufferedSocket{socket: newSocket(near), limit: maxBuffered, panics: panics.New(slog.Default(), nil, nil)}
 	defer func() { _ = s.Close() }()
 	far, err := l.Accept()
 	if err != nil {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package peers
+package link
 
 import "net"
 
@@ -10,3 +10,6 @@ func newSocket(conn net.Conn) *socket { return &socket{conn} }
 
 // tryWrite takes nothing, so every write goes through the goroutine of bufferedSocket.
 func (*socket) tryWrite([]byte) int { return 0 }
+
+// resendSoon does nothing where there is no such setting.
+func resendSoon(net.Conn) error { return nil }

@@ -1,10 +1,10 @@
-package peers
+package remoting
 
 import (
 	"context"
 	"fmt"
-	"net"
 	"runtime/debug"
+	"strconv"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
@@ -15,18 +15,18 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"rollcall/cluster/peers/internal/link"
 	"rollcall/messages"
 )
 
-// addressee is the header by which a stream says which process it is for: the
-// name of the member. Another process may have taken its address.
-const addressee = "rollcall-to"
-
-// The warning and the answer for a stream or link that is meant for another process.
+// Headers of a stream.
 const (
-	refusedAddressee = "a stream for another process was refused"
-	wrongAddressee   = "this is not the process that the stream is for"
+	addresseeHeader = "rollcall-to"       // the name of the intended process; another may have taken over its address
+	versionHeader   = "rollcall-protocol" // the sender's protocol version
 )
+
+// defaultVersion is the protocol version of a release that sends no versionHeader.
+const defaultVersion = 2
 
 const receiveMethod = "/remote.Remoting/Receive"
 
@@ -36,42 +36,45 @@ var frameType = string((&messages.Frame{}).ProtoReflect().Descriptor().FullName(
 // and lets pass nothing but frames for the ingress. Everything else that remote
 // offers (stopping, watching and spawning actors, messages to any actor, an
 // unknown type, which would end the process) is dropped and counted.
-type guard struct {
-	peers *Peers
-	name  string // of this process
-}
+type guard struct{ config *Config }
 
 func (g *guard) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
 	from := source(ss.Context())
 	defer func() {
 		if r := recover(); r != nil {
-			g.peers.metrics.refuse("panic")
-			g.peers.config.Log.Error("reading a peer's stream panicked", "peer", from,
+			g.config.Owner.Refused("panic")
+			g.config.Log.Error("reading a peer's stream panicked", "peer", from,
 				"reason", fmt.Sprint(r), "stack", string(debug.Stack()))
 			err = status.Error(codes.Internal, "the reader has failed")
 		}
 	}()
 	if info.FullMethod != receiveMethod {
-		g.peers.metrics.refuse("call")
+		g.config.Owner.Refused("call")
 		return status.Error(codes.Unimplemented, "not offered")
 	}
-	if to := metadata.ValueFromIncomingContext(ss.Context(), addressee); len(to) != 1 || to[0] != g.name {
-		g.peers.metrics.refuse("addressee")
-		g.peers.warnings.Warn(from, refusedAddressee)
-		return status.Error(codes.FailedPrecondition, wrongAddressee)
+	to, version := readHeaders(ss.Context())
+	if refusal := g.config.Owner.CheckCaller(from, to, version); refusal != "" {
+		return status.Error(codes.FailedPrecondition, refusal)
 	}
-	if err := checkVersion(ss.Context(), Oldest); err != nil {
-		g.peers.metrics.refuse("protocol")
-		g.peers.warnings.Warn(from, "the stream of a node was refused: "+refusals["protocol"])
-		return err
-	}
-	in := actor.NewPID(g.peers.config.System.Address(), ingressName)
+	in := actor.NewPID(g.config.System.Address(), ingressName)
 	return next(srv, &guarded{ServerStream: ss, guard: g, from: from, target: []*actor.PID{in}})
+}
+
+// readHeaders returns the process that a stream is addressed to, and its sender's protocol version.
+func readHeaders(ctx context.Context) (to string, version uint64) {
+	if names := metadata.ValueFromIncomingContext(ctx, addresseeHeader); len(names) == 1 {
+		to = names[0]
+	}
+	version = defaultVersion
+	if numbers := metadata.ValueFromIncomingContext(ctx, versionHeader); len(numbers) > 0 {
+		version, _ = strconv.ParseUint(numbers[0], 10, 32) // 0, which is too old, if it is not a number
+	}
+	return to, version
 }
 
 // unary refuses every call: remote's answer to those it has is a panic.
 func (g *guard) unary(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {
-	g.peers.metrics.refuse("call")
+	g.config.Owner.Refused("call")
 	return nil, status.Error(codes.Unimplemented, "not offered")
 }
 
@@ -82,17 +85,7 @@ func source(ctx context.Context) string {
 	if !ok {
 		return "unknown"
 	}
-	return hostOf(p.Addr)
-}
-
-func hostOf(a net.Addr) string {
-	if a == nil {
-		return "unknown"
-	}
-	if host, _, err := net.SplitHostPort(a.String()); err == nil {
-		return host
-	}
-	return a.String()
+	return link.Host(p.Addr)
 }
 
 type guarded struct {
@@ -138,7 +131,7 @@ func (s *guarded) welcome() error {
 	}
 	s.greet = true
 	return s.SendMsg(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectResponse{
-		ConnectResponse: &remote.ConnectResponse{MemberId: s.guard.peers.config.System.ID},
+		ConnectResponse: &remote.ConnectResponse{MemberId: s.guard.config.System.ID},
 	}})
 }
 
@@ -190,6 +183,25 @@ func wellFormed(b []byte) bool {
 }
 
 func (s *guarded) drop(reason string) {
-	s.guard.peers.metrics.refuse(reason)
-	s.guard.peers.warnings.Warn(s.from, "a message that nodes do not exchange was dropped: "+reason)
+	s.guard.config.Owner.Refused(reason)
+	s.guard.config.Warnings.Warn(s.from, "a message that nodes do not exchange was dropped: "+reason)
 }
+
+// ingress is the process that protoactor's remote hands frames to. It runs in
+// the goroutine that reads the peer's stream.
+type ingress struct{ owner Owner }
+
+const ingressName = "in"
+
+func (g ingress) SendUserMessage(_ *actor.PID, envelope any) {
+	_, msg, _ := actor.UnwrapEnvelope(envelope)
+	f, ok := msg.(*messages.Frame)
+	if !ok {
+		g.owner.Refused("type")
+		return
+	}
+	g.owner.Receive(f.Envelope)
+}
+
+func (g ingress) SendSystemMessage(*actor.PID, any) { g.owner.Refused("type") }
+func (g ingress) Stop(*actor.PID)                   { g.owner.Refused("type") }

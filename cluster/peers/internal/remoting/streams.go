@@ -1,4 +1,4 @@
-package peers
+package remoting
 
 import (
 	"context"
@@ -21,8 +21,9 @@ import (
 // connection attempt nor one that is stuck, sleeps for two seconds after a
 // failure, and takes its own closing of a connection for a loss of the next.
 type streams struct {
-	opened func(addr string)
-	failed func(addr string, err error)
+	version int // sent in versionHeader
+	opened  func(addr string)
+	failed  func(addr string, err error)
 
 	mu     sync.Mutex
 	wanted map[string]string // address -> name of the process there
@@ -57,7 +58,7 @@ func (s *streams) intercept(_ context.Context, desc *grpc.StreamDesc, cc *grpc.C
 	if name == "" {
 		return st, nil
 	}
-	ctx := metadata.AppendToOutgoingContext(st.ctx, addressee, name, spoken, strconv.Itoa(Protocol))
+	ctx := metadata.AppendToOutgoingContext(st.ctx, addresseeHeader, name, versionHeader, strconv.Itoa(s.version))
 	st.ClientStream, st.err = next(ctx, desc, cc, method, append(opts, grpc.WaitForReady(true))...)
 	if st.err != nil {
 		st.ClientStream = nil

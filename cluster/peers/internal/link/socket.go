@@ -1,4 +1,4 @@
-package peers
+package link
 
 import (
 	"errors"
@@ -7,14 +7,12 @@ import (
 	"rollcall/panics"
 )
 
-// maxBuffered is a full window and one more envelope, with room for their framing.
-const maxBuffered = maxUnackedBytes + maxEnvelope + 1<<20
-
 var errNotRead = errors.New("peers: the peer does not read")
 
 // bufferedSocket is a socket whose Write never blocks. A goroutine runs only while the socket is full.
 type bufferedSocket struct {
 	*socket
+	limit    int // maximum of buffered
 	panics   *panics.Log
 	draining sync.WaitGroup
 
@@ -34,7 +32,7 @@ func (s *bufferedSocket) Write(b []byte) (int, error) {
 			return len(b), nil
 		}
 	}
-	if s.closed || s.buffered+len(rest) > maxBuffered {
+	if s.closed || s.buffered+len(rest) > s.limit {
 		return 0, errNotRead
 	}
 	if s.buffered == 0 {

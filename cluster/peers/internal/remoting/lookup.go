@@ -1,4 +1,4 @@
-package peers
+package remoting
 
 import (
 	"github.com/asynkron/protoactor-go/actor"

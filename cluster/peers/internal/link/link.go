@@ -1,0 +1,219 @@
+// Package link carries envelopes between two nodes over a plain TCP connection, one for each direction.
+// The sender's goroutine writes to the socket and the receiver's reader handles the envelope. Through
+// protoactor's remote and gRPC an envelope would pass three more goroutines.
+//
+// Sending never blocks. Envelopes arrive in order, but are lost when a connection breaks: the package
+// does not acknowledge or resend them, and does not look inside them.
+package link
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"rollcall/cluster/ratelog"
+	"rollcall/panics"
+)
+
+// Timeouts and the buffer size of connections between nodes.
+const (
+	HandshakeTime = 5 * time.Second
+	KeepaliveTime = 10 * time.Second // idle time before a keepalive probe
+	KeepaliveWait = 5 * time.Second  // timeout of that probe
+	BufferBytes   = 64 << 10
+)
+
+// Config configures an outgoing link. All fields are required.
+type Config struct {
+	Addr        string // the peer's data port
+	To          string // the name of the peer's process
+	Version     int    // the protocol version that this node writes
+	MaxBuffered int    // bytes that may wait for a full socket before the link is cut
+	Warnings    *ratelog.Log
+	Panics      *panics.Log
+
+	// Secure does the client's TLS handshake, if the cluster uses TLS.
+	Secure func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error)
+	// Opened is called when the peer has accepted a connection.
+	Opened func()
+	// Failed is called when a connection, or an attempt to make one, ends for any reason but Cut.
+	Failed func(error)
+	// Broken is called after every connection or attempt, before the next one can begin.
+	Broken func()
+}
+
+// Link is the sending end of a link.
+type Link struct {
+	config  Config
+	running sync.WaitGroup
+	scratch []byte // of the outbox's goroutine
+
+	mu   sync.Mutex         // taken before the outbox's
+	stop context.CancelFunc // nil: no connection, and none is being made
+	conn net.Conn           // nil until the peer has accepted it
+}
+
+// New returns a link that connects when Deliver is first called.
+func New(c Config) *Link { return &Link{config: c} }
+
+var dialer = net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: KeepaliveTime, Interval: KeepaliveWait, Count: 1}}
+
+// Deliver writes an envelope without blocking. Without a connection it drops the envelope and starts one: the
+// outbox sends everything unacknowledged again when it is open.
+func (l *Link) Deliver(envelope []byte) {
+	conn := l.connection()
+	if conn == nil {
+		return
+	}
+	frame := appendFrame(l.scratch[:0], envelope)
+	if cap(frame) <= BufferBytes {
+		l.scratch = frame
+	}
+	if _, err := conn.Write(frame); err != nil {
+		l.Cut()
+	}
+}
+
+func (l *Link) connection() net.Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop == nil {
+		var ctx context.Context
+		ctx, l.stop = context.WithCancel(context.Background())
+		l.running.Go(func() { l.run(ctx) })
+	}
+	return l.conn
+}
+
+// Cut ends the connection, or the attempt to make one.
+func (l *Link) Cut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop != nil {
+		l.stop()
+	}
+}
+
+// Close is called after the last Deliver.
+func (l *Link) Close() {
+	l.Cut()
+	l.running.Wait()
+}
+
+// run lasts as long as one connection.
+func (l *Link) run(ctx context.Context) {
+	defer l.config.Panics.All("the connection to another node")
+	if err := l.serve(ctx); ctx.Err() == nil {
+		l.config.Failed(err)
+	}
+	l.mu.Lock() // the outbox learns of this end before the next connection can open
+	defer l.mu.Unlock()
+	l.stop()
+	l.stop, l.conn = nil, nil
+	l.config.Broken()
+}
+
+// serve connects, and returns the reason for the connection's end.
+func (l *Link) serve(ctx context.Context) error {
+	opening, cancel := context.WithTimeout(ctx, HandshakeTime)
+	defer cancel()
+	raw, err := dialer.DialContext(opening, "tcp", l.config.Addr)
+	if err != nil {
+		return err
+	}
+	Tune(raw, l.config.Warnings)
+	socket := &bufferedSocket{socket: newSocket(raw), limit: l.config.MaxBuffered, panics: l.config.Panics}
+	defer socket.abort()
+	keepOpen := context.AfterFunc(opening, socket.abort)
+	conn, err := l.greet(opening, socket)
+	if !keepOpen() {
+		return errors.New("peers: the peer has not answered in time")
+	}
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, socket.abort)()
+	l.mu.Lock()
+	l.conn = conn
+	l.mu.Unlock()
+	l.config.Opened()
+	if _, err = conn.Read(make([]byte, 1)); err == nil {
+		err = errors.New("peers: the peer has written to a link that it only reads")
+	}
+	return err
+}
+
+// greet does the handshake, sends the hello and waits for its answer.
+func (l *Link) greet(ctx context.Context, socket net.Conn) (net.Conn, error) {
+	conn, err := l.config.Secure(ctx, l.config.Addr, socket)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write(appendFrame([]byte{preface}, fmt.Appendf(nil, "%d %s", l.config.Version, l.config.To))); err != nil {
+		return nil, err
+	}
+	refusal, err := readFrame(bufio.NewReaderSize(conn, maxHello), maxHello)
+	if err == nil && len(refusal) > 0 {
+		err = errors.New(ratelog.Truncate(string(refusal)))
+	}
+	return conn, err
+}
+
+// preface is the first byte of a link, inside TLS. HTTP/2 begins with 'P'.
+//
+// Frames follow, each after its length in four bytes, big-endian. The first is the hello: the sender's protocol
+// version, a space, and the name of the process that the link is for. The only frame in the other direction
+// answers it: empty, or the reason for a refusal. Every later frame is an envelope.
+const preface = 'L'
+
+const (
+	lengthBytes = 4
+	maxHello    = 1 << 10 // and its answer
+)
+
+var errFrameSize = errors.New("peers: the frame is too large")
+
+func appendFrame(to, frame []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(to, uint32(len(frame))), frame...)
+}
+
+// readFrame returns the next frame, which is valid until the next read of r.
+func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
+	length, err := readBytes(r, lengthBytes)
+	if err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(length)
+	if size > uint32(limit) {
+		return nil, errFrameSize
+	}
+	return readBytes(r, int(size))
+}
+
+// readBytes allocates only for more bytes than r can buffer.
+func readBytes(r *bufio.Reader, n int) ([]byte, error) {
+	if n > r.Size() {
+		b := make([]byte, n)
+		_, err := io.ReadFull(r, b)
+		return b, err
+	}
+	b, err := r.Peek(n)
+	_, _ = r.Discard(len(b)) // they are buffered
+	return b, err
+}
+
+// Tune makes the kernel resend lost packets of conn sooner. If that fails, it logs a warning.
+func Tune(conn net.Conn, warnings *ratelog.Log) {
+	if err := resendSoon(conn); err != nil {
+		warnings.Warn("resend", "a lost packet is sent again later than it could be", "err", err)
+	}
+}
+
+// Wrap returns conn with a Read that is cheaper on Linux. Call it before the TLS handshake.
+func Wrap(conn net.Conn) net.Conn { return newSocket(conn) }

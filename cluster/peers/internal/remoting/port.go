@@ -1,0 +1,254 @@
+// Package remoting runs protoactor's remote, a gRPC server and client, on the node's data port.
+// Members whose protocol version predates links exchange their envelopes through it.
+//
+// It lets in nothing but frames addressed to this process, and keeps protoactor's writers from
+// blocking or sleeping after a failure. Frames are lost when a connection breaks: the package does
+// not acknowledge or resend them, and does not look inside them.
+package remoting
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/eventstream"
+	"github.com/asynkron/protoactor-go/remote"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/grpclog"
+	"google.golang.org/grpc/keepalive"
+
+	"rollcall/cluster/peers/internal/link"
+	"rollcall/cluster/ratelog"
+	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
+	"rollcall/messages"
+)
+
+// MaxBatch is the size limit of one gRPC message, in bytes.
+const MaxBatch = 64 << 20
+
+const (
+	closeTime   = 3 * time.Second
+	windowBytes = 4 << 20 // HTTP/2 flow control window; large enough for all unacknowledged envelopes
+	maxStreams  = 16
+)
+
+// Config configures a Port. Only Advertise is optional.
+type Config struct {
+	System             *actor.ActorSystem
+	Cluster            string
+	Self               topology.Member
+	Bind, Advertise    string
+	Version            int           // the protocol version that this node writes
+	Window             int           // the maximum number of unacknowledged frames for one peer
+	RetryMin, RetryMax time.Duration // bounds of the delay between connection attempts
+	Credentials        credentials.TransportCredentials
+	Owner              Owner
+	Log                *slog.Logger
+	Warnings           *ratelog.Log
+}
+
+// Owner receives the frames and the connection events of a Port.
+type Owner interface {
+	// CheckCaller returns the reason for refusing a stream from host, or "" to accept it. to is the
+	// process that the caller wants to reach, and version is the caller's protocol version.
+	CheckCaller(host, to string, version uint64) (refusal string)
+	// Receive handles the envelope of a frame, in the goroutine that reads the peer's stream.
+	Receive(envelope []byte)
+	// Refused counts a call or message that was refused for the given reason.
+	Refused(reason string)
+	// Opened is called when the peer at addr has accepted a stream.
+	Opened(addr string)
+	// Failed is called when the stream to addr ends with an error.
+	Failed(addr string, err error)
+	// Broken is called when protoactor has discarded its connection to addr.
+	Broken(addr string)
+}
+
+// Port is the open data port and the gRPC streams to other nodes.
+type Port struct {
+	config      Config
+	system      *actor.ActorSystem
+	cluster     *protoCluster
+	streams     *streams
+	credentials *firstUse
+	events      *eventstream.Subscription
+}
+
+// Open starts to listen, and returns once the port has answered a test connection.
+func Open(c Config) (*Port, error) {
+	host, port, err := hostPort(c.Bind)
+	if err != nil {
+		return nil, fmt.Errorf("peers: the data port's address %q is not host:port: %w", c.Bind, err)
+	}
+	p := &Port{config: c, system: c.System}
+	p.streams = &streams{version: c.Version, open: map[*clientStream]struct{}{}, opened: c.Owner.Opened, failed: c.Owner.Failed}
+	p.credentials = &firstUse{TransportCredentials: c.Credentials, warnings: c.Warnings, used: make(chan struct{})}
+	c.System.ProcessRegistry.Add(ingress{c.Owner}, ingressName)
+	rc := p.remoteConfig(host, int(port))
+	rc.AdvertisedHost = c.Advertise
+	if p.cluster, err = startProtoCluster(c.System, c.Cluster, rc); err != nil {
+		return nil, err
+	}
+	p.SetMembers([]topology.Member{c.Self}, nil)
+	p.events = c.System.EventStream.Subscribe(func(e any) {
+		if gone, ok := e.(*remote.EndpointTerminatedEvent); ok {
+			c.Owner.Broken(gone.Address)
+		}
+	})
+	if err := p.selfCheck(); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// Addr returns the host:port at which other members reach the port.
+func (p *Port) Addr() string { return p.system.Address() }
+
+// remoteConfig hardens protoactor's remote.
+func (p *Port) remoteConfig(host string, port int) *remote.Config {
+	g := &guard{config: &p.config}
+	ping := keepalive.ClientParameters{Time: link.KeepaliveTime, Timeout: link.KeepaliveWait, PermitWithoutStream: true}
+	c := remote.Configure(host, port,
+		remote.WithEndpointWriterBatchSize(p.config.Window),
+		remote.WithEndpointWriterQueueSize(1024),
+		remote.WithServerOptions(
+			grpc.Creds(p.credentials),
+			grpc.StreamInterceptor(g.stream), grpc.UnaryInterceptor(g.unary),
+			grpc.MaxRecvMsgSize(MaxBatch), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
+			grpc.ConnectionTimeout(link.HandshakeTime), grpc.WaitForHandlers(true),
+			grpc.KeepaliveParams(keepalive.ServerParameters{Time: link.KeepaliveTime, Timeout: link.KeepaliveWait}),
+			grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: link.KeepaliveTime / 2, PermitWithoutStream: true}),
+			grpc.InitialWindowSize(windowBytes), grpc.InitialConnWindowSize(windowBytes),
+			grpc.ReadBufferSize(link.BufferBytes), grpc.WriteBufferSize(link.BufferBytes)),
+		remote.WithDialOptions(
+			grpc.WithTransportCredentials(p.credentials),
+			grpc.WithStreamInterceptor(p.streams.intercept),
+			grpc.WithKeepaliveParams(ping),
+			grpc.WithConnectParams(grpc.ConnectParams{
+				Backoff:           backoff.Config{BaseDelay: p.config.RetryMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: p.config.RetryMax},
+				MinConnectTimeout: link.HandshakeTime,
+			}),
+			grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
+			grpc.WithReadBufferSize(link.BufferBytes), grpc.WithWriteBufferSize(link.BufferBytes)))
+	c.MaxRetryCount = 1 // the streams try again, without the writer's sleep
+	return c
+}
+
+// firstUse wraps the port's credentials to notice the first incoming connection.
+type firstUse struct {
+	credentials.TransportCredentials
+	warnings *ratelog.Log
+	once     sync.Once
+	used     chan struct{} // closed by the first connection
+}
+
+// ServerHandshake installs gRPC's logger on its first call. That is a safe moment: protoactor has
+// already installed its silent logger, and every other use of the logger follows a handshake.
+func (f *firstUse) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	f.once.Do(func() {
+		grpclog.SetLoggerV2(&grpcLog{warnings: f.warnings})
+		close(f.used)
+	})
+	return f.TransportCredentials.ServerHandshake(raw)
+}
+
+// Clone implements credentials.TransportCredentials.
+func (f *firstUse) Clone() credentials.TransportCredentials { return f }
+
+// SetMembers passes the member list to protoactor. wanted maps each peer's address to the name of its
+// process; streams to any other address or process are ended.
+func (p *Port) SetMembers(list []topology.Member, wanted map[string]string) {
+	p.streams.want(wanted)
+	list = slices.Clone(list)
+	for i := range list {
+		if list[i].ID == p.config.Self.ID {
+			list[i].Addr = p.Addr()
+		}
+	}
+	p.cluster.update(list)
+}
+
+// Sweep ends protoactor's writers for addresses that are no longer wanted. It returns the number of
+// streams that were open. Call it periodically.
+func (p *Port) Sweep() (open int) {
+	addrs, open := p.streams.leftover()
+	for _, addr := range addrs {
+		p.terminate(addr)
+	}
+	return open
+}
+
+// selfCheck connects to the data port once and waits until the handshaker has seen it.
+func (p *Port) selfCheck() error {
+	addr := p.Addr()
+	if c := &p.config; c.Advertise != "" { // which need not be reachable from inside
+		addr = c.Bind
+	}
+	conn, err := net.DialTimeout("tcp", addr, closeTime)
+	if err != nil {
+		return fmt.Errorf("peers: the data port %s does not answer: %w", addr, err)
+	}
+	defer func() { _ = conn.Close() }()
+	late := time.NewTimer(closeTime)
+	defer late.Stop()
+	select {
+	case <-p.credentials.used:
+		// gRPC logs a connection that is reset, while the start of another node in this process
+		// replaces its logger without a lock. So this one ends in order, and before the start does.
+		_ = conn.SetDeadline(time.Now().Add(closeTime))
+		_ = conn.(*net.TCPConn).CloseWrite()
+		_, _ = io.Copy(io.Discard, conn)
+		return nil
+	case <-late.C:
+		return fmt.Errorf("peers: the data port %s does not answer", addr)
+	}
+}
+
+// Deliver gives a frame to protoactor's writer for the address, which makes a
+// connection if there is none.
+func (p *Port) Deliver(addr string, f *messages.Frame) {
+	p.system.Root.Send(actor.NewPID(addr, ingressName), f)
+}
+
+// Cut ends the connection to an address.
+func (p *Port) Cut(addr string) {
+	if !p.streams.cut(addr) {
+		p.terminate(addr)
+	}
+}
+
+// terminate makes protoactor forget the endpoint of an address.
+func (p *Port) terminate(addr string) {
+	p.system.EventStream.Publish(&remote.EndpointTerminatedEvent{Address: addr})
+}
+
+// Close ends the writers, then the server. The outboxes have ended: nothing is
+// delivered any more.
+func (p *Port) Close() {
+	p.streams.want(nil)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	defer cancel()
+	for quiet := 0; quiet < 5; quiet++ { // a writer may just be beginning
+		if p.Sweep() > 0 {
+			quiet = 0
+		}
+		if pause.For(ctx, 10*time.Millisecond) != nil {
+			break
+		}
+	}
+	p.system.EventStream.Unsubscribe(p.events)
+	if err := p.cluster.close(); err != nil {
+		p.config.Log.Warn("connections to other nodes did not end in time", "err", err)
+	}
+	p.system.ProcessRegistry.Remove(actor.NewPID(p.Addr(), ingressName))
+}
