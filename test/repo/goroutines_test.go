@@ -80,7 +80,7 @@ func TestGoroutinesOutliveAPanic(t *testing.T) {
 	}
 }
 
-// starts finds go statements, Go of wait groups, and AfterFunc. Go of a node guards by
+// starts finds go statements, Go of wait groups, and AfterFunc. Go of a node or of its actors guards by
 // itself.
 func (s source) starts(f *ast.FuncDecl) (found []start) {
 	add := func(n ast.Node, body ast.Expr) {
@@ -92,7 +92,7 @@ func (s source) starts(f *ast.FuncDecl) (found []start) {
 			add(n, n.Call.Fun)
 		case *ast.CallExpr:
 			sel, ok := n.Fun.(*ast.SelectorExpr)
-			if ok && (sel.Sel.Name == "Go" && lastName(sel.X) != "node" || sel.Sel.Name == "AfterFunc") {
+			if ok && (sel.Sel.Name == "Go" && lastName(sel.X) != "node" && lastName(sel.X) != "actors" || sel.Sel.Name == "AfterFunc") {
 				add(n, n.Args[len(n.Args)-1])
 			}
 		}
