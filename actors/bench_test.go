@@ -142,7 +142,7 @@ func BenchmarkUserMemory(b *testing.B) {
 		const watchers, users = 50, 5000
 		p := *w.rulesOf(home)
 		p.Quotas.WatchesPerEndpoint, p.Version = users, 2
-		w.System.policies.put(p)
+		w.System.policies.Put(p)
 		sinks := w.sinks(watchers)
 		list := make([]presence.UserID, users)
 		for i := range list {
@@ -184,7 +184,7 @@ func (forgetful) LoadWatch(_ presence.UserID, _ string, done func(presence.Eleme
 func (forgetful) CommitPolicy(_ presence.Policy, done func(error)) { done(nil) }
 func (forgetful) Policies() ([]presence.Policy, error)             { return nil, nil }
 
-func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.System.policies.of(t).Policy }
+func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.System.policies.Of(t).Policy }
 
 // passivate lets every user that may go back to the store do so.
 func (w *world) passivate() {

@@ -8,6 +8,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/norace"
+	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -233,7 +234,7 @@ func TestPolicyReachesEveryNode(t *testing.T) {
 		})
 		p := set(false)
 		n.losing(nil)
-		wait(policyEvery * 6 / 5)
+		wait(replicated.CompareInterval * 6 / 5)
 		if got := missing.Policy(home); got.Version != p.Version {
 			t.Errorf("%s missed the policy and knows version %v, want %v", missing.id, got.Version, p.Version)
 		}

@@ -90,7 +90,7 @@ func newEndpoint(s *System, k EndpointKey, number uint32) *endpoint {
 
 // address is where the endpoint is reached; its organisation is its tenant's.
 func (e *endpoint) address() trouter.Address {
-	org := e.sys.policies.of(e.key.User.Tenant).Org
+	org := e.sys.policies.Of(e.key.User.Tenant).Org
 	if org == "" {
 		org = DefaultOrg
 	}

@@ -150,7 +150,7 @@ func (c *connection) onSilence(m silence) {
 
 // leaseEnd is when the device's session ends if the connection is lost now.
 func (c *connection) leaseEnd(now time.Time) time.Time {
-	grace := c.endpoint.sys.policies.of(c.endpoint.key.User.Tenant).Grace
+	grace := c.endpoint.sys.policies.Of(c.endpoint.key.User.Tenant).Grace
 	until := now.Add(grace)
 	if !c.sleptAt.IsZero() {
 		until = c.sleptAt.Add(grace)

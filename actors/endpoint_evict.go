@@ -18,7 +18,7 @@ func (s *System) Evict(ctx context.Context, u presence.UserID) bool {
 	s.endpoints.mu.Lock()
 	all := slices.Clone(s.endpoints.perUser[u])
 	s.endpoints.mu.Unlock()
-	if len(all) < s.policies.of(u.Tenant).Quotas.Endpoints {
+	if len(all) < s.policies.Of(u.Tenant).Quotas.Endpoints {
 		return true
 	}
 	for _, e := range slices.Backward(all) {

@@ -144,15 +144,3 @@ func (t *endpoints) onSuperseded(m *messages.Superseded) {
 		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
 	}
 }
-
-// ServeTickets sets the function that answers other gateways about this one's tickets for event
-// streams. It must not block. ServeTickets is called before the node joins others.
-func (s *System) ServeTickets(serve func(*messages.TicketUse) proto.Message) { s.tickets.Store(&serve) }
-
-func (s *System) onTicketUse(m *messages.TicketUse, reply func(proto.Message)) {
-	if serve := s.tickets.Load(); serve != nil {
-		reply((*serve)(m))
-		return
-	}
-	reply(messages.StatusOf(messages.ErrClosing))
-}

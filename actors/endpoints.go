@@ -81,7 +81,7 @@ func (t *endpoints) open(k EndpointKey) (*endpoint, error) {
 	if e := t.byKey[k]; e != nil {
 		return e, nil
 	}
-	if !k.isSubscription() && len(t.perUser[k.User]) >= t.sys.policies.of(k.User.Tenant).Quotas.Endpoints {
+	if !k.isSubscription() && len(t.perUser[k.User]) >= t.sys.policies.Of(k.User.Tenant).Quotas.Endpoints {
 		return nil, messages.ErrEndpoints
 	}
 	e := newEndpoint(t.sys, k, t.next.Add(1))

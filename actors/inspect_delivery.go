@@ -63,7 +63,7 @@ func (s *System) Deliveries(ctx context.Context, u presence.UserID, version pres
 	if c.watched == nil && everybody {
 		return nil, nil
 	}
-	if m, ok := s.Table().Member(s.node.Towards(u.Shard())); ok && m.ID != s.node.ID && m.Protocol < SurveyProtocol {
+	if m, ok := s.Table().Member(s.node.Towards(u.Shard())); ok && m.ID != s.node.ID && m.Protocol < cluster.SurveyProtocol {
 		return nil, messages.ErrOldMember.With("the user's node, " + m.ID + ", is of an older release")
 	}
 	var err error
@@ -109,7 +109,7 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 		return Progress{Status: Untold, Why: "the user has blocked this viewer"}
 	case presence.View(c.owner.Views[i]) == presence.Unknown && c.owner.Unsure:
 		return e.lagging(waits)
-	case presence.View(c.owner.Views[i]) == presence.Unknown && e.sys.policies.of(c.user.Tenant).Privacy:
+	case presence.View(c.owner.Views[i]) == presence.Unknown && e.sys.policies.Of(c.user.Tenant).Privacy:
 		return Progress{Status: Untold, Why: "the user's tenant is in privacy mode"}
 	case presence.View(c.owner.Views[i]) == presence.Unknown:
 		return Progress{Status: Untold, Why: "the two tenants' policies do not allow federation"}

@@ -17,7 +17,6 @@ const (
 	digestEvery  = 60 * time.Second
 	recheckAfter = 2 * time.Second // after the first, and so on
 	maxRechecks  = 20              // then the next comparison has come
-	policyEvery  = 5 * time.Second
 )
 
 // interestSync finds registrations that were lost between gateways and owners. Both keep a sum
@@ -25,11 +24,10 @@ const (
 // sums differ. Registrations may be under way, so the gateway asks again, and registers anew
 // where the sums differ and neither has changed since.
 type interestSync struct {
-	sys          *System
-	sumTicker    ticker
-	policyTicker ticker
-	sent         atomic.Uint64
-	differences  atomic.Uint64
+	sys         *System
+	sumTicker   ticker
+	sent        atomic.Uint64
+	differences atomic.Uint64
 
 	mu       sync.Mutex
 	rechecks map[*recheck]struct{} // waiting for their second look
@@ -67,7 +65,6 @@ func (d *interestSync) init(s *System) {
 // start begins once the node has started.
 func (d *interestSync) start() {
 	d.sumTicker.start(d.sys, digestEvery, d.compareInterest)
-	d.policyTicker.start(d.sys, policyEvery, d.sys.policySync.compare)
 }
 
 // compareAfter sets the time until the next comparison.
@@ -84,7 +81,6 @@ func (d *interestSync) close() {
 	defer d.mu.Unlock()
 	d.closed = true
 	d.sys.wheel.Stop(&d.sumTicker.timer)
-	d.sys.wheel.Stop(&d.policyTicker.timer)
 	for l := range d.rechecks {
 		d.sys.wheel.Stop(&l.timer)
 	}

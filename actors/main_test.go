@@ -241,7 +241,7 @@ func (w *world) fast(tenants ...presence.TenantID) {
 		p.Quotas.DevicePublish = presence.Rate{PerMinute: 1e9, Burst: 1e6}
 		p.Quotas.UserPublish = p.Quotas.DevicePublish
 		p.Version = 1
-		w.System.policies.put(p)
+		w.System.policies.Put(p)
 	}
 }
 

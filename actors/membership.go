@@ -52,64 +52,47 @@ func (s *System) changed(c cluster.Change) {
 		s.ownerGrace.extend(s.Owned()) // those who come may know better, above all after a partition
 	}
 	s.reregister.add(c.Lost)
-	s.policySync.proceed()
-	for _, id := range c.New {
-		if id != s.node.ID && s.policySync.complete.Load() {
-			s.policySync.ask(id, nil, func(bool, error) {}) // the next comparison finds what is missing
-		}
-	}
+	s.tables.MembersChanged(c.New)
 	select {
 	case s.gained <- struct{}{}:
 	default: // a sweep is due anyway
 	}
 }
 
-// control takes a message of another node, or of this one, to this node.
-func (s *System) control(from string, msg proto.Message, reply func(proto.Message)) {
-	if reply == nil {
-		reply = func(proto.Message) {}
-	}
-	switch m := msg.(type) {
-	case *messages.Serving:
-		if set, err := shard.ParseSet(m.Shards); err == nil {
-			s.ownerGrace.extend(set)
-			s.reregister.add(set)
-			return
-		}
+// handleMessages registers the handlers for messages that concern this node's actors but are
+// addressed to the node itself.
+func (s *System) handleMessages() {
+	type replyFunc = func(proto.Message)
+	n := s.node
+	cluster.Handle(n, func(_ string, m *messages.Serving, _ replyFunc) { s.onServing(m) })
+	cluster.Handle(n, func(_ string, m *messages.Barrier, reply replyFunc) { s.onBarrier(m, reply) })
+	cluster.Handle(n, func(_ string, m *messages.Registers, _ replyFunc) { s.onRegisters(m) })
+	cluster.Handle(n, func(_ string, m *messages.InterestDigest, reply replyFunc) { reply(s.interest.answer(m)) })
+	cluster.Handle(n, func(_ string, m *messages.InterestReset, _ replyFunc) { s.interest.onReset(m) })
+	cluster.Handle(n, func(_ string, m *messages.Superseded, _ replyFunc) { s.endpoints.onSuperseded(m) })
+	cluster.Handle(n, func(_ string, m *messages.ReleaseSubscription, reply replyFunc) { s.onReleaseSubscription(m, reply) })
+	cluster.HandleAll(n, func(_ string, m proto.Message, reply replyFunc) { s.endpoints.onForwarded(m, reply) },
+		&messages.EndpointWatch{}, &messages.EndpointPublish{}, &messages.EndpointAck{}, &messages.FindEndpoint{})
+}
+
+func (s *System) onServing(m *messages.Serving) {
+	set, err := shard.ParseSet(m.Shards)
+	if err != nil {
 		s.metrics.dropped.Inc()
-	case *messages.Barrier:
-		s.onBarrier(m, reply)
-	case *messages.Registers:
-		s.onRegisters(m)
-	case *messages.InterestDigest:
-		reply(s.interest.answer(m))
-	case *messages.InterestReset:
-		s.interest.onReset(m)
-	case *messages.Policies:
-		s.policySync.learn(m, func(err error) { reply(&messages.PoliciesStored{Error: messages.StatusOf(err)}) })
-	case *messages.PolicyDigest:
-		reply(s.policySync.pageAfter(m))
-	case *messages.ListRevocations:
-		s.node.Go(func() { reply(s.revocations.pageAfter(string(m.After))) })
-	case *messages.EndpointWatch, *messages.EndpointPublish, *messages.EndpointAck, *messages.FindEndpoint:
-		s.endpoints.onForwarded(m, reply)
-	case *messages.TicketUse:
-		s.onTicketUse(m, reply)
-	case *messages.ReadSources, *messages.ReadHistory, *messages.PullHistory, *messages.EraseHistory:
-		s.histories.take(m, reply)
-	case *messages.Superseded:
-		s.endpoints.onSuperseded(m)
-	case *messages.Survey:
-		s.onSurvey(m, reply)
-	case *messages.FeedRead:
-		s.readFeed(m, reply)
-	case *messages.ReleaseSubscription:
-		s.onReleaseSubscription(m, reply)
-	default:
-		if s.replicator == nil || !s.replicator.Receive(from, msg) {
-			s.metrics.dropped.Inc()
-		}
+		return
 	}
+	s.ownerGrace.extend(set)
+	s.reregister.add(set)
+}
+
+// onUnhandled receives the messages that have no handler, because their service has not started or
+// does not run on this node. It refuses a request, so that the sender does not wait for a timeout.
+func (s *System) onUnhandled(_ string, _ proto.Message, reply func(proto.Message)) {
+	if reply == nil {
+		s.metrics.dropped.Inc()
+		return
+	}
+	reply(messages.StatusOf(messages.ErrClosing))
 }
 
 // member says whether a gateway process is one of the present members.

@@ -8,7 +8,6 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/messages"
-	"rollcall/presence"
 )
 
 // What one user has said ends no node: it is refused.
@@ -22,8 +21,7 @@ func TestPanicOverOneUserIsItsOwn(t *testing.T) {
 	}
 }
 
-// Whoever waits behind somebody else's panic gets its turn: for a list, for a policy,
-// for what the others know.
+// A list request that panics is answered and frees its place for the next one.
 func TestPanicLeavesNobodyWaiting(t *testing.T) {
 	w := start(t)
 	got := make(chan listAnswer, 2)
@@ -44,25 +42,4 @@ func TestPanicLeavesNobodyWaiting(t *testing.T) {
 	if s := <-got; !errors.Is(s.err, messages.ErrInternal) || w.listLimiter.active != maxListRequests-1 {
 		t.Errorf("a request that panicked was answered with %v, %d are under way", s.err, w.listLimiter.active)
 	}
-
-	policy, err := messages.FromPolicy(presence.DefaultPolicy(foreign))
-	if err != nil {
-		t.Fatal(err)
-	}
-	policy.Version = 1
-	w.policies.table.Store(&map[presence.TenantID]*tenantPolicy{foreign: nil})
-	learnt := make(chan error, 1)
-	w.policySync.learn(&messages.Policies{Policies: []*messages.Policy{policy}}, func(err error) { learnt <- err })
-	if err := <-learnt; !errors.Is(err, messages.ErrInternal) {
-		t.Errorf("an odd policy was answered with %v", err)
-	}
-	w.policies.table.Store(&map[presence.TenantID]*tenantPolicy{})
-
-	h, ready := &w.policySync, make(chan struct{})
-	h.mu.Lock()
-	h.complete.Store(false)
-	h.waiting = []func(){func() { panic("as told") }, func() { close(ready) }}
-	h.mu.Unlock()
-	h.proceed()
-	<-ready
 }

@@ -12,13 +12,6 @@ import (
 // ErrPolicyVersion is returned by SetPolicyIf when the stored policy has another version.
 var ErrPolicyVersion = &messages.Error{Code: "version_conflict", Text: "the stored version is another one: read it and try again"}
 
-// Policy is the policy in force for a tenant on this node.
-func (s *System) Policy(t presence.TenantID) presence.Policy {
-	p := s.policies.of(t).Policy
-	p.Tenant = t
-	return p
-}
-
 // SetPolicy stores a tenant's policy and puts it in force: running watches
 // follow within moments. It returns the policy with its version.
 func (s *System) SetPolicy(ctx context.Context, p presence.Policy) (presence.Policy, error) {

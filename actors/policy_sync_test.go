@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/internal/norace"
+	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -72,7 +73,7 @@ func TestUnknownPolicyHides(t *testing.T) {
 			}
 		}
 		n.silencing(false)
-		wait(controlTime + time.Second)
+		wait(replicated.RequestTimeout + time.Second)
 		if err := late.Ready(); err != nil {
 			t.Error(err)
 		}
@@ -100,7 +101,7 @@ func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 		n.settle()
 		u := n.userOn("n2", "pub")
 		late.publish(u, late.busy())
-		wait(sourceTimeout + time.Second)
+		wait(replicated.SilenceTimeout + time.Second)
 		if err := late.Ready(); err != nil {
 			t.Error(err)
 		}
@@ -136,7 +137,7 @@ func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
 				n.members(up...)
 				n.hides(u, up)
 				n.silencing(false)
-				wait(controlTime)
+				wait(replicated.RequestTimeout)
 				n.hides(u, up)
 				for _, id := range up {
 					if err := n.nodes[id].Ready(); err != nil {
@@ -183,7 +184,7 @@ func TestRollingRestartHidesNobody(t *testing.T) {
 			n.members(without(ids, id)...)
 			nodes[1].setPrivate(tenantN(id[1])) // the next process has something to learn
 			wait(time.Second)
-			n.restart(id, loadWait/2)
+			n.restart(id, replicated.MaxWait/2)
 			n.members(ids...)
 			n.settle()
 			wait(5 * time.Second)

@@ -24,8 +24,7 @@ type Erasure struct {
 // Cleared elements stay in their place, so that no older copy brings them back. After an error
 // it is to be called again.
 func (s *System) Erase(ctx context.Context, u presence.UserID) (Erasure, error) {
-	table := s.Table()
-	if owner, ok := table.Owner(u.Shard()); ok && !s.keepsHistory(owner) {
+	if owner, ok := s.Table().Owner(u.Shard()); ok && !s.histories.SupportedBy(owner) {
 		return Erasure{}, messages.ErrOldMember.With("the user's node is of a release that cannot erase: upgrade all nodes first")
 	}
 	w, err := s.NewWrite(inbound.FromContext(ctx))
@@ -38,16 +37,11 @@ func (s *System) Erase(ctx context.Context, u presence.UserID) (Erasure, error) 
 	if err != nil {
 		return Erasure{}, err
 	}
-	answers, silent := askHolders[*messages.HistoryErased](s, table.Members, &messages.EraseHistory{User: messages.FromUser(u), Until: a.Stamp})
-	if len(answers) == 0 {
-		return Erasure{}, messages.ErrTimeout
+	lists, silent, err := s.histories.Erase(u, presence.Version(a.Stamp))
+	if err != nil {
+		return Erasure{}, err
 	}
-	var lists []string
-	for _, a := range answers {
-		lists = append(lists, a.Lists...)
-	}
-	slices.Sort(lists)
-	for _, key := range slices.Compact(lists) {
+	for _, key := range lists {
 		if err := s.eraseList(ctx, w.Next(), u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
 			return Erasure{}, err
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/histories"
 	"rollcall/messages"
 	"rollcall/persistence/history"
 	"rollcall/presence"
@@ -17,7 +18,7 @@ const maxCauses = 32
 // its moment without the entries before it, and none of the user's texts.
 func (r *record) historyOf(f *pendingCommit, changed []presence.Element, now time.Time) history.Record {
 	u, id := r.user, f.version
-	if u.sys.histories == nil || u.rules().History == 0 || id == r.version && len(changed) == 0 {
+	if !u.sys.histories.Enabled() || u.rules().History == 0 || id == r.version && len(changed) == 0 {
 		return nil
 	}
 	if id == r.version {
@@ -30,7 +31,7 @@ func (r *record) historyOf(f *pendingCommit, changed []presence.Element, now tim
 	changed = changed[max(len(changed)-maxCauses, 0):]
 	state := f.state
 	state.Note, state.OutOfOfficeMessage = presence.Note{}, ""
-	m := u.sys.newSources(u.id, state, f.version, now)
+	m := histories.NewSources(u.sys.node.ID, u.rules().Rules, state, f.version, now)
 	m.Previous, m.Changed = uint64(r.version), uint32(len(changed))
 	hidden, _ := r.Get(presence.LastSeenKey)
 	m.Unseen = m.Unseen || hidden.Value != nil
@@ -59,14 +60,6 @@ func withoutTexts(e presence.Element, now time.Time) presence.Element {
 	return e
 }
 
-func (s *System) newSources(u presence.UserID, state presence.State, v presence.Version, now time.Time) *messages.Sources {
-	rules := s.policies.of(u.Tenant).Rules
-	return &messages.Sources{
-		State: messages.FromState(state), Version: uint64(v), Node: s.node.ID, At: now.UnixMilli(),
-		IdleAfterMs: rules.IdleAfter.Milliseconds(), AwayAfterMs: rules.AwayAfter.Milliseconds(), Unseen: rules.Unseen,
-	}
-}
-
 func (r *record) addSource(m *messages.Sources, e presence.Element) {
 	if kind, endpoint := e.Key.Split(); kind == presence.KindSession {
 		if h := r.user.devices.find(endpoint); h != nil {
@@ -80,18 +73,12 @@ func (r *record) addSource(m *messages.Sources, e presence.Element) {
 // sources answers ReadSources.
 func (r *record) sources(q *messages.ReadSources) *messages.Sources {
 	u := r.user
-	m := u.sys.newSources(u.id, r.state, r.version, u.sys.now())
+	m := histories.NewSources(u.sys.node.ID, u.rules().Rules, r.state, r.version, u.sys.now())
 	m.Incomplete = u.watchers.blocksUnknown
 	for _, e := range r.Elements() {
-		if isWanted(q, e.Key) {
+		if histories.Wanted(q, e.Key) {
 			r.addSource(m, e)
 		}
 	}
 	return m
-}
-
-// isWanted leaves out lists, and the blocks of people whom the question is not about.
-func isWanted(q *messages.ReadSources, k presence.Key) bool {
-	kind, _ := k.Split()
-	return kind != presence.KindWatch && kind != presence.KindBlock || string(k) == q.Block || k == presence.LastSeenKey || k == presence.ErasedKey
 }

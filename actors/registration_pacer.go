@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -127,7 +128,7 @@ func (p *registrationPacer) run(ctx context.Context, s *System) {
 		case <-ctx.Done():
 			return
 		}
-		if !sleepUnlessDone(ctx, registerAgainWithin/2) { // the other members learn of the loss meanwhile
+		if pause.For(ctx, registerAgainWithin/2) != nil { // the other members learn of the loss meanwhile
 			return
 		}
 		for _, e := range p.take() {

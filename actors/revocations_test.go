@@ -1,16 +1,11 @@
 package actors
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"rollcall/internal/replicated"
 	"rollcall/messages"
-	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -21,6 +16,12 @@ func (w *world) revoke(u presence.UserID, r *messages.Revocation) {
 	if err := w.Revocations().Stamp(r); err != nil {
 		w.t.Fatal(err)
 	}
+	w.put(r)
+}
+
+// put adds a stamped revocation on this node only.
+func (w *world) put(r *messages.Revocation) {
+	w.t.Helper()
 	if err := w.Revocations().Put(w.t.Context(), r); err != nil {
 		w.t.Fatal(err)
 	}
@@ -41,9 +42,9 @@ func TestNodesLearnTheRevocationsThatTheyMissed(t *testing.T) {
 		}
 		nodes[0].revoke(alice, &messages.Revocation{})
 		nodes[1].revoke(bob, &messages.Revocation{IssuedBefore: now.UnixMilli()})
-		nodes[1].revoke(carol, &messages.Revocation{From: now.Add(3 * policyEvery).UnixMilli()})
+		nodes[1].revoke(carol, &messages.Revocation{From: now.Add(3 * replicated.CompareInterval).UnixMilli()})
 		nodes[1].revoke(presence.UserID{Tenant: home}, &messages.Revocation{Application: "Portal"})
-		time.Sleep(2 * policyEvery)
+		time.Sleep(2 * replicated.CompareInterval)
 		refused(alice, "", time.Now(), true)
 		refused(userAt(foreign, "alice"), "Portal", now, false)
 		refused(bob, "", now.Add(-time.Second), true)
@@ -53,55 +54,15 @@ func TestNodesLearnTheRevocationsThatTheyMissed(t *testing.T) {
 
 		nodes[1].revoke(alice, &messages.Revocation{Lifted: true})
 		sum := nodes[1].Revocations().Sum()
-		nodes[0].revocations.merge(&messages.Revocation{Tenant: home[:], Mri: "8:spent", Version: 1, Lifted: true}, &messages.Revocation{})
-		time.Sleep(2 * policyEvery)
+		nodes[0].put(&messages.Revocation{Tenant: home[:], Mri: "8:spent", Version: 1, Lifted: true})
+		if nodes[0].Revocations().Put(t.Context(), &messages.Revocation{}) == nil {
+			t.Error("an invalid revocation was accepted")
+		}
+		time.Sleep(2 * replicated.CompareInterval)
 		refused(alice, "", now, false)
 		refused(carol, "", now, true)
 		if nodes[0].Revocations().Sum() != sum || nodes[1].Revocations().Sum() != sum {
 			t.Error("a revocation that is spent, or is none, was kept")
-		}
-	})
-}
-
-func TestRevocationsHoldAndAreStoredLaterWhenTheDiskRefuses(t *testing.T) {
-	t.Parallel()
-	open := func() *persistence.Store {
-		s, err := persistence.Open(persistence.Config{Dir: t.TempDir(), NoSync: true, Ballast: -1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
-	}
-	var v Revocations
-	if err := errors.Join(v.load(&System{now: time.Now, metrics: newMetrics(prometheus.NewRegistry())}, open()), v.disk.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if v.Put(t.Context(), &messages.Revocation{Tenant: home[:], Mri: alice.MRI, Version: 2}) == nil || v.OfToken(alice, "", time.Now()) == nil {
-		t.Error("want an error, and the revocation in force")
-	}
-	v.disk = open()
-	v.tidy()
-	older := v.Put(t.Context(), &messages.Revocation{Tenant: home[:], Mri: alice.MRI, Version: 1, Lifted: true})
-	stored, err := v.disk.Revocations()
-	if err = errors.Join(older, err, v.disk.Close()); err != nil || len(stored) != 1 || stored[0].Lifted {
-		t.Errorf("stored %v, %v", stored, err)
-	}
-}
-
-func TestNodeThatJoinsKnowsAllRevocationsWhenReady(t *testing.T) {
-	t.Parallel()
-	inNetwork(t, func(t *testing.T, n *network) {
-		first := n.start(1)[0].Revocations()
-		list := make([]*messages.Revocation, MaxRevocations) // two pages
-		for i := range list {
-			list[i] = &messages.Revocation{Tenant: home[:], Mri: fmt.Sprint("8:u", i), Version: 1, Reason: strings.Repeat("x", 100)}
-		}
-		first.merge(list...)
-		late := n.add("n2", 1, nil)
-		n.members("n1", "n2-") // takes no shards
-		eventually(t, "ready", func() bool { return late.Ready() == nil })
-		if got := len(late.Revocations().List()); got != len(list) {
-			t.Errorf("ready with %d revocations", got)
 		}
 	})
 }

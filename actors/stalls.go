@@ -46,7 +46,7 @@ func (s *stalls) resync() {
 	if s.sys.replicator != nil {
 		s.sys.replicator.MarkAllOutOfSync()
 	}
-	s.sys.policySync.restart()
+	s.sys.tables.Restart()
 	s.sys.metrics.stalls.Inc()
 	s.n.Add(1)
 }

@@ -22,5 +22,13 @@ type Store interface {
 	Policies() ([]presence.Policy, error)
 }
 
+// load reads a user for activation. It delays done until the policies are known, so that the user is
+// not hidden from other tenants while the node waits for the other members' answers.
+func (s *System) load(u presence.UserID, done func(persistence.Loaded, error)) {
+	s.store.Load(u, func(l persistence.Loaded, err error) {
+		s.policies.WhenSynced(func() { done(l, err) })
+	})
+}
+
 // strict says that no change may be acknowledged that one node alone has.
 func (s *System) strict() bool { return s.replicator != nil && s.replicator.Min() > 1 }

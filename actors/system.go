@@ -1,18 +1,19 @@
 package actors
 
 import (
-	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/histories"
+	"rollcall/internal/policy"
+	"rollcall/internal/replicated"
+	"rollcall/internal/revocation"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -60,9 +61,9 @@ type System struct {
 	metrics      *metrics
 	tracer       *tracing.Tracer
 	panics       *panics.Log
-	policies     policies
-	policySync   policySync
-	revocations  Revocations
+	tables       *replicated.Sync
+	policies     *policy.Policies
+	revocations  *revocation.Revocations
 	endpoints    endpoints
 	reregister   reregistration
 	listLimiter  watchListLimiter
@@ -75,16 +76,12 @@ type System struct {
 	gained       chan struct{}
 	handoffs     handoffs
 	ownerGrace   ownerGrace
-	histories    *histories // nil: the node keeps none
+	histories    *histories.Service
 	closing      sync.Once
 
 	policyCondition sync.Mutex // held by SetPolicyIf while an owner may be of an earlier release
 
 	registrationPacer registrationPacer
-
-	feedReads atomic.Pointer[FeedReads]
-	surveys   atomic.Pointer[Surveys]
-	tickets   atomic.Pointer[func(*messages.TicketUse) proto.Message]
 }
 
 // New loads the tenants' policies and starts the actors' engine.
@@ -105,13 +102,6 @@ func New(c Config) (*System, error) {
 	s.watchedUsers.init()
 	s.logins.init(s)
 	s.interest.init(s)
-	s.policySync.init(s)
-	if err := s.policies.load(c.Store); err != nil {
-		return nil, fmt.Errorf("actors: load the tenants' policies: %w", err)
-	}
-	if err := s.revocations.load(s, c.Revocations); err != nil {
-		return nil, fmt.Errorf("actors: load the revocations of tokens: %w", err)
-	}
 	var replicas cluster.Replication
 	if c.Replicator != nil {
 		replicas = c.Replicator
@@ -128,22 +118,29 @@ func New(c Config) (*System, error) {
 			},
 		},
 		Hooks: cluster.Hooks{
-			Notify: s.endpoints.onNotify, Control: s.control, Changed: s.changed, Reregister: s.reregister.add, Handoff: s.handoffs.run,
+			Notify: s.endpoints.onNotify, Control: s.onUnhandled, Changed: s.changed, Reregister: s.reregister.add, Handoff: s.handoffs.run,
 			PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
 		},
 	})
-	s.histories = startHistories(s)
+	if err := s.loadTables(c.Revocations); err != nil {
+		s.node.Close()
+		return nil, err
+	}
+	s.handleMessages()
+	s.startHistories()
 	s.stalls.start(s)
 	s.pings.start(s)
 	s.registrationPacer.start(s)
 	if s.replicator != nil {
 		s.replicator.PacePulls(s.BackgroundGate(minPullRate).Wait)
+		s.replicator.Register(s.node)
 		s.replicator.Start(s.node.TellNode, s.merged)
 	}
 	if !c.Joining {
 		s.node.SetMembers([]topology.Member{c.Self})
 	}
 	s.interest.start()
+	s.tables.Start()
 	return s, nil
 }
 
@@ -172,13 +169,13 @@ func (s *System) Gained() <-chan struct{} { return s.gained }
 func (s *System) Close() {
 	s.closing.Do(func() {
 		s.interest.close()
-		s.policySync.close()
+		s.tables.Close()
 		s.stalls.close()
 		s.pings.close()
 		s.registrationPacer.close()
 		s.endpoints.closeAll()
 		s.node.Close()
 		s.endpoints.endAll()
-		s.histories.close()
+		s.histories.Close()
 	})
 }

@@ -48,7 +48,7 @@ func (t *tenant) Receive(ctx actor.Context) {
 		t.waiting = append(t.waiting, request{m, ctx.Sender()})
 		if len(t.waiting) == 1 {
 			t.sys.stalls.count() // after a stall, another node may have a newer policy
-			t.sys.policySync.whenComplete(func() { t.mailbox.PostOwn(policiesKnown{}) })
+			t.sys.policies.WhenSynced(func() { t.mailbox.PostOwn(policiesKnown{}) })
 		}
 	case policiesKnown:
 		t.store(ctx)
@@ -97,7 +97,7 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	if err := p.Check(); err != nil {
 		return p, messages.ErrBadRequest.With(err.Error())
 	}
-	old := t.sys.policies.of(t.id).Policy
+	old := t.sys.policies.Of(t.id).Policy
 	p.Version = presence.Version(m.Write.GetVersion())
 	at, repeated, err := t.sys.checkWrite(m.Write, storedElement{
 		stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a policy is stored without a node
@@ -116,13 +116,13 @@ func (t *tenant) onStored(ctx actor.Context, m policyStored) {
 		t.store(ctx)
 		return
 	}
-	t.sys.policySync.enforce(m.policy)
+	t.sys.policies.Put(m.policy)
 	wire, err := messages.FromPolicy(m.policy)
 	if err != nil {
 		t.mailbox.PostOwn(policySafe{wire, err})
 		return
 	}
-	t.sys.policySync.spread(wire, func(err error) { t.mailbox.PostOwn(policySafe{wire, err}) })
+	t.sys.policies.Push(wire, func(err error) { t.mailbox.PostOwn(policySafe{wire, err}) })
 }
 
 func (t *tenant) finish(ctx actor.Context, a *messages.PolicySet) {

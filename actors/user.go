@@ -271,7 +271,7 @@ func (u *user) refuse(ctx actor.Context, a request, err error) {
 	ctx.Send(a.sender, messages.StatusOf(persistence.ClientError(err)))
 }
 
-func (u *user) rules() *presence.Policy { return &u.sys.policies.of(u.id.Tenant).Policy }
+func (u *user) rules() *presence.Policy { return &u.sys.policies.Of(u.id.Tenant).Policy }
 
 // onIdle goes back to the store if nobody watches and nothing will change by
 // itself.

@@ -183,7 +183,7 @@ func TestFlappingIsPaced(t *testing.T) {
 		p := presence.DefaultPolicy(home)
 		p.Quotas.DevicePublish, p.Quotas.UserPublish = presence.Rate{PerMinute: 1e9, Burst: 1e6}, presence.Rate{PerMinute: 1e9, Burst: 1e6}
 		p.Version = 2
-		w.System.policies.put(p)
+		w.System.policies.Put(p)
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		synctest.Wait()

@@ -47,8 +47,8 @@ type watcher struct {
 // a block was made.
 func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
 	u := w.user
-	p := &u.sys.policies
-	version := max(1, p.of(v.Tenant).Version, p.of(u.id.Tenant).Version)
+	p := u.sys.policies
+	version := max(1, p.Of(v.Tenant).Version, p.Of(u.id.Tenant).Version)
 	if view != presence.Unknown {
 		version = max(version, u.record.block(v).Stamp.Version)
 	}
@@ -164,7 +164,7 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 	}
 	block := u.record.block(v)
 	blocked := block.Value != nil && block.Live(u.sys.now()) // the clock is the dearest part
-	return presence.Decide(v, u.id, u.sys.policySync.trust(v.Tenant), u.sys.policySync.trust(u.id.Tenant), blocked)
+	return presence.Decide(v, u.id, u.sys.policies.Trust(v.Tenant), u.sys.policies.Trust(u.id.Tenant), blocked)
 }
 
 // viewerID reads a viewer that the front end has made from a token.

@@ -52,7 +52,7 @@ func TestManyWatchersSlowTheFanOut(t *testing.T) {
 		w.fast(home)
 		p := *w.rulesOf(home)
 		p.Quotas.CoalesceAt, p.Version = 1, 2
-		w.System.policies.put(p)
+		w.System.policies.Put(p)
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		synctest.Wait()

@@ -95,6 +95,31 @@ func (s *System) restamp(w order.Write, status *messages.Status) (order.Write, b
 	return w.Restamp(presence.Version(status.Restamp), fresh, time.Now())
 }
 
+// localVersion stamps a write for which this node is both gateway and owner. prepare validates the
+// write and returns the version that it replaces.
+func (s *System) localVersion(ctx context.Context, prepare func() (presence.Version, error)) (presence.Version, error) {
+	w, err := s.NewWrite(inbound.FromContext(ctx))
+	if err != nil {
+		return 0, err
+	}
+	old, err := prepare()
+	if err != nil {
+		return 0, err
+	}
+	stored := storedElement{
+		stamp:      presence.Stamp{Version: old, Node: w.Stamp.Node}, // the version is stored without a node
+		holdsWrite: func() bool { return false },                     // a local write is never sent twice
+	}
+	for {
+		_, _, err := s.checkWrite(fromStamp(w.Stamp), stored)
+		next, again := s.restamp(w, writeStatus(err))
+		if !again {
+			return w.Stamp.Version, err
+		}
+		w = next
+	}
+}
+
 // writeAnswer is an actor's answer to a write.
 type writeAnswer interface{ GetError() *messages.Status }
 

@@ -39,6 +39,11 @@ type Peers struct {
 // Follow and the first Serve.
 func (n *Server) Join(p Peers) { n.peers = &p }
 
+// Register makes node pass requests for its log to Serve. Call it after Join and before the node joins others.
+func (n *Server) Register(node *cluster.Node) {
+	cluster.Handle(node, func(_ string, m *messages.FeedRead, reply func(proto.Message)) { n.Serve(m, reply) })
+}
+
 // Close refuses other nodes and waits until what they asked has ended.
 func (n *Server) Close() {
 	n.mu.Lock()

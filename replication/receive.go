@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -19,6 +20,17 @@ const (
 	maxReceived = 16 << 10 // deltas or acknowledgements
 	maxEnds     = 64 << 10
 )
+
+// messageTypes has an example of every message that Receive accepts.
+var messageTypes = []proto.Message{
+	&messages.Deltas{}, &messages.DeltasStored{}, &messages.Fetch{}, &messages.Fetched{}, &messages.Pull{}, &messages.Page{},
+	&messages.Roots{}, &messages.Differs{}, &messages.Surplus{}, &messages.Covered{}, &messages.Behind{},
+}
+
+// Register makes node pass all replication messages to Receive.
+func (c *Replicator) Register(node *cluster.Node) {
+	cluster.HandleAll(node, func(from string, m proto.Message, _ func(proto.Message)) { c.Receive(from, m) }, messageTypes...)
+}
 
 // Receive takes a message of the member with an id; false if it is none of
 // this package's. It never blocks.

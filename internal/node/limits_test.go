@@ -195,7 +195,7 @@ func TestEveryDocumentedLimitHasATest(t *testing.T) {
 		t.Fatal(err)
 	}
 	tested := map[string]bool{}
-	for _, file := range []string{"limits_test.go", "../../gateway/native/limits_test.go", "../../gateway/webhooks/limits_test.go", "../../actors/limits_test.go"} {
+	for _, file := range []string{"limits_test.go", "../../gateway/native/limits_test.go", "../../gateway/webhooks/limits_test.go", "../revocation/limits_test.go"} {
 		for _, name := range rowsOf(t, file) {
 			tested[name] = true
 		}

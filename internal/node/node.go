@@ -219,7 +219,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.feed.Join(changefeed.Peers{
 		Node: n.actors.Cluster(), Panics: n.actors.RequestPanics(), Dropped: n.actors.CountDropped,
 	})
-	n.actors.ServeFeed(n.feed.Serve)
+	n.feed.Register(n.actors.Cluster())
 	n.native = native.New(n.Front, n.feed)
 	n.drain = n.newDrain(c)
 	n.admin = n.newAdmin(c)

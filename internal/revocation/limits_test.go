@@ -1,4 +1,4 @@
-package actors
+package revocation
 
 import (
 	"errors"
@@ -8,15 +8,15 @@ import (
 	"rollcall/messages"
 )
 
-// limitRows cross the limits of docs/limits.md that have these names.
-var limitRows = map[string]func(*testing.T, *network){
-	"revocations": func(t *testing.T, n *network) {
-		v := n.start(1)[0].Revocations()
+// limitRows has a test that exceeds each limit of the same name in docs/limits.md.
+var limitRows = map[string]func(*testing.T){
+	"revocations": func(t *testing.T) {
+		v := newMember(t, "n1", nil).Revocations
 		list := make([]*messages.Revocation, 9_999)
 		for i := range list {
 			list[i] = &messages.Revocation{Tenant: home[:], Mri: fmt.Sprint("8:u", i), Version: 1}
 		}
-		v.merge(list...)
+		v.table.Merge(list...)
 		for _, step := range []struct {
 			name, mri string
 			lifted    bool
@@ -33,7 +33,7 @@ var limitRows = map[string]func(*testing.T, *network){
 				t.Fatalf("%s: got %v, want %v", step.name, err, step.want)
 			}
 			if step.want == nil {
-				v.merge(r)
+				v.table.Merge(r)
 			}
 		}
 	},
@@ -44,7 +44,7 @@ func TestDocumentedLimits(t *testing.T) {
 	for name, cross := range limitRows {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inNetwork(t, cross)
+			cross(t)
 		})
 	}
 }
