@@ -13,7 +13,7 @@ Requires(post): /usr/sbin/useradd, coreutils
 
 %description
 Knows whether each user is available, busy, in a call, away or offline,
-and pushes every change to those who watch.
+and keeps those who watch up to date.
 
 %install
 cp -a "%{tree}/." "%{buildroot}"

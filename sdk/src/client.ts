@@ -106,7 +106,7 @@ export class Client {
   }
 
   /**
-   * Calls `changed` with each user's presence and with every change. Returns a function that ends the watch. `undefined` and `null`
+   * Calls `changed` with each user's presence and then with updates. Returns a function that ends the watch. `undefined` and `null`
    * are nobody. A malformed user throws `bad_id`; in a list it is left out and reported as an `error` event.
    */
   watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void): () => void {
