@@ -1,9 +1,9 @@
-// Package flagtest compares the flags of a program with those of its releases, which scripts and
-// service files use.
+// Package flagtest checks that a program still has the flags of its releases, on which scripts and service files
+// depend.
 //
 //	commands of a main package ─▶ Kept ─▶ testdata/flags-*.txt
 //
-// It owns no flag and never runs a command. New flags may come; the order does not matter.
+// It never runs a command. New flags are allowed, and their order does not matter.
 package flagtest
 
 import (
@@ -20,8 +20,8 @@ import (
 
 var write = flag.String("flags", "", "file to which the program's flags are written: done once, for each release")
 
-// Kept fails for each flag, command and argument of a release that the program lacks. commands are
-// what it gives kong.
+// Kept fails the test for each released flag, command or argument that the program no longer has. commands is the
+// struct that the program passes to kong.
 func Kept(t *testing.T, commands any) {
 	t.Helper()
 	k, err := kong.New(commands)
@@ -52,7 +52,7 @@ func Kept(t *testing.T, commands any) {
 	}
 }
 
-// of has a line for each command, flag and argument that help shows.
+// of returns a sorted line for each visible command, flag and argument.
 func of(k *kong.Kong) (lines []string) {
 	for _, command := range k.Model.Leaves(true) {
 		path := command.Path()

@@ -1,5 +1,4 @@
-// Command loadtest loads a node, or a cluster, with people who look real, and
-// says what they saw.
+// Command loadtest loads a node or a cluster with realistic simulated users and reports what they experienced.
 //
 //	loadtest smoke                       ten seconds against a node of its own
 //	loadtest list, loadtest show NAME    the scenarios that come with it

@@ -7,12 +7,11 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Request is the first argument by which a script asks the program for completions.
-// The words up to the cursor follow it.
+// Request is the first argument with which a completion script calls the program. The words up to the cursor follow it.
 const Request = "__complete"
 
-// Script is the completion for bash, zsh or fish. Where the program offers no word,
-// the shell offers files.
+// Script returns the completion script for bash, zsh or fish. If the program offers no word, the shell completes file
+// names.
 func Script(shell string) string { return scripts[shell] }
 
 var scripts = map[string]string{
@@ -37,7 +36,7 @@ complete -c rollcall -n '__rollcall_words >/dev/null' -f -a '(__rollcall_words)'
 `,
 }
 
-// Complete returns what the last of the words may become.
+// Complete returns the sorted completions of the last of the words.
 func Complete(root *kong.Node, words []string) []string {
 	if len(words) == 0 {
 		return nil
@@ -52,11 +51,11 @@ func Complete(root *kong.Node, words []string) []string {
 	return slices.Compact(found)
 }
 
-// position is how far a command line has come.
+// position is the parser's state after some words of a command line.
 type position struct {
 	command *kong.Node
-	flags   []*kong.Flag // of the command and those above it
-	open    *kong.Flag   // the next word is its value
+	flags   []*kong.Flag // flags of the command and its parents
+	open    *kong.Flag   // the flag that expects the next word as its value, or nil
 }
 
 func (p *position) pass(word string) {

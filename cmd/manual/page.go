@@ -1,7 +1,5 @@
-// Package manual makes the man page and the shells' completions from the program's
-// own commands and flags, so that neither can be out of date.
-//
-// It owns their form, and never runs a command.
+// Package manual generates the man page and the shell completions from the program's commands and flags, so that
+// neither can go out of date. It never runs a command.
 package manual
 
 import (
@@ -15,7 +13,7 @@ import (
 //go:embed page.roff
 var frame string
 
-// Page is rollcall(1), in roff.
+// Page returns the man page rollcall(1) in roff.
 func Page(root *kong.Node, version string) string {
 	var options, commands strings.Builder
 	writeFlags(&options, root)
@@ -57,7 +55,7 @@ func writeFlags(b *strings.Builder, n *kong.Node) {
 	}
 }
 
-// spellings are the ways to write a flag.
+// spellings returns the short, long and negated forms of a flag.
 func spellings(f *kong.Flag) (names []string) {
 	if f.Short != 0 {
 		names = append(names, "-"+string(f.Short))

@@ -22,16 +22,16 @@ import (
 	"rollcall/presence"
 )
 
-// Access is how the tools reach a node and who they are there.
+// Access holds the flags with which a client command finds a node and authenticates.
 type Access struct {
 	Server []string `default:"http://127.0.0.1:8080" placeholder:"URL" help:"URL of the node; more are further nodes of its cluster, for when it is gone."`
 	User   string   `help:"Demo user to be, on a node in development mode: alice, bob, carol or dave. With an application's token: the user to publish for."`
 	Token  string   `env:"ROLLCALL_TOKEN" help:"Access token; without one --user gets it from a node in development mode."`
 
-	named map[string]string // see lookUp
+	named map[string]string // user IDs by typed name; see lookUp
 }
 
-// config is a client for whoever the flags name.
+// config returns the client configuration for the token or demo user in the flags.
 func (a *Access) config() (client.Config, error) {
 	cfg := client.Config{Servers: a.Server}
 	switch {
@@ -49,7 +49,7 @@ func (a *Access) config() (client.Config, error) {
 	return cfg, nil
 }
 
-// node is the first address, for advice.
+// node returns the first server URL, for use in error messages.
 func (a *Access) node() string {
 	if len(a.Server) == 0 {
 		return ""
@@ -57,8 +57,8 @@ func (a *Access) node() string {
 	return a.Server[0]
 }
 
-// tokens are a demo user's, from the first of several nodes that answers. The
-// last one is kept: a node that was hinted at may be the only one left.
+// tokens fetches a demo user's tokens from the first server that answers. If none does, it reuses the last token,
+// because the client may have been redirected to a node that is not in the list.
 type tokens struct {
 	servers []string
 	login   string
@@ -68,7 +68,7 @@ type tokens struct {
 	ends time.Time
 }
 
-// tokenTime bounds each attempt but that at a single node.
+// tokenTime is the timeout for fetching a token from one of several servers.
 const tokenTime = 3 * time.Second
 
 func (t *tokens) fetch(ctx context.Context) (string, error) {
@@ -98,8 +98,7 @@ func (t *tokens) ask(ctx context.Context, server string) (string, time.Duration,
 	return devToken(ctx, server, url.Values{"user": {t.login}})
 }
 
-// person is a user of the command line: what the protocol calls them, and what
-// people do.
+// person is a user named on the command line, with the protocol ID and a label for display.
 type person struct{ id, label string }
 
 // demo finds a demo user by name, GUID or MRI.
@@ -112,7 +111,7 @@ func demo(name string) (devissuer.Person, bool) {
 	return devissuer.Person{}, false
 }
 
-// resolve reads a demo user's name; a GUID or an MRI is for the client to read.
+// resolve converts a demo user's name to that user's ID. It returns any other text unchanged, for the client to parse.
 func resolve(name string) person {
 	p, ok := devissuer.Find(presence.PlainID(name))
 	if !ok {
@@ -125,9 +124,8 @@ func resolve(name string) person {
 	return person{id, p.Login}
 }
 
-// lookUp asks a node for the ids of the users who are called by name: with a real
-// issuer "bob" is not the demo user. It returns them by what was typed, and
-// warns of names that the cluster has never seen.
+// lookUp asks a node for the IDs of the users given by name, since with a real issuer "bob" is not the demo user. The
+// result is keyed by name. It warns of names that the cluster has never seen.
 func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string, error) {
 	names := slices.DeleteFunc(slices.Clone(users), func(u string) bool {
 		_, name, err := parse.User(u, presence.TenantID{1}, true) // the tenant does not matter
@@ -139,8 +137,8 @@ func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string
 	}
 	for _, server := range a.Server {
 		switch status, found := a.readIDs(ctx, server, names); {
-		case status == 0: // if no node answers, the command itself says so
-		case status == http.StatusBadRequest, status == http.StatusUnauthorized: // the issuer has no names, or the token is bad
+		case status == 0: // no answer: try the next node; if all are down, the command reports it
+		case status == http.StatusBadRequest, status == http.StatusUnauthorized: // the issuer does not use names, or the token is invalid
 			return ids, nil
 		case len(found) != len(names):
 			return nil, fmt.Errorf("%s does not tell the ids of %q (status %d): give their GUIDs, or a token that may read presence", server, names, status)
@@ -157,17 +155,17 @@ func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string
 	return ids, nil
 }
 
-// foundUser is what lookUp needs of a presence item.
+// foundUser holds the fields of a presence item that lookUp needs.
 type foundUser struct {
 	User    string
 	Unknown bool
 }
 
-// readIDs reads the presence of users; status 0 means no answer.
+// readIDs reads the users' presence from one server to learn their IDs. status is 0 if there was no usable response.
 func (a *Access) readIDs(ctx context.Context, server string, names []string) (status int, items []foundUser) {
 	ctx, cancel := context.WithTimeout(ctx, adminapi.Timeout)
 	defer cancel()
-	body, _ := json.Marshal(map[string][]string{"users": names}) // texts cannot fail
+	body, _ := json.Marshal(map[string][]string{"users": names}) // encoding strings cannot fail
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimRight(server, "/")+"/v1/presence", bytes.NewReader(body))
 	if err != nil {
 		return 0, nil
@@ -177,7 +175,7 @@ func (a *Access) readIDs(ctx context.Context, server string, names []string) (st
 	if err != nil {
 		return 0, nil
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	var answer struct{ Items []foundUser }
 	if json.NewDecoder(io.LimitReader(res.Body, adminapi.MaxResponse)).Decode(&answer) != nil || res.StatusCode == http.StatusMisdirectedRequest {
 		return 0, nil
@@ -185,7 +183,7 @@ func (a *Access) readIDs(ctx context.Context, server string, names []string) (st
 	return res.StatusCode, answer.Items
 }
 
-// person is a user that was looked up, or else what resolve makes of the name.
+// person returns the user that lookUp found for name, or else resolve(name).
 func (a *Access) person(name string) person {
 	if id, ok := a.named[name]; ok {
 		return person{id, name}

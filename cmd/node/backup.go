@@ -23,7 +23,7 @@ import (
 	"rollcall/persistence"
 )
 
-// Backup are the flags of node backup.
+// Backup holds the flags of the backup command.
 type Backup struct {
 	Admin   []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's administration (--admin-listen). Repeat it for every node of a cluster: the file then has a part of each."`
 	All     bool     `help:"Fail unless every live member that keeps users is among --admin."`
@@ -34,7 +34,7 @@ type Backup struct {
 	adminapi.Credential `embed:""`
 }
 
-// Run writes the backup; remarks go to the standard error.
+// Run writes the backup and reports progress on standard error.
 func (b *Backup) Run(ctx context.Context) error { return b.run(ctx, os.Stdout, os.Stderr) }
 
 func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
@@ -60,11 +60,11 @@ func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return out.end(err)
 }
 
-// output is the file while it is not whole: under another name, so that half a
-// backup is never taken for one.
+// output is a backup being written. The file has a temporary name until it is complete, so that a partial backup is
+// never mistaken for a whole one.
 type output struct {
 	*bufio.Writer
-	file *os.File // nil: the standard output
+	file *os.File // nil when writing to standard output
 	name string
 }
 
@@ -89,7 +89,7 @@ func (b *Backup) create(stdout io.Writer) (*output, error) {
 	return &output{Writer: bufio.NewWriterSize(f, outputBuffer), file: f, name: b.Output}, nil
 }
 
-// end gives a whole backup its name and removes half of one.
+// end finishes the backup. If err is nil, it syncs the file and gives it its final name. Otherwise it removes the file.
 func (o *output) end(err error) error {
 	if err == nil {
 		err = o.Flush()
@@ -108,7 +108,7 @@ func (o *output) end(err error) error {
 		return errors.Join(err, os.Remove(o.name+partial))
 	}
 	if runtime.GOOS == "windows" {
-		return nil // it syncs no directory
+		return nil // Windows cannot sync a directory
 	}
 	dir, err := os.Open(filepath.Dir(o.name))
 	if err != nil {
@@ -117,7 +117,7 @@ func (o *output) end(err error) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// fromDirectory reads a directory that no node uses.
+// fromDirectory backs up the data directory of a stopped node.
 func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *display.Progress) error {
 	flags := serve.ClusterFlags{Cluster: b.Cluster}
 	if b.Cluster != "" {
@@ -140,7 +140,7 @@ func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *display.Pr
 	return nil
 }
 
-// source is a node that is asked for its part.
+// source is a running node to back up or check, with its view of the cluster.
 type source struct {
 	adminapi.Client
 	report gateway.ClusterReport
@@ -148,7 +148,7 @@ type source struct {
 
 func (s *source) label() string { return labelIn(&s.report, s.report.Self) }
 
-// fromNodes asks every node for its part, one after the other.
+// fromNodes backs up each running node in turn, as one part of the file.
 func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *display.Progress) error {
 	sources, err := findNodes(ctx, b.Admin, b.Credential)
 	if err != nil {
@@ -169,7 +169,7 @@ func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *display.Progre
 	return nil
 }
 
-// findNodes asks nodes who they are; they must be different ones of one cluster.
+// findNodes fetches each node's view of the cluster. It fails unless they are distinct nodes of one cluster.
 func findNodes(ctx context.Context, admins []string, token adminapi.Credential) ([]source, error) {
 	if len(admins) > persistence.MaxBackupParts {
 		return nil, fmt.Errorf("--admin: %d nodes are more than %d", len(admins), persistence.MaxBackupParts)
@@ -198,7 +198,7 @@ func findNodes(ctx context.Context, admins []string, token adminapi.Credential) 
 	return sources, nil
 }
 
-// missingMembers are the live members that keep users and are not among the sources.
+// missingMembers returns the live members with the presence role that are not among the sources.
 func missingMembers(sources []source) (labels []string) {
 	asked := map[string]bool{}
 	for _, s := range sources {
@@ -216,14 +216,14 @@ func missingMembers(sources []source) (labels []string) {
 	return labels
 }
 
-// copy writes a node's part to out, and verifies it on the way.
+// copy streams a node's part of the backup to out and verifies it while copying.
 func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *display.Progress) error {
 	began := time.Now()
 	body, err := s.Stream(ctx, fmt.Sprintf("/admin/v1/backup?part=%d&of=%d", part, of))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }() // it was read, or failed
+	defer func() { _ = body.Close() }()
 	r := persistence.NewBackupReader(io.TeeReader(bufio.NewReaderSize(body, outputBuffer), out))
 	head, err := r.NextPart(part, of)
 	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != s.report.Self {
@@ -244,7 +244,7 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *displ
 	return nil
 }
 
-// Restore are the flags of node restore.
+// Restore holds the flags of the restore command.
 type Restore struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
 	Cluster string   `help:"Cluster that the backups must be of. Default: any, but all of them of one."`
@@ -252,7 +252,7 @@ type Restore struct {
 	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
 }
 
-// Run makes the directory; remarks go to the standard error.
+// Run creates the data directory from the backups and reports progress on standard error.
 func (r *Restore) Run(ctx context.Context) error { return r.run(ctx, os.Stdout, os.Stderr) }
 
 func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {

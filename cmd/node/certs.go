@@ -13,7 +13,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// Certs are the flags of node certs.
+// Certs holds the flags of the certs command.
 type Certs struct {
 	Dir     string        `default:"./secrets" help:"Directory of the authority; each node's secrets are made in one of its own below it."`
 	Cluster string        `default:"rollcall" help:"Name of the cluster, as nodes are given it."`
@@ -21,13 +21,13 @@ type Certs struct {
 	Nodes   []string      `arg:"" name:"node" help:"Name of a node, with hosts and addresses if other programs shall check them: n1=10.0.0.1,n1.example.com"`
 }
 
-// The least and the longest time that certificates are made for.
+// Limits of --valid.
 const (
 	shortCerts = time.Hour
 	longCerts  = 10 * 365 * 24 * time.Hour
 )
 
-// Run makes the secrets and says where they are.
+// Run creates the certificates and keys and prints where they are.
 func (c *Certs) Run() error { return c.run(os.Stdout, time.Now()) }
 
 func (c *Certs) run(out io.Writer, now time.Time) error {

@@ -22,7 +22,7 @@ import (
 	"rollcall/persistence"
 )
 
-// Check are the flags of node check.
+// Check holds the flags of the check command.
 type Check struct {
 	Admin []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's administration (--admin-listen). Repeat it for every node of a cluster: what they have is then compared."`
 	Quick bool     `help:"With --admin: compare digests only, do not have the nodes read their stores."`
@@ -31,27 +31,27 @@ type Check struct {
 
 	adminapi.Credential `embed:""`
 
-	every time.Duration // between two rounds; 0: compareEvery
+	every time.Duration // interval between comparison rounds; 0 means compareEvery
 }
 
-// errWrong is the outcome of a check with findings, which were shown.
+// errWrong is returned after a check has printed the problems that it found.
 var errWrong = errors.New("the check has found something wrong")
 
-// Findings are the outcome of node check.
+// Findings is the result of the check command.
 type Findings struct {
 	Stores  []StoreFindings `json:"stores,omitempty"`
 	Compare *Comparison     `json:"compare,omitempty"`
 	Wrong   bool            `json:"wrong"`
 }
 
-// StoreFindings are what is in one store.
+// StoreFindings is the result of checking one store.
 type StoreFindings struct {
-	Of     string                  `json:"of"`             // a directory or a member's id
-	Name   string                  `json:"name,omitempty"` // of the member
+	Of     string                  `json:"of"`             // the data directory, or the member's ID
+	Name   string                  `json:"name,omitempty"` // the member's name
 	Report persistence.CheckReport `json:"report"`
 }
 
-// Run checks and shows what was found; it fails when something is wrong.
+// Run performs the check and prints the findings. It returns an error if there are problems.
 func (c *Check) Run(ctx context.Context) error { return c.run(ctx, os.Stdout, os.Stderr) }
 
 func (c *Check) run(ctx context.Context, stdout, stderr io.Writer) error {
@@ -90,7 +90,7 @@ func (c *Check) show(out io.Writer, f *Findings) error {
 	return err
 }
 
-// directory opens the store as the node would.
+// directory checks the data directory of a stopped node.
 func (c *Check) directory(ctx context.Context, f *Findings, m *display.Progress) error {
 	s, err := persistence.OpenExisting(persistence.Config{Dir: c.Data, Ballast: -1, Fatal: func(error) {}})
 	if err != nil {
@@ -103,7 +103,7 @@ func (c *Check) directory(ctx context.Context, f *Findings, m *display.Progress)
 	return errors.Join(err, s.Close())
 }
 
-// nodes has every node read its store, then compares what they say.
+// nodes has each running node check its store, unless --quick is set, and then compares the nodes' digests.
 func (c *Check) nodes(ctx context.Context, f *Findings, m *display.Progress) error {
 	sources, err := findNodes(ctx, c.Admin, c.Credential)
 	if err != nil {
@@ -127,16 +127,16 @@ func (c *Check) nodes(ctx context.Context, f *Findings, m *display.Progress) err
 	return err
 }
 
-// maxLine bounds what a node says at once.
+// maxLine limits the length of one line in a node's response.
 const maxLine = 1 << 20
 
-// check has a node read its store.
+// check asks the node to check its store and returns its report.
 func (s *source) check(ctx context.Context, m *display.Progress) (report persistence.CheckReport, err error) {
 	body, err := s.Stream(ctx, "/admin/v1/check")
 	if err != nil {
 		return report, err
 	}
-	defer func() { _ = body.Close() }() // it was read
+	defer func() { _ = body.Close() }()
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxLine)
 	for lines.Scan() {
@@ -155,36 +155,36 @@ func (s *source) check(ctx context.Context, m *display.Progress) (report persist
 	return report, errors.Join(fmt.Errorf("%s went silent before its check was over", s.Admin), lines.Err())
 }
 
-// Comparison is what the digests of several nodes say. A shard differs, or is
-// not known, if it was so in every round.
+// Comparison is the result of comparing the shard digests of several nodes. A shard is listed as different or unknown
+// only if it was so in every round.
 type Comparison struct {
 	Rounds   int               `json:"rounds"`
 	Nodes    int               `json:"nodes"`
-	Compared int               `json:"compared"` // shards of which at least two holders were asked
-	Alone    int               `json:"alone"`    // shards of which one was
-	Partly   int               `json:"partly"`   // of compared: not every holder was asked
+	Compared int               `json:"compared"` // shards for which at least two replicas were asked
+	Alone    int               `json:"alone"`    // shards for which only one replica was asked
+	Partly   int               `json:"partly"`   // compared shards for which some replica was not asked
 	Differ   []ShardDifference `json:"differ,omitempty"`
-	Unknown  []int             `json:"unknown,omitempty"` // shards with a holder that has not read its own yet
-	Leftover int               `json:"leftover"`          // copies at nodes that need not hold them any more
-	Settled  bool              `json:"settled"`           // no node hands over or takes shards
-	Tables   map[string]string `json:"tables,omitempty"`  // by node, where they are not the same
+	Unknown  []int             `json:"unknown,omitempty"` // shards for which a replica has no digest yet
+	Leftover int               `json:"leftover"`          // copies on nodes that no longer need to hold them
+	Settled  bool              `json:"settled"`           // no shard is being moved
+	Tables   map[string]string `json:"tables,omitempty"`  // each node's shard table hash; set only if they differ
 }
 
-// ShardDifference is a shard that its holders have different copies of.
+// ShardDifference describes a shard whose replicas differ.
 type ShardDifference struct {
 	Shard int               `json:"shard"`
-	Roots map[string]string `json:"roots"` // by node
+	Roots map[string]string `json:"roots"` // each node's digest of the shard
 }
 
 func (c *Comparison) wrong() bool { return len(c.Differ)+len(c.Unknown)+len(c.Tables) > 0 }
 
-// Rounds of a comparison: what is being written differs for a moment.
+// A comparison is repeated, because replicas differ briefly while a write is in flight.
 const (
 	compareRounds = 10
 	compareEvery  = time.Second
 )
 
-// compare asks again while something differs.
+// compare compares the nodes' digests, and repeats that up to compareRounds times while any differ.
 func (c *Check) compare(ctx context.Context, sources []source, m *display.Progress) (*Comparison, error) {
 	var sum *Comparison
 	tick := time.NewTicker(cmp.Or(c.every, compareEvery))
@@ -208,7 +208,7 @@ func (c *Check) compare(ctx context.Context, sources []source, m *display.Progre
 	}
 }
 
-// digests asks all nodes, at nearly the same moment.
+// digests fetches the digests of all nodes concurrently, so that they are from nearly the same moment.
 func digests(ctx context.Context, sources []source) ([]gateway.DigestReport, error) {
 	reports := make([]gateway.DigestReport, len(sources))
 	failed := make(chan error, len(sources))
@@ -231,7 +231,7 @@ func digests(ctx context.Context, sources []source) ([]gateway.DigestReport, err
 	return reports, err
 }
 
-// compareDigests holds what nodes say against each other.
+// compareDigests compares the digests of one round.
 func compareDigests(reports []gateway.DigestReport) *Comparison {
 	c := &Comparison{Nodes: len(reports), Settled: true}
 	tables := map[string]string{}
@@ -251,7 +251,7 @@ func compareDigests(reports []gateway.DigestReport) *Comparison {
 			}
 		}
 	}
-	if !same { // they do not agree on who holds what
+	if !same { // the nodes disagree about which of them hold each shard
 		c.Tables = tables
 		return c
 	}
@@ -263,7 +263,7 @@ func compareDigests(reports []gateway.DigestReport) *Comparison {
 	return c
 }
 
-// holding is what one holder says of a shard.
+// holding is one replica's digest (root) of a shard, and the number of replicas that the shard should have.
 type holding struct {
 	node, root string
 	of         int
@@ -295,7 +295,7 @@ func (c *Comparison) shard(shard int, holders []holding) {
 	}
 }
 
-// since keeps of what is wrong only what was wrong before as well.
+// since drops the differing and unknown shards that were fine in the previous round, and returns c.
 func (c *Comparison) since(before *Comparison) *Comparison {
 	if before == nil || len(before.Tables) > 0 {
 		return c
@@ -312,8 +312,7 @@ func (c *Comparison) since(before *Comparison) *Comparison {
 	return c
 }
 
-// text shows the findings to a person: what is there, then what is wrong and
-// what to do about it.
+// text formats the findings: a table of the stores, then each problem with advice.
 func (f *Findings) text() string {
 	var b strings.Builder
 	if len(f.Stores) > 0 {
@@ -328,7 +327,7 @@ func (f *Findings) text() string {
 			}
 			display.Row(w, append(cells, s.Name)...)
 		}
-		_ = w.Flush() // into memory
+		_ = w.Flush() // a strings.Builder cannot fail
 		b.WriteString("\n")
 	}
 	for i := range f.Stores {
@@ -371,7 +370,7 @@ func numbers[N int | uint16](list []N) (texts []string) {
 	return texts
 }
 
-// shownShards bounds how many shards are named.
+// shownShards is the maximum number of differing shards to list.
 const shownShards = 10
 
 func (c *Comparison) text(b *strings.Builder) {

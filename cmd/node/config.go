@@ -22,16 +22,16 @@ import (
 	"rollcall/gateway/front"
 )
 
-// packageFile is the configuration of the service that the packages install.
+// packageFile is the configuration file that the system packages install.
 const packageFile = "/etc/rollcall/rollcall.yaml"
 
-// Config are the commands about settings.
+// Config groups the config subcommands.
 type Config struct {
 	Check ConfigCheck `cmd:"" help:"Say what is wrong with the file, the environment and the flags, without starting a node."`
 	Show  ConfigShow  `cmd:"" help:"Print each setting with its source: of a node started like this, or with --admin of a running one."`
 }
 
-// NodeSettings are those that serve would have.
+// NodeSettings holds the same settings as the serve command, for the config subcommands.
 type NodeSettings struct {
 	File        string `arg:"" optional:"" help:"The same as --config. Default: /etc/rollcall/rollcall.yaml, where it exists."`
 	serve.Flags `embed:""`
@@ -47,12 +47,12 @@ func (n *NodeSettings) read() error {
 	return n.ReadFile(packageFile)
 }
 
-// ConfigCheck are the flags of node config check.
+// ConfigCheck holds the flags of the config check command.
 type ConfigCheck struct {
 	NodeSettings `embed:""`
 }
 
-// Run fails with every mistake that it finds.
+// Run checks the settings and returns all errors that it finds.
 func (c *ConfigCheck) Run(ctx context.Context) error {
 	warned, err := c.verify(ctx)
 	if err != nil {
@@ -66,11 +66,11 @@ func (c *ConfigCheck) Run(ctx context.Context) error {
 	return err
 }
 
-// verify prints the warnings and joins the mistakes.
+// verify prints the warnings and returns the errors, joined.
 func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
-	_ = c.read() // Verify reports these mistakes with the others
+	_ = c.read() // Verify reports these errors too
 	warnings := c.Warnings()
-	for _, origin := range c.Origin { // a node logs this as it reads them
+	for _, origin := range c.Origin { // Warnings omits these, because a starting node logs them elsewhere
 		if !front.ValidOrigin(origin) {
 			warnings = append(warnings, fmt.Sprintf("--origin %q opens nothing: name each one by itself, as https://app.example.com", origin))
 		}
@@ -81,7 +81,7 @@ func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 	return len(warnings) > 0, c.Verify(ctx)
 }
 
-// ConfigShow are the flags of node config show.
+// ConfigShow holds the flags of the config show command.
 type ConfigShow struct {
 	Admin        string `placeholder:"URL" help:"Ask the running node with this administration, as http://127.0.0.1:8081."`
 	NodeSettings `embed:""`
@@ -106,7 +106,7 @@ func (c *ConfigShow) Run(ctx context.Context) error {
 func showSettings(out io.Writer, all []gateway.SettingReport) error {
 	var b strings.Builder
 	for _, s := range all {
-		if s.Name == settings.FileFlag { // the sources name it
+		if s.Name == settings.FileFlag { // the file's name appears in the source comments
 			continue
 		}
 		value, err := asYAML(s.Value)
@@ -119,8 +119,8 @@ func showSettings(out io.Writer, all []gateway.SettingReport) error {
 	return err
 }
 
-// asYAML writes a value as JSON, which is YAML. A text that would be refused as mangled gets the tag
-// with which it was accepted.
+// asYAML formats a value as JSON, which is valid YAML. A string that mangled.Check would reject gets the tag !!str, so
+// that it can be read back.
 func asYAML(value any) (string, error) {
 	if list, ok := value.([]any); ok {
 		items := make([]string, len(list))
@@ -142,9 +142,9 @@ func asYAML(value any) (string, error) {
 // checkCommand is the start of the arguments of config check.
 var checkCommand = []string{"config", "check"}
 
-// withOtherMistakes completes the error of a config check whose arguments cannot be parsed. The parser
-// stops at the first mistake, so each flag is parsed alone, and the check runs with those that pass.
-// The result keeps the exit status of first.
+// withOtherMistakes adds the remaining errors to first, a parse error of config check. The parser stops at the first
+// error, so each flag is parsed on its own, and the check runs with the valid ones. The result keeps the exit status of
+// first.
 func withOtherMistakes(first error, args []string) error {
 	var mistakes []error
 	var dropped []string
@@ -158,7 +158,7 @@ func withOtherMistakes(first error, args []string) error {
 		kept = append(kept, flag...)
 	}
 	var c commands
-	if _, err := newParser(&c).Parse(kept); err != nil { // the arguments do not fit together
+	if _, err := newParser(&c).Parse(kept); err != nil { // the flags conflict with each other
 		return errors.Join(append(mistakes, err)...)
 	}
 	if len(mistakes) == 0 {
@@ -166,7 +166,7 @@ func withOtherMistakes(first error, args []string) error {
 	}
 	if _, err := c.Config.Check.verify(context.Background()); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
-			if !namesAny(line, dropped) { // such a line is about the flag's absence
+			if !namesAny(line, dropped) { // skip errors that only say that a dropped flag is missing
 				mistakes = append(mistakes, errors.New(display.Plain(line)))
 			}
 		}
@@ -191,13 +191,13 @@ func namesAny(line string, flags []string) bool {
 	return slices.ContainsFunc(strings.Fields(line), func(word string) bool { return slices.Contains(flags, strings.TrimRight(word, ":,")) })
 }
 
-// Reload are the flags of node reload.
+// Reload holds the flags of the reload command.
 type Reload struct {
 	adminapi.Client `embed:""`
 	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
-// Run says what the node has applied and what needs a restart.
+// Run makes the node reload its settings, and prints which were applied and which need a restart.
 func (c *Reload) Run(ctx context.Context) error {
 	var r gateway.ReloadReport
 	if err := c.DoJSON(ctx, http.MethodPost, "/admin/v1/reload", &r); err != nil {

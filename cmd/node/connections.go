@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway"
 )
 
-// Connections are the flags of node connections.
+// Connections holds the flags of the connections command.
 type Connections struct {
 	User        *string `arg:"" optional:"" help:"Only this user's: a GUID, or the name in the user's tokens."`
 	Inquiry     `embed:""`
@@ -35,19 +35,19 @@ func (c *Connections) filter() parameters {
 	}
 }
 
-// Run lists them.
+// Run lists the matching connections.
 func (c *Connections) Run(ctx context.Context) error {
 	_, err := inquire(ctx, &c.Inquiry, http.MethodGet, "connections", c.filter(), drawConnections("open"))
 	return err
 }
 
-// Disconnect are the flags of node disconnect.
+// Disconnect holds the flags of the disconnect command.
 type Disconnect struct {
 	Filter    Connections `embed:""`
 	Reconnect bool        `help:"Tell the clients to connect again. Without it they are told not to."`
 }
 
-// Run fails if nothing was closed, or something may be left.
+// Run closes the matching connections. It fails if none matched, or if an unreachable node may still have some.
 func (d *Disconnect) Run(ctx context.Context) error {
 	p := d.Filter.filter()
 	p["reconnect"] = new(strconv.FormatBool(d.Reconnect))

@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway"
 )
 
-// Delivery are the flags of node delivery.
+// Delivery holds the flags of the delivery command.
 type Delivery struct {
 	User    string `arg:"" help:"Whose change: a GUID, or the name in the user's tokens."`
 	Inquiry `embed:""`
@@ -21,7 +21,7 @@ type Delivery struct {
 	Limit   *string `short:"n" placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
 }
 
-// Run says how far the change has got.
+// Run prints which devices have received the user's change.
 func (d *Delivery) Run(ctx context.Context) error {
 	p := parameters{"user": &d.User, "viewer": d.Viewer, "version": d.Change, "limit": d.Limit}
 	_, err := inquire(ctx, &d.Inquiry, http.MethodGet, "delivery", p, d.draw)
@@ -68,7 +68,7 @@ func stateCell(c gateway.ChangeReport) string {
 	return c.Availability + "/" + c.Activity
 }
 
-// Devices are the flags of node devices.
+// Devices holds the flags of the devices command.
 type Devices struct {
 	User    string `arg:"" help:"Whose devices: a GUID, or the name in the user's tokens."`
 	Inquiry `embed:""`
@@ -77,10 +77,10 @@ type Devices struct {
 	Limit   string  `short:"n" default:"20" placeholder:"N" help:"Rows to show for each device, up to 1000. Default: 20."`
 }
 
-// Run says what each device was told last, and what waits for it.
+// Run prints the states last sent to each of the user's devices, and those still queued.
 func (d *Devices) Run(ctx context.Context) error {
 	if d.Limit == "0" {
-		d.Limit = "20" // the default, which is not the route's
+		d.Limit = "20" // this command's default; the route's is higher
 	}
 	p := parameters{"user": &d.User, "device": d.Device, "about": d.About, "limit": &d.Limit}
 	_, err := inquire(ctx, &d.Inquiry, http.MethodGet, "devices", p, d.draw)

@@ -26,7 +26,7 @@ import (
 	"rollcall/gateway/usage"
 )
 
-// Diagnose are the flags of node diagnose.
+// Diagnose holds the flags of the diagnose command.
 type Diagnose struct {
 	Admin               []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a node's administration, which asks the others. Repeat it for nodes that may be down or cut off."`
 	adminapi.Credential `embed:""`
@@ -36,11 +36,11 @@ type Diagnose struct {
 }
 
 const (
-	diagnoseTime = 30 * time.Second // beside the profile's
+	diagnoseTime = 30 * time.Second // timeout, in addition to the length of the CPU profile
 	maxDiagnosis = 256 << 20
 )
 
-// Run writes the archive if any node answers. A missing part is named, and is no failure.
+// Run writes the archive if at least one node answers. Missing nodes cause only a warning.
 func (d *Diagnose) Run(ctx context.Context) error {
 	if d.CPU < 0 || d.CPU > 30*time.Second {
 		return errors.New("--cpu must be from 0 to 30s")
@@ -88,7 +88,7 @@ func (d *Diagnose) write(ctx context.Context, out io.Writer) error {
 	return b.write(out)
 }
 
-// gather adds what a node and those in its reach can tell, unless another has reached it.
+// gather adds the reports of a node and of all members that it can reach. It does nothing if b already has that node.
 func (d *Diagnose) gather(ctx context.Context, node *adminapi.Client, b *bundle) error {
 	var view gateway.ClusterReport
 	if err := node.DoJSON(ctx, http.MethodGet, "/admin/v1/cluster", &view); err != nil || b.has(view.Self) {
@@ -104,7 +104,7 @@ func (d *Diagnose) gather(ctx context.Context, node *adminapi.Client, b *bundle)
 	b.add(report)
 	if d.User != "" && b.explanation == nil {
 		if b.explanation, err = node.Do(ctx, http.MethodGet, "/admin/v1/explain?user="+url.QueryEscape(d.User)); err != nil {
-			fmt.Fprintln(os.Stderr, "warning: --user is left out:", err) // not in the archive: it may name the user
+			fmt.Fprintln(os.Stderr, "warning: --user is left out:", err) // not recorded in the archive: the error may name the user
 		}
 	}
 	if b.top != nil {
@@ -121,7 +121,7 @@ func (d *Diagnose) fetch(ctx context.Context, node *adminapi.Client) (r gateway.
 	if err != nil {
 		return r, err
 	}
-	defer func() { _ = body.Close() }() // it was read
+	defer func() { _ = body.Close() }()
 	if err := json.NewDecoder(io.LimitReader(body, maxDiagnosis)).Decode(&r); err != nil {
 		return r, fmt.Errorf("answer of %s: %w", node.Admin, err)
 	}
@@ -130,7 +130,7 @@ func (d *Diagnose) fetch(ctx context.Context, node *adminapi.Client) (r gateway.
 
 const explanationWarning = "explanation.json has one user's id, presence and history in the clear."
 
-// bundle is what diagnose has gathered, and the files that it makes of it.
+// bundle holds the gathered reports and turns them into the files of the archive.
 type bundle struct {
 	nodes       []gateway.Diagnosis
 	missing     []gateway.MissingNode
@@ -166,7 +166,7 @@ func (b *bundle) file(name string) *bytes.Buffer {
 
 func (b *bundle) write(out io.Writer) error {
 	b.aliases, b.files = redact.New(), map[string]*bytes.Buffer{}
-	if b.top != nil { // first, since it knows the kind of each id
+	if b.top != nil { // first, so that each ID gets an alias of the right kind
 		b.writeTop()
 	}
 	for i := range b.nodes {
@@ -233,7 +233,7 @@ func (b *bundle) writeSummary() error {
 
 func (b *bundle) writeNode(n *gateway.Diagnosis) error {
 	dir := url.QueryEscape(n.Name+"-"+n.ID) + "/"
-	b.file(dir + "metrics.txt").WriteString(n.Metrics) // no label is of a client
+	b.file(dir + "metrics.txt").WriteString(n.Metrics) // no redaction needed: labels hold no client data
 	for name, profile := range n.Profiles {
 		b.file(dir + url.QueryEscape(name) + ".pprof").Write(profile)
 	}
@@ -243,7 +243,7 @@ func (b *bundle) writeNode(n *gateway.Diagnosis) error {
 	return errors.Join(showSettings(b.file(dir+"settings.yaml"), n.Settings), b.writeCluster(dir, n), b.writeLog(dir, n.Log))
 }
 
-// replace is for settings and the cluster's report.
+// replace redacts one string of the settings or the cluster report.
 func (b *bundle) replace(field, s string) string {
 	switch field {
 	case "tenant", "grant", "service-account": // a condition may name a person
@@ -286,7 +286,7 @@ func (b *bundle) writeLog(dir string, log []json.RawMessage) error {
 	return nil
 }
 
-// recode converts by way of JSON, without rounding numbers.
+// recode converts from into to through JSON, without rounding numbers.
 func recode(from, to any) error {
 	text, err := json.Marshal(from)
 	if err != nil {

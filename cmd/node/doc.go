@@ -1,4 +1,4 @@
-// Command node is Rollcall: the server, and the tools that speak to one.
+// Command node is the Rollcall server, together with the command-line tools for using and operating it.
 //
 //	node                 serve, in development mode on 127.0.0.1:8080
 //	node serve --issuer https://... --audience ... --listen 0.0.0.0:8443 ...
@@ -7,5 +7,6 @@
 //	node watch --user bob alice carol
 //	node certs, node members, node shards, node drain: a cluster's secrets, its state, and leaving it
 //
-// It owns flags, signals and the exit code. All else is in the packages below.
+// Each file holds a command or a group of related ones, with its flags and output. Package serve implements the server,
+// internal/adminapi calls the admin API, and internal/display formats the output.
 package main

@@ -16,17 +16,16 @@ import (
 	"rollcall/gateway"
 )
 
-// Drain are the flags of node drain.
+// Drain holds the flags of the drain command.
 type Drain struct {
 	adminapi.Client `embed:""`
 	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
-// Run drains the node and shows how far it is. It fails when the node has run out
-// of time with something left.
+// Run drains the node and prints its progress. It fails if the drain times out with shards or clients left.
 func (d *Drain) Run(ctx context.Context) error { return d.run(ctx, os.Stdout) }
 
-// drainSilence is how long the node may say nothing; it does every second.
+// drainSilence is how long to wait for the next progress report. A draining node sends one every second.
 const drainSilence = 15 * time.Second
 
 func (d *Drain) run(ctx context.Context, out io.Writer) error {
@@ -38,7 +37,7 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }() // nothing more is wanted of it
+	defer func() { _ = body.Close() }()
 	var last gateway.DrainStatus
 	lines := bufio.NewScanner(body)
 	for !over(last) && lines.Scan() {
@@ -60,10 +59,10 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// over says whether a report is the last one.
+// over reports whether s is the final report of a drain.
 func over(s gateway.DrainStatus) bool { return s.Done || s.Error != "" }
 
-// show writes a report: a line each, or in a terminal one line that changes.
+// show prints one progress report. In a terminal it overwrites the previous one.
 func (d *Drain) show(out io.Writer, s gateway.DrainStatus, raw string) error {
 	f, ok := out.(*os.File)
 	screen := ok && display.IsTerminal(f)
@@ -90,7 +89,7 @@ func progress(s gateway.DrainStatus) string {
 		elapsed(s), s.ShardsLeft, s.Users, s.EndpointsLeft, s.Moved)
 }
 
-// outcome is the report at the end.
+// outcome formats the final report of a drain.
 func outcome(s gateway.DrainStatus) string {
 	verdict := "drained"
 	if !s.Done {

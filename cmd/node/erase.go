@@ -16,7 +16,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// Erase are the flags of node erase.
+// Erase holds the flags of the erase command.
 type Erase struct {
 	adminapi.Client `embed:""`
 	Users           []string `arg:"" name:"user" help:"GUID or name of a user."`
@@ -24,7 +24,7 @@ type Erase struct {
 	JSON            bool     `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
-// Run fails for a user of whom nothing is stored, since the name may be mistyped.
+// Run erases the users. It fails for a user who has no stored data, since the name may be mistyped.
 func (e *Erase) Run(ctx context.Context) error { return e.run(ctx, os.Stdout) }
 
 func (e *Erase) run(ctx context.Context, out io.Writer) (failed error) {

@@ -21,7 +21,7 @@ import (
 	"rollcall/presence"
 )
 
-// Explain are the flags of node explain.
+// Explain holds the flags of the explain command.
 type Explain struct {
 	adminapi.Client `embed:""`
 	User            string   `arg:"" optional:"" help:"GUID or name of the user. With a user's own token: nothing."`
@@ -44,7 +44,7 @@ func (e *Explain) run(ctx context.Context, out io.Writer, now time.Time) error {
 		return fmt.Errorf("--%w", err)
 	}
 	query := url.Values{"user": {e.User}, "viewer": {e.Viewer}, "if": e.If, "tz": {now.Format("Z07:00")}}
-	// Nodes of earlier releases read only tz. The range covers the history and the longest source.
+	// Send the zone's offsets for the whole period that a report can mention. Older nodes read only tz.
 	query.Set("offsets", parse.FormatOffsets(now.Location(), now.Add(-presence.MaxPreferred), now.Add(presence.MaxPreferred)))
 	if !at.IsZero() {
 		query.Set("at", at.Format(time.RFC3339Nano))
@@ -102,7 +102,7 @@ func (e *Explain) fetchAsClient(ctx context.Context, query url.Values) ([]byte, 
 	if err != nil {
 		return nil, fmt.Errorf("no node answers at %s (%w)", server, err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(res.Body, adminapi.MaxResponse))
 	switch res.StatusCode {
 	case http.StatusOK:
@@ -118,7 +118,7 @@ const (
 	timelineWidth = 60
 )
 
-// explanationView writes a report for a terminal.
+// explanationView formats a report for a terminal.
 type explanationView struct {
 	strings.Builder
 	report *explain.Report
@@ -170,10 +170,10 @@ func (v *explanationView) sources() {
 		}
 		display.Row(w, s.Name, s.Said, v.clock(s.SaidAt), v.clock(s.Until), s.Node, s.Outcome+": "+s.Reason)
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // a strings.Builder cannot fail
 }
 
-// timeline marks the last change before the moment in question.
+// timeline prints the user's history and marks the last change before the time being explained.
 func (v *explanationView) timeline(all bool) {
 	entries := v.report.History.Entries
 	v.line("")
@@ -202,7 +202,7 @@ func (v *explanationView) timeline(all bool) {
 		}
 		display.Row(w, mark, v.clock(c.At), explain.StatusText(c.Availability, c.Activity), c.Cause)
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // a strings.Builder cannot fail
 	if to-from < len(entries) {
 		v.line(fmt.Sprintf("%d of %d changes; --all shows the rest", to-from, len(entries)))
 	}
@@ -221,7 +221,7 @@ var stripMarks = map[string]string{
 	"AvailableIdle": "▄", "BeRightBack": "▄", "Away": "▄", "Offline": "_", "PresenceUnknown": " ",
 }
 
-// strip draws the whole history in one line.
+// strip draws the whole history as a one-line chart.
 func (v *explanationView) strip(entries []explain.Change) {
 	var marks strings.Builder
 	first := entries[0].At

@@ -15,23 +15,23 @@ import (
 	"rollcall/gateway"
 )
 
-// Inquiry are the flags of the commands that have one node ask all others.
+// Inquiry holds the flags shared by the commands in which one node queries the whole cluster.
 type Inquiry struct {
 	adminapi.Client `embed:""`
 	Tenant          *string `help:"The tenant's GUID or name. Needed with a user where there are several."`
 	JSON            bool    `name:"json" help:"Print the result as JSON, one value a line."`
 
-	out io.Writer // nil: the standard output
+	out io.Writer // nil means standard output
 }
 
-// parameters are flags by their names in a query. Nil is a flag that was not given; an empty one,
-// as from a shell variable that is not set, is sent and refused.
+// parameters holds flag values by query parameter name. A nil value is omitted. An empty value, such as an unset shell
+// variable, is sent so that the node refuses it.
 type parameters map[string]*string
 
-// inquire prints a node's answer; draw writes its lines, with tabs between columns.
+// inquire calls an admin route and prints the response, as JSON or with draw. draw separates columns with tabs.
 func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p parameters, draw func(io.Writer, *R)) (*R, error) {
 	p["tenant"] = q.Tenant
-	if limit := p["limit"]; limit != nil && *limit == "0" { // as in every command: the default
+	if limit := p["limit"]; limit != nil && *limit == "0" { // --limit 0 means the default in every command
 		delete(p, "limit")
 	}
 	query := url.Values{}
@@ -62,7 +62,7 @@ func writeLeftOut(w io.Writer, shown, total int) {
 	}
 }
 
-// shortUser is a user without the tenant, as commands take it.
+// shortUser strips the tenant and the "8:orgid:" prefix from a user ID, which gives the form that commands accept.
 func shortUser(id string) string {
 	_, mri, _ := strings.Cut(id, "/")
 	return strings.TrimPrefix(mri, "8:orgid:")
@@ -75,16 +75,16 @@ func lagCell(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).String()
 }
 
-// writeWarnings marks the lines as explain does.
+// writeWarnings prints each warning on a line that begins with "!".
 func writeWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
 		display.Line(w, "! %s", warning)
 	}
 }
 
-// printMissing names the nodes whose part is not in an answer.
+// printMissing lists the nodes that did not contribute to a response.
 func printMissing(w io.Writer, missing []gateway.MissingNode) {
 	for _, m := range missing {
-		_, _ = fmt.Fprintf(w, "without node %s: %s\n", memberLabel(m.Name, m.ID), display.Plain(m.Reason)) // as the answer before it
+		_, _ = fmt.Fprintf(w, "without node %s: %s\n", memberLabel(m.Name, m.ID), display.Plain(m.Reason))
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// commands are the program's. serve is the one without a name.
+// commands lists the program's commands for kong. serve is the default.
 type commands struct {
 	Version serve.VersionFlag `help:"Print the version and exit."`
 
@@ -90,7 +90,6 @@ type Completion struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
 
-// Run prints the script.
 func (c *Completion) Run() error {
 	_, err := fmt.Print(manual.Script(c.Shell))
 	return err
@@ -99,13 +98,12 @@ func (c *Completion) Run() error {
 // Man is the command that prints the man page.
 type Man struct{}
 
-// Run prints the page.
 func (Man) Run() error {
 	_, err := fmt.Print(manual.Page(allCommands(), serve.Build().Version))
 	return err
 }
 
-// allCommands are the program's, with those of the load tester in their place.
+// allCommands returns the command tree, including the load tester's subcommands.
 func allCommands() *kong.Node {
 	root := kong.Must(&commands{}).Model.Node
 	for _, command := range root.Children {
@@ -124,8 +122,7 @@ func helpAsFlag(args []string) []string {
 	return append(slices.Clone(args[1:]), "--help")
 }
 
-// runUnparsed carries out the commands that read their arguments themselves, and
-// reports whether args were one.
+// runUnparsed runs the commands that parse their own arguments, and reports whether args named one of them.
 func runUnparsed(args []string) bool {
 	if len(args) == 0 {
 		return false

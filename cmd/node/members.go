@@ -22,7 +22,7 @@ import (
 	"rollcall/gateway"
 )
 
-// Members are the flags of node members.
+// Members holds the flags of the members command.
 type Members struct {
 	ClusterView `embed:""`
 }
@@ -34,7 +34,7 @@ func (m *Members) run(ctx context.Context, out io.Writer) error {
 	return m.show(ctx, out, "", drawMembers)
 }
 
-// drawMembers shows ages; without now, times.
+// drawMembers writes the table of members. It shows ages relative to now, or absolute times if now is zero.
 func drawMembers(out io.Writer, r *gateway.ClusterReport, now time.Time) {
 	var b strings.Builder
 	b.WriteString(heading(r) + "\n\n")
@@ -43,12 +43,12 @@ func drawMembers(out io.Writer, r *gateway.ClusterReport, now time.Time) {
 	for i := range r.Members {
 		display.Row(w, memberCells(r, &r.Members[i], now)...)
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // a strings.Builder cannot fail
 	b.WriteString("\n* answers\n" + replicationLine(r) + keyLines(r) + warnings(r))
-	_, _ = io.WriteString(out, display.TrimLines(b.String())) // into memory
+	_, _ = io.WriteString(out, display.TrimLines(b.String())) // out is an in-memory buffer
 }
 
-// heading says whose view this is and which table it has.
+// heading returns the first line of a report: the cluster's name, size and shard table, or that the node is standalone.
 func heading(r *gateway.ClusterReport) string {
 	if r.Cluster == "" {
 		return fmt.Sprintf("node %s is alone (epoch %d)", labelIn(r, r.Self), r.Epoch)
@@ -86,7 +86,7 @@ func memberCells(r *gateway.ClusterReport, m *gateway.MemberReport, now time.Tim
 	}
 }
 
-// ageOrTime is the time since then, or when then was.
+// ageOrTime formats the time from then until now, or then itself if now is zero.
 func ageOrTime(then, now time.Time) string {
 	if now.IsZero() {
 		return then.Local().Format("01-02T15:04:05")
@@ -94,7 +94,7 @@ func ageOrTime(then, now time.Time) string {
 	return display.Age(now.Sub(then))
 }
 
-// replicationLine says how well what the node holds is copied.
+// replicationLine summarises the replication state of the answering node. It returns "" for a standalone node.
 func replicationLine(r *gateway.ClusterReport) string {
 	c := r.Copies
 	if r.Cluster == "" {
@@ -104,7 +104,7 @@ func replicationLine(r *gateway.ClusterReport) string {
 		labelIn(r, r.Self), c.Durability, c.Unsettled, c.Pulls, c.Extra)
 }
 
-// keyLines say which gossip keys the live members have: one line where all have the same.
+// keyLines lists the gossip keys of the live members, with one line for each distinct set of keys.
 func keyLines(r *gateway.ClusterReport) string {
 	const unknown = "not told"
 	holders := map[string][]string{}
@@ -132,7 +132,8 @@ func keyLines(r *gateway.ClusterReport) string {
 	return b.String()
 }
 
-// memberLabel is a member in a sentence. The id comes first: scripts read it, and names need not be unique.
+// memberLabel formats a member as "id (name)". The ID comes first, because scripts read it and names need not be
+// unique.
 func memberLabel(name, id string) string {
 	if name == "" {
 		return display.Plain(id)
@@ -151,7 +152,7 @@ func nameIn(r *gateway.ClusterReport, id string) string {
 	return ""
 }
 
-// warnings are what an operator should look at.
+// warnings returns a line for each problem in the report that needs an operator's attention.
 func warnings(r *gateway.ClusterReport) string {
 	var b strings.Builder
 	for _, m := range r.Members {
@@ -178,22 +179,22 @@ func warnings(r *gateway.ClusterReport) string {
 	return b.String()
 }
 
-// ClusterView are the flags of what shows the cluster.
+// ClusterView holds the flags shared by the commands that show the cluster.
 type ClusterView struct {
 	adminapi.Client `embed:""`
 	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
 	Watch           bool `help:"Again every second: redrawn in a terminal, elsewhere lines when they change."`
 
-	every time.Duration // with Watch; 0: a second
+	every time.Duration // refresh interval for Watch; 0 means one second
 }
 
 const watchEvery = time.Second
 
-// drawing writes a report; with the present time it shows ages, else times.
+// drawing formats a cluster report. It shows ages relative to now, or absolute times if now is zero.
 type drawing func(out io.Writer, r *gateway.ClusterReport, now time.Time)
 
-// show draws what the node says, once or until the context ends. A node that
-// has answered and does not any more may come back.
+// show prints the node's cluster report once or, with --watch, until ctx ends. After the first report, errors are shown
+// but do not end the watch.
 func (e *ClusterView) show(ctx context.Context, out io.Writer, query string, draw drawing) error {
 	return e.repeat(ctx, out, func(now time.Time) (string, error) { return e.render(ctx, query, draw, now) })
 }
@@ -207,7 +208,7 @@ func (e *ClusterView) repeat(ctx context.Context, out io.Writer, render func(now
 	for {
 		now := time.Now()
 		if e.Watch && !screen {
-			now = time.Time{} // what is the same shall look the same
+			now = time.Time{} // show absolute times, so that an unchanged report is not printed again
 		}
 		text, err := render(now)
 		if ctx.Err() != nil {
@@ -247,7 +248,7 @@ func (e *ClusterView) render(ctx context.Context, query string, draw drawing, no
 	return b.String(), nil
 }
 
-// Shards are the flags of node shards.
+// Shards holds the flags of the shards command.
 type Shards struct {
 	ClusterView `embed:""`
 	Of          string `placeholder:"USER" help:"Say which members hold a user: a GUID, or the name in the user's tokens."`
@@ -295,7 +296,7 @@ func drawShards(out io.Writer, r *gateway.ClusterReport, _ time.Time) {
 		bar := strings.Repeat("█", m.Shards*barWidth/most)
 		display.Row(w, mark, m.ID, m.State, strconv.Itoa(m.Shards), share, ratio, m.Name, bar+" ")
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // a strings.Builder cannot fail
 	s, v := &r.Shards, &r.Moves
 	fmt.Fprintf(&b, "\nlargest share over the average: %.3f\n", s.Imbalance)
 	fmt.Fprintf(&b, "%s: %d served, %d awaited, %d taking, %d held, %d yielding, %d activations\n",
@@ -305,7 +306,7 @@ func drawShards(out io.Writer, r *gateway.ClusterReport, _ time.Time) {
 	if !s.Settled {
 		b.WriteString("shards are on their way; every one of them is served meanwhile\n")
 	}
-	_, _ = io.WriteString(out, display.TrimLines(b.String())) // into memory
+	_, _ = io.WriteString(out, display.TrimLines(b.String())) // out is an in-memory buffer
 }
 
 func drawHolders(b *strings.Builder, r *gateway.ClusterReport) {
@@ -325,14 +326,14 @@ func drawHolders(b *strings.Builder, r *gateway.ClusterReport) {
 	}
 }
 
-// Forget are the flags of node forget.
+// Forget holds the flags of the forget command.
 type Forget struct {
 	adminapi.Client `embed:""`
 	Member          string `arg:"" help:"Name or id of a member that is dead or has left."`
 	JSON            bool   `name:"json" help:"Print the result as JSON, one value a line."`
 }
 
-// Run fails if a live member could not be told.
+// Run removes the member from every node's list. It fails if a live member could not be reached.
 func (f *Forget) Run(ctx context.Context) error {
 	var r gateway.ForgetReport
 	if err := f.DoJSON(ctx, http.MethodPost, "/admin/v1/forget?member="+url.QueryEscape(f.Member), &r); err != nil {

@@ -19,7 +19,7 @@ import (
 	"rollcall/presence"
 )
 
-// Publish are the flags of node publish.
+// Publish holds the flags of the publish command.
 type Publish struct {
 	Access       `embed:""`
 	Availability string `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
@@ -35,19 +35,19 @@ type Publish struct {
 	emptyNote bool // --note was given without a text
 }
 
-// AfterApply is called by kong. It tells an empty --note from none.
+// AfterApply is called by kong. It distinguishes an empty --note from an absent one.
 func (p *Publish) AfterApply(k *kong.Context) error {
 	p.emptyNote = p.Note == "" && slices.ContainsFunc(k.Path, func(x *kong.Path) bool { return x.Flag != nil && x.Flag.Name == "note" })
 	return nil
 }
 
-// aboutNote reports whether the command publishes or clears the note. An empty --note beside a new
-// state does neither, since it may be a shell variable that is not set.
+// aboutNote reports whether the command publishes or clears the note. An empty --note together with a new state does
+// neither, since it may come from an unset shell variable.
 func (p *Publish) aboutNote() bool {
 	return p.Note != "" || p.Source == "note" || p.emptyNote && (p.Clear || p.Availability == "")
 }
 
-// Run publishes and says what.
+// Run publishes the state or note and prints the result.
 func (p *Publish) Run(ctx context.Context) error { return p.run(ctx, os.Stdout) }
 
 func (p *Publish) run(ctx context.Context, out io.Writer) error {
@@ -85,15 +85,14 @@ func (p *Publish) report(out io.Writer, s client.Source, v presence.Version, suf
 	return display.Result(out, p.JSON, result, fmt.Sprintf("%s, version %s%s", describe(s), v, suffix))
 }
 
-// publication is what the flags say, read.
+// publication holds the parsed values of the publish flags.
 type publication struct {
 	availability presence.Availability
 	activity     presence.Activity
 	duration     time.Duration
 }
 
-// shortSession is the least time for which an app session is granted, longSession
-// the most.
+// The minimum and maximum duration of an app session.
 const (
 	shortSession = presence.MinAppSession
 	longSession  = presence.MaxAppSession
@@ -139,7 +138,7 @@ func (p *Publish) parse() (s publication, err error) {
 
 const defaultKey = "node-publish"
 
-// warnOfUnused names the flags that have no effect beside the others.
+// warnOfUnused warns of flags that have no effect in combination with the others.
 func (p *Publish) warnOfUnused(stderr io.Writer) {
 	const withClear = "with --clear"
 	withSource := "with --source " + p.Source
@@ -162,7 +161,7 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 	}
 }
 
-// parseDuration reads 30m as well as PT30M; 0 when nothing is said.
+// parseDuration parses --duration, such as 30m or PT30M. It returns 0 for an empty text.
 func parseDuration(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -174,7 +173,7 @@ func parseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// sources are what to publish, in order.
+// sources returns the sources to publish, in order.
 func (s publication) sources(p *Publish) []client.Source {
 	note := client.Note{Text: p.Note, Pinned: p.Pinned, Duration: s.duration}
 	d := s.duration
@@ -207,9 +206,8 @@ func (s publication) sources(p *Publish) []client.Source {
 	return list
 }
 
-// auto makes the state show without anybody being signed in: what an app may say
-// is said as one, anything else is preferred over an app session that is there
-// for as long.
+// auto returns sources that show the state even if the user is not signed in. A state that apps may set becomes an app
+// session. Any other becomes the preferred state, with an app session that keeps the user online.
 func (s publication) auto(p *Publish, app client.App, preferred client.Preferred) []client.Source {
 	switch {
 	case p.Clear && (p.Availability != "" || !p.aboutNote()):
@@ -217,17 +215,17 @@ func (s publication) auto(p *Publish, app client.App, preferred client.Preferred
 	case p.Availability == "":
 		return nil
 	case s.activity != presence.ActPresenceUnknown && presence.CheckAppSession(s.availability, s.activity) == nil:
-		return []client.Source{app, client.Cleared{Source: preferred}} // which would hide it
+		return []client.Source{app, client.Cleared{Source: preferred}} // a preferred state would hide the app's
 	}
 	app.Availability, app.Activity = presence.Available, presence.ActAvailable
 	app.Duration = min(max(app.Duration, shortSession), longSession)
 	if s.availability == presence.Offline {
 		return []client.Source{preferred}
 	}
-	return []client.Source{preferred, app} // the other way round Available would flash up
+	return []client.Source{preferred, app} // in the other order, watchers would briefly see Available
 }
 
-// onBehalf is a source for the user whom an application publishes for.
+// onBehalf wraps s so that an application's token publishes it for --user. Without both flags it returns s.
 func (p *Publish) onBehalf(s client.Source) client.Source {
 	if p.Token == "" || p.User == "" {
 		return s
@@ -235,7 +233,7 @@ func (p *Publish) onBehalf(s client.Source) client.Source {
 	return client.For{User: p.person(p.User).id, Source: s}
 }
 
-// hold is a device: the state lasts as long as the command runs.
+// hold connects as a device and publishes the state, which lasts until the command ends.
 func (p *Publish) hold(ctx context.Context, cfg client.Config, s publication, out io.Writer) error {
 	c, err := client.Dial(ctx, cfg)
 	if err != nil {
@@ -255,7 +253,7 @@ func (p *Publish) hold(ctx context.Context, cfg client.Config, s publication, ou
 		<-ctx.Done()
 	}
 	if ctx.Err() != nil {
-		err = nil // the usual end
+		err = nil // an interrupt or the end of --duration is no error
 	}
 	return errors.Join(advice(err, p.node()), leave(c))
 }
@@ -284,7 +282,7 @@ func state(a presence.Availability, act presence.Activity) string {
 	return a.String() + "/" + act.String()
 }
 
-// advice says what to do about an error of the node.
+// advice adds a suggested fix to an error from the node.
 func advice(err error, server string) error {
 	var e *client.Error
 	switch {

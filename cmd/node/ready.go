@@ -15,8 +15,7 @@ import (
 	"rollcall/cmd/node/internal/display"
 )
 
-// Ready are the flags of node ready: a health check that needs no other program, as
-// the image has none.
+// Ready holds the flags of the ready command, a health check for the container image, which has no other programs.
 type Ready struct {
 	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
 	Wait  time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
@@ -25,7 +24,7 @@ type Ready struct {
 
 const readyEvery = 250 * time.Millisecond
 
-// Run fails unless the node is ready, with the node's reason.
+// Run returns an error with the node's reason unless the node is ready.
 func (r *Ready) Run(ctx context.Context) error {
 	if err := r.await(ctx); err != nil {
 		return errors.Join(err, display.Result(os.Stdout, r.JSON, map[string]string{"status": "not ready", "reason": err.Error()}))
@@ -59,7 +58,7 @@ func (r *Ready) ask(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("no node answers at %s (%w)", r.Admin, err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	var answer struct{ Status, Reason string }
 	if json.NewDecoder(io.LimitReader(res.Body, adminapi.MaxResponse)).Decode(&answer) != nil || answer.Status == "" {
 		return fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, display.Plain(res.Status))

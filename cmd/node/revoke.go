@@ -16,7 +16,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// Revoke are the flags of node revoke.
+// Revoke holds the flags of the revoke command.
 type Revoke struct {
 	User         *string `arg:"" optional:"" help:"Whose tokens: a GUID, or the name in the user's tokens."`
 	Inquiry      `embed:""`
@@ -43,10 +43,10 @@ func (v *Revoke) Validate() error {
 	return nil
 }
 
-// backdating is by how much some identity providers, such as Entra, set back the time of issue.
+// backdating is how far some identity providers, such as Entra, backdate a token's issue time.
 const backdating = 5 * time.Minute
 
-// Run fails if a node has not stored the change, or if the user's name may be misspelled.
+// Run adds, lifts or lists revocations. It fails if a node has not stored the change, or if the user's name is unknown.
 func (v *Revoke) Run(ctx context.Context) error {
 	from, fromErr := timeParameter("--from", v.From, false)
 	before, beforeErr := timeParameter("--issued-before", v.IssuedBefore, true)
@@ -80,8 +80,8 @@ func (v *Revoke) Run(ctx context.Context) error {
 	return nil
 }
 
-// timeParameter reads a flag in this machine's time zone, which the node does not know. "now" stays
-// as it is, because the node's clock decides it.
+// timeParameter converts a time flag to a query parameter, using this machine's time zone. "now" is passed on as it is,
+// so that the node's clock applies.
 func timeParameter(flag string, text *string, past bool) (*string, error) {
 	if text == nil {
 		return nil, nil
@@ -101,7 +101,7 @@ func (v *Revoke) draw(w io.Writer, r *gateway.RevokeReport) {
 	x := &r.Revocation
 	whose := cmp.Or(memberLabel(x.Name, shortUser(x.User)), "application "+x.Application)
 	switch {
-	case r.Nodes == 0: // Run reports it
+	case r.Nodes == 0: // Run returns an error for this
 	case v.Lift:
 		display.Line(w, "The revocation of %s is lifted on %s.", whose, display.Quantity(r.Nodes, "node"))
 	default:

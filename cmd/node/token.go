@@ -21,7 +21,7 @@ import (
 	"rollcall/saved"
 )
 
-// Token are the flags of node token.
+// Token holds the flags of the token command.
 type Token struct {
 	Action          string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and say what the node at --admin makes of it."`
 	adminapi.Client `embed:""`
@@ -43,10 +43,10 @@ func (t *Token) Validate() error {
 	return nil
 }
 
-// Run prints the token and nothing else, or explains one.
+// Run prints a token from a development node, or explains the token on standard input.
 func (t *Token) Run(ctx context.Context) error {
 	if t.Action != "" {
-		signal.Reset(os.Interrupt) // no context ends a read of standard input
+		signal.Reset(os.Interrupt) // let Ctrl-C kill the process: a context cannot interrupt a read of standard input
 		if display.IsTerminal(os.Stdin) {
 			fmt.Fprintln(os.Stderr, "Paste the token, then press Enter and Ctrl-D.")
 		}
@@ -77,7 +77,7 @@ func (t *Token) fetch(ctx context.Context) (string, error) {
 	return token, err
 }
 
-// devToken asks a node's development issuer for a token, which lives for life.
+// devToken fetches a token and its lifetime from a node's development issuer.
 func devToken(ctx context.Context, server string, form url.Values) (token string, life time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -91,7 +91,7 @@ func devToken(ctx context.Context, server string, form url.Values) (token string
 	if err != nil {
 		return "", 0, fmt.Errorf("no node answers at %s, start one with: node (%w)", server, err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if err != nil {
 		return "", 0, fmt.Errorf("answer of %s: %w", server, err)
@@ -110,7 +110,8 @@ func devToken(ctx context.Context, server string, form url.Values) (token string
 	return answer.Token, time.Duration(answer.Seconds) * time.Second, nil
 }
 
-// explain has a running node check the token of in, and fails if the node refuses it.
+// explain reads a token from in, has a running node check it, and prints the findings. It fails if the node refuses the
+// token.
 func (t *Token) explain(ctx context.Context, in io.Reader, out io.Writer) error {
 	token, err := readToken(in)
 	if err != nil {
@@ -118,12 +119,12 @@ func (t *Token) explain(ctx context.Context, in io.Reader, out io.Writer) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*adminapi.Timeout) // the node may wait for the issuer
 	defer cancel()
-	body, _ := json.Marshal(map[string]string{"token": token}) // texts cannot fail
+	body, _ := json.Marshal(map[string]string{"token": token}) // encoding strings cannot fail
 	answer, err := t.Open(ctx, http.MethodPost, "/admin/v1/token", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Close() }() // it was read
+	defer func() { _ = answer.Close() }()
 	var e auth.Explanation
 	if err := json.NewDecoder(io.LimitReader(answer, adminapi.MaxResponse)).Decode(&e); err != nil {
 		return fmt.Errorf("answer of %s: %w", t.Admin, err)
@@ -164,7 +165,8 @@ func proposalsText(all []auth.Proposal) string {
 
 var safeInShell = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// shellWord quotes a text for a POSIX shell. Proposals have values from the token, and are meant to be pasted.
+// shellWord quotes text for a POSIX shell. Proposals are meant to be pasted and contain untrusted values from the
+// token.
 func shellWord(text string) string {
 	if safeInShell.MatchString(text) {
 		return text
@@ -174,8 +176,8 @@ func shellWord(text string) string {
 
 var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s+`)
 
-// readToken takes a token as people copy it: in quotation marks, broken into lines, as
-// a header, or inside the answer of a token endpoint.
+// readToken reads a token in any form in which people copy it: quoted, wrapped over lines, as an Authorization header,
+// or inside a token endpoint's JSON.
 func readToken(in io.Reader) (string, error) {
 	const most = 3 * auth.MaxToken
 	data, err := io.ReadAll(io.LimitReader(in, most+1))

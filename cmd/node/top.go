@@ -18,7 +18,7 @@ import (
 	"rollcall/gateway/usage"
 )
 
-// Top are the flags of node top.
+// Top holds the flags of the top command.
 type Top struct {
 	adminapi.Client `embed:""`
 	Kind            string `arg:"" optional:"" default:"all" enum:"all,users,tenants,applications,addresses" help:"users, tenants, applications or addresses. Default: all."`
@@ -87,5 +87,5 @@ func drawTopTable(out io.Writer, kind string, t usage.Table) {
 			break
 		}
 	}
-	_ = w.Flush() // into memory
+	_ = w.Flush() // out is an in-memory buffer
 }

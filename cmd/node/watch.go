@@ -18,7 +18,7 @@ import (
 	"rollcall/presence"
 )
 
-// Watch are the flags of node watch.
+// Watch holds the flags of the watch command.
 type Watch struct {
 	Access    `embed:""`
 	Plain     bool     `help:"Lines instead of a table, as when the output is no terminal."`
@@ -27,7 +27,7 @@ type Watch struct {
 	Users     []string `arg:"" help:"Whom to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
 }
 
-// Run follows the users until it is interrupted.
+// Run prints the users' presence changes until it is interrupted.
 func (w *Watch) Run(ctx context.Context) error {
 	if w.Token != "" && w.User != "" {
 		fmt.Fprintln(os.Stderr, "! --user is ignored: the token of --token or ROLLCALL_TOKEN decides who watches.")
@@ -59,7 +59,7 @@ func (w *Watch) config() (client.Config, error) {
 	return cfg, err
 }
 
-// people are the users named, and their names by id.
+// people returns the IDs of the users to watch, and their labels by ID.
 func (w *Watch) people() (ids []string, labels map[string]string) {
 	labels = map[string]string{}
 	for _, u := range w.Users {
@@ -70,7 +70,7 @@ func (w *Watch) people() (ids []string, labels map[string]string) {
 	return ids, labels
 }
 
-// open connects and watches.
+// open connects to a node and starts watching ids.
 func (w *Watch) open(ctx context.Context, cfg client.Config, ids []string) (*client.Client, error) {
 	c, err := client.Dial(ctx, cfg)
 	if err != nil {
@@ -82,8 +82,7 @@ func (w *Watch) open(ctx context.Context, cfg client.Config, ids []string) (*cli
 	return c, nil
 }
 
-// leaveWithin bounds the goodbye, without which the node would keep the endpoint
-// for a while.
+// leaveWithin is the timeout for signing out. Without a sign-out, the node keeps the endpoint for a while.
 const leaveWithin = 2 * time.Second
 
 func leave(c *client.Client) error {
@@ -95,8 +94,7 @@ func leave(c *client.Client) error {
 	return c.SignOut(ctx)
 }
 
-// lines writes a line for each change to out, and to problems what happens to the
-// connection.
+// lines writes each presence change to out, and changes of the connection's state to problems.
 func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.Writer) error {
 	ids, labels := w.people()
 	cfg.OnState = func(s client.State) {
@@ -107,7 +105,7 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 		case s.Status == client.Connected:
 			text = clock(s.Since) + " connected to " + display.Plain(s.Server) + "\n"
 		}
-		_, _ = io.WriteString(problems, text) // remarks; the lines are what counts
+		_, _ = io.WriteString(problems, text) // status messages are best effort
 	}
 	c, err := w.open(ctx, cfg, ids)
 	if err != nil {
@@ -132,7 +130,7 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 type change struct {
 	Received     time.Time `json:"received"`
 	User         string    `json:"user"`
-	Label        string    `json:"label"` // the user as the command line has it
+	Label        string    `json:"label"` // the user as written on the command line
 	Availability string    `json:"availability"`
 	Activity     string    `json:"activity"`
 	Version      string    `json:"version"`
@@ -150,7 +148,7 @@ func label(user string, labels map[string]string) string {
 	if l, ok := labels[user]; ok {
 		return l
 	}
-	for id, l := range labels { // named by GUID, or with the home tenant
+	for id, l := range labels { // the user may have been given in another form, so compare the GUIDs
 		if len(id) >= guidLen && len(user) >= guidLen && strings.EqualFold(id[len(id)-guidLen:], user[len(user)-guidLen:]) {
 			return l
 		}
@@ -162,7 +160,7 @@ const guidLen = 36
 
 func clock(t time.Time) string { return t.Local().Format("15:04:05.000") }
 
-// table shows the users in the terminal until q.
+// table shows the users in a live table until q is pressed.
 func (w *Watch) table(ctx context.Context, cfg client.Config) error {
 	ids, labels := w.people()
 	v := newView(w.node(), ids, labels)
@@ -193,7 +191,7 @@ func (w *Watch) table(ctx context.Context, cfg client.Config) error {
 	return errors.Join(err, leave(c))
 }
 
-// view is the table of node watch: one row per user, in the order asked.
+// view is the tea.Model of the watch table. It has one row per user, in command-line order.
 type view struct {
 	server string
 	rows   []row
@@ -202,11 +200,11 @@ type view struct {
 	now    time.Time
 	width  int
 	colour bool
-	err    error // why it ended
+	err    error // the error that ended the view
 }
 
-// row is one user. latency is how long the last change took from the node's
-// commit to here, by the clocks of both; 0 where there is no telling.
+// row is one user in the table. latency is the time from the node's commit of the last change to its arrival here, or 0
+// if unknown. It includes any skew between the two clocks.
 type row struct {
 	label   string
 	known   bool
@@ -215,8 +213,8 @@ type row struct {
 }
 
 type (
-	tickMsg   time.Time           // the clock went on
-	failedMsg struct{ err error } // there is no point in going on
+	tickMsg   time.Time           // sent every second
+	failedMsg struct{ err error } // a fatal error
 )
 
 const plainWidth = 80
@@ -232,14 +230,14 @@ func newView(server string, ids []string, labels map[string]string) view {
 	return v
 }
 
-// Init starts the clock, of tea.Model.
+// Init implements tea.Model. It starts the clock.
 func (v view) Init() tea.Cmd { return tick() }
 
 func tick() tea.Cmd {
 	return tea.Tick(time.Second, func(t time.Time) tea.Msg { return tickMsg(t) })
 }
 
-// Update takes what has happened, of tea.Model.
+// Update implements tea.Model.
 func (v view) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch m := msg.(type) {
 	case tea.KeyMsg:
@@ -270,7 +268,7 @@ func (v view) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return v, nil
 }
 
-// live is the age below which a change counts as seen happening.
+// live is the largest latency that is shown. An older change was probably missed while disconnected.
 const live = 10 * time.Second
 
 func (v view) changed(p client.Presence) view {
@@ -291,10 +289,10 @@ func (v view) changed(p client.Presence) view {
 	return v
 }
 
-// changedAt is when the node committed a state: a version tells.
+// changedAt returns the time at which the node committed p, which is encoded in its version.
 func changedAt(p client.Presence) time.Time { return time.UnixMilli(p.Version.Millis()) }
 
-// View draws, of tea.Model.
+// View implements tea.Model.
 func (v view) View() string {
 	var b strings.Builder
 	b.WriteString(v.cut("Rollcall  "+v.server+"  "+v.connection()) + "\n\n")
@@ -343,7 +341,7 @@ func (r row) cells(now time.Time) []string {
 	if p.Device != presence.DeviceUnknown {
 		c[4] = p.Device.String()
 	}
-	if p.Version.Millis() > 0 { // else nothing was ever published
+	if p.Version.Millis() > 0 { // 0 means that the user has never published
 		c[5] = display.Age(now.Sub(changedAt(p)))
 	}
 	if r.latency > 0 {
@@ -354,8 +352,8 @@ func (r row) cells(now time.Time) []string {
 
 const noteColumn, leastNote = 3, 8
 
-// columns are as wide as their widest cell; where that is too much for the
-// screen the note gives way.
+// columns returns each column's width, that of its widest cell. If the table is too wide for the screen, it narrows the
+// note column.
 func columns(table [][]string, screen int) []int {
 	widths := make([]int, len(table[0]))
 	total := 0
@@ -376,7 +374,7 @@ func fit(s string, width int) string {
 	return s + strings.Repeat(" ", max(width-ansi.StringWidth(s), 0))
 }
 
-// paint gives an availability the colour that it has elsewhere.
+// paint colours text by the row's availability, with ANSI escape codes.
 func paint(r row, text string) string {
 	const green, red, yellow, grey = "32", "31", "33", "90"
 	colour := grey

@@ -1,9 +1,9 @@
-// Package redact takes people's data out of a bug report.
+// Package redact replaces personal data in a bug report with aliases.
 //
 //	8:orgid:a11ce000-... ─▶ user-1      203.0.113.9 ─▶ address-1      "anything quoted" ─▶ "text-1"
 //
-// It owns the aliases, and the list of log fields whose text may stay. One value has one alias. Aliases
-// are numbered in the order of appearance, never derived from the value, so no guess can be checked.
+// It owns the aliases and the list of log fields whose text may stay. A value always gets the same alias. Aliases are
+// numbered in order of appearance and never derived from the value, so a reader cannot test a guess.
 package redact
 
 import (
@@ -18,16 +18,16 @@ import (
 	"unicode"
 )
 
-// Aliases are those of one report.
+// Aliases assigns the aliases for one bug report.
 type Aliases struct {
 	given map[string]string
-	count map[string]int // by kind
+	count map[string]int // number of aliases of each kind so far
 }
 
-// New has given no alias yet.
+// New returns an empty set of aliases.
 func New() *Aliases { return &Aliases{map[string]string{}, map[string]int{}} }
 
-// Of is a value's alias. The kind counts at the value's first appearance only.
+// Of returns the alias of value, such as "user-1". kind is used only the first time that a value is seen.
 func (a *Aliases) Of(kind, value string) string {
 	value = strings.TrimPrefix(strings.TrimPrefix(value, "8:orgid:"), "28:")
 	if wholeGUID.MatchString(value) {
@@ -40,14 +40,14 @@ func (a *Aliases) Of(kind, value string) string {
 	return a.given[value]
 }
 
-// Same gives a name the alias of its user, who is written as <tenant>/<mri>.
+// Same gives name the same alias as user, which has the form <tenant>/<mri>.
 func (a *Aliases) Same(name, user string) {
 	if _, mri, _ := strings.Cut(user, "/"); name != "" {
 		a.given[name] = a.Of("user", mri)
 	}
 }
 
-// ID replaces a whole value, whatever its form.
+// ID returns the alias for a whole value: an ID with or without a tenant, an address, or any other text.
 func (a *Aliases) ID(kind, value string) string {
 	if tenant, rest, ok := strings.Cut(value, "/"); ok && wholeGUID.MatchString(tenant) {
 		return a.Of("tenant", tenant) + "/" + a.Of(kind, rest)
@@ -58,8 +58,8 @@ func (a *Aliases) ID(kind, value string) string {
 	return a.Of(kind, value)
 }
 
-// address keeps a port and a prefix's length. An IPv6 address has the alias of its /64, which the top
-// lists count, and its own.
+// address returns the alias of an IP address, keeping any port or prefix length, and reports whether s is an address.
+// An IPv6 address also gets the alias of its /64, by which the top lists count.
 func (a *Aliases) address(s string) (string, bool) {
 	ip, err := netip.ParseAddr(s)
 	suffix := ""
@@ -82,7 +82,7 @@ const guid = `[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
 var (
 	wholeGUID = regexp.MustCompile(`^` + guid + `$`)
 
-	// A quotation or a GUID may be cut off by a bound on the text's length.
+	// The patterns also match a quotation or GUID that was cut off by a length limit.
 	sensitive = regexp.MustCompile(strings.Join([]string{
 		`(?P<quoted>"(?:[^"\\]|\\.)*"?)`,
 		`(?P<url>\b[a-z]+://[^\s"]*[^\s":,;.)])`,
@@ -94,11 +94,11 @@ var (
 	}, "|"))
 )
 
-// Text replaces ids, addresses, tokens and quotations in the program's own words. Of a URL the host's
-// name stays.
+// Text replaces the IDs, addresses, tokens and quotations in a message written by the program. It keeps the host name
+// of a URL.
 func (a *Aliases) Text(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r) }) {
-		return a.Of("bytes", s) // a stored key or value
+		return a.Of("bytes", s) // binary data, such as a stored key or value
 	}
 	var b strings.Builder
 	end := 0
@@ -115,7 +115,7 @@ func (a *Aliases) replace(kind, s string) string {
 	case "quoted":
 		return `"` + a.ID("text", strings.Trim(s, `"`)) + `"`
 	case "address":
-		alias, _ := a.address(s) // or a time of day
+		alias, _ := a.address(s) // a time of day also matches, and is returned unchanged
 		return alias
 	case "url":
 		u, err := url.Parse(s)
@@ -128,7 +128,8 @@ func (a *Aliases) replace(kind, s string) string {
 	return a.ID(kind, s)
 }
 
-// Strings replaces each string in decoded JSON. field is the name of the nearest member around it.
+// Strings applies replace to each string in the decoded JSON value v. field is the name of the nearest enclosing
+// member.
 func Strings(v any, field string, replace func(field, s string) string) any {
 	switch v := v.(type) {
 	case string:
@@ -145,8 +146,8 @@ func Strings(v any, field string, replace func(field, s string) string) any {
 	return v
 }
 
-// readable are the log's fields that hold the program's own words or describe nodes. Any other field's
-// text is replaced whole, so a new one gives nothing away.
+// readable lists the log fields that hold the program's own messages or describe nodes. Every other field is replaced
+// whole, so that a new field cannot leak data.
 var readable = strings.Fields(`level msg error err why text at route type panic of state version applied settings dir
 	node cluster id member member_name members peer peers owner from new gone new_names gone_names roles zone
 	addr address gossip url admin issuer fingerprints expires`)
@@ -156,11 +157,11 @@ var (
 	arguments = regexp.MustCompile(`(?m)\([^()\n]*\)$`)
 )
 
-// Line replaces within one decoded line of the log.
+// Line redacts one decoded log line in place.
 func (a *Aliases) Line(line map[string]any) {
 	msg, _ := line["msg"].(string)
 	for field, v := range line {
-		if _, nested := v.(map[string]any); nested { // its names and numbers may be ids too
+		if _, nested := v.(map[string]any); nested { // drop nested objects: their keys and numbers may be IDs too
 			line[field] = nil
 		}
 	}
@@ -170,7 +171,7 @@ func (a *Aliases) Line(line map[string]any) {
 			return s
 		case field == "stack":
 			return arguments.ReplaceAllString(s, "(...)")
-		case field == "error" && strings.HasPrefix(msg, "a token was refused"): // it shows claims, not all in quotes
+		case field == "error" && strings.HasPrefix(msg, "a token was refused"): // replace it whole: it contains unquoted claims
 		case slices.Contains(readable, field), field == "reason" && strings.HasPrefix(s, "runtime error:"):
 			return a.Text(s)
 		}

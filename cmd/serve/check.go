@@ -20,8 +20,8 @@ import (
 	"rollcall/persistence"
 )
 
-// Verify joins all that is wrong with the settings and the files that they name, each with its line or
-// variable. It opens no port and no store, and asks no issuer.
+// Verify returns all errors in the settings and in the files that they name, each with its line or environment
+// variable. It opens no port or store and contacts no issuer.
 func (s *Flags) Verify(ctx context.Context) error {
 	found := errors.Join(
 		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(),
@@ -38,13 +38,13 @@ func (s *Flags) Verify(ctx context.Context) error {
 	return errors.Join(all...)
 }
 
-// unjoin lists the errors that errors.Join has put on lines of their own, at any depth.
+// unjoin flattens nested results of errors.Join into a list.
 func unjoin(err error) (all []error) {
 	if err == nil {
 		return nil
 	}
 	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok || errors.Join(joined.Unwrap()...).Error() != err.Error() { // fmt.Errorf with several %w
+	if !ok || errors.Join(joined.Unwrap()...).Error() != err.Error() { // keep an error of fmt.Errorf with several %w whole
 		return []error{err}
 	}
 	for _, one := range joined.Unwrap() {
@@ -82,7 +82,7 @@ func (s *Flags) checkTLS() error {
 	return errorOf(readCertificate(s.TLSCert, s.TLSKey))
 }
 
-// checkIssuers finds the mistakes of the issuers' settings also where the audience is missing.
+// checkIssuers checks the issuers' settings. It fills in a missing audience, so that the other errors are found too.
 func (s *Flags) checkIssuers() error {
 	if len(s.Issuer) == 0 {
 		return nil
@@ -156,14 +156,14 @@ func (s *Flags) checkCluster(ctx context.Context) error {
 	return errors.Join(all...)
 }
 
-// hasRole is true for roles that cannot be read, so that no check is left out.
+// hasRole reports whether the node has the role. It returns true if --roles is invalid, so that no check is skipped.
 func (s *Flags) hasRole(role topology.Role) bool {
 	roles, err := gateway.ParseRoles(s.Roles)
 	return err != nil || roles&role != 0
 }
 
-// clusterWarnings are about files of seeds, which may be filled after the start, and about a member
-// whose settings for the cluster are all missing.
+// clusterWarnings warns of unusable seed files, which may still be filled after the start, and of a former cluster
+// member that has no cluster settings.
 func (s *Flags) clusterWarnings() (warnings []string) {
 	for _, seed := range s.Join {
 		if path, ok := strings.CutPrefix(seed, "file:"); ok {
@@ -181,14 +181,14 @@ func (s *Flags) clusterWarnings() (warnings []string) {
 
 func (s *Flags) wasMember() bool { return len(gossip.Met(gateway.MetFile(s.Data))) > 0 }
 
-// Warnings are about settings that work and are hardly meant.
+// Warnings returns warnings about settings that are valid but probably unintended.
 func (s *Flags) Warnings() []string {
 	warnings := slices.Concat(s.settings.Typos(s.input.Environ), s.blankWarnings(), s.modeWarnings(), s.clusterWarnings(),
 		s.notifyWarnings(), s.issuerWarnings(), s.userIDWarnings())
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}
-	if c, _ := readCertificate(s.TLSCert, s.TLSKey); c != nil && expired(c) { // Verify has the error
+	if c, _ := readCertificate(s.TLSCert, s.TLSKey); c != nil && expired(c) { // Verify reports the error
 		warnings = append(warnings, "--tls-cert has expired, so clients refuse it: renew it")
 	}
 	for _, one := range s.settings {

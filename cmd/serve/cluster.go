@@ -44,12 +44,13 @@ const (
 	nameBytes = "abcdefghijklmnopqrstuvwxyz0123456789.-_"
 )
 
-// wanted says whether the flags ask for a cluster.
+// wanted reports whether the flags ask for a cluster.
 func (f *ClusterFlags) wanted() bool {
 	return f.GossipListen != "" || f.PeerListen != "" || len(f.Join) > 0
 }
 
-// Config checks the flags and joins their mistakes; nil without an error is a node that is alone.
+// Config checks the flags and returns the cluster configuration, or all errors joined. It returns nil, nil for a
+// standalone node.
 func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, error) {
 	roles, err := gateway.ParseRoles(f.Roles)
 	if err != nil {
@@ -83,7 +84,7 @@ func (f *ClusterFlags) checkDrain() error {
 	return errors.Join(all...)
 }
 
-// alone refuses what means nothing without a cluster.
+// alone returns an error for each cluster flag that is set on a standalone node.
 func (f *ClusterFlags) alone() error {
 	var all []error
 	for _, flag := range []struct {
@@ -100,7 +101,7 @@ func (f *ClusterFlags) alone() error {
 	return errors.Join(all...)
 }
 
-// Check refuses what needs no look at the machine: names, numbers and seeds.
+// Check validates the names, numbers and seeds. It does no I/O.
 func (f *ClusterFlags) Check() error {
 	var all []error
 	if f.Cluster == "" || len(f.Cluster) > 64 || strings.Trim(f.Cluster, nameBytes) != "" {
@@ -121,8 +122,7 @@ func (f *ClusterFlags) Check() error {
 	return errors.Join(all...)
 }
 
-// checkSeed checks the form of a seed; whether anybody is there, joining finds
-// out, again and again.
+// checkSeed checks only the syntax of a seed. An unreachable seed is no error, because the node keeps retrying.
 func checkSeed(seed string) error {
 	if path, ok := strings.CutPrefix(seed, "file:"); ok {
 		if path == "" {
@@ -133,7 +133,7 @@ func checkSeed(seed string) error {
 	return checkAddress("--join", strings.TrimPrefix(seed, "dns:"), 1)
 }
 
-// checkAddress refuses what other nodes could not reach.
+// checkAddress returns an error unless address is a host:port that other nodes could reach.
 func checkAddress(flag, address string, leastPort int) error {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -156,8 +156,8 @@ func checkAddress(flag, address string, leastPort int) error {
 	return nil
 }
 
-// addresses sets where the node listens. A missing address is a free port on
-// the other's host, or on the one that routes to the first seed.
+// addresses fills in the gossip and peer addresses. A missing address defaults to a free port on the host of the other
+// one. If both are missing, the host is the local address that routes to the first seed.
 func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) error {
 	if err := errors.Join(checkListenAddress("--gossip-listen", c.Gossip), checkListenAddress("--peer-listen", c.Peer)); err != nil {
 		return err
@@ -180,8 +180,8 @@ func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) 
 	return requireSecrets(c)
 }
 
-// checkListenAddress checks an address that is given. One that stands for every address is checked
-// later, together with the advertised address.
+// checkListenAddress checks a listen address, if it is set. A wildcard address is checked later, together with the
+// advertised address.
 func checkListenAddress(flag, address string) error {
 	if address == "" || everyAddress(address) {
 		return nil
@@ -191,8 +191,7 @@ func checkListenAddress(flag, address string) error {
 
 const lookupTime = 5 * time.Second
 
-// localHost is the local address from which packets go to the first seed that can
-// be resolved. Nothing is sent.
+// localHost returns the local address that routes to the first resolvable seed. It sends no packet to the seed.
 func localHost(ctx context.Context, seeds []string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
@@ -212,7 +211,7 @@ func localHost(ctx context.Context, seeds []string) (string, error) {
 	return "", fmt.Errorf("no seed shows which address of this machine others reach: give --gossip-listen (%w)", failed)
 }
 
-// seedAddress is a host:port that a seed stands for.
+// seedAddress returns a host:port for the seed. For a file of seeds, that is its first entry.
 func seedAddress(seed string) (string, error) {
 	path, ok := strings.CutPrefix(seed, "file:")
 	if !ok {
@@ -225,10 +224,10 @@ func seedAddress(seed string) (string, error) {
 	return addresses[0], nil
 }
 
-// SecretFiles are the names that a directory of secrets must have.
+// SecretFiles lists the files that the --secrets directory must contain.
 var SecretFiles = []string{"ca.pem", "node.pem", "node-key.pem", "gossip.keys"}
 
-// requireSecrets demands encryption beyond this machine.
+// requireSecrets returns an error if a cluster address is not a loopback address and --secrets is not set.
 func requireSecrets(c *gateway.ClusterConfig) error {
 	for _, a := range [][2]string{
 		{"--gossip-listen", c.Gossip}, {"--peer-listen", c.Peer}, {"--gossip-advertise", c.GossipAdvertise}, {"--peer-advertise", c.PeerAdvertise},
@@ -240,7 +239,8 @@ func requireSecrets(c *gateway.ClusterConfig) error {
 	return nil
 }
 
-// checkSecretFiles reports the first file of the secrets that cannot be read: one command makes them all.
+// checkSecretFiles returns an error for the first unreadable file in --secrets. One error is enough, since one command
+// creates them all.
 func (f *ClusterFlags) checkSecretFiles() error {
 	if f.Secrets == "" {
 		return nil
@@ -255,10 +255,10 @@ func (f *ClusterFlags) checkSecretFiles() error {
 	return nil
 }
 
-// advertise sets the addresses that other nodes are told, where those are not the ones listened on.
+// advertise sets the addresses announced to other nodes, if they differ from the listen addresses.
 func (f *ClusterFlags) advertise(c *gateway.ClusterConfig) (err error) {
 	if c.GossipAdvertise, err = advertised("--gossip", f.GossipAdvertise, &c.Gossip); err != nil {
-		if f.PeerAdvertise == "" { // the peer's address follows the wrong one
+		if f.PeerAdvertise == "" { // its default derives from the invalid gossip address
 			return err
 		}
 		return errors.Join(err, errorOf(advertised("--peer", f.PeerAdvertise, &c.Peer)))
@@ -276,13 +276,13 @@ func (f *ClusterFlags) advertise(c *gateway.ClusterConfig) (err error) {
 	return nil
 }
 
-// advertised checks the flags that end in -advertise and -listen. A host alone gets the port that is
-// listened on, and a port alone listens on every address.
+// advertised checks a pair of -advertise and -listen flags and returns the address to advertise. An advertised host
+// without a port gets the listen port. A listen address without a host becomes 0.0.0.0.
 func advertised(flag, address string, listen *string) (string, error) {
 	if address == "" {
 		return "", checkAddress(flag+"-listen", *listen, 0)
 	}
-	host, port, _ := net.SplitHostPort(*listen) // checkAddress refuses
+	host, port, _ := net.SplitHostPort(*listen) // checkAddress reports the error
 	checked := *listen
 	if everyAddress(*listen) {
 		checked = net.JoinHostPort("localhost", port)
@@ -301,7 +301,7 @@ func advertised(flag, address string, listen *string) (string, error) {
 	return address, checkAddress(flag+"-advertise", address, 1)
 }
 
-// hostOf is empty for an address that is not host:port.
+// hostOf returns the host of a host:port, or "" if address is malformed.
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)
 	return host
@@ -312,16 +312,16 @@ func everyAddress(address string) bool {
 	return err == nil && (host == "" || net.ParseIP(host).IsUnspecified())
 }
 
-// name is --name, else the host's.
+// name returns --name, or the host name by default.
 func (s *Flags) name() string {
 	if s.Name != "" {
 		return s.Name
 	}
-	host, _ := os.Hostname() // without one the member is known by its id
+	host, _ := os.Hostname() // without a name, the member is shown by its ID
 	return hostName(host)
 }
 
-// hostName makes a member's name of any host's, so that none keeps a node from starting.
+// hostName turns any host name into a valid member name, so that an unusual one cannot prevent the start.
 func hostName(host string) string {
 	host = strings.Map(func(r rune) rune {
 		if gossip.ValidName(string(r)) {

@@ -1,9 +1,7 @@
-// Package serve is the node as a command: its flags, what they must be like, and
-// its life from the listening sockets to the last hand-over.
+// Package serve runs a node as a command. It defines and validates the settings, sets up the log, and manages the node
+// from opening its listeners to draining it.
 //
-// It owns the flags' meaning and the log's form. It is no program: cmd/node is
-// one, and cmd/loadtest runs itself as another, so that a load test needs nothing
-// besides itself.
+// It is a library because two programs use it: cmd/node, and cmd/loadtest, which starts copies of itself as nodes.
 //
 //	Flags --> Start --> Main --announce--> stdout
 //	           |          |--SIGHUP--> Reload

@@ -20,7 +20,7 @@ import (
 	"rollcall/persistence"
 )
 
-// Flags are those of a node that serves.
+// Flags holds the settings of the serve command.
 type Flags struct {
 	ConfigFile     string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
 	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
@@ -31,7 +31,7 @@ type Flags struct {
 	Data          string   `default:"./data" help:"Directory of the store."`
 	Dev           bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer and without settings for tokens or proxies."`
 	Issuer        []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are believed."`
-	Audience      string   `kong:"-"` // one more of Audiences, for programs that fill Flags themselves
+	Audience      string   `kong:"-"` // added to Audiences; for programs that fill in Flags themselves
 	PublicURL     string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
 	Origin        []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
 	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
@@ -54,14 +54,13 @@ type Flags struct {
 	ProxyFlags   `embed:"" group:"Proxies"`
 	ClusterFlags `embed:"" group:"Cluster"`
 
-	input    settings.Input    // to read again
+	input    settings.Input    // kept for reloads
 	settings settings.Settings // the fields above, with their sources
-	mistakes error             // of reading them
-	hangups  <-chan os.Signal  // nil: no signal reloads
+	mistakes error             // errors from reading the settings
+	hangups  <-chan os.Signal  // receives SIGHUP; nil disables reloading by signal
 }
 
-// Run serves until the context ends, which SIGTERM and SIGINT do, until the node
-// was drained, or until it fails.
+// Run serves until ctx ends (on SIGTERM or SIGINT), the node has been drained, or it fails.
 func (s *Flags) Run(ctx context.Context) (err error) {
 	defer func() { err = logFailure(s.Log, os.Stderr, err) }()
 	s.hangups = hangups()
@@ -69,7 +68,7 @@ func (s *Flags) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	slog.SetDefault(m.log.Logger) // for code without a log of its own, whose lines would be plain
+	slog.SetDefault(m.log.Logger) // libraries that use the default logger must log in the same format
 	m.logStart()
 	if !m.log.json {
 		m.announce(os.Stdout)
@@ -77,8 +76,8 @@ func (s *Flags) Run(ctx context.Context) (err error) {
 	return m.wait(ctx)
 }
 
-// wait returns when the node has ended. A member of a cluster hands over what it
-// has before.
+// wait blocks until the node has stopped. When ctx ends, a node that is set to drain hands over its users and clients
+// first.
 func (m *Main) wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -92,16 +91,15 @@ func (m *Main) wait(ctx context.Context) error {
 	}
 	select {
 	case <-m.node.Drained():
-		_, err := m.node.Drain(context.Background(), nil) // is over
+		_, err := m.node.Drain(context.Background(), nil) // the drain is over; this only fetches its result
 		return errors.Join(err, m.Close())
 	case err := <-m.Failed:
 		return m.closeAfterFailure(err)
 	}
 }
 
-// These bound the clean-up of a node that has failed: its outcome cannot be relied on,
-// but the end of the process can. Without its storage there is little to do; after a
-// panic the others are told and what was accepted is finished.
+// Time limits for closing a failed node. Its clean-up may hang, and the process must exit anyway. After a storage
+// failure there is little to do. After a panic, the node notifies its peers and finishes the accepted requests.
 const (
 	closeFailedAfter   = 500 * time.Millisecond
 	closePanickedAfter = 5 * time.Second
@@ -113,8 +111,8 @@ func (m *Main) closeAfterFailure(err error) error {
 		after = closeFailedAfter
 	}
 	done := make(chan struct{})
-	go func() { // ends with the process if not before
-		_ = m.Close() // the first error is the one to tell
+	go func() { // if Close hangs, the process's exit ends it
+		_ = m.Close() // the caller reports the original failure
 		close(done)
 	}()
 	select {
@@ -124,14 +122,14 @@ func (m *Main) closeAfterFailure(err error) error {
 	return err
 }
 
-// AfterApply is kong's hook: it adds the configuration file and the environment to the command line.
-// A command that embeds the flags gets their mistakes from Err or Verify instead.
+// AfterApply is called by kong. It merges the configuration file and the environment into the flags. A command that
+// embeds Flags gets no error here and must call Err or Verify.
 func (s *Flags) AfterApply(k *kong.Context) error {
 	*s = *load(settings.Input{Flags: settings.Given(k), Environ: os.Environ()})
 	if command := k.Selected(); command != nil && command.Target.Type() != reflect.TypeFor[Flags]() {
 		return nil
 	}
-	if s.mistakes != nil { // Start is not reached, so the other mistakes are reported here
+	if s.mistakes != nil { // Start will not run, so report the remaining errors here too
 		return s.Verify(context.Background())
 	}
 	return nil
@@ -143,10 +141,10 @@ func load(in settings.Input) *Flags {
 	return s
 }
 
-// Err joins the mistakes that kept settings from being read. Verify includes them.
+// Err returns the errors from reading the settings. Verify includes them.
 func (s *Flags) Err() error { return s.mistakes }
 
-// ReadFile fills the flags anew, as if --config had named the file.
+// ReadFile loads the flags again, as if --config had named path.
 func (s *Flags) ReadFile(path string) error {
 	s.input.Flags[settings.FileFlag] = path
 	*s = *load(s.input)
@@ -156,7 +154,8 @@ func (s *Flags) ReadFile(path string) error {
 // Settings lists the values with their sources, without secrets.
 func (s *Flags) Settings() []gateway.SettingReport { return report(s.settings, s.implicitDev()) }
 
-// report shows dev as true where it is the default, so that the report can serve as a file.
+// report converts the settings for display. It shows an implicit development mode as dev: true, so that the output
+// works as a configuration file.
 func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
 	list := make([]gateway.SettingReport, len(all))
 	for i, s := range all {
@@ -168,7 +167,7 @@ func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
 	return list
 }
 
-// ProxyFlags say which reverse proxies stand before the node.
+// ProxyFlags describes the reverse proxies in front of the node.
 type ProxyFlags struct {
 	TrustedProxy  []string `name:"trusted-proxy" placeholder:"CIDR" help:"Address or network of a reverse proxy whose X-Forwarded-For and Forwarded are believed. Repeatable."`
 	ProxyProtocol bool     `name:"proxy-protocol" help:"Read the PROXY protocol, version 1 or 2, on connections of trusted proxies."`
@@ -185,14 +184,13 @@ func (p *ProxyFlags) proxies() (front.Proxies, error) {
 	return proxies, nil
 }
 
-// notifyHosts are the values of --notify-host. The command line may separate them by commas, as the
-// file and the environment do.
+// notifyHosts returns the values of --notify-host, split at commas and spaces.
 func (s *Flags) notifyHosts() []string {
 	return strings.FieldsFunc(strings.Join(s.NotifyHost, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// notifyWarnings name the values that match no host. A port or a path is not dropped silently, because
-// the whole host would then be allowed.
+// notifyWarnings warns of --notify-host values that can match no host. A port or path is not simply stripped, because
+// that would allow the whole host.
 func (s *Flags) notifyWarnings() (warnings []string) {
 	for _, host := range s.notifyHosts() {
 		if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && (strings.ContainsAny(host, ":/*@?") || host[0] == '.') {

@@ -16,7 +16,7 @@ import (
 	"rollcall/web"
 )
 
-// IssuerFlags say how the tokens of the issuers are read.
+// IssuerFlags configures how the issuers' tokens are interpreted.
 type IssuerFlags struct {
 	Audiences   []string `name:"audience" sep:"none" help:"Audience that tokens must be for; required with --issuer. Repeatable."`
 	Tenant      []string `placeholder:"[ISSUER=]NAME" help:"The one tenant of an issuer whose tokens name none: a GUID or a name. Users are stored under it. With several issuers, ISSUER= says which."`
@@ -31,7 +31,8 @@ type IssuerFlags struct {
 	IssuerAlias     []string `name:"issuer-alias" placeholder:"[ISSUER=]NAME" help:"Another value of iss in an issuer's tokens. Repeatable."`
 }
 
-// audiences takes a value with commas as a list, and as it is: an audience may have some.
+// audiences returns the accepted audiences. A value with commas counts both as a list and as one audience, since an
+// audience may contain commas.
 func (s *Flags) audiences() (all []string) {
 	for _, typed := range append([]string{s.Audience}, s.Audiences...) {
 		for _, a := range append(strings.Split(typed, ","), typed) {
@@ -43,7 +44,7 @@ func (s *Flags) audiences() (all []string) {
 	return all
 }
 
-// trust is the verifier's configuration outside development mode. It does no I/O, and its error joins every mistake.
+// trust returns the token verifier's configuration outside development mode, with all errors joined. It does no I/O.
 func (s *Flags) trust() (auth.Config, error) {
 	c := auth.Config{
 		Issuers: s.Issuer, Audiences: s.audiences(), Mappings: make(map[string]auth.Mapping), Access: make(map[string]auth.Access),
@@ -68,22 +69,23 @@ func (s *Flags) trust() (auth.Config, error) {
 	return c, errors.Join(append(r.mistakes, c.Check())...)
 }
 
-// issuerValues reads the values of flags that are written [ISSUER=]VALUE. A bare value never holds for several
-// issuers: it would give the users of an issuer that is added later the first one's tenant or permissions.
+// issuerValues parses flag values of the form [ISSUER=]VALUE. With several issuers the prefix is required. Otherwise an
+// issuer added later would silently get the first one's tenant or permissions.
 type issuerValues struct {
 	issuers  []string
 	mistakes []error
 }
 
-// noIssuer has the values whose issuer is missing or unknown, so that their other mistakes are found too.
+// noIssuer is the key for values whose issuer is missing or unknown. They are kept so that their other errors are
+// reported too.
 const noIssuer = ""
 
-// valueForm says whether a VALUE has an equals sign of its own.
+// valueForm describes whether the VALUE of a flag can itself contain an equals sign.
 type valueForm int
 
 const (
 	plainValue     valueForm = iota
-	permissionList           // only by mistake
+	permissionList           // contains one only by mistake
 	withCondition
 )
 
@@ -116,7 +118,8 @@ func (r *issuerValues) many(flag string, typed []string, form valueForm) map[str
 	return values
 }
 
-// split takes a URL before a whole condition for an issuer, so that a misspelled issuer is not read as a claim.
+// split separates the issuer from the value. A URL in front of a complete condition always counts as an issuer, so that
+// a misspelled issuer is not mistaken for a claim.
 func (r *issuerValues) split(text string, form valueForm) (iss, value string) {
 	iss, value, named := strings.Cut(text, "=")
 	iss = strings.TrimSpace(iss)
@@ -132,12 +135,13 @@ func (r *issuerValues) split(text string, form valueForm) (iss, value string) {
 	return iss, strings.TrimSpace(value)
 }
 
-// publicIssuers give an account to anybody.
+// publicIssuers lists issuers at which anyone can create an account.
 var publicIssuers = []string{"https://accounts.google.com", "https://gitlab.com"}
 
-// issuerWarnings names the issuers through which anybody would get permissions, and those that have lost their GUIDs of tenants.
+// issuerWarnings warns of public issuers whose users would all get permissions, and of issuers whose tokens are refused
+// if they name the tenant by GUID.
 func (s *Flags) issuerWarnings() (warnings []string) {
-	c, _ := s.trust() // Verify has the error
+	c, _ := s.trust() // Verify reports the error
 	for _, iss := range publicIssuers {
 		if len(c.Access[iss].UserPermissions) > 0 && c.Mappings[iss].TenantClaim == "" {
 			warnings = append(warnings, "anybody can get an account at "+iss+", and then has --user-permissions: use --grant with a condition")
@@ -150,8 +154,7 @@ func (s *Flags) issuerWarnings() (warnings []string) {
 	return warnings
 }
 
-// tokens sets who is believed: the operator's issuers, or in development mode
-// one of the node's own.
+// tokens configures token verification: the operator's issuers or, in development mode, the node's built-in issuer.
 func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err error) {
 	if !dev {
 		trust, err := s.trust()
@@ -164,10 +167,10 @@ func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err er
 	c.Page = web.Handler()
 	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: gateway.Audience}
 	if d.KeyFile == "" {
-		// Beside the store, which owns its directory.
+		// Put the key next to the data directory, which belongs to the store alone.
 		d.KeyFile = filepath.Clean(s.Data) + ".dev-key"
 	}
-	if c.Cluster != nil { // whose nodes accept each other's tokens
+	if c.Cluster != nil { // the nodes of a cluster must accept each other's tokens
 		d.Name = "urn:rollcall:development:" + c.Cluster.Name
 		if s.DevKey == "" {
 			d.KeyFile = filepath.Join(filepath.Dir(filepath.Clean(s.Data)), c.Cluster.Name+".dev-key")

@@ -21,22 +21,22 @@ const rereadEvery = 2 * time.Second
 
 // live is the part of the configuration that changes while the node runs.
 type live struct {
-	certificate atomic.Pointer[tls.Certificate] // nil: no TLS
+	certificate atomic.Pointer[tls.Certificate] // nil without TLS
 	adminTokens atomic.Pointer[[]string]
-	refused     atomic.Bool // the last reload
+	refused     atomic.Bool // the last reload failed
 
-	mu                           sync.Mutex // held by a reload
+	mu                           sync.Mutex // held during a reload
 	input                        settings.Input
-	settings                     settings.Settings // in force
+	settings                     settings.Settings // the settings in effect
 	certFile, keyFile, tokenFile string
-	fileError                    string // about the files, as logged last
+	fileError                    string // the last logged error from rereading the files
 	implicitDev                  bool
 
 	stop     context.CancelFunc
 	watching sync.WaitGroup
 }
 
-// startNode starts the node, with the settings that can change connected to it.
+// startNode starts the node and connects the reloadable settings to it.
 func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err error) {
 	l := &m.live
 	l.mu.Lock() // the admin listener answers before m.node is set
@@ -60,7 +60,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	c.Name, c.Server.Settings, c.Server.Reload = s.name(), l.inForce, m.Reload
 	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
-	warnings := s.Warnings() // they compare with the file of users' ids, which the first commit rewrites
+	warnings := s.Warnings() // compute these first: the first commit rewrites the user-ids file that they compare with
 	c.Store.FirstUser = m.userIDs.usersStored
 	if m.node, err = gateway.Start(ctx, c); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (l *live) observe(r prometheus.Registerer) {
 	}
 }
 
-// close waits for a reload by signal that is under way.
+// close stops the file watcher and waits for any reload that it is running.
 func (l *live) close() {
 	l.stop()
 	l.watching.Wait()
@@ -123,14 +123,14 @@ func (m *Main) watch(ctx context.Context, s *Flags) {
 		case <-ctx.Done():
 			return
 		case <-s.hangups:
-			_, _ = m.Reload(ctx) // the log has the outcome
+			_, _ = m.Reload(ctx) // Reload logs the outcome
 		case <-tick.C:
 			m.reread()
 		}
 	}
 }
 
-// reread takes what has changed in the files. A broken one is logged once.
+// reread applies changes to the certificate and admin token files. It logs an invalid file only once.
 func (m *Main) reread() {
 	l := &m.live
 	l.mu.Lock()
@@ -151,7 +151,7 @@ func (m *Main) reread() {
 	}
 }
 
-// useCertificate does nothing with nil, and reports whether it did something.
+// useCertificate installs c unless it is nil, and reports whether it did.
 func (m *Main) useCertificate(c *tls.Certificate) bool {
 	if c != nil {
 		m.live.certificate.Store(c)
@@ -160,7 +160,7 @@ func (m *Main) useCertificate(c *tls.Certificate) bool {
 	return c != nil
 }
 
-// useAdminTokens reports whether they are other ones.
+// useAdminTokens installs the tokens and reports whether they differ from the previous ones.
 func (m *Main) useAdminTokens(tokens []string) bool {
 	changed := !slices.Equal(*m.live.adminTokens.Swap(&tokens), tokens)
 	if changed {

@@ -20,7 +20,7 @@ import (
 	"rollcall/presence"
 )
 
-// LogFlags say what is logged. They may change while the node runs.
+// LogFlags selects the messages to log. They can be reloaded while the node runs.
 type LogFlags struct {
 	LogLevel    string `default:"info" help:"Lowest level that is logged: debug, info, warn or error."`
 	LogRequests bool   `help:"Log a line for each HTTP request."`
@@ -49,7 +49,8 @@ type nodeLog struct {
 	recent   recentLog
 }
 
-// newLog writes to w as "json" or as text, from level info on until set is called.
+// newLog returns a logger that writes to w, as JSON if form is "json" and as text otherwise. Its level is info until
+// set is called.
 func newLog(form string, w io.Writer) *nodeLog {
 	l := &nodeLog{json: form == "json"}
 	options := &slog.HandlerOptions{Level: &l.level, ReplaceAttr: idsAsText}
@@ -62,7 +63,7 @@ func newLog(form string, w io.Writer) *nodeLog {
 	return l
 }
 
-// idsAsText keeps JSON from writing a tenant as 16 numbers.
+// idsAsText logs user and tenant IDs as strings. JSON would otherwise encode a tenant as an array of 16 numbers.
 func idsAsText(_ []string, a slog.Attr) slog.Attr {
 	switch id := a.Value.Any().(type) {
 	case presence.UserID, presence.TenantID:
@@ -71,7 +72,7 @@ func idsAsText(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// set applies the flags, or none of them. It is safe while others log.
+// set applies the flags, or changes nothing if they are invalid. It is safe to call concurrently with logging.
 func (l *nodeLog) set(f LogFlags) error {
 	level, err := f.level()
 	if err != nil {
@@ -87,10 +88,11 @@ func terminal(f *os.File) bool {
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
-// ErrLogged marks an error of Run that is in the log already: printing it would put a plain line among JSON.
+// ErrLogged marks an error of Run that has already been logged. Callers must not print it, which would put a plain line
+// into a JSON log.
 var ErrLogged = errors.New("see the log")
 
-// logFailure makes the error that ends a node the last line of a JSON log.
+// logFailure logs a fatal error if the log format is JSON, and then marks the error with ErrLogged.
 func logFailure(form string, w io.Writer, err error) error {
 	l := newLog(form, w)
 	if err == nil || !l.json {
@@ -100,13 +102,14 @@ func logFailure(form string, w io.Writer, err error) error {
 	return fmt.Errorf("%w (%w)", err, ErrLogged)
 }
 
-// LogUnparsed logs why a node's settings cannot be parsed, if they ask for JSON, and reports whether it did.
+// LogUnparsed logs a parse error of the serve command if its arguments or environment ask for a JSON log. It reports
+// whether it logged the error.
 func LogUnparsed(args []string, err error) bool {
 	serves := len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
 	return serves && errors.Is(logFailure(strings.ToLower(settings.Peek("log", args, os.Getenv)), os.Stderr, err), ErrLogged)
 }
 
-// logStart says which program serves where.
+// logStart logs the node's version and addresses.
 func (m *Main) logStart() {
 	args := []any{"version", Build().Version, "url", m.URL, "admin", m.Admin, "development", m.dev}
 	if member, ok := m.node.Membership(); ok {
@@ -118,14 +121,14 @@ func (m *Main) logStart() {
 // recentBytes bounds the log that a node keeps for bug reports.
 const recentBytes = 256 << 10
 
-// recentLog is the end of the log, as lines of JSON.
+// recentLog keeps the latest lines of the log in memory, as JSON.
 type recentLog struct {
 	mu    sync.Mutex
 	lines []json.RawMessage
 	size  int
 }
 
-// Write takes one line, as slog's handlers write them.
+// Write stores one line. slog handlers write exactly one line per call.
 func (l *recentLog) Write(line []byte) (int, error) {
 	if len(line) > recentBytes/4 { // it would push out too many others
 		return len(line), nil
@@ -155,7 +158,7 @@ type keeping struct {
 
 func (h keeping) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level > slog.LevelInfo || r.Level == slog.LevelInfo && r.Message != "request" {
-		_ = h.recent.Handle(ctx, r) // into memory
+		_ = h.recent.Handle(ctx, r) // writing to memory cannot fail
 	}
 	return h.Handler.Handle(ctx, r)
 }
@@ -168,7 +171,8 @@ func (h keeping) WithGroup(name string) slog.Handler {
 	return keeping{h.Handler.WithGroup(name), h.recent.WithGroup(name)}
 }
 
-// announce tells a person where to go. A node without a terminal serves as well.
+// announce prints the node's addresses and the next commands to try. It ignores write errors, since a node does not
+// need a terminal.
 func (m *Main) announce(w io.Writer) {
 	var b strings.Builder
 	member, clustered := m.node.Membership()
@@ -197,8 +201,7 @@ func (m *Main) announce(w io.Writer) {
 	_, _ = io.WriteString(w, b.String())
 }
 
-// joinFlags are the flags, beyond --join, of another node for development on this
-// machine.
+// joinFlags returns the flags, other than --join, that a second development node on this machine needs.
 func (m *Main) joinFlags() string {
 	if !m.dev {
 		return " ..."

@@ -15,7 +15,8 @@ import (
 // proxiesGroup is the group of the flags about reverse proxies.
 const proxiesGroup = "Proxies"
 
-// mode decides whether this is a node for development.
+// mode reports whether the node runs in development mode. It returns an error if the settings are contradictory or
+// unsafe.
 func (s *Flags) mode() (dev bool, err error) {
 	near := loopback(s.Listen)
 	dev = s.Dev || len(s.Issuer) == 0 && near
@@ -44,7 +45,8 @@ func (s *Flags) devByDefault() bool {
 // implicitDev reports whether the node runs in development mode without --dev.
 func (s *Flags) implicitDev() bool { return s.devByDefault() && s.signOfProduction() == "" }
 
-// signOfProduction says why the issuer is more likely lost than left out, or is empty.
+// signOfProduction returns evidence that the node is meant for production and --issuer is missing by accident, or "" if
+// there is none.
 func (s *Flags) signOfProduction() string {
 	for _, one := range s.settings {
 		value := reflect.ValueOf(one.Value)
@@ -69,7 +71,7 @@ func (s *Flags) signOfProduction() string {
 	return ""
 }
 
-// modeWarnings are about development mode where it is the default and may be reachable by others.
+// modeWarnings warns if the node is in development mode by default and other machines may be able to reach it.
 func (s *Flags) modeWarnings() []string {
 	if !s.implicitDev() || s.mistakes != nil {
 		return nil
@@ -84,8 +86,8 @@ func (s *Flags) modeWarnings() []string {
 	return []string{"no --issuer is set, so the node runs in development mode and gives tokens to everybody who reaches it: set --issuer, or --dev"}
 }
 
-// dangerOfBlank says what the node would become if a setting that was left empty had its default. It is
-// empty if the default is harmless. mode decides about the issuer.
+// dangerOfBlank returns the harm of using the default for an empty setting, or "" if the default is harmless. An empty
+// issuer is handled by mode.
 func (s *Flags) dangerOfBlank(name string) string {
 	switch {
 	case name == "data":
@@ -100,7 +102,7 @@ func (s *Flags) dangerOfBlank(name string) string {
 	return ""
 }
 
-// checkBlanks refuses the empty settings that would change what the node is.
+// checkBlanks returns an error for each empty setting whose default would be harmful.
 func (s *Flags) checkBlanks() error {
 	var all []error
 	for _, one := range s.settings {
@@ -117,7 +119,7 @@ func (s *Flags) checkBlanks() error {
 	return errors.Join(all...)
 }
 
-// blankWarnings name the other empty settings, which are often a template's missing values.
+// blankWarnings warns of harmless empty settings, which often come from a missing value in a template.
 func (s *Flags) blankWarnings() (warnings []string) {
 	for _, one := range s.settings {
 		if one.Blank != "" && s.dangerOfBlank(one.Name) == "" {

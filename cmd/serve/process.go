@@ -20,7 +20,7 @@ import (
 // version is set by a release's build: -ldflags "-X rollcall/cmd/serve.version=1.2.3".
 var version string
 
-// VersionFlag is a program's --version.
+// VersionFlag implements the --version flag.
 type VersionFlag bool
 
 // BeforeReset is called by kong before any setting is read.
@@ -32,7 +32,7 @@ func (VersionFlag) BeforeReset(k *kong.Kong) error {
 	return nil
 }
 
-// Build says which program this is.
+// Build returns the program's version and revision.
 func Build() gateway.Build {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -44,7 +44,7 @@ func Build() gateway.Build {
 func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 	b := gateway.Build{Version: stamped}
 	module := &info.Main
-	if module.Replace != nil { // built from another module, by its replace line
+	if module.Replace != nil { // built as a dependency with a replace directive
 		module = module.Replace
 	}
 	if b.Version == "" {
@@ -61,8 +61,8 @@ func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 	return b
 }
 
-// Program is what help and advice call the program: rollcall where it is installed,
-// since node is also the name of Node.js, and node in a checkout.
+// Program returns the program's name for help and error texts. It is "rollcall" when installed, because "node" is also
+// Node.js, and "node" in a checkout.
 func Program() string {
 	if strings.HasPrefix(strings.ToLower(filepath.Base(os.Args[0])), "rollcall") {
 		return "rollcall"
@@ -70,14 +70,13 @@ func Program() string {
 	return "node"
 }
 
-// Signalled is a context that the first SIGTERM or SIGINT ends. By then the next
-// one ends the process at once: nobody who sees that the first was heard has to
-// say it three times. signal.NotifyContext has no such order.
+// Signalled returns a context that is cancelled by the first SIGTERM or SIGINT. The default handlers are restored
+// before that, so a second signal always kills the process. signal.NotifyContext does not guarantee this order.
 func Signalled() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGTERM, syscall.SIGINT)
-	go func() { // ends with the process if not before
+	go func() { // runs until a signal arrives or the process exits
 		<-heard
 		signal.Stop(heard)
 		cancel()
@@ -85,20 +84,21 @@ func Signalled() context.Context {
 	return ctx
 }
 
-// hangups gets SIGHUP for the rest of the process: it must not end a node that starts or drains.
+// hangups returns a channel that receives SIGHUP for the life of the process, so that the signal cannot kill a node
+// that is starting or draining.
 func hangups() <-chan os.Signal {
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGHUP)
 	return heard
 }
 
-// limitMemory bounds the process by nine tenths of what its container or service
-// may have, where that is limited and GOMEMLIMIT does not say otherwise.
+// limitMemory sets Go's memory limit to 90 % of the container's or service's limit, if there is one and GOMEMLIMIT is
+// not set.
 func limitMemory(log *slog.Logger, allowed memlimit.Provider) {
 	before := debug.SetMemoryLimit(-1)
 	limit, err := memlimit.Set(memlimit.WithRatio(0.9), memlimit.WithProvider(allowed))
 	switch {
-	case err != nil: // also where there are no such limits
+	case err != nil: // also on systems without cgroups
 		log.Debug("no memory limit was found", "error", err)
 	case limit != before:
 		log.Info("memory is limited to nine tenths of what the process may have; GOMEMLIMIT sets another limit", "MiB", limit>>20)

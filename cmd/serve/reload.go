@@ -10,14 +10,14 @@ import (
 	"rollcall/gateway"
 )
 
-// reloadTime bounds a reload, below the time for which the command waits.
+// reloadTime is the timeout of a reload. It is shorter than the timeout of the reload command.
 const reloadTime = 8 * time.Second
 
-// tokensGroup is the group of the flags that make the verifier.
+// tokensGroup is the group of the flags that configure the token verifier.
 const tokensGroup = "Tokens"
 
-// Reload reads the configuration again and puts in force what can change while the node runs. After an
-// error nothing has changed. The outcome is logged.
+// Reload reads the configuration again and applies the settings that can change at run time. If it returns an error,
+// nothing has changed. It logs the outcome.
 func (m *Main) Reload(ctx context.Context) (gateway.ReloadReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, reloadTime)
 	defer cancel()
@@ -54,10 +54,10 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	if err := errors.Join(errCert, errTokens); err != nil {
 		return r, next.settings.Locate(err)
 	}
-	if err := m.reloadIssuers(ctx, next); err != nil { // the last step that can fail, and the first that changes
+	if err := m.reloadIssuers(ctx, next); err != nil { // the last step that can fail, and the first that changes anything
 		return r, next.settings.Locate(err)
 	}
-	_ = m.log.set(next.LogFlags) // verified
+	_ = m.log.set(next.LogFlags) // Verify has checked these flags
 	m.node.Reconfigure(next.limits(), next.Origin)
 	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
 	m.warn(next.Warnings())
@@ -81,7 +81,8 @@ func (m *Main) reloadIssuers(ctx context.Context, next *Flags) error {
 	return nil
 }
 
-// record notes the settings that are in force now. newContent names those whose file has changed.
+// record stores the settings now in effect and returns the reload's report. newContent marks the settings whose file
+// contents have changed.
 func (m *Main) record(next *Flags, newContent map[string]bool) gateway.ReloadReport {
 	r := gateway.ReloadReport{Applied: []string{}, NeedsRestart: []string{}}
 	for i, s := range next.settings {
@@ -97,7 +98,8 @@ func (m *Main) record(next *Flags, newContent map[string]bool) gateway.ReloadRep
 	return r
 }
 
-// reloadable is false for a change between TLS and plain HTTP, and between development and production.
+// reloadable reports whether a change of s can be applied without a restart. Switching TLS or development mode on or
+// off cannot.
 func (m *Main) reloadable(s settings.Setting, next *Flags) bool {
 	switch {
 	case s.Group == tokensGroup:

@@ -16,7 +16,7 @@ import (
 	"rollcall/saved"
 )
 
-// readCertificate is nil without both files.
+// readCertificate loads a TLS key pair. It returns nil, nil unless both files are named.
 func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 	if certFile == "" || keyFile == "" {
 		return nil, nil
@@ -41,7 +41,8 @@ func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 
 func expired(c *tls.Certificate) bool { return time.Now().After(c.Leaf.NotAfter) }
 
-// renewed is the files' certificate if that is another one than current, else nil.
+// renewed returns the certificate in the files if it differs from current, and nil otherwise. An expired replacement is
+// an error.
 func renewed(current *tls.Certificate, certFile, keyFile string) (*tls.Certificate, error) {
 	next, err := readCertificate(certFile, keyFile)
 	switch {
@@ -53,15 +54,15 @@ func renewed(current *tls.Certificate, certFile, keyFile string) (*tls.Certifica
 	return next, nil
 }
 
-// Bounds of admin tokens.
+// Limits on the length and number of admin tokens.
 const (
 	minAdminToken  = 16
 	maxAdminToken  = 512
 	maxAdminTokens = 16
 )
 
-// ReadAdminTokens reads a file of one token a line; without a path there are none. Empty lines and
-// those that begin with # are skipped. No error repeats a token.
+// ReadAdminTokens reads a file with one token per line, skipping empty lines and lines that begin with #. It returns no
+// tokens if path is empty. Its errors never contain a token.
 func ReadAdminTokens(path string) (tokens []string, err error) {
 	if path == "" {
 		return nil, nil
@@ -93,11 +94,11 @@ func ReadAdminTokens(path string) (tokens []string, err error) {
 
 const maxText = 1 << 20
 
-// pipes holds what was read of pipes, by path. A shell's <(command) gives its text once, and files are
-// read again and again.
+// pipes caches the contents of named pipes by path. Files are reread periodically, but a shell's <(command) can be read
+// only once.
 var pipes sync.Map
 
-// readText reads a file that a person or a program has saved.
+// readText reads a text file of at most 1 MiB and converts it to plain UTF-8.
 func readText(path string) ([]byte, error) {
 	if text, ok := pipes.Load(path); ok {
 		return text.([]byte), nil
@@ -109,7 +110,7 @@ func readText(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxText+1))
 	if err != nil {
 		return nil, err

@@ -25,10 +25,10 @@ import (
 	"rollcall/persistence"
 )
 
-// Main is a running program: what Start has started.
+// Main is a running node, as returned by Start.
 type Main struct {
-	URL    string // where clients reach it
-	Admin  string // URL of the admin listener, empty: none
+	URL    string // the URL for clients
+	Admin  string // the URL of the admin listener, or "" if there is none
 	Failed <-chan error
 
 	node    *gateway.Node
@@ -36,10 +36,10 @@ type Main struct {
 	live    live
 	userIDs *userIDFile
 	dev     bool
-	drains  bool // before it ends
+	drains  bool // the node drains before it stops
 }
 
-// Start checks the flags, opens the store and serves. log gets the log.
+// Start checks the flags, opens the store and starts serving. The node writes its log to log.
 func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	logs := newLog(s.Log, log)
 	logs.Logger = logs.With("node", s.name())
@@ -58,7 +58,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cluster != nil { // before the store is moved aside
+	if cluster != nil { // read this before --reset-data moves the store aside
 		cluster.Met = gossip.Met(gateway.MetFile(s.Data))
 	}
 	userIDs := s.newUserIDFile(logs.Logger)
@@ -97,18 +97,18 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	return m, nil
 }
 
-// firstFailure returns a channel that gets the first error given to the function, which never waits.
+// firstFailure returns a channel and a function that sends to it without blocking. The channel keeps the first error.
 func firstFailure() (<-chan error, func(error)) {
 	failed := make(chan error, 1)
 	return failed, func(err error) {
 		select {
 		case failed <- err:
-		default: // it ends already
+		default: // an earlier error is already stopping the node
 		}
 	}
 }
 
-// limits are those that an operator may set.
+// limits returns the connection limits that the flags set.
 func (s *Flags) limits() front.Limits {
 	return front.Limits{
 		Sockets: s.MaxSockets, PerAddress: s.PerAddress,
@@ -116,7 +116,7 @@ func (s *Flags) limits() front.Limits {
 	}
 }
 
-// ack is how many nodes must have a change; 0: all that hold the user.
+// ack returns the number of nodes that must store a change before it is acknowledged, or 0 for all replicas.
 func (s *Flags) ack() (int, error) {
 	if s.Ack == "all" {
 		return 0, nil
@@ -175,7 +175,7 @@ func closeAll(c *gateway.ServerConfig) error {
 	return err
 }
 
-// base is the URL that clients are told.
+// base returns the public URL of the node.
 func (s *Flags) base(listening net.Addr) (string, error) {
 	if s.PublicURL == "" {
 		scheme := "http://"
@@ -191,10 +191,10 @@ func (s *Flags) base(listening net.Addr) (string, error) {
 	return strings.TrimRight(s.PublicURL, "/"), nil
 }
 
-// requirePublicURL wants of a cluster's gateway the address that clients reach it by,
-// which other nodes hand on.
+// requirePublicURL returns an error if a gateway in a cluster listens on a wildcard address without --public-url. Other
+// nodes need that URL to redirect clients.
 func (s *Flags) requirePublicURL(c *gateway.Config) error {
-	host, _, _ := net.SplitHostPort(c.Server.Public.Addr().String()) // a listener's
+	host, _, _ := net.SplitHostPort(c.Server.Public.Addr().String()) // a listener's address is always valid
 	if c.Cluster == nil || c.Cluster.Roles&topology.Gateway == 0 || s.PublicURL != "" || !net.ParseIP(host).IsUnspecified() {
 		return nil
 	}

@@ -17,16 +17,16 @@ import (
 	"rollcall/tracing"
 )
 
-// TraceFlags say where traces go.
+// TraceFlags configures the export of traces.
 type TraceFlags struct {
 	OTLPEndpoint string  `name:"otlp-endpoint" placeholder:"URL" help:"OpenTelemetry collector that gets traces of publishes by OTLP over HTTP, as http://localhost:4318. Empty: no tracing."`
 	TraceRatio   float64 `default:"1" help:"Share of publishes that are traced, from 0 to 1. A request with a traceparent header decides for itself."`
 }
 
-// collector is the URL that spans are posted to; empty: none.
+// collector returns the URL that spans are posted to, or "" if tracing is off.
 func (f TraceFlags) collector() (string, error) {
 	to, err := f.endpoint()
-	if !(f.TraceRatio >= 0 && f.TraceRatio <= 1) { // also NaN
+	if !(f.TraceRatio >= 0 && f.TraceRatio <= 1) { // written this way to reject NaN too
 		return "", errors.Join(err, fmt.Errorf("--trace-ratio %v: use a number from 0 to 1, as 0.01 for one publish in a hundred", f.TraceRatio))
 	}
 	return to, err
@@ -49,13 +49,13 @@ func (f TraceFlags) endpoint() (string, error) {
 	return u.String(), nil
 }
 
-// traces makes the exporter, which connects when there is something to send.
+// traces creates the trace exporter, which connects only when it has spans to send.
 func (f TraceFlags) traces(ctx context.Context, log *slog.Logger) (tracing.Config, error) {
 	to, err := f.collector()
 	if to == "" {
 		return tracing.Config{}, err
 	}
-	// The library has these for the process only, and would write plain lines without.
+	// OpenTelemetry's logger and error handler are global. Their defaults would write plain lines into the log.
 	warnings := ratelog.New(log, time.Now)
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {

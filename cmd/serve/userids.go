@@ -12,8 +12,8 @@ import (
 	"rollcall/cmd/internal/userids"
 )
 
-// schemes are the settings that decide users' ids. They are nil for a node that reads no issuer's
-// tokens, and for settings with a mistake.
+// schemes returns the settings that determine user IDs, one per issuer. It returns nil if the node verifies no issuer's
+// tokens or the settings are invalid.
 func (s *Flags) schemes() (all userids.Schemes) {
 	if len(s.Issuer) == 0 || !s.hasRole(topology.Gateway) {
 		return nil
@@ -29,8 +29,8 @@ func (s *Flags) schemes() (all userids.Schemes) {
 	return all
 }
 
-// storedSchemes are those that the data directory remembers, also if it is about to be reset. A
-// directory that this user may not read remembers none.
+// storedSchemes returns the schemes recorded in the data directory, even if it is about to be reset. It returns none if
+// the process lacks permission to read them.
 func (s *Flags) storedSchemes() (userids.Schemes, error) {
 	stored, err := userids.Read(s.Data)
 	if errors.Is(err, os.ErrPermission) {
@@ -57,7 +57,7 @@ func (s *Flags) checkUserIDs() error {
 		"Restore its --tenant, --tenant-claim and --user-claim, or confirm the change with --accept-user-ids %s", next, s.Data, changed, next.Fingerprint())
 }
 
-// checkDisplaced refuses another issuer that would lock stored users out. Only the operator knows whether it does.
+// checkDisplaced refuses a new issuer that could lock out stored users. Only the operator can know whether it would.
 func checkDisplaced(stored, next userids.Schemes) error {
 	displaced := stored.Displaced(next)
 	if len(displaced) == 0 {
@@ -67,8 +67,8 @@ func checkDisplaced(stored, next userids.Schemes) error {
 		"the same tenants. Give the other issuer a --tenant, or confirm that the claim holds names with --accept-user-ids %s", displaced, next.Fingerprint())
 }
 
-// userIDWarnings are about changes that are not refused. Removing an issuer must never wait for a
-// confirmation, because its keys may have been stolen.
+// userIDWarnings warns of changes to the issuers that are allowed but affect stored users. Removing an issuer never
+// needs confirmation, because its keys may have been stolen.
 func (s *Flags) userIDWarnings() (warnings []string) {
 	next := s.schemes()
 	stored, err := userids.Read(s.Data)
@@ -94,21 +94,21 @@ func (s *Flags) userIDWarnings() (warnings []string) {
 	return warnings
 }
 
-// userIDFile keeps the schemes in force in the data directory. A new node waits for its first user, so
-// that an operator can try settings until a token is accepted.
+// userIDFile records the current schemes in the data directory. A new node writes the file only after its first user is
+// stored, so that an operator can try out settings until a token is accepted.
 type userIDFile struct {
 	dir string
 	log *slog.Logger
 
 	mu      sync.Mutex
-	known   userids.Schemes // to be remembered, with the removed issuers
-	due     bool            // the directory has users, or has had some
+	known   userids.Schemes // the schemes to save, including those of removed issuers
+	due     bool            // the directory has or had users, so the file must be written
 	unsaved bool
-	failed  bool // the last write, which is logged already
+	failed  bool // the last write failed and was logged
 }
 
-// newUserIDFile is called before --reset-data moves the file aside: the users come back from the other
-// members, or from their devices.
+// newUserIDFile loads the stored schemes. Call it before --reset-data moves the file aside: the users will return from
+// other members or from their devices.
 func (s *Flags) newUserIDFile(log *slog.Logger) *userIDFile {
 	stored, err := userids.Read(s.Data)
 	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil || !s.hasRole(topology.Presence)}
@@ -116,7 +116,7 @@ func (s *Flags) newUserIDFile(log *slog.Logger) *userIDFile {
 	return f
 }
 
-// use takes the schemes that are now in force. The next save writes them.
+// use sets the schemes now in effect. The next call of save writes them.
 func (f *userIDFile) use(next userids.Schemes) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -124,12 +124,12 @@ func (f *userIDFile) use(next userids.Schemes) {
 		return
 	}
 	if !f.due {
-		f.known = nil // they were only tried
+		f.known = nil // no user was stored under the earlier schemes
 	}
 	f.known, f.unsaved = f.known.With(next), true
 }
 
-// usersStored ends the wait for the first user.
+// usersStored records that the store has a user, and writes the file.
 func (f *userIDFile) usersStored() {
 	f.mu.Lock()
 	f.due = true
@@ -137,7 +137,7 @@ func (f *userIDFile) usersStored() {
 	f.save()
 }
 
-// save writes the file if it is due and differs. The store must be open.
+// save writes the file if it is due and its contents have changed. The store must be open.
 func (f *userIDFile) save() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

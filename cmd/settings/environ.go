@@ -12,15 +12,15 @@ import (
 
 const prefix = "ROLLCALL_"
 
-// ofCommands are variables of other commands than a node's.
+// ofCommands lists the variables that other commands read, which are not misspelled settings.
 var ofCommands = []string{"ROLLCALL_ADMIN", "ROLLCALL_ADMIN_TOKEN", "ROLLCALL_NODE", "ROLLCALL_TOKEN"}
 
 func variable(flag string) string {
 	return prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// readEnviron takes the variables that are named after a flag. An empty one is not set: that is
-// what a template leaves of a value which nobody gave.
+// readEnviron returns the environment variables that are named after a flag. An empty variable counts as not set,
+// because templates produce one for a missing value.
 func readEnviron(environ []string, flags []*kong.Flag) map[string]entry {
 	entries := map[string]entry{}
 	for _, f := range flags {
@@ -37,8 +37,8 @@ func readEnviron(environ []string, flags []*kong.Flag) map[string]entry {
 
 func blank(texts []string) bool { return strings.TrimSpace(strings.Join(texts, "")) == "" }
 
-// Typos has a sentence for each variable whose name is nearly a setting's. Unknown variables are
-// never an error: Kubernetes sets ROLLCALL_PORT and others for a service of that name.
+// Typos returns a warning for each variable whose name resembles a setting's. Unknown variables are never an error,
+// because Kubernetes sets ROLLCALL_PORT and others for a service named rollcall.
 func (all Settings) Typos(environ []string) (warnings []string) {
 	for _, name := range all.Misspelled(environ) {
 		warnings = append(warnings, fmt.Sprintf("%s is no setting and is ignored: did you mean %s?", name, all.meant(name)))
@@ -46,7 +46,7 @@ func (all Settings) Typos(environ []string) (warnings []string) {
 	return warnings
 }
 
-// Misspelled lists the variables whose names are nearly a setting's.
+// Misspelled returns the variables whose names resemble a setting's but do not match it.
 func (all Settings) Misspelled(environ []string) (names []string) {
 	for _, line := range environ {
 		name, _, _ := strings.Cut(line, "=")
@@ -60,7 +60,7 @@ func (all Settings) Misspelled(environ []string) (names []string) {
 // ofKubernetes matches the variables that Kubernetes sets for a service.
 var ofKubernetes = regexp.MustCompile(`_(SERVICE_HOST|PORT)(_|$)`)
 
-// meant is the variable of the setting that a name stands for, or "".
+// meant returns the setting's variable that name is probably meant to be, or "".
 func (all Settings) meant(name string) string {
 	rest, ours := strings.CutPrefix(strings.ToUpper(strings.TrimPrefix(strings.Trim(name, " \t\ufeff"), "export ")), prefix)
 	if !ours || slices.Contains(ofCommands, name) || ofKubernetes.MatchString(name) {

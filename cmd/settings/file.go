@@ -22,7 +22,7 @@ const (
 	maxMistakes = 200 // more than there are settings
 )
 
-// readFile returns the entries that are in order, also beside an error. They are nil if the file
+// readFile parses a configuration file. Even with an error it returns the valid entries; they are nil only if the file
 // cannot be read as YAML.
 func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if path == "" {
@@ -32,7 +32,7 @@ func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configuration file: %w", err)
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
 		return nil, fmt.Errorf("configuration file: %w", err)
@@ -86,7 +86,7 @@ func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, erro
 	return entries, errors.Join(mistakes...)
 }
 
-// mapping returns the keys and values of all documents in turn.
+// mapping returns the top-level keys and values of all YAML documents in text, alternating.
 func mapping(path string, text []byte) (pairs []*yaml.Node, err error) {
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if !utf8.Valid(line) {
@@ -112,10 +112,10 @@ func mapping(path string, text []byte) (pairs []*yaml.Node, err error) {
 
 var yamlPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
-// syntaxError names the line after the longest beginning that is YAML. The library's own number is
-// often that of the enclosing block, or missing.
+// syntaxError adds a line number to a YAML error: the line after the longest prefix that parses. The library's own
+// number is often missing or that of the enclosing block.
 func syntaxError(path string, text []byte, err error) error {
-	const searched = 1000 // lines; the search is quadratic
+	const searched = 1000 // most lines to search; the search is quadratic
 	lines := bytes.SplitAfter(text, []byte("\n"))
 	if len(lines) > searched || len(text) > maxFile/8 || yaml.Unmarshal(text, new(yaml.Node)) == nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -152,7 +152,7 @@ func lookUp(key string, flags []*kong.Flag) (*kong.Flag, error) {
 	return nil, fmt.Errorf("%.64q is no setting: the names are those of the flags in serve --help", key)
 }
 
-// textsOf takes values as they are written, so that "zone: 01" and "name: no" stay texts.
+// textsOf returns a value's items as they are written, so that "zone: 01" and "name: no" remain strings.
 func textsOf(f *kong.Flag, value *yaml.Node) (texts []string, err error) {
 	switch {
 	case value.Kind == yaml.ScalarNode:
@@ -173,8 +173,8 @@ func textsOf(f *kong.Flag, value *yaml.Node) (texts []string, err error) {
 	return texts, nil
 }
 
-// folded reports whether YAML has joined several lines into an unquoted value, or into an item of it.
-// Such a value differs from the text at its place, which has a line break where the value has a space.
+// folded reports whether YAML has joined several lines into an unquoted value or list item. Such a value does not occur
+// in the source text, which has a line break where the value has a space.
 func folded(n *yaml.Node, text []byte) bool {
 	n = resolved(n)
 	if n.Kind != yaml.ScalarNode {
@@ -183,7 +183,7 @@ func folded(n *yaml.Node, text []byte) bool {
 	if n.Style&^yaml.TaggedStyle != 0 || !strings.ContainsAny(n.Value, " \n") {
 		return false
 	}
-	if lines := bytes.SplitN(text, []byte("\n"), n.Line); len(lines) == n.Line { // fewer if lines end otherwise
+	if lines := bytes.SplitN(text, []byte("\n"), n.Line); len(lines) == n.Line { // there are fewer if the file has other line endings
 		text = lines[n.Line-1]
 	}
 	return !bytes.Contains(text, []byte(n.Value))

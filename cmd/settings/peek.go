@@ -8,8 +8,8 @@ import (
 	"rollcall/saved"
 )
 
-// Peek finds a one-word setting although the command line or the file cannot be parsed. It is empty
-// where nothing sets it.
+// Peek returns the value of a one-word setting even if the command line or the file cannot be parsed. It returns "" if
+// the setting is not found.
 func Peek(name string, args []string, getenv func(string) string) string {
 	outsideFile := func(name string) string {
 		value := getenv("ROLLCALL_" + strings.ToUpper(name))
@@ -29,7 +29,7 @@ func Peek(name string, args []string, getenv func(string) string) string {
 	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() || st.Size() > maxFile { // a pipe cannot be read twice
 		return ""
 	}
-	text, _ := os.ReadFile(path) // what cannot be read sets nothing
+	text, _ := os.ReadFile(path) // an unreadable file counts as empty
 	text, _ = saved.Text(text)
 	if m := regexp.MustCompile(`(?im)^(?:[^#\n]*[{,])?\s*["']?` + name + `["']?\s*:\s*["']?(\w+)`).FindSubmatch(text); m != nil {
 		return string(m[1])

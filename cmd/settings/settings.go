@@ -1,10 +1,10 @@
-// Package settings fills a struct of kong flags from a YAML file, the environment and the command
-// line, and remembers where each value comes from.
+// Package settings fills a struct of kong flags from a YAML file, the environment and the command line, and records the
+// source of each value. The precedence is:
 //
 //	default < file < ROLLCALL_... < flag
 //
-// It owns the names' spelling and this order: a later source replaces an earlier one's value whole,
-// also a list. It never knows what a setting means, so a new flag needs no line here.
+// A higher source replaces the whole value, even of a list. The package does not know what a setting means, so a new
+// flag needs no change here.
 package settings
 
 import (
@@ -25,7 +25,7 @@ import (
 // FileFlag is the flag that names the file.
 const FileFlag = "config"
 
-// Sources that are neither a line of the file nor a variable.
+// Values of Setting.Source other than a file's line or a variable's name.
 const (
 	Default     = "default"
 	CommandLine = "command line"
@@ -34,19 +34,19 @@ const (
 // Setting is one flag with its value.
 type Setting struct {
 	Name   string
-	Group  string // of the flag in the help
+	Group  string // the flag's group in the help
 	Value  any
 	Source string // Default, CommandLine, FILE:LINE, or a variable's name
-	Blank  string // the source that names the setting and leaves it empty, if no other gives it a value
-	Passed string // an empty variable that was passed over for the file's value
+	Blank  string // the source that set it to an empty value, if no other source gave one
+	Passed string // the empty variable that was ignored in favour of the file's value
 
-	failed bool // its source has a mistake, so Value is the default
+	failed bool // its source is invalid, so Value is the default
 }
 
-// Settings are all flags of a struct, in its order.
+// Settings holds all flags of a struct, in field order.
 type Settings []Setting
 
-// Input is what a process was started with.
+// Input holds a process's command-line flags and environment.
 type Input struct {
 	Flags   map[string]any // by name, as Given returns them
 	Environ []string
@@ -63,17 +63,16 @@ func Given(k *kong.Context) map[string]any {
 	return given
 }
 
-// entry is a value as the file or the environment writes it.
+// entry is an unparsed value from the file or the environment.
 type entry struct {
 	source string
 	texts  []string // one, unless the flag is a list
 	blank  bool     // no value was written, which differs from the empty text "" and the empty list []
-	exact  bool     // tagged !!str: the text is meant as it is, however it looks
-	failed bool     // the mistake is reported already
+	exact  bool     // tagged !!str, which turns off the check for mangled values
+	failed bool     // it has an error that was already reported
 }
 
-// Load fills target, a pointer to a struct of flags. The error joins every mistake; a setting with a
-// mistake has its default.
+// Load fills target, a pointer to a struct of flags. It returns all errors joined. An invalid setting gets its default.
 func Load(target any, in Input) (Settings, error) {
 	k, err := kong.New(target, kong.NoDefaultHelp(), flagtypes.Option())
 	if err != nil {
@@ -90,7 +89,7 @@ func Load(target any, in Input) (Settings, error) {
 	mistakes := []error{err}
 	var all Settings
 	for _, f := range flags {
-		f.Active = true // or kong does not look for files
+		f.Active = true // otherwise kong does not check that files exist
 		s := Setting{Name: f.Name, Group: f.Tag.Group, Source: Default}
 		if err := s.fill(f, in.Flags[f.Name], variables[f.Name], lines[f.Name]); err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %s: %w", s.Source, f.Name, err))
@@ -124,7 +123,7 @@ func (s *Setting) fill(f *kong.Flag, given any, entries ...entry) error {
 	return nil
 }
 
-// apply takes a value that kong has read from the command line.
+// apply sets a value that kong has parsed from the command line.
 func (s *Setting) apply(f *kong.Flag, given any) error {
 	var texts []string
 	switch v := given.(type) {
@@ -140,17 +139,17 @@ func (s *Setting) apply(f *kong.Flag, given any) error {
 			s.Blank = CommandLine
 		}
 	}
-	if given == "" && !f.HasDefault { // an empty text is the way to turn a default off
+	if given == "" && !f.HasDefault { // for a flag with a default, "" deliberately turns it off
 		s.Blank = CommandLine
 	}
 	f.Apply(reflect.ValueOf(given))
 	return checkTexts(f, texts)
 }
 
-// checkTexts refuses a value that has not arrived as it was meant.
+// checkTexts returns an error if a value looks mangled by a shell or template.
 func checkTexts(f *kong.Flag, texts []string) error {
 	for _, text := range texts {
-		if f.Tag.Type == "existingfile" { // kong expands it
+		if f.Tag.Type == "existingfile" { // kong expands ~ in these
 			text = strings.TrimPrefix(text, "~")
 		}
 		if err := mangled.Check(text); err != nil {
@@ -160,7 +159,7 @@ func checkTexts(f *kong.Flag, texts []string) error {
 	return nil
 }
 
-// set reads an entry as kong reads the command line.
+// set parses an entry in the same way as kong parses the command line, and stores it in the flag.
 func set(f *kong.Flag, e entry) error {
 	value := reflect.New(f.Target.Type()).Elem()
 	for _, text := range e.texts {
@@ -180,7 +179,7 @@ func set(f *kong.Flag, e entry) error {
 			continue
 		}
 		if f.IsSlice() && f.Tag.Sep != -1 {
-			text = kong.JoinEscaped([]string{text}, f.Tag.Sep) // it is one item
+			text = kong.JoinEscaped([]string{text}, f.Tag.Sep) // keep kong from splitting the item again
 		}
 		scan := kong.ScanAsType(kong.FlagValueToken, text)
 		if err := f.Mapper.Decode(&kong.DecodeContext{Value: f.Value, Scan: scan}, value); err != nil {
@@ -201,8 +200,8 @@ func items(f *kong.Flag, text string) []string {
 
 var flagName = regexp.MustCompile(`--[a-z][a-z0-9-]*`)
 
-// Explained reports whether an error names a flag whose value Load could not read. Such an error is
-// about the default that took the value's place, and would mislead.
+// Explained reports whether err names a flag whose value Load could not read. Such an error is about the default that
+// replaced the value, and would mislead.
 func (all Settings) Explained(err error) bool {
 	flags := flagName.FindAllString(err.Error(), -1)
 	return slices.ContainsFunc(all, func(s Setting) bool { return s.failed && slices.Contains(flags, "--"+s.Name) })
@@ -213,7 +212,7 @@ func (all Settings) Failed(name string) bool {
 	return slices.ContainsFunc(all, func(s Setting) bool { return s.failed && s.Name == name })
 }
 
-// Locate puts before an error that names flags the line or variable that has set the first of them.
+// Locate prefixes err with the file line or variable that set the first flag that err names.
 func (all Settings) Locate(err error) error {
 	if err == nil {
 		return nil
@@ -231,13 +230,13 @@ func (all Settings) Locate(err error) error {
 	return err
 }
 
-// Same reports whether two settings have one value, wherever it comes from.
+// Same reports whether two settings have the same value, regardless of their sources.
 func (s Setting) Same(other Setting) bool {
-	return fmt.Sprintf("%q", s.Value) == fmt.Sprintf("%q", other.Value) // no list is as an empty one
+	return fmt.Sprintf("%q", s.Value) == fmt.Sprintf("%q", other.Value) // unlike DeepEqual, this treats nil and empty lists as equal
 }
 
-// Shown is the value as the file takes it, without the credentials that a URL may hold.
-// Other secrets are never settings: those name the files that hold them.
+// Shown returns the value in the form that the file accepts, with any credentials in a URL hidden. Other secrets are
+// never settings; settings only name their files.
 func (s Setting) Shown() any { return shown(s.Value) }
 
 func shown(value any) any {

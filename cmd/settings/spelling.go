@@ -7,12 +7,12 @@ import (
 	"rollcall/internal/spelling"
 )
 
-// normal is a name as flags spell it.
+// normal converts a name to the spelling of flags: lower case, with hyphens.
 func normal(name string) string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "_", "-"))
 }
 
-// nearest is the known name that a slip or two make into this one, or "".
+// nearest returns the known name closest to name, within two typos, or "".
 func nearest(name string, known []string) (best string) {
 	least := min(len(name)/3, 2) + 1
 	for _, k := range known {
@@ -26,7 +26,7 @@ func nearest(name string, known []string) (best string) {
 	return best
 }
 
-// respelled is the known name that other servers would spell as this one, or "".
+// respelled returns the known name that matches name without a common affix such as "no-" or "-file", or "".
 func respelled(name string, known []string) string {
 	name = strings.TrimPrefix(name, "no-")
 	for _, ending := range [][2]string{{"", ""}, {"-dir", ""}, {"-file", ""}, {"-path", ""}, {"-url", ""}, {"-name", ""}, {"-id", ""}, {"ies", "y"}} {
@@ -37,8 +37,8 @@ func respelled(name string, known []string) string {
 	return ""
 }
 
-// contained is the longest known name that this one has among its words, or "". Short names such as
-// data and log do not count: other programs' variables have them too.
+// contained returns the longest known name that occurs in name as whole words, or "". It ignores short names such as
+// data and log, which other programs' variables contain too.
 func contained(name string, known []string) (best string) {
 	const shortest = 6
 	for _, k := range known {

@@ -17,25 +17,25 @@ import (
 // conn is a client's connection.
 type conn struct {
 	fd      int
-	open    bool   // the handshake is over
-	rest    []byte // of a frame that has not arrived whole
-	out     []byte // what it gets at the end of the round
-	seq     uint64 // of its last batch
+	open    bool   // the WebSocket handshake is complete
+	rest    []byte // the start of an incomplete frame
+	out     []byte // output to write at the end of the event loop's round
+	seq     uint64 // sequence number of the last batch sent
 	user    *user
 	watches []*user
 }
 
-// user is somebody who publishes or is watched.
+// user is a user who publishes or is watched.
 type user struct {
 	name     string
 	state    messages.PresenceItem
 	watchers map[*conn]bool
-	frames   map[string]*frame // by what it shows
+	frames   map[string]*frame // pre-encoded frames, by availability and activity
 }
 
 func (s *server) named(name string) *user {
 	if at := strings.IndexByte(name, '/'); at >= 0 {
-		name = name[at+1:] // without the tenant
+		name = name[at+1:] // strip the tenant
 	}
 	u := s.users[name]
 	if u == nil {
@@ -46,7 +46,8 @@ func (s *server) named(name string) *user {
 	return u
 }
 
-// readable takes what has arrived; false ends the connection.
+// readable reads from the connection and handles all complete frames. It returns false if the connection must be
+// closed.
 func (s *server) readable(c *conn) bool {
 	n, err := unix.Read(c.fd, s.in[copy(s.in, c.rest):])
 	if errors.Is(err, unix.EINTR) {
@@ -80,12 +81,12 @@ func (s *server) readable(c *conn) bool {
 	}
 }
 
-// handshake answers a request for a socket. Any other one is well too: whether the
-// node is ready, a policy.
+// handshake answers a WebSocket upgrade. Any other request, such as a readiness check or a policy update, gets 200 OK,
+// and handshake returns false.
 func (s *server) handshake(c *conn, request string) bool {
 	_, after, upgrade := strings.Cut(request, "Sec-WebSocket-Key: ")
 	if !upgrade {
-		_, _ = unix.Write(c.fd, []byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")) // a dropped client asks again
+		_, _ = unix.Write(c.fd, []byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")) // best effort
 		return false
 	}
 	key, _, _ := strings.Cut(after, "\r\n")
@@ -94,7 +95,7 @@ func (s *server) handshake(c *conn, request string) bool {
 	return true
 }
 
-// cut takes a client's frame off, and its mask.
+// cut splits the first frame off b and unmasks its payload in place. ok is false if the frame is incomplete.
 func cut(b []byte) (payload, rest []byte, ok bool) {
 	if len(b) < 2 {
 		return nil, b, false
@@ -119,10 +120,10 @@ func cut(b []byte) (payload, rest []byte, ok bool) {
 	return payload, b[at+4+n:], true
 }
 
-// acknowledgement is how one begins: it has no number, and its field is the first.
+// acknowledgement is the prefix of an encoded ack frame. An ack has no request ID, so its own field comes first.
 var acknowledgement = protowire.AppendTag(nil, 5, protowire.BytesType)
 
-// message handles what a client says; false ends the connection.
+// message handles one client message. It returns false if the connection must be closed.
 func (s *server) message(c *conn, m []byte) bool {
 	if bytes.HasPrefix(m, acknowledgement) {
 		return true
@@ -182,12 +183,12 @@ func (s *server) publish(c *conn, id uint64, p *messages.SourcePublish) bool {
 
 func (s *server) answer(c *conn, f *messages.ServerFrame) {
 	b, err := f.MarshalVT()
-	if err == nil { // plain values cannot fail to encode
+	if err == nil { // encoding cannot fail
 		s.write(c, appendFrame(nil, b))
 	}
 }
 
-// show sends what a user shows, in a batch of its own.
+// show sends the user's state to c in a batch of its own.
 func (s *server) show(c *conn, u *user) {
 	shown := u.state.Availability + u.state.Activity
 	f := u.frames[shown]

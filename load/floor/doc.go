@@ -1,10 +1,9 @@
-// Package floor passes states on and does nothing else: what no server in this
-// language and kernel can get below, to compare a node with.
+// Package floor is a minimal fan-out server. It gives a lower bound for the cost of forwarding states in Go on this
+// kernel, to compare a node with.
 //
 //	Serve --> one thread, epoll --> publish: its answer, and a frame to each watcher
 //	     '--> /metrics: CPU, memory, sockets, deliveries, under a node's names
 //
-// It speaks as much of the native protocol as the load tester's clients need, by raw
-// system calls, with frames that were rendered beforehand. It checks no token and no
-// permission, stores nothing, sends nothing again and never reads an acknowledgement.
+// It implements only the part of the native protocol that the load tester needs, with raw system calls and pre-encoded
+// frames. It checks no tokens or permissions, stores nothing, never resends, and ignores acknowledgements.
 package floor

@@ -9,13 +9,13 @@ import (
 	"rollcall/messages"
 )
 
-// frame is a batch of one item, of which only the numbers change.
+// frame is a pre-encoded batch with one item. Only its sequence number and version are patched for each send.
 type frame struct {
 	bytes        []byte
-	seq, version int // where they are
+	seq, version int // offsets of these two fields in bytes
 }
 
-// Stand-ins for the numbers that change: of five bytes, and of eight.
+// Placeholders that render searches for in the encoded frame. They take five and eight bytes.
 const (
 	someSeq     = 0x7_1234_5678
 	someVersion = 0x0102_0304_0506_0708
@@ -36,7 +36,7 @@ func render(user string, s *messages.PresenceItem) *frame {
 	}
 }
 
-// with is the frame with these numbers, until the next call.
+// with patches seq and version into the frame and returns its bytes, which are valid until the next call.
 func (f *frame) with(seq, version uint64) []byte {
 	for i := range 4 {
 		f.bytes[f.seq+i] = byte(seq>>(7*i)) | 0x80
@@ -46,7 +46,7 @@ func (f *frame) with(seq, version uint64) []byte {
 	return f.bytes
 }
 
-// appendFrame makes a message a server's frame.
+// appendFrame appends message to b as an unmasked binary WebSocket frame.
 func appendFrame(b, message []byte) []byte {
 	const wholeBinary = 0x82
 	if len(message) < 126 {

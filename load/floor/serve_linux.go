@@ -14,20 +14,20 @@ import (
 	"rollcall/load/target"
 )
 
-// server fans out what its clients publish. All but the counts belongs to one goroutine.
+// server forwards each publish to its watchers. All fields but the atomic counters belong to the event loop's
+// goroutine.
 type server struct {
 	listener, poll int
-	conns          map[int]*conn // by descriptor
+	conns          map[int]*conn // by file descriptor
 	users          map[string]*user
-	dirty          []*conn // with something to write
+	dirty          []*conn // connections with pending output
 	version        uint64
 	in             []byte
 
 	sockets, deliveries atomic.Int64
 }
 
-// Serve takes clients at one address and questions for metrics at another, each
-// host:port, until ctx ends.
+// Serve serves clients on listen and metrics on admin until ctx ends. Both addresses are host:port.
 func Serve(ctx context.Context, listen, admin string) error {
 	s := &server{conns: map[int]*conn{}, users: map[string]*user{}, version: 1, in: make([]byte, readSize)}
 	if err := s.listen(listen); err != nil {
@@ -47,7 +47,7 @@ func Serve(ctx context.Context, listen, admin string) error {
 
 const (
 	readSize = 64 << 10
-	// roundTime bounds a wait for events, in ms: the end of ctx is seen after it.
+	// roundTime is the timeout of epoll_wait in milliseconds, and so the longest delay in noticing that ctx has ended.
 	roundTime = 200
 )
 
@@ -75,13 +75,13 @@ func (s *server) add(fd int) error {
 
 func (s *server) close() {
 	for fd := range s.conns {
-		_ = unix.Close(fd) // the clients will know
+		_ = unix.Close(fd)
 	}
-	_, _ = unix.Close(s.listener), unix.Close(s.poll) // nothing is left to lose
+	_, _ = unix.Close(s.listener), unix.Close(s.poll)
 }
 
-// loop writes once to each connection in a round of events: while much is in flight a
-// write carries several frames.
+// loop is the event loop. It writes at most once per round to each connection, so under load one write carries several
+// frames.
 func (s *server) loop(ctx context.Context) error {
 	events := make([]unix.EpollEvent, 512)
 	for ctx.Err() == nil {
@@ -111,10 +111,10 @@ func (s *server) accept() {
 	for {
 		fd, _, err := unix.Accept4(s.listener, unix.SOCK_CLOEXEC)
 		if err != nil {
-			return // nobody is left to accept
+			return // no more pending connections
 		}
 		if errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1), s.add(fd)) != nil {
-			_ = unix.Close(fd) // it is of no use
+			_ = unix.Close(fd)
 			continue
 		}
 		s.conns[fd] = &conn{fd: fd}
@@ -127,14 +127,14 @@ func (s *server) drop(c *conn) {
 		return
 	}
 	delete(s.conns, c.fd)
-	_ = unix.Close(c.fd) // it has left
+	_ = unix.Close(c.fd)
 	s.sockets.Add(-1)
 	for _, u := range c.watches {
 		delete(u.watchers, c)
 	}
 }
 
-// write appends to what the connection gets at the end of the round.
+// write queues b to be written at the end of the round.
 func (s *server) write(c *conn, b []byte) {
 	if len(c.out) == 0 {
 		s.dirty = append(s.dirty, c)
@@ -142,7 +142,7 @@ func (s *server) write(c *conn, b []byte) {
 	c.out = append(c.out, b...)
 }
 
-// metrics has a node's names, so that the load tester reads both alike.
+// metrics serves metrics under the same names as a node, so that the load tester can read both the same way.
 func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/metrics" {
 		http.NotFound(w, r)
@@ -150,5 +150,5 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 	}
 	cpu, memory := target.OwnUsage()
 	_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %f\nprocess_resident_memory_bytes %.0f\nrollcall_sockets %d\nrollcall_deliveries_total %d\n",
-		cpu, memory, s.sockets.Load(), s.deliveries.Load()) // a dropped client asks again
+		cpu, memory, s.sockets.Load(), s.deliveries.Load()) // best effort
 }

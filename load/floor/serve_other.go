@@ -7,5 +7,5 @@ import (
 	"errors"
 )
 
-// Serve needs Linux.
+// Serve returns an error: the floor server needs Linux.
 func Serve(context.Context, string, string) error { return errors.New("the floor runs on Linux only") }

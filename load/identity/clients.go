@@ -12,20 +12,19 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 )
 
-// Clients get tokens by OAuth's client-credentials flow. A token is of its client, so
-// each person is a client of their own, or a test account for which a client asks by the
-// password flow.
+// Clients fetches tokens from an OAuth token endpoint. Each user needs either a client of its own (client-credentials
+// flow) or a test account (password flow).
 type Clients struct {
 	TokenURL string
-	File     string // a client's id and secret a line, and perhaps an account's name and password
+	File     string // one user per line: client ID and secret, then optionally account and password
 	Scopes   []string
-	Audience string // empty: none is asked for
+	Audience string // the audience to request, if any
 }
 
-// fetchTime bounds the request for one token.
+// fetchTime is the timeout for fetching one token.
 const fetchTime = 30 * time.Second
 
-// Fetch gets a token for each user, one after another, and ends at the first refusal.
+// Fetch gets a token for each user in turn, and stops at the first error.
 func (c Clients) Fetch(ctx context.Context, n Needs) (*Command, error) {
 	text, err := os.ReadFile(c.File)
 	if err != nil {

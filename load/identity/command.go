@@ -15,18 +15,18 @@ import (
 	"rollcall/saved"
 )
 
-// Command are users whose tokens the operator has supplied.
+// Command is a set of users whose tokens the operator has supplied.
 type Command struct {
 	users  []User
 	tokens []cachedToken
 }
 
-// commandTime bounds the program.
+// commandTime is the timeout of the token command.
 const commandTime = 10 * time.Minute
 
-// RunCommand runs a shell command, writes a line "tenant user" to it for each
-// user that is needed, both GUIDs, and reads a token from it for each, a line
-// each. The tokens may be of other users; the same user twice is an error.
+// RunCommand gets tokens from a shell command. It writes one line "tenant user" (two GUIDs) per user to the command's
+// input, and reads one token per line from its output. The tokens may belong to other users, but no user may occur
+// twice.
 func RunCommand(ctx context.Context, command string, n Needs) (*Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
@@ -39,7 +39,7 @@ func RunCommand(ctx context.Context, command string, n Needs) (*Command, error) 
 		cmd = exec.CommandContext(ctx, "cmd", "/C", command)
 	}
 	cmd.Stdin, cmd.Stderr = &in, os.Stderr
-	cmd.WaitDelay = time.Second // what the shell has started may live on, with the pipe
+	cmd.WaitDelay = time.Second // a child of the shell may outlive it and keep the pipe open
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("--token-command: %w", errors.Join(err, ctx.Err()))
@@ -47,7 +47,7 @@ func RunCommand(ctx context.Context, command string, n Needs) (*Command, error) 
 	return n.supplied(ctx, out, "--token-command", " of its output", asToken)
 }
 
-// ReadFile reads a token a line, each of another user.
+// ReadFile reads one token per line. Each must belong to a different user.
 func ReadFile(ctx context.Context, file string, n Needs) (*Command, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -60,10 +60,11 @@ func asToken(line string) (string, error) {
 	return strings.TrimPrefix(strings.Trim(line, `"`), "Bearer "), nil
 }
 
-// maxToken is far above what a node takes, in bytes.
+// maxToken limits the size of a supplied token, in bytes. Nodes accept far less.
 const maxToken = 64 << 10
 
-// supplied makes a token of each line of a text, until there are enough. flag and where name it in errors.
+// supplied converts lines of text to tokens with tokenOf, until every user has one. flag and where identify the input
+// in errors.
 func (n Needs) supplied(ctx context.Context, text []byte, flag, where string, tokenOf func(line string) (string, error)) (*Command, error) {
 	for word := range bytes.FieldsSeq(text) {
 		if len(word) > maxToken {
@@ -95,7 +96,7 @@ func (n Needs) supplied(ctx context.Context, text []byte, flag, where string, to
 	return nil, fmt.Errorf("%s: %w: %d tokens for %d users: it takes a line for each, or lower --users", flag, ErrFew, len(c.users), len(n.Tenant))
 }
 
-// lines are those that are neither empty nor a comment, by their numbers.
+// lines yields the line number and content of each line that is neither empty nor a comment.
 func lines(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
@@ -106,10 +107,10 @@ func lines(text string) iter.Seq2[int, string] {
 	}
 }
 
-// Users are those of the tokens.
+// Users returns the users that the tokens belong to.
 func (c *Command) Users() []User { return c.users }
 
-// Ends is when the first of the tokens ends.
+// Ends returns the earliest expiry of the tokens.
 func (c *Command) Ends() time.Time {
 	first := c.tokens[0].ends
 	for _, h := range c.tokens {
@@ -120,7 +121,7 @@ func (c *Command) Ends() time.Time {
 	return first
 }
 
-// Token is the one that was supplied, whatever life it has.
+// Token returns the user's supplied token, even if it has expired.
 func (c *Command) Token(_ context.Context, user int32) (string, error) {
 	return c.tokens[user].token, nil
 }

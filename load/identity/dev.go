@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// demo are the logins of a development node's directory.
+// demo lists the logins of a development node's demo users.
 var demo = []string{"alice", "bob", "carol", "dave"}
 
-// DemoUsers is how many people a development node has.
+// DemoUsers is the number of demo users on a development node.
 var DemoUsers = len(demo)
 
-// Dev are the demo users of a node in development mode.
+// Dev provides the demo users of a node in development mode.
 type Dev struct {
 	server string
 	users  []User
@@ -32,10 +32,11 @@ type cachedToken struct {
 	ends  time.Time
 }
 
-// renewBefore the end of a token another is asked for.
+// renewBefore is how long before its expiry a token is replaced.
 const renewBefore = 5 * time.Minute
 
-// NewDev asks a development node who its users are; ErrFew when more are needed.
+// NewDev fetches tokens for the demo users of a development node. It returns ErrFew if the test needs more users than
+// the node has.
 func NewDev(ctx context.Context, server string, n Needs) (*Dev, error) {
 	if len(n.Tenant) > len(demo) {
 		return nil, fmt.Errorf("%w: a development node has %d users and the scenario %d: "+
@@ -57,10 +58,10 @@ func NewDev(ctx context.Context, server string, n Needs) (*Dev, error) {
 	return d, nil
 }
 
-// Users are the demo users, as many as were needed.
+// Users returns as many demo users as the test needs.
 func (d *Dev) Users() []User { return d.users }
 
-// Token is one with some life left.
+// Token returns the user's cached token, or a new one if that expires soon.
 func (d *Dev) Token(ctx context.Context, user int32) (string, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +94,7 @@ func (d *Dev) ask(ctx context.Context, login string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("no node answers at %s: %w", d.server, err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if err != nil {
 		return "", err

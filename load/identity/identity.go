@@ -12,11 +12,10 @@ import (
 	"rollcall/presence"
 )
 
-// User is a user's names: the tenant's GUID, and the MRI.
+// User identifies a user by the tenant's GUID and the MRI.
 type User struct{ Tenant, MRI string }
 
-// Seen is what a user of a tenant calls this one, and what a node calls them to
-// that user.
+// Seen returns u's ID as it appears to users of the given tenant. It has a tenant prefix only if the tenants differ.
 func (u User) Seen(tenant string) string {
 	if tenant == u.Tenant {
 		return u.MRI
@@ -24,30 +23,31 @@ func (u User) Seen(tenant string) string {
 	return u.Tenant + "/" + u.MRI
 }
 
-// People are the users of a load test, by number.
+// People provides the users of a load test and their tokens.
 type People interface {
-	// Users are all of them.
+	// Users returns all users, indexed by user number.
 	Users() []User
-	// Token is a token of a user that is valid for some time yet.
+	// Token returns an access token for the user.
 	Token(ctx context.Context, user int32) (string, error)
 }
 
-// Needs is what a population wants: so many users, the n-th in tenant[n].
+// Needs describes the users that a test needs. User n belongs to the tenant Tenant[n].
 type Needs struct {
 	Seed   uint64
 	Tenant []int32
-	// Whose asks a node for the MRI of a supplied token without tid and oid; nil: such a token is an error.
+	// Whose asks a node for the MRI of a supplied token that lacks the tid and oid claims. If it is nil, such a token
+	// is an error.
 	Whose func(ctx context.Context, token string) (string, error)
 }
 
-// ErrFew says that there are fewer identities than users.
+// ErrFew is returned when there are fewer identities than users.
 var ErrFew = errors.New("too few identities")
 
-// generate makes users up: the same for the same seed, others for another.
+// generate derives the users' IDs from the seed. Different seeds give different users.
 func (n Needs) generate() []User {
 	seed := n.Seed*0x9e3779b97f4a7c15 + 0x10ad
 	users := make([]User, len(n.Tenant))
-	tenants := map[int32]string{} // their users share the text
+	tenants := map[int32]string{} // cached, so that a tenant's users share one string
 	for u, t := range n.Tenant {
 		if tenants[t] == "" {
 			tenants[t] = fmt.Sprintf("%08x-7e57-4000-8000-%012x", uint32(seed>>32), t+1)
@@ -60,14 +60,13 @@ func (n Needs) generate() []User {
 	return users
 }
 
-// NameOf is whose a token is, by its claims, which are not checked.
+// NameOf returns the user named in a token's claims, without verifying the token.
 func NameOf(token string) (User, error) {
 	u, _, err := claims(token)
 	return u, err
 }
 
-// payload is a token's claims. They are read without a check: it is the node that must
-// believe them.
+// payload holds a token's claims. The load tester does not verify them; the node does.
 type payload struct {
 	Tid, Oid, Iss string
 	Aud           any
@@ -89,7 +88,7 @@ func payloadOf(token string) (c payload, err error) {
 	return c, nil
 }
 
-// Describe names a token's issuer and audience, and nothing secret.
+// Describe returns a token's issuer and audience for error messages. It reveals nothing secret.
 func Describe(token string) string {
 	c, err := payloadOf(token)
 	if err != nil {
@@ -98,7 +97,8 @@ func Describe(token string) string {
 	return fmt.Sprintf("of the issuer %q for the audience %q", c.Iss, fmt.Sprint(c.Aud))
 }
 
-// identify is claims, or the node's word where those name nobody. Such users count as of one tenant.
+// identify returns a token's user and expiry. If the claims name no user, it asks n.Whose; all such users get the empty
+// tenant.
 func (n Needs) identify(ctx context.Context, token string) (u User, ends time.Time, err error) {
 	if u, ends, err = claims(token); err == nil || n.Whose == nil {
 		return u, ends, err
@@ -110,7 +110,7 @@ func (n Needs) identify(ctx context.Context, token string) (u User, ends time.Ti
 	return u, time.Unix(int64(c.Exp), 0), err
 }
 
-// claims tells whose a token is, and when it ends.
+// claims returns the user and the expiry in a token's claims.
 func claims(token string) (u User, ends time.Time, err error) {
 	c, err := payloadOf(token)
 	if err != nil {

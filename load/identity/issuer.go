@@ -19,23 +19,23 @@ import (
 	"rollcall/saved"
 )
 
-// Audience is what the issuer's tokens are for by default: a node's --audience.
+// Audience is the default audience of an Issuer's tokens. A node needs it as --audience.
 const Audience = "api://rollcall-loadtest"
 
-// life of a token: longer than most loads.
+// life is the default lifetime of a token, which is longer than most tests.
 const life = 23 * time.Hour
 
-// Issuer signs tokens of made-up users. A node believes them when it was started
-// with --issuer URL --audience Audience while a KeyServer was up at URL.
+// Issuer signs tokens for generated users. A node accepts them if it was started with --issuer URL --audience Audience
+// while a KeyServer was running at URL.
 type Issuer struct {
 	URL      string
-	Life     time.Duration // of a token; not changed once one was signed
-	Audience string        // of its tokens; as Life
+	Life     time.Duration // lifetime of tokens; do not change after the first is signed
+	Audience string        // audience of tokens; do not change after the first is signed
 	signer   *signer.Signer
 	users    []User
 }
 
-// NewIssuer signs with a key for as many users as are needed.
+// NewIssuer returns an Issuer that signs with key for the users in n.
 func NewIssuer(url string, key ed25519.PrivateKey, n Needs) *Issuer {
 	return &Issuer{URL: url, Life: life, Audience: Audience, signer: signerOf(key), users: n.generate()}
 }
@@ -44,19 +44,19 @@ func signerOf(key ed25519.PrivateKey) *signer.Signer {
 	sum := sha256.Sum256(key.Public().(ed25519.PublicKey))
 	s, err := signer.New(key, encode(sum[:12]))
 	if err != nil {
-		panic(err) // it takes every key of this kind
+		panic(err) // cannot happen: every Ed25519 key is accepted
 	}
 	return s
 }
 
-// NewKey makes a key that lives as long as the process.
+// NewKey generates a signing key and does not store it.
 func NewKey() (ed25519.PrivateKey, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	return key, err
 }
 
-// LoadKey reads a key from a file that only its owner may read; with create a
-// missing file is made.
+// LoadKey reads a signing key from a file. If create is true and the file is missing, it writes a new key that only the
+// owner can read.
 func LoadKey(file string, create bool) (ed25519.PrivateKey, error) {
 	text, err := os.ReadFile(file)
 	if create && errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +79,7 @@ func LoadKey(file string, create bool) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
-// KeyServer tells nodes which key an Issuer signs with.
+// KeyServer serves an Issuer's public key to nodes by OpenID Connect discovery.
 type KeyServer struct {
 	URL    string
 	server *http.Server
@@ -100,7 +100,7 @@ func ServeKey(address string, key ed25519.PrivateKey) (*KeyServer, error) {
 	return s, nil
 }
 
-// Close ends the server. Nodes that know the key go on believing its tokens.
+// Close stops the server. Nodes that have fetched the key keep accepting its tokens.
 func (s *KeyServer) Close() error {
 	err := s.server.Close()
 	if served := <-s.done; !errors.Is(served, http.ErrServerClosed) {
@@ -111,10 +111,10 @@ func (s *KeyServer) Close() error {
 
 func encode(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// Users are as many as were needed.
+// Users returns the generated users.
 func (i *Issuer) Users() []User { return i.users }
 
-// Token signs one for a user.
+// Token signs a new token for the user.
 func (i *Issuer) Token(_ context.Context, user int32) (string, error) {
 	u := i.users[user]
 	return i.sign(map[string]any{
@@ -123,7 +123,7 @@ func (i *Issuer) Token(_ context.Context, user int32) (string, error) {
 	})
 }
 
-// Administrator signs a token with which a tenant's policy may be changed.
+// Administrator signs a token that may change the tenant's policy.
 func (i *Issuer) Administrator(tenant string) (string, error) {
 	return i.sign(map[string]any{
 		"tid": tenant, "azp": "loadtest", "idtyp": "app", "roles": []string{"Presence.Policy.ReadWrite.All"},

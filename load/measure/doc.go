@@ -1,19 +1,14 @@
-// Package measure keeps what a load test sees: latencies, counts, and who has
-// shown which version of whom.
+// Package measure records the results of a load test: latencies, counts, and the versions that each user has published.
 //
-// It owns the arithmetic of the figures and of what counts as lost, repeated or
-// out of order. It never reads a clock and never touches a socket: moments come
-// in as arguments.
+// It defines how the figures are computed. It never reads a clock or a socket: times are passed in as arguments.
 //
 //	publish due --> Ledger.Begin --> (socket) --> Ledger.Answered --> acked
 //	                      |                                     due --> answer
 //	                      '--- version ---> Ledger.Delivered -> received
 //	                                                  due --> each watcher
 //
-// A latency begins at the moment at which the publish was due, not when it was
-// sent: a publish that had to wait, because the one before it was not answered or
-// because the load tester was late, counts the waiting. There is no coordinated
-// omission.
+// A latency starts when the publish was due, not when it was sent. Time spent waiting for an earlier publish or for a
+// late load tester therefore counts, which avoids coordinated omission.
 //
-// Everything here may be used from any goroutine.
+// Ledger and Recorder are safe for concurrent use.
 package measure

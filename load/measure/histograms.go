@@ -8,8 +8,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Histograms are whole histograms by name, which unlike quantiles can be added. Each is
-// two varints for every bucket in use: its distance from the one before, and its count.
+// Histograms holds encoded histograms by name. Unlike quantiles, histograms can be added up. Each non-empty bucket is
+// encoded as two varints: its distance from the previous one, and its count.
 type Histograms map[string][]byte
 
 func pack(h *hdrhistogram.Histogram) (packed []byte) {
@@ -25,10 +25,10 @@ func pack(h *hdrhistogram.Histogram) (packed []byte) {
 
 var errDamaged = errors.New("it is damaged")
 
-// maxCount of a bucket keeps sums from overflowing.
+// maxCount limits the count of a decoded bucket, so that sums cannot overflow.
 const maxCount = 1 << 40
 
-// unpack adds a histogram to the buckets.
+// unpack decodes a histogram and adds its counts to buckets.
 func unpack(packed []byte, buckets []int64) error {
 	for len(packed) > 0 {
 		distance, a := binary.Uvarint(packed)
@@ -42,7 +42,7 @@ func unpack(packed []byte, buckets []int64) error {
 	return nil
 }
 
-// Sum gives the latencies that one recorder would have measured of all samples together.
+// Sum adds up histograms. The result is the same as if one recorder had measured all samples.
 func Sum(all ...Histograms) (Totals, error) {
 	t := Totals{Quant: map[string]Quantiles{}, Bars: map[string][]Bar{}, Histograms: Histograms{}}
 	sum := histogram().Export()

@@ -8,19 +8,18 @@ import (
 	"rollcall/load/population"
 )
 
-// Ledger knows, of every user, what they published when, and which version of
-// them there is. A user has one publish under way at a time, so that a change
-// which nobody has answered for yet is known to be theirs.
+// Ledger records each user's publishes, their due times and the resulting versions. A user has at most one publish in
+// flight, so a change that reaches a watcher before the node's response can be attributed to that publish.
 type Ledger struct {
-	base  time.Time // from which moments are counted
+	base  time.Time // due times are stored as offsets from base
 	users []publisher
 }
 
-// Publish is one publish of a user, from the moment it was due.
+// Publish is one publish of a user, with the time at which it was due.
 type Publish struct {
 	Due        time.Time
 	State      population.State
-	ClosedLoop bool // of a closed loop: its end lets the next one go
+	ClosedLoop bool // part of a closed loop, where its completion starts the next publish
 	Replaced   int  // number of earlier states that State has replaced; Due is that of the first
 }
 
@@ -30,37 +29,37 @@ func (p *Publish) replace(later Publish) {
 	p.Replaced += 1 + later.Replaced
 }
 
-// keptAnswers is how many answered publishes are kept of a user: a watcher further
-// behind than that is counted as this far behind.
+// keptAnswers is the number of answered publishes remembered per user. A watcher that is further behind is measured
+// against the oldest of them.
 const keptAnswers = 8
 
 type publisher struct {
 	mu           sync.Mutex
-	newest       uint64            // version, by an answer or at any watcher
-	answeredRing []answeredPublish // up to keptAnswers of them; of a full one the latest is before oldest
+	newest       uint64            // the highest version seen in a response or by any watcher
+	answeredRing []answeredPublish // ring buffer of up to keptAnswers entries, starting at the index oldest
 	oldest       uint8
-	open         bool // a publish is under way
+	open         bool // inFlight is valid
 	inFlight     Publish
-	before       uint64 // newest, when inFlight began
-	waiting      bool   // next waits for the answer to inFlight
+	before       uint64 // the value of newest when inFlight began
+	waiting      bool   // next is valid and waits for the response to inFlight
 	next         Publish
 	visible      visibleState
 }
 
-// answeredPublish is what is kept of one.
+// answeredPublish records a publish that a node has acknowledged.
 type answeredPublish struct {
 	version uint64
-	due     time.Duration // after the ledger's base
+	due     time.Duration // offset from Ledger.base
 }
 
-// NewLedger has so many users of whom nothing is known. Moments are kept as
-// distances from base, which may be any.
+// NewLedger returns an empty ledger for the given number of users. Times are stored as offsets from base, which can be
+// any time.
 func NewLedger(users int, base time.Time) *Ledger {
 	return &Ledger{base: base, users: make([]publisher, users)}
 }
 
-// Begin records that a publish is due. With send it is in flight and the caller must send it.
-// Otherwise it waits for the one in flight, and replaces the state of a publish that already waits.
+// Begin records that a publish is due. If send is true, the publish is now in flight and the caller must send it.
+// Otherwise it is queued behind the one in flight; replaced reports that it was merged into an already queued publish.
 func (l *Ledger) Begin(user int32, p Publish) (send, replaced bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -77,8 +76,8 @@ func (l *Ledger) Begin(user int32, p Publish) (send, replaced bool) {
 	return false, false
 }
 
-// Collapse gives the publish in flight the state of the waiting one, before it is sent again.
-// It reports whether one was waiting.
+// Collapse merges the queued publish into the one in flight, before that is sent again. It reports whether a publish
+// was queued.
 func (l *Ledger) Collapse(user int32) bool {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -91,7 +90,7 @@ func (l *Ledger) Collapse(user int32) bool {
 	return true
 }
 
-// Open is the publish that is under way; false when none is.
+// Open returns the user's publish in flight, and whether there is one.
 func (l *Ledger) Open(user int32) (Publish, bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -99,9 +98,8 @@ func (l *Ledger) Open(user int32) (Publish, bool) {
 	return u.inFlight, u.open
 }
 
-// Answered says that the publish under way is stored, with the version that the
-// user has now. It gives the publish, and the next one if one waits: it is under
-// way from now on. ok is false when none was under way.
+// Answered records that the publish in flight was stored with the given version, and returns it as was. If another
+// publish was queued, it is now in flight and returned as next. ok is false if no publish was in flight.
 func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publish, ok bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -120,8 +118,8 @@ func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publis
 	return was, u.advance(), true
 }
 
-// Postpone says that what is due of a user could not be sent before now for a
-// reason of the user's own, as a phone without a network: it is due only now.
+// Postpone moves the due times of the user's pending publishes forward to now. Use it when the user could not send
+// earlier, for example without a network.
 func (l *Ledger) Postpone(user int32, now time.Time) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -132,7 +130,7 @@ func (l *Ledger) Postpone(user int32, now time.Time) {
 	u.next.Due = Later(u.next.Due, now)
 }
 
-// Note says that there is a version of a user, without anything to be timed.
+// Note records that a version of the user exists, without measuring a latency.
 func (l *Ledger) Note(user int32, version uint64) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -140,8 +138,7 @@ func (l *Ledger) Note(user int32, version uint64) {
 	u.newest = max(u.newest, version)
 }
 
-// Refused says that the publish under way was not taken, or never will be; the
-// rest is as for Answered.
+// Refused records that the publish in flight was refused or abandoned. Its results are the same as Answered's.
 func (l *Ledger) Refused(user int32) (was Publish, next *Publish, ok bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -153,7 +150,7 @@ func (l *Ledger) Refused(user int32) (was Publish, next *Publish, ok bool) {
 	return was, u.advance(), true
 }
 
-// advance ends the publish in flight and begins the next; u.mu is held.
+// advance ends the publish in flight, and starts and returns the queued one, if any. u.mu must be held.
 func (u *publisher) advance() *Publish {
 	u.open = false
 	if !u.waiting {
@@ -165,7 +162,7 @@ func (u *publisher) advance() *Publish {
 	return &p
 }
 
-// keep notes an answered publish; u.mu is held.
+// keep adds p to the ring of answered publishes. u.mu must be held.
 func (u *publisher) keep(p answeredPublish) {
 	if len(u.answeredRing) < keptAnswers {
 		u.answeredRing = append(u.answeredRing, p)
@@ -175,7 +172,7 @@ func (u *publisher) keep(p answeredPublish) {
 	u.oldest = (u.oldest + 1) % keptAnswers
 }
 
-// answered is the version of the newest answered publish; u.mu is held.
+// answered returns the version of the latest answered publish, or 0. u.mu must be held.
 func (u *publisher) answered() uint64 {
 	if len(u.answeredRing) == 0 {
 		return 0
@@ -183,15 +180,15 @@ func (u *publisher) answered() uint64 {
 	return u.answeredRing[(int(u.oldest)+len(u.answeredRing)-1)%len(u.answeredRing)].version
 }
 
-// Delivery is what a watcher's new version of somebody means.
+// Delivery relates a version that a watcher received to the user's publishes.
 type Delivery struct {
-	Due     time.Time // of the publish that it shows, or of a later one where that is forgotten; zero: no publish explains it
-	First   time.Time // of the oldest publish that the watcher lacked, skipped or not; zero: none
+	Due     time.Time // due time of the matching publish (or of the oldest one remembered); zero if none matches
+	First   time.Time // due time of the oldest publish that the watcher lacked, or zero
 	Skipped int       // answered publishes between the watcher's last version and this one
 }
 
-// Delivered says that a watcher who had one version of a user now has another, higher
-// one, which shows the availability.
+// Delivered records that a watcher has advanced from the version had to a higher version with the given availability,
+// and returns the matching publishes.
 func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte) Delivery {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -222,7 +219,7 @@ func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte)
 	return s
 }
 
-// Newest is the highest version that is known of a user, 0 for none.
+// Newest returns the highest known version of the user, or 0.
 func (l *Ledger) Newest(user int32) uint64 {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -230,9 +227,8 @@ func (l *Ledger) Newest(user int32) uint64 {
 	return u.newest
 }
 
-// Behind is for how long, at now, something is stored of a user that a watcher
-// with a version does not have; 0 when it has everything. A publish due before
-// since does not count: the watcher was not connected.
+// Behind returns how long a watcher with the version has has been missing a stored change, or 0 if it is up to date.
+// Publishes due before since are ignored, because the watcher was not connected then.
 func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Duration {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -249,9 +245,8 @@ func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Durat
 	return oldest
 }
 
-// Lacking is when the publishes of a user were due that a watcher with a version does not
-// have, answered or not. One without an answer is due at online at the earliest: the user
-// had no network before.
+// Lacking returns the due times of the user's publishes, answered or not, that a watcher with the version has is
+// missing. An unanswered publish counts as due no earlier than online, when the user got a network.
 func (l *Ledger) Lacking(user int32, has uint64, online time.Time) (due []time.Time) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -270,7 +265,7 @@ func (l *Ledger) Lacking(user int32, has uint64, online time.Time) (due []time.T
 	return due
 }
 
-// Later is the later of two times.
+// Later returns the later of two times.
 func Later(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
@@ -278,7 +273,7 @@ func Later(a, b time.Time) time.Time {
 	return b
 }
 
-// Stored is the version of a user's newest answered publish, 0 for none.
+// Stored returns the version of the user's latest answered publish, or 0.
 func (l *Ledger) Stored(user int32) uint64 {
 	u := &l.users[user]
 	u.mu.Lock()

@@ -10,19 +10,19 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latency names a histogram; its string is what objectives call it.
+// Latency identifies a histogram. Its String is the name used in objectives.
 type Latency uint8
 
 // The histograms.
 const (
-	Acked      Latency = iota // from due to the node's answer
-	Received                  // from due to each watcher's socket
-	Ready                     // from when a device should connect until it knows all it watches
-	Resumed                   // from when a lost device tries again until it is back
-	Staleness                 // how far behind a watcher was, of pairs looked at once a second
-	Lag                       // how late the load tester itself was with an event
-	Timer                     // how late a timer of the load tester was that waits for nothing else
-	Bystanders                // Received between people who are not logging in, hot, or clients of a faulted node
+	Acked      Latency = iota // from a publish's due time to the node's response
+	Received                  // from a publish's due time to its arrival at each watcher
+	Ready                     // from a login's due time until the device has all its snapshots
+	Resumed                   // from a device's first reconnect attempt until it is back
+	Staleness                 // how long a randomly sampled watcher had been missing a change
+	Lag                       // how late the load tester started an event
+	Timer                     // how late an otherwise idle timer of the load tester fired
+	Bystanders                // like Received, without users who are logging in, hot, or on a faulted node
 	latencies
 )
 
@@ -30,42 +30,42 @@ func (l Latency) String() string {
 	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders"}[l]
 }
 
-// All are the histograms in order.
+// All returns all histograms in order.
 func All() []Latency {
 	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders}
 }
 
-// Counter names a count; its string is what objectives call it.
+// Counter identifies a counter. Its String is the name used in objectives.
 type Counter uint8
 
-// The counts.
+// The counters.
 const (
 	Published      Counter = iota // publishes sent
-	Answered                      // publishes stored, by the node's answer
+	Answered                      // publishes that a node acknowledged
 	Delivered                     // changes that reached a watcher for the first time
 	Coalesced                     // changes a watcher did not get because a newer one replaced them
-	Other                         // changes that no publish explains: fades, lost devices
-	Late                          // deliveries from before a reconnect
-	Duplicated                    // the same version of somebody twice in a session
+	Other                         // changes not caused by a publish, such as fading or a lost device
+	Late                          // deliveries of changes that were due before the watcher reconnected
+	Duplicated                    // the same version of a user received twice in one session
 	Reordered                     // an older version after a newer one
-	Resent                        // batches that came again
+	Resent                        // batches received more than once
 	Denied                        // requests that the node refused
-	Unsent                        // publishes of a user who is not logged in
+	Unsent                        // publishes dropped because their user was not logged in
 	Connected                     // connections that became ready
-	Resumes                       // of these, sessions that went on
-	Snapshots                     // of these, sessions that could not go on after a loss
+	Resumes                       // reconnects that resumed their session
+	Snapshots                     // reconnects that had to start a new session
 	Disconnected                  // connections that the other side ended
-	FailedConnects                // attempts without a connection
-	PublishErrors                 // answers to publishes that asked for another try
-	Repeated                      // publishes sent again: the answer was such, or lost
-	Outdated                      // snapshots of a new session, older than what the device had
-	Renewed                       // tokens
-	Moves                         // connections given up because the node asked for it
+	FailedConnects                // failed connection attempts
+	PublishErrors                 // publishes that failed with a retryable error
+	Repeated                      // publishes sent again after an error or a lost response
+	Outdated                      // snapshots in a new session that were older than the device's version
+	Renewed                       // token renewals
+	Moves                         // connections closed because the node redirected them
 	Batches
 	Acks
 	BytesIn
 	Replaced     // publishes whose state a newer one replaced before it was sent
-	Unchanged    // deliveries without a visible change that no publish explains
+	Unchanged    // deliveries that changed nothing visible and match no publish
 	FalseOffline // people shown as Offline while they were connected or reconnecting
 	counters
 )
@@ -78,40 +78,40 @@ var counterNames = [counters]string{
 
 func (c Counter) String() string { return counterNames[c] }
 
-// Counters are the names of all counts.
+// Counters returns the names of all counters.
 func Counters() []string { return slices.Clone(counterNames[:]) }
 
-// stripes of the busy histograms, so that receivers do not wait for one another.
+// stripes is the number of shards of each busy histogram. Sharding reduces lock contention between receivers.
 const stripes = 4
 
-// Times are kept from 1 us to 10 minutes with three digits.
+// longest is the largest latency that a histogram records, in microseconds.
 const longest = int64(10 * time.Minute / time.Microsecond)
 
 func histogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, longest, 3) }
 
-// Recorder takes what happens and gives it back in intervals and as a whole.
+// Recorder collects latencies and counts, and reports them per interval and in total.
 type Recorder struct {
 	counts  [counters]atomic.Int64
 	current [latencies][]stripe
 
-	mu       sync.Mutex // before a stripe's
+	mu       sync.Mutex // locked before any stripe.mu
 	total    [latencies]*hdrhistogram.Histogram
-	interval [latencies]*hdrhistogram.Histogram // since last
-	spare    *hdrhistogram.Histogram            // empty; changes places with that of a stripe
+	interval [latencies]*hdrhistogram.Histogram // samples since the last Tick
+	spare    *hdrhistogram.Histogram            // an empty histogram, which gather swaps with a stripe's
 	began    time.Time
 	last     time.Time
-	before   [counters]int64 // at last
-	base     [counters]int64 // at began
+	before   [counters]int64 // the counts at the last Tick
+	base     [counters]int64 // the counts at the last Restart
 	codes    map[string]int64
 }
 
 type stripe struct {
 	mu sync.Mutex
 	h  *hdrhistogram.Histogram
-	_  [40]byte // a cache line of its own
+	_  [40]byte // pads the struct to a cache line
 }
 
-// NewRecorder begins at now.
+// NewRecorder returns a recorder whose first interval starts at now.
 func NewRecorder(now time.Time) *Recorder {
 	r := &Recorder{began: now, last: now, spare: histogram(), codes: map[string]int64{}}
 	for l := range r.current {
@@ -128,19 +128,19 @@ func NewRecorder(now time.Time) *Recorder {
 	return r
 }
 
-// Record adds one latency; who spreads callers over stripes.
+// Record adds one latency sample. who selects the stripe, so concurrent callers should pass different values.
 func (r *Recorder) Record(l Latency, who int32, d time.Duration) {
 	s := &r.current[l][int(uint32(who))%len(r.current[l])]
 	us := min(max(int64(d/time.Microsecond), 0), longest)
 	s.mu.Lock()
-	_ = s.h.RecordValue(us) // within its range
+	_ = s.h.RecordValue(us) // cannot fail: us is within the histogram's range
 	s.mu.Unlock()
 }
 
-// Add counts.
+// Add adds n to a counter.
 func (r *Recorder) Add(c Counter, n int64) { r.counts[c].Add(n) }
 
-// Deny counts a refusal, or the end of a connection, under its code.
+// Deny increments c and also counts the error or close code.
 func (r *Recorder) Deny(c Counter, code string) {
 	r.Add(c, 1)
 	r.mu.Lock()
@@ -150,18 +150,18 @@ func (r *Recorder) Deny(c Counter, code string) {
 	}
 }
 
-// maxCodes bounds what a strange server can make us keep.
+// maxCodes limits the number of distinct codes, so that a faulty server cannot use up memory.
 const maxCodes = 100
 
-// Codes are the refusals and ends by code, since the very beginning.
+// Codes returns the count of each error and close code. Restart does not reset them.
 func (r *Recorder) Codes() map[string]int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.codes)
 }
 
-// Restart forgets the latencies and counts from now on: what was before was the
-// run-up. Connecting is kept: Ready and the counts of connections.
+// Restart discards the measurements of the warm-up. It keeps the Ready histogram, the counts of connections and the
+// counts of wrong behaviour.
 func (r *Recorder) Restart(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,7 +181,7 @@ func (r *Recorder) Restart(now time.Time) {
 	r.began = now
 }
 
-// gather empties the stripes into the totals and the interval; r.mu is held.
+// gather moves the stripes' samples into the total and interval histograms. r.mu must be held.
 func (r *Recorder) gather() {
 	for l := range r.current {
 		for i := range r.current[l] {
@@ -189,7 +189,7 @@ func (r *Recorder) gather() {
 			s.mu.Lock()
 			s.h, r.spare = r.spare, s.h
 			s.mu.Unlock()
-			if r.spare.TotalCount() > 0 { // most are empty, and each has thousands of buckets
+			if r.spare.TotalCount() > 0 { // merging is slow, and most stripes are empty
 				r.total[l].Merge(r.spare)
 				r.interval[l].Merge(r.spare)
 				r.spare.Reset()
@@ -203,11 +203,11 @@ type Point struct {
 	At         time.Time
 	Seconds    float64
 	Counts     map[string]int64
-	Quant      map[string]Quantiles // of the histograms in which something was recorded
+	Quant      map[string]Quantiles // only for histograms with samples
 	Histograms Histograms
 }
 
-// Quantiles of a histogram, in ns.
+// Quantiles summarises a histogram. Times are in nanoseconds.
 type Quantiles struct {
 	Count int64   `json:"count"`
 	Mean  float64 `json:"mean"`
@@ -218,7 +218,7 @@ type Quantiles struct {
 	Max   float64 `json:"max"`
 }
 
-// At is a quantile by its name in objectives, or the mean.
+// At returns the value with the given name: "mean", "p50", "p90", "p99", "p999" or "max".
 func (q Quantiles) At(name string) float64 {
 	switch name {
 	case "mean":
@@ -243,7 +243,7 @@ func quantiles(h *hdrhistogram.Histogram) Quantiles {
 	}
 }
 
-// Tick ends an interval.
+// Tick ends the current interval and returns its measurements.
 func (r *Recorder) Tick(now time.Time) Point {
 	p := Point{At: now, Counts: make(map[string]int64, counters), Quant: map[string]Quantiles{}, Histograms: Histograms{}}
 	r.mu.Lock()
@@ -265,7 +265,7 @@ func (r *Recorder) Tick(now time.Time) Point {
 	return p
 }
 
-// Totals is a run as a whole, from Restart on.
+// Totals holds the measurements since the last Restart.
 type Totals struct {
 	Seconds    float64
 	Counts     map[string]int64
@@ -274,14 +274,13 @@ type Totals struct {
 	Histograms Histograms
 }
 
-// Bar is one bar of a histogram: how many took up to To, in ns, and longer than
-// the bar before.
+// Bar is one bar of a histogram. It counts the samples above the previous bar and up to To nanoseconds.
 type Bar struct {
 	To    float64 `json:"to"`
 	Count int64   `json:"count"`
 }
 
-// Total is what there is at now.
+// Total returns the measurements from the last Restart until now.
 func (r *Recorder) Total(now time.Time) Totals {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -305,8 +304,7 @@ func (r *Recorder) Total(now time.Time) Totals {
 
 const tenthOfADecade = 1.2589254
 
-// bars cuts a histogram where a logarithmic axis has room for them: ten for each
-// factor of ten, only where there is something.
+// bars groups a histogram into ten bars per decade, for a logarithmic axis. It omits empty bars.
 func bars(h *hdrhistogram.Histogram) []Bar {
 	var out []Bar
 	to := int64(1)

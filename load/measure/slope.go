@@ -5,20 +5,19 @@ import (
 	"slices"
 )
 
-// Trend is the straight line through a series, by least squares.
+// Trend is the least-squares line through a time series.
 type Trend struct {
-	Level float64 // of the line in the middle of the series
-	Slope float64 // a second
-	Error float64 // of the slope: one standard error
+	Level float64 // value of the line at the middle of the series
+	Slope float64 // change per second
+	Error float64 // standard error of Slope
 }
 
-// trendBins is how many pieces a series is cut into, each of which counts with its
-// median: neighbouring values depend on one another, as memory between two
-// collections does, and would make the line look surer than it is.
+// trendBins is the number of bins into which a series is cut before fitting; each bin contributes its median.
+// Neighbouring samples, such as memory between two collections, are correlated and would make the error look too small.
 const trendBins = 24
 
-// FitTrend draws the line through values at moments, in seconds and rising. ok is
-// false where there are too few values for one.
+// FitTrend fits a line to values, sampled at the ascending times at (in seconds). ok is false if there are too few
+// values.
 func FitTrend(at, values []float64) (t Trend, ok bool) {
 	x, y := binned(at, values)
 	n := float64(len(x))
@@ -41,7 +40,7 @@ func FitTrend(at, values []float64) (t Trend, ok bool) {
 	return t, true
 }
 
-// binned cuts a series into equal times and takes the median of each.
+// binned cuts a series into bins of equal duration and returns the midpoint and median of each.
 func binned(at, values []float64) (x, y []float64) {
 	if len(at) < trendBins/2 {
 		return nil, nil
@@ -81,11 +80,11 @@ func mean(values []float64) float64 {
 
 const secondsOfHour = 3600
 
-// PerHour is the slope in percent of the level an hour, 0 without a level.
+// PerHour returns the slope in percent of Level per hour, or 0 if Level is 0.
 func (t Trend) PerHour() float64 { return t.percent(t.Slope) }
 
-// Growth is what is certain of a slope upwards, in percent of the level an hour:
-// the slope less two of its standard errors, 0 where that is none.
+// Growth returns a lower bound of the upward slope, in percent of Level per hour: the slope minus two standard errors,
+// and at least 0.
 func (t Trend) Growth() float64 { return max(t.percent(t.Slope-2*t.Error), 0) }
 
 func (t Trend) percent(slope float64) float64 {

@@ -18,8 +18,8 @@ func StateOf(availability, activity []byte) State {
 
 // visibleState tracks which versions of a user show the same state as the highest one.
 type visibleState struct {
-	version uint64 // the highest with a known state
-	differs uint64 // the highest that may show another state
+	version uint64 // the highest version whose state is known
+	differs uint64 // the highest version that may show a different state
 	state   State
 }
 

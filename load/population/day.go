@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// change is something in somebody's day.
+// change is one scheduled event of a simulated user.
 type change struct {
-	at     time.Duration // since the midnight before the load
+	at     time.Duration // offset from the midnight before the load
 	action Action
 	state  State
 }
@@ -19,20 +19,20 @@ type change struct {
 // logout last.
 type schedule []change
 
-// Of an ordinary office, and of the people in it.
+// Parameters of the default office day.
 const (
 	arrival      = 9 * time.Hour
 	arrivalSigma = 18 * time.Minute
 	lunch        = 12*time.Hour + 15*time.Minute
 	leaving      = 17*time.Hour + 30*time.Minute
 	leavingSigma = 35 * time.Minute
-	lingering    = 20 * time.Minute // from leaving to the logout, at most
-	meetings     = 0.30             // chance that a full hour begins with one
-	calls        = 0.20             // chance that an hour has a call at its half
-	breaks       = 0.60             // chance that an hour has a moment of idling
+	lingering    = 20 * time.Minute // maximum time from leaving the desk to the logout
+	meetings     = 0.30             // probability of a meeting at the top of an hour
+	calls        = 0.20             // probability of a call at half past
+	breaks       = 0.60             // probability of an idle period in an hour
 )
 
-// day is the same for the same user and seed, so it need not be kept.
+// day returns the user's office day. The result depends only on the user and the seed, so it is not stored.
 func (p *People) day(user int32) schedule {
 	r := rand.New(rand.NewPCG(p.Seed, streamDay<<32|uint64(uint32(user))))
 	around := func(t, sigma time.Duration) time.Duration {
@@ -71,7 +71,7 @@ func (p *People) day(user int32) schedule {
 	return s
 }
 
-// at is what somebody shows at a time of the day, and whether they are there.
+// at returns the user's state at the time of day t, and whether the user is logged in.
 func (s schedule) at(t time.Duration) (state State, present bool) {
 	for _, c := range s {
 		if c.at > t {
@@ -82,16 +82,16 @@ func (s schedule) at(t time.Duration) (state State, present bool) {
 	return state, present
 }
 
-// workday is everybody's day, from a time of the day on, as fast as asked.
+// workday is the event stream of all users' schedules, starting at Activity.Start and sped up by Activity.Speed.
 type workday struct {
 	people *People
 	a      Activity
 	length time.Duration
-	due    eventHeap // order is the user, e the next change, at its time in the load
-	places []place   // by user
+	due    eventHeap // each user's next event; the order field holds the user
+	places []place   // indexed by user
 }
 
-// place is the next change of a user: the day, counted from firstDay, and the index in it.
+// place locates a user's next change: the day, counted from firstDay, and the index in that day's schedule.
 type place struct{ day, turn int32 }
 
 func (p *People) workday(a Activity, length time.Duration) stream {
@@ -105,7 +105,7 @@ func (p *People) workday(a Activity, length time.Duration) stream {
 	return w
 }
 
-// after is the next change of a user that lies in the load.
+// after advances to the user's next change. It returns false if there is none before the end of the load.
 func (w *workday) after(user int32) (nextEvent, bool) {
 	for p := &w.places[user]; firstDay+int(p.day) <= w.a.lastDay(w.length); p.day, p.turn = p.day+1, 0 {
 		for _, c := range w.people.scheduleOf(w.a, user, firstDay+int(p.day))[p.turn:] {

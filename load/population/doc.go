@@ -1,12 +1,10 @@
-// Package population invents who takes part in a load test: organisations,
-// people, whom each of them watches, their devices, and what all of them do and
-// when.
+// Package population generates the users of a load test: their organisations, watch lists and devices, and the events
+// that they perform.
 //
 //	Config + seed --> Generate --> People --> Logins, Events --> a runner
 //
-// It is pure: no clock, no I/O, no goroutine, no global randomness. The same
-// configuration and seed give the same people and the same events, on every
-// machine. Times are offsets from the beginning of a phase.
+// It uses no clock, I/O, goroutine or global randomness. The same configuration and seed give the same users and events
+// on every machine. Times are offsets from the start of a phase.
 //
-// Events come in the order of their times; events of one time in a fixed order.
+// Events are yielded in time order, and simultaneous events in a fixed order.
 package population

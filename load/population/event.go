@@ -9,47 +9,47 @@ import (
 	"time"
 )
 
-// Action is what happens in an event.
+// Action is the type of an Event.
 type Action uint8
 
 // The actions.
 const (
-	Login   Action = iota // the user's devices connect, watch, and show State
+	Login   Action = iota // the user's devices connect, send their watch lists and publish State
 	Publish               // the user's Desktop publishes State
-	Drop                  // the device loses its connection for Away
-	Logout                // the user's devices say goodbye
+	Drop                  // the device loses its network for the duration Away
+	Logout                // the user's devices sign out
 )
 
 func (a Action) String() string { return [...]string{"login", "publish", "drop", "logout"}[a] }
 
-// Event is one thing that somebody does.
+// Event is one action of a user at a given time.
 type Event struct {
 	At     time.Duration
 	Action Action
 	User   int32
-	Device int32 // of Drop: index into People.Devices
+	Device int32 // for Drop: index into People.Devices
 	State  State
 	Away   time.Duration
 }
 
-// Activity is what people do during the load.
+// Activity describes how users publish during the load.
 type Activity struct {
 	Kind     string        // KindRate, KindRamp, KindClosed, KindDay or KindNone
-	Rate     float64       // of KindRate, and of the first step of KindRamp: publishes/s of all people together
-	InFlight int           // of KindClosed: publishes in flight at any time
-	Until    string        // of KindClosed: when a publish is in flight no more, UntilAnswered or UntilReceived
-	Pause    time.Duration // between two publishes of one user, at least; of KindRate and KindClosed
-	HotEvery time.Duration // hot users change this often; 0: as everybody else
-	Start    time.Duration // of KindDay: time of the day at which the load begins
-	Speed    float64       // of KindDay: seconds of the day in a second of the load
+	Rate     float64       // KindRate, and the first step of KindRamp: total publishes per second
+	InFlight int           // KindClosed: number of publishes kept in flight
+	Until    string        // KindClosed: when a publish is complete, UntilAnswered or UntilReceived
+	Pause    time.Duration // KindRate and KindClosed: minimum time between one user's publishes
+	HotEvery time.Duration // interval between a hot user's changes; 0 treats hot users like all others
+	Start    time.Duration // KindDay: time of day at which the load begins
+	Speed    float64       // KindDay: simulated seconds per real second
 
-	Weekday int           // of KindDay: on which the load begins; 0 is Monday
-	Shifts  []Shift       // of KindDay; none: one day of an office
-	Phases  []Phase       // of KindRate, instead of Rate
-	Step    time.Duration // of KindRamp: for which a rate is held
-	Factor  float64       // of KindRamp: from one rate to the next
+	Weekday int           // KindDay: weekday on which the load begins; 0 is Monday
+	Shifts  []Shift       // KindDay: working shifts; if empty, a single office day
+	Phases  []Phase       // KindRate: a varying rate, which replaces Rate
+	Step    time.Duration // KindRamp: duration of each step
+	Factor  float64       // KindRamp: ratio of each step's rate to the previous one
 
-	InputEvery time.Duration // desktops report this often that somebody uses them; 0: never, and states fade
+	InputEvery time.Duration // interval at which desktops report user input; if 0, they never do and states fade
 }
 
 // The kinds of activity.
@@ -63,12 +63,11 @@ const (
 
 // Events that end a publish of a closed loop.
 const (
-	UntilAnswered = "answered" // the node's answer
-	UntilReceived = "received" // the answer, and the change at every device that watches
+	UntilAnswered = "answered" // the node has responded
+	UntilReceived = "received" // the node has responded and every watching device has the change
 )
 
-// Check says what cannot be, by the name of the field; users is how many people
-// there are.
+// Check validates the activity for the given number of users. With an error it returns the name of the invalid field.
 func (a Activity) Check(users int) (field string, err error) {
 	switch {
 	case len(a.Shifts) > 0 && a.Kind != KindDay:
@@ -96,33 +95,33 @@ func (a Activity) Check(users int) (field string, err error) {
 	return "", nil
 }
 
-// Disturbance is what goes wrong on the way, besides what people do.
+// Disturbance describes the network failures that devices suffer during the load.
 type Disturbance struct {
 	Storms  []Storm
 	Flicker Flicker
 }
 
-// Storm is a share of all devices losing their connection together.
+// Storm is an outage in which a share of all devices lose their connections together.
 type Storm struct {
 	At     time.Duration
-	Over   time.Duration // in which they lose it
+	Over   time.Duration // the losses are spread over this time
 	Share  float64
-	Away   time.Duration // until a device tries again
-	Spread time.Duration // by so much longer, drawn for each
+	Away   time.Duration // time until a device reconnects
+	Spread time.Duration // each device adds a random time up to Spread to Away
 }
 
-// Flicker is phones that lose the network now and then.
+// Flicker describes phones that lose their network at random times.
 type Flicker struct {
-	Share float64       // of the phones
-	Every time.Duration // on average, each
+	Share float64       // share of the phones that are affected
+	Every time.Duration // mean time between the outages of one phone
 	Away  time.Duration
 }
 
-// stream is a source of events in order of time; ok is false when it is dry.
+// stream yields events in time order. ok is false when it has no more.
 type stream interface{ next() (e Event, ok bool) }
 
-// Logins is how people come: spread over a time, all of them in the end. Of a
-// day only those who are there when it begins.
+// Logins returns the users' logins in random order, spread evenly across the duration over. For KindDay it includes
+// only the users who are at work when the load begins.
 func (p *People) Logins(over time.Duration, a Activity) iter.Seq[Event] {
 	r := source(p.Seed, streamLogins)
 	order := r.Perm(p.Config.Users)
@@ -142,8 +141,8 @@ func (p *People) Logins(over time.Duration, a Activity) iter.Seq[Event] {
 	}
 }
 
-// Events is what happens during a load of the given length. For KindClosed it is
-// only what goes wrong: the next publisher depends on the answers.
+// Events returns the events of a load of the given length. For KindClosed it omits the loop's publishes, because they
+// depend on the nodes' responses.
 func (p *People) Events(a Activity, d Disturbance, length time.Duration) iter.Seq[Event] {
 	var all []stream
 	switch a.Kind {
@@ -167,7 +166,7 @@ func (p *People) Events(a Activity, d Disturbance, length time.Duration) iter.Se
 	return p.played(merge(all))
 }
 
-// merge puts several streams in one order of time.
+// merge combines streams into one sequence in time order.
 func merge(all []stream) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		h := make(eventHeap, 0, len(all))

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// graph makes the contact lists: teams, then mutual contacts up to each one's
-// own number, then the hot users' audience.
+// graph builds the watch lists: first teams, then mutual contacts until each user has the drawn number, then the
+// watchers of hot users.
 func (p *People) graph(r *rand.Rand) {
 	c := p.Config
 	g := &graph{people: p, lists: make([][]int32, c.Users), wants: make([]int, c.Users)}
@@ -29,7 +29,7 @@ func (p *People) graph(r *rand.Rand) {
 	}
 }
 
-// draw is one person's number of contacts.
+// draw returns a random number of contacts for one user.
 func (c Contacts) draw(r *rand.Rand) int {
 	if c.Median == 0 {
 		return 0
@@ -44,8 +44,8 @@ type graph struct {
 	wants  []int
 }
 
-// teams are neighbours of one tenant. A person who wants fewer contacts than the team
-// has members still has the team.
+// teams groups consecutive users of one tenant into teams whose members all watch each other, even if that exceeds a
+// user's drawn number of contacts.
 func (g *graph) teams(size int) {
 	tenant := g.people.Tenant
 	for from := 0; size > 1 && from < len(tenant); {
@@ -64,11 +64,10 @@ func (g *graph) teams(size int) {
 	}
 }
 
-// rounds of pairing; what is left over after them is a handful.
+// rounds is the number of pairing rounds. Only a few contacts remain unpaired after them.
 const rounds = 4
 
-// mutual pairs people who still want contacts: within the tenant, and for the
-// foreign share anywhere.
+// mutual pairs up users who need more contacts. The share Config.Foreign of the pairs crosses tenants.
 func (g *graph) mutual(r *rand.Rand) {
 	for range rounds {
 		near := make([][]int32, g.people.Config.Tenants)
@@ -90,7 +89,8 @@ func (g *graph) mutual(r *rand.Rand) {
 	}
 }
 
-// pair joins stubs at random, leaving out those that cannot be.
+// pair makes mutual contacts of random pairs in stubs, which lists a user once per missing contact. It skips invalid
+// and duplicate pairs.
 func (g *graph) pair(r *rand.Rand, stubs []int32, foreign bool) {
 	r.Shuffle(len(stubs), func(i, j int) { stubs[i], stubs[j] = stubs[j], stubs[i] })
 	for i := 0; i+1 < len(stubs); i += 2 {
@@ -111,7 +111,7 @@ func (g *graph) know(a, b int32) bool {
 	return slices.Contains(g.lists[a], b)
 }
 
-// hot gives each hot user an audience who need not be known to them.
+// hot picks the hot users and adds each to the watch lists of random users, without watching them back.
 func (p *People) hot(r *rand.Rand) {
 	h := p.Config.Hot
 	if h.Users == 0 {

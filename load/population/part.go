@@ -9,14 +9,14 @@ import (
 
 // Part is one machine's share of a test. The zero value is the whole test.
 type Part struct {
-	Number int `json:"number"` // from 1
+	Number int `json:"number"` // 1-based
 	Of     int `json:"of"`
 }
 
-// MaxParts is how many machines may share a test.
+// MaxParts is the maximum number of machines in one test.
 const MaxParts = 1000
 
-// ParsePart reads 2/5.
+// ParsePart parses a part in the form "2/5".
 func ParsePart(text string) (Part, error) {
 	number, of, _ := strings.Cut(text, "/")
 	var p Part
@@ -28,12 +28,12 @@ func ParsePart(text string) (Part, error) {
 	return p, nil
 }
 
-// Valid is whether it names one of a number of parts.
+// Valid reports whether 1 <= Number <= Of <= MaxParts.
 func (p Part) Valid() bool { return p.Number >= 1 && p.Number <= p.Of && p.Of <= MaxParts }
 
 func (p Part) String() string { return fmt.Sprintf("%d/%d", p.Number, p.Of) }
 
-// Range is the part's share of n things, by their indices.
+// Range returns the part's share of n items as the index range [from, to).
 func (p Part) Range(n int) (from, to int) {
 	if p.Of == 0 {
 		return 0, n
@@ -41,8 +41,8 @@ func (p Part) Range(n int) (from, to int) {
 	return n * (p.Number - 1) / p.Of, n * p.Number / p.Of
 }
 
-// Split gives the same people with the devices and events of one part alone. People are
-// dealt out at random, so that the pairs within a part are a fair sample of all pairs.
+// Split returns a copy of p that has only the devices and events of one part. Users are assigned at random, so that the
+// watches within a part are a fair sample of all watches.
 func (p *People) Split(part Part) *People {
 	if part.Of == 0 {
 		return p
@@ -60,7 +60,7 @@ func (p *People) Split(part Part) *People {
 	return &q
 }
 
-// Whole are the people of all parts.
+// Whole returns the population before it was split.
 func (p *People) Whole() *People {
 	if p.whole == nil {
 		return p
@@ -68,7 +68,7 @@ func (p *People) Whole() *People {
 	return p.whole
 }
 
-// Plays is whether a user's devices are in this part.
+// Plays reports whether the user's devices belong to this part.
 func (p *People) Plays(user int32) bool {
 	if p.whole == nil {
 		return true
@@ -77,7 +77,7 @@ func (p *People) Plays(user int32) bool {
 	return from < to
 }
 
-// played leaves out the events of other parts.
+// played filters out the events of other parts' users.
 func (p *People) played(events iter.Seq[Event]) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		for e := range events {
@@ -88,7 +88,7 @@ func (p *People) played(events iter.Seq[Event]) iter.Seq[Event] {
 	}
 }
 
-// Absent are the numbers of this part's users who are stored and do not come.
+// Absent returns the range [from, to) of this part's users who are stored but never log in.
 func (p *People) Absent() (from, to int) {
 	from, to = p.Part.Range(max(p.Config.Stored-p.Config.Users, 0))
 	return p.Config.Users + from, p.Config.Users + to

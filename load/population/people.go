@@ -6,34 +6,34 @@ import (
 	"slices"
 )
 
-// Config describes the people. The zero value is nobody; see Check for bounds.
+// Config describes a population. Check validates it.
 type Config struct {
 	Users      int
 	Tenants    int     // organisations; the n-th is about 1/n the size of the first
 	Foreign    float64 // share of contacts that are in another organisation
 	Contacts   Contacts
-	Team       int // people of a team, who all watch one another; 1 is no teams
-	Department int // teams that watch each other; 0 is 1
+	Team       int // size of a team, whose members all watch each other; 1 means no teams
+	Department int // number of teams that watch each other; 0 means 1
 	Hot        Hot
 	Web        float64 // share of people with a second, Web device
 	Mobile     float64 // share of people with a phone
-	Virtual    float64 // share of people whose devices are virtual endpoints, without a socket
-	Stored     int     // people altogether, with those who have been there before and do not come; 0: Users
-	Calendars  float64 // share of people whose calendar is as large as one call may make it
+	Virtual    float64 // share of users whose devices are virtual endpoints, which have no socket
+	Stored     int     // total users in the store, including those who never log in; 0 means Users
+	Calendars  float64 // share of users who have a calendar of the maximum size
 }
 
-// Contacts is how many people somebody watches: log-normal, as in real address
-// books, where most have few and some have very many.
+// Contacts is the distribution of the number of users that a user watches. It is log-normal, as in real address books:
+// most have few contacts and some have very many.
 type Contacts struct {
 	Median int     // 0: nobody watches anybody
-	Sigma  float64 // of the logarithm; 0 gives everybody the median
+	Sigma  float64 // standard deviation of the logarithm; with 0 everybody has the median
 	Most   int
 }
 
-// Hot are the few whom very many watch without being watched back.
+// Hot describes a few users who each have very many watchers and do not watch them back.
 type Hot struct{ Users, Watchers int }
 
-// MaxContacts is what a node lets one endpoint watch.
+// MaxContacts is the largest watch list that a node allows for one endpoint.
 const MaxContacts = 1000
 
 // Kind is the kind of a device.
@@ -58,19 +58,19 @@ type Device struct {
 type People struct {
 	Config  Config
 	Seed    uint64
-	Tenant  []int32   // by user
-	Watches [][]int32 // by user: whom they watch, rising
-	Watched []int32   // by user: how many people watch them
-	Hot     []int32   // users, rising
-	Devices []Device  // those of a user are neighbours, the Desktop first
-	First   []int32   // by user: index of the Desktop in Devices
-	Virtual []bool    // by user: their devices are virtual endpoints
+	Tenant  []int32   // each user's tenant
+	Watches [][]int32 // the users that each user watches, in ascending order
+	Watched []int32   // the number of users who watch each user
+	Hot     []int32   // the hot users, in ascending order
+	Devices []Device  // grouped by user, with the Desktop first
+	First   []int32   // the index in Devices of each user's Desktop
+	Virtual []bool    // whether each user's devices are virtual endpoints
 
-	Part  Part    // Devices are those of this part alone
-	whole *People // nil: these are all
+	Part  Part    // Devices holds only this part's devices
+	whole *People // the population before Split; nil if it was not split
 }
 
-// Check says what cannot be, by the name of the field.
+// Check validates the configuration. With an error it returns the name of the invalid field.
 func (c Config) Check() (field string, err error) {
 	switch {
 	case c.Users < 2:
@@ -96,7 +96,7 @@ func (c Config) Check() (field string, err error) {
 	return "", nil
 }
 
-// Streams of randomness, so that a change of one part leaves the others alone.
+// Each aspect has its own random stream, so that changing one does not alter the others.
 const (
 	streamGraph = 1 + iota
 	streamDevices
@@ -114,7 +114,7 @@ const (
 
 func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
 
-// Generate invents people. REQUIRES: c.Check has nothing to say.
+// Generate creates a population from a seed. c must have passed Check.
 func Generate(c Config, seed uint64) *People {
 	p := &People{Config: c, Seed: seed, Tenant: tenants(c.Users, c.Tenants)}
 	p.graph(source(seed, streamGraph))
@@ -126,8 +126,7 @@ func Generate(c Config, seed uint64) *People {
 	return p
 }
 
-// Tenants are the organisations of all people who are stored: of those who come,
-// and then of those who do not, who are dealt out as those are.
+// Tenants returns the tenant of every stored user. The users who never log in come last and have the same distribution.
 func (p *People) Tenants() []int32 {
 	all := slices.Clone(p.Tenant)
 	for u := len(p.Tenant); u < p.Config.Stored; u++ {
@@ -136,8 +135,7 @@ func (p *People) Tenants() []int32 {
 	return all
 }
 
-// Hosted counts the virtual endpoints, and the pairs of these and whom they
-// watch.
+// Hosted returns the number of virtual endpoints and the total length of their watch lists.
 func (p *People) Hosted() (devices, pairs int) {
 	for u, virtual := range p.Virtual {
 		if virtual {
@@ -149,8 +147,8 @@ func (p *People) Hosted() (devices, pairs int) {
 	return devices, pairs
 }
 
-// tenants deals users out, in blocks, so that the n-th organisation is about
-// 1/n the size of the first and none is empty.
+// tenants assigns users to n tenants in consecutive blocks. The k-th tenant is about 1/k the size of the first, and
+// none is empty.
 func tenants(users, n int) []int32 {
 	total := 0.0
 	for t := range n {
@@ -186,7 +184,7 @@ func (p *People) devices(r *rand.Rand) {
 	}
 }
 
-// Of gives the indices of a user's devices.
+// Of returns the range [from, to) of the user's devices in p.Devices.
 func (p *People) Of(user int32) (from, to int32) {
 	if int(user)+1 < len(p.First) {
 		return p.First[user], p.First[user+1]
@@ -194,7 +192,7 @@ func (p *People) Of(user int32) (from, to int32) {
 	return p.First[user], int32(len(p.Devices))
 }
 
-// Pairs counts who watches whom: people, and devices.
+// Pairs returns the number of watches, counted once per watching user and once per watching device.
 func (p *People) Pairs() (people, devices int) {
 	for u, list := range p.Watches {
 		from, to := p.Of(int32(u))
@@ -204,7 +202,7 @@ func (p *People) Pairs() (people, devices int) {
 	return people, devices
 }
 
-// Observers is how many devices watch a user.
+// Observers returns, for each user, the number of devices that watch that user.
 func (p *People) Observers() []int32 {
 	n := make([]int32, p.Config.Users)
 	for u, list := range p.Watches {
@@ -216,12 +214,12 @@ func (p *People) Observers() []int32 {
 	return n
 }
 
-// Slow picks a share of the devices, rising: the same ones for the same seed.
+// Slow returns a random share of the device indexes in ascending order. The same seed gives the same devices.
 func (p *People) Slow(share float64) []int32 {
 	return sample(source(p.Seed, streamSlow), len(p.Devices), share)
 }
 
-// sample picks a share of n at random, rising.
+// sample returns a random share of the numbers below n, in ascending order.
 func sample(r *rand.Rand, n int, share float64) []int32 {
 	if share <= 0 {
 		return nil

@@ -5,14 +5,13 @@ import (
 	"time"
 )
 
-// Phase is a stretch of the load in which the rate goes evenly from Rate to To, in
-// publishes a second.
+// Phase is a period of the load in which the publishes per second change linearly from Rate to To.
 type Phase struct {
 	For      time.Duration
 	Rate, To float64
 }
 
-// rateAt is the rate at a moment of the load. After the last phase its rate stays.
+// rateAt returns the publish rate at an offset into the load. After the last phase, its final rate continues.
 func rateAt(phases []Phase, at time.Duration) float64 {
 	for _, p := range phases {
 		if at < p.For {
@@ -48,14 +47,14 @@ func (a Activity) SurgeEnd() time.Duration {
 	return end
 }
 
-// maxRate ends a ramp whose people need no pause, in publishes a second.
+// maxRate is the highest rate of a ramp, in publishes per second. It matters when Activity.Pause sets no limit.
 const maxRate = 1e6
 
-// Steps are the rates of a ramp, each with its events. They end with the load's length,
-// or before people would have to publish more often than their pause allows.
+// Steps yields the rate and events of each step of a ramp. It stops at the load's length, or before users would have to
+// publish more often than Activity.Pause allows.
 func (p *People) Steps(a Activity, length time.Duration) iter.Seq2[float64, iter.Seq[Event]] {
 	return func(yield func(float64, iter.Seq[Event]) bool) {
-		s := p.openLoop(a, a.Step) // one for all steps: people keep their turns
+		s := p.openLoop(a, a.Step) // shared by all steps, so that users keep their order
 		for range length / a.Step {
 			if !yield(s.rate, merge([]stream{s})) {
 				return

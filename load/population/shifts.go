@@ -10,40 +10,42 @@ import (
 	"time"
 )
 
-// Shift is the working time of a share of the teams, and what they do in it.
+// Shift describes the working hours and activity of a share of the teams.
 type Shift struct {
-	Share      float64       // 0: an equal part of what the other shifts leave
+	Share      float64       // share of the teams; shifts with 0 divide the remainder equally
 	Start, End time.Duration // local times of the day; an End before Start is on the next day
-	Zone       time.Duration // by which local time is ahead of Activity.Start
-	Days       [7]bool       // on which it begins, from Monday
-	Spread     time.Duration // people come up to so much earlier, and leave up to so much later
-	Holiday    float64       // share of its people who stay away
-	Break      time.Duration // around its middle
+	Zone       time.Duration // offset of local time from the zone of Activity.Start
+	Days       [7]bool       // weekdays on which the shift begins; index 0 is Monday
+	Spread     time.Duration // users arrive up to this much early and leave up to this much late
+	Holiday    float64       // share of its users who do not work at all
+	Break      time.Duration // length of the break near the middle of the shift
 
-	Meetings      float64 // chance that a team begins a full hour with one
+	Meetings      float64 // probability that a team has a meeting at the top of an hour
 	MeetingLength time.Duration
-	Calls         float64       // of a person in a free hour
-	CallLength    time.Duration // on average
-	Idle          float64       // times that a person leaves the device alone in a free hour
+	Calls         float64       // calls per user in an hour without meetings
+	CallLength    time.Duration // mean length of a call
+	Idle          float64       // idle periods per user in an hour without meetings
 }
 
 const (
 	fullDay = 24 * time.Hour
-	// firstDay is the earliest whose shifts may reach into the load: a night shift far to the west.
+	// firstDay is the earliest day, relative to the load, whose shifts can reach into it (a night shift far to the
+	// west).
 	firstDay   = -2
-	idleLength = 5 * time.Minute // on average
-	shareSlack = 0.011           // three times 0.33 are everybody
+	idleLength = 5 * time.Minute // mean length of an idle period
+	shareSlack = 0.011           // tolerance for the sum of the shares, so that 3 × 0.33 is accepted
 )
 
 func (s *Shift) length() time.Duration { return (s.End - s.Start + fullDay) % fullDay }
 
-// on is when the shift of a day begins and ends, since the midnight before the load.
+// on returns the start and end of the shift on a day, as offsets from the midnight before the load, and whether that is
+// a working day.
 func (s *Shift) on(day, weekday int) (from, to time.Duration, works bool) {
 	from = time.Duration(day)*fullDay + s.Start - s.Zone
 	return from, from + s.length(), s.Days[(weekday+day+7)%7]
 }
 
-// shares is the sum of the shares that are given, and how many shifts have none.
+// shares returns the sum of the shifts' shares and the number of shifts without a share.
 func shares(shifts []Shift) (sum, open float64) {
 	for i := range shifts {
 		if sum += shifts[i].Share; shifts[i].Share == 0 {
@@ -73,15 +75,15 @@ func checkShifts(shifts []Shift) (field string, err error) {
 	return "", nil
 }
 
-// End is when a load of KindDay ends, since the midnight before it.
+// End returns the simulated time at which a KindDay load ends, as an offset from the midnight before it.
 func (a Activity) End(length time.Duration) time.Duration {
 	return a.Start + time.Duration(float64(length)*a.Speed)
 }
 
-// lastDay is the latest whose shifts may reach into the load.
+// lastDay returns the last day whose shifts can reach into the load.
 func (a Activity) lastDay(length time.Duration) int { return int(a.End(length)/fullDay) + 1 }
 
-// Staffed is whether anybody can be at work during a load of KindDay.
+// Staffed reports whether any user can be at work during a KindDay load.
 func (a Activity) Staffed(length time.Duration) bool {
 	during := func(from, to time.Duration) bool { return from < a.End(length) && to > a.Start }
 	if len(a.Shifts) == 0 {
@@ -97,7 +99,7 @@ func (a Activity) Staffed(length time.Duration) bool {
 	return false
 }
 
-// atStart is what somebody shows when the load begins, and whether they are there.
+// atStart returns the user's state when the load begins, and whether the user is logged in then.
 func (p *People) atStart(a Activity, user int32) (state State, present bool) {
 	for day := firstDay; day <= a.lastDay(0) && !present; day++ {
 		state, present = p.scheduleOf(a, user, day).at(a.Start)
@@ -105,15 +107,15 @@ func (p *People) atStart(a Activity, user int32) (state State, present bool) {
 	return state, present
 }
 
-// teamOf is a number that the people of a team have in common.
+// teamOf returns a number that identifies the user's team.
 func (p *People) teamOf(user int32) int {
 	size := max(p.Config.Team, 1)
 	first, _ := slices.BinarySearch(p.Tenant, p.Tenant[user])
 	return first/size + int(p.Tenant[user]) + (int(user)-first)/size
 }
 
-// shiftOf deals teams out by the golden ratio: the shares come out right for few teams
-// too, and the teams of a department get different shifts.
+// shiftOf assigns a team to a shift. It uses a golden-ratio sequence, so the shares are accurate even for few teams,
+// and the teams of a department get different shifts.
 func shiftOf(shifts []Shift, team int) *Shift {
 	_, lot := math.Modf(float64(team) * math.Phi)
 	sum, open := shares(shifts)
@@ -125,7 +127,7 @@ func shiftOf(shifts []Shift, team int) *Shift {
 	return &shifts[len(shifts)-1]
 }
 
-// The draws of a schedule, each from a generator of its own.
+// The random parts of a schedule. Each has its own generator.
 const (
 	drawHoliday = iota
 	drawTeam
@@ -136,7 +138,8 @@ func (p *People) draw(what, day, who int) *rand.Rand {
 	return source(p.Seed, streamShift<<56|uint64(what)<<48|uint64(day-firstDay)<<32|uint64(who))
 }
 
-// scheduleOf is a user's work that begins on a day; 0 is that of the load's beginning.
+// scheduleOf returns the user's schedule for the shift that begins on the given day. Day 0 is the day on which the load
+// begins.
 func (p *People) scheduleOf(a Activity, user int32, day int) schedule {
 	if len(a.Shifts) == 0 {
 		if day != 0 {
@@ -154,7 +157,7 @@ func (p *People) scheduleOf(a Activity, user int32, day int) schedule {
 	all := schedule{{from - upTo(r, s.Spread), Login, Available}}
 	free := from
 	for _, next := range s.appointments(p.draw(drawTeam, day, team), r, from, to) {
-		if next.to > free { // one that overlaps the one before begins late
+		if next.to > free { // an appointment that overlaps the previous one starts late
 			next.from = max(next.from, free)
 			all = s.fill(all, r, free, next.from).with(next)
 			free = next.to
@@ -167,13 +170,13 @@ func upTo(r *rand.Rand, most time.Duration) time.Duration {
 	return time.Duration(r.Float64() * float64(most))
 }
 
-// spell is a time in which somebody is not available.
+// spell is a period in which a user's state is not Available.
 type spell struct {
 	from, to time.Duration
 	state    State
 }
 
-// with appends a spell. One that follows another at once has no Available before it.
+// with returns s with the spell x appended. Back-to-back spells get no Available state between them.
 func (s schedule) with(x spell) schedule {
 	if last := s[len(s)-1]; last.action == Publish && last.at == x.from {
 		s = s[:len(s)-1]
@@ -181,10 +184,10 @@ func (s schedule) with(x spell) schedule {
 	return append(s, change{x.from, Publish, x.state}, change{x.to, Publish, Available})
 }
 
-// unpunctual is how late people join a meeting, at most.
+// unpunctual is the maximum delay with which a user joins a meeting.
 const unpunctual = 90 * time.Second
 
-// appointments are the team's meetings and the person's break, by their beginning.
+// appointments returns the team's meetings and the user's break, sorted by start time.
 func (s *Shift) appointments(team, person *rand.Rand, from, to time.Duration) (all []spell) {
 	for hour := from + (time.Hour-s.Start%time.Hour)%time.Hour; hour+unpunctual < to; hour += time.Hour {
 		if team.Float64() < s.Meetings {
@@ -200,10 +203,10 @@ func (s *Shift) appointments(team, person *rand.Rand, from, to time.Duration) (a
 	return all
 }
 
-// busyShare is how much of a free hour calls and idling take.
+// busyShare returns the share of an hour without meetings that calls and idle periods take.
 func (s *Shift) busyShare() float64 { return s.Calls*s.CallLength.Hours() + s.Idle*idleLength.Hours() }
 
-// fill appends calls and idle moments at random times of a free stretch.
+// fill appends calls and idle periods at random times between from and to.
 func (s *Shift) fill(all schedule, r *rand.Rand, from, to time.Duration) schedule {
 	for hourly := s.Calls + s.Idle; hourly > 0; {
 		hours := r.ExpFloat64() * (1 - s.busyShare()) / hourly

@@ -1,9 +1,9 @@
 package population
 
-// State is what a device publishes of itself.
+// State is an availability and activity that a device publishes.
 type State uint8
 
-// The states of this package's people, all of them legal for a device.
+// The states that simulated users take. A device may publish all of them.
 const (
 	Available State = iota
 	Busy
@@ -27,8 +27,8 @@ var words = [states][2]string{
 	Idle:        {"AvailableIdle", "Inactive"},
 }
 
-// Availability is the first word of the state in the protocol.
+// Availability returns the state's availability as the protocol spells it.
 func (s State) Availability() string { return words[s][0] }
 
-// Activity is its second word.
+// Activity returns the state's activity as the protocol spells it.
 func (s State) Activity() string { return words[s][1] }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// openLoop is publishes at random moments with a given mean rate, by everybody in
-// turn, so that one user's come as far apart as they can.
+// openLoop generates publishes at random times with a given mean rate. Users take turns, so that one user's publishes
+// are as far apart as possible.
 type openLoop struct {
 	r      *rand.Rand
-	rate   float64 // with phases: the highest
+	rate   float64 // publishes per second; with phases, the peak rate
 	phases []Phase
 	order  []int
 	turn   int
@@ -24,8 +24,8 @@ func (p *People) openLoop(a Activity, length time.Duration) *openLoop {
 	return &openLoop{r: r, rate: a.peakRate(), phases: a.Phases, order: p.Publishers(a, r), end: length}
 }
 
-// Publishers is the order in which people publish: all of them, without the hot
-// ones where those have a rhythm of their own.
+// Publishers returns the users in the random order in which they publish. It omits hot users if Activity.HotEvery gives
+// them their own schedule.
 func (p *People) Publishers(a Activity, r *rand.Rand) []int {
 	hot := make(map[int]bool, len(p.Hot))
 	for _, u := range p.Hot {
@@ -40,7 +40,7 @@ func (p *People) Publishers(a Activity, r *rand.Rand) []int {
 	return order
 }
 
-// Turns is Publishers with the randomness of the population's seed, of this part.
+// Turns returns this part's users in the order of Publishers, seeded by the population's seed.
 func (p *People) Turns(a Activity) []int {
 	return slices.DeleteFunc(p.Publishers(a, source(p.Seed, streamPublish)), func(u int) bool { return !p.Plays(int32(u)) })
 }
@@ -54,7 +54,7 @@ func (s *openLoop) next() (Event, bool) {
 		if s.at >= s.end {
 			return Event{}, false
 		}
-		// Moments are drawn at the highest rate, and thinned to that of their phase.
+		// Draw times at the peak rate, then drop some to reach the current phase's rate.
 		if len(s.phases) == 0 || s.r.Float64()*s.rate < rateAt(s.phases, s.at) {
 			break
 		}
@@ -64,13 +64,13 @@ func (s *openLoop) next() (Event, bool) {
 	return Event{At: s.at, Action: Publish, User: int32(u), State: Alternating(round)}, true
 }
 
-// Alternating is the n-th state of somebody whose every publish is a change that
-// others see. A Login shows Available.
+// Alternating returns the state of a user's n-th publish. Each differs visibly from the previous one, and the first
+// differs from the Available of a login.
 func Alternating(n int) State {
 	return [...]State{Busy, Available, InACall, Away, Presenting, Available}[n%6]
 }
 
-// hotPublisher is one user who changes at fixed times.
+// hotPublisher generates the publishes of one hot user at a fixed interval.
 type hotPublisher struct {
 	user  int32
 	every time.Duration
@@ -118,7 +118,7 @@ func (p *People) storm(s Storm, n uint64) stream {
 	return l
 }
 
-// flicker has one clock for each phone that flickers.
+// flicker generates the outages of flickering phones. It keeps the time of the next outage for each.
 type flicker struct {
 	f    Flicker
 	r    *rand.Rand

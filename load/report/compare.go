@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// Difference is one metric in two tests, or the medians of two sets of runs.
+// Difference holds one metric of two tests, or its medians in two sets of runs.
 type Difference struct {
 	Metric              string
 	Before, After       float64
 	HadBefore, HasAfter bool
-	Tested              bool // each side has several runs
-	Significant         bool // the sides differ by more than their runs do
+	Tested              bool // both sides have several runs, so significance was tested
+	Significant         bool // the difference exceeds the scatter between runs
 }
 
-// compared are the metrics worth a line, in their order; better says in which
-// direction: -1 less, 1 more, 0 neither.
+// compared lists the metrics of a comparison in display order. better is -1 if less is better, 1 if more is better, and
+// 0 if neither is.
 var compared = []struct {
 	metric string
 	better int
@@ -30,10 +30,10 @@ var compared = []struct {
 	{"server.cpu", -1}, {"server.cpu_per_delivery", -1}, {"server.memory", -1}, {"server.memory_per_socket", -1}, {"lag.p99", -1},
 }
 
-// Compare gives the metrics that at least one of two tests has.
+// Compare returns the differences for the metrics that at least one of the two tests has.
 func Compare(a, b *Outcome) []Difference { return CompareRuns([]*Outcome{a}, []*Outcome{b}) }
 
-// CompareRuns gives the metrics that all runs of at least one side have.
+// CompareRuns returns the differences for the metrics that all runs of at least one side have.
 func CompareRuns(a, b []*Outcome) []Difference {
 	var out []Difference
 	for _, c := range compared {
@@ -49,7 +49,7 @@ func CompareRuns(a, b []*Outcome) []Difference {
 	return out
 }
 
-// Change is in percent of what was before, where that says something.
+// Change returns the relative change as a percentage, or "" if it is undefined.
 func (d Difference) Change() string {
 	if !d.HadBefore || !d.HasAfter || d.Before == 0 {
 		return ""
@@ -57,10 +57,10 @@ func (d Difference) Change() string {
 	return fmt.Sprintf("%+.0f %%", (d.After/d.Before-1)*100)
 }
 
-// noise is the change that two single runs of the same test may well have.
+// noise is the relative difference that is normal between two runs of the same test.
 const noise = 0.15
 
-// Judgement is better or worse, empty where the change may be noise or is neither.
+// Judgement returns "better" or "worse", or "" if the change may be noise or has no preferred direction.
 func (d Difference) Judgement() string {
 	i := slices.IndexFunc(compared, func(c struct {
 		metric string
@@ -81,12 +81,13 @@ func (d Difference) Judgement() string {
 	return "worse"
 }
 
-// WorseBy is whether the nodes' figure is certainly worse, by more than a share of what it was.
+// WorseBy reports whether the metric is significantly worse, by more than the given share. It ignores the load tester's
+// own lag.
 func (d Difference) WorseBy(share float64) bool {
 	return d.Metric != "lag.p99" && d.Significant && d.Judgement() == "worse" && abs(d.After-d.Before) > share*d.Before
 }
 
-// significant is Student's t-test at 99 %. It takes logarithms, since latencies scatter by factors.
+// significant applies Student's t-test at the 99 % level. It tests the logarithms, because latencies vary by factors.
 func significant(a, b []*Outcome, metric string) bool {
 	var means [2]float64
 	squares := 0.0
@@ -104,8 +105,8 @@ func significant(a, b []*Outcome, metric string) bool {
 	return abs(means[0]-means[1]) > criticalT(freedom)*standardError
 }
 
-// criticalT is the two-sided 99 % quantile of the t-distribution, from 2 degrees of freedom.
-// Beyond the table it is up to 2 % too high.
+// criticalT returns the two-sided 99 % quantile of the t-distribution for 2 or more degrees of freedom. Beyond the
+// table, the approximation is up to 2 % too high.
 func criticalT(freedom int) float64 {
 	if table := [...]float64{2: 9.925, 5.841, 4.604, 4.032, 3.707, 3.499, 3.355, 3.250}; freedom < len(table) {
 		return table[freedom]
@@ -115,23 +116,21 @@ func criticalT(freedom int) float64 {
 
 func abs(v float64) float64 { return max(v, -v) }
 
-// finished is false for a test that was broken off: nobody has looked for what was
-// lost.
+// finished reports whether the test ran to its end. Only then does it count lost changes.
 func (o *Outcome) finished() bool {
 	_, looked := o.Values["lost"]
 	return looked
 }
 
-// Valid is whether the figures are of the nodes, and whole.
+// Valid reports whether the test finished and its figures describe the nodes.
 func (o *Outcome) Valid() bool { return o.finished() && o.Result != Invalid }
 
-// SameLoad is whether another test is of the same scenario and size.
+// SameLoad reports whether other has the same scenario and number of users.
 func (o *Outcome) SameLoad(other *Outcome) bool {
 	return o.Scenario == other.Scenario && o.Population.Users == other.Population.Users
 }
 
-// Unlike says in what two tests differ that should not, if their figures are to
-// be compared.
+// Unlike returns a note for each difference in set-up that makes the two tests hard to compare.
 func Unlike(a, b *Outcome) (notes []string) {
 	differ := func(what string, x, y any) {
 		if x != y {

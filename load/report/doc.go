@@ -1,8 +1,7 @@
-// Package report is what a load test has found: as JSON for programs, as one HTML
-// page for people, and as the difference between two.
+// Package report presents the outcome of a load test as JSON, as an HTML page, or as a comparison of two tests.
 //
-// It owns the form of both files. The page needs nothing from anywhere: its plots
-// are SVG in the page, there is no script and no link out. It never measures.
+// It owns both file formats and measures nothing. The page is self-contained: its plots are inline SVG, and it has no
+// scripts or external links.
 //
 //	run --> Outcome --> JSON, HTML
 //	                     |

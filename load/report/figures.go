@@ -10,18 +10,18 @@ import (
 	"rollcall/load/scenario"
 )
 
-// Figure is one row of the table of what a machine does.
+// Figure defines one row of the performance table.
 type Figure struct {
 	What     string
 	Scenario string
 	Metric   string
-	Goal     string  // as in an objective, without the metric; empty: none
-	Times    float64 // goal: at most so many times the floor; 0: none
-	Floor    bool    // the floor is measured beside it
-	Time     bool    // the metric is CPUs: show the time a second
+	Goal     string  // an objective without its metric, such as "<= 5ms"; empty if there is none
+	Times    float64 // the goal as a multiple of the floor's value; 0 if there is none
+	Floor    bool    // also measure the floor server for comparison
+	Time     bool    // the metric is a number of CPUs; show it as CPU time per second
 }
 
-// Figures are the rows, in order.
+// Figures lists the rows of the performance table in order.
 var Figures = []Figure{
 	{What: "64 publishes in flight: changes delivered", Scenario: "fanout", Metric: "delivered.rate", Goal: ">= 40000", Floor: true},
 	{What: "the node's CPU for each", Scenario: "fanout", Metric: "server.cpu_per_delivery", Floor: true},
@@ -48,11 +48,11 @@ var Figures = []Figure{
 	{What: "an empty node gets 300,000 people from two others", Scenario: "resync", Metric: "recovery.sync"},
 }
 
-// Measured are tests by scenario.
+// Measured holds the outcomes of tests by scenario name.
 type Measured map[string][]*Outcome
 
-// WriteFigures writes the table: medians of the tests of nodes, beside those of the
-// floor. A figure that was not measured is left out.
+// WriteFigures writes the performance table, with the medians of the nodes next to those of the floor server. It omits
+// figures that were not measured.
 func WriteFigures(w io.Writer, nodes, floors Measured) error {
 	lines := []string{"| figure | value | goal | floor | times the floor |", "| --- | --- | --- | --- | --- |"}
 	for _, f := range Figures {
@@ -85,7 +85,7 @@ func (f Figure) value(v float64) string {
 	return value(f.Metric, v)
 }
 
-// goal is the figure's, and whether a value misses it.
+// goal returns the text of the figure's goal, followed by ", missed" if v misses it.
 func (f Figure) goal(v, floor float64) (string, error) {
 	var text string
 	var held bool
@@ -112,7 +112,8 @@ func ReplaceFigures(document, figures string) (string, error) {
 	return ReplacePart(document, "figures", figures)
 }
 
-// ReplacePart puts text between the two markers of a target of make, which are lines of their own.
+// ReplacePart replaces the part of a document between the begin and end markers of a make target. Each marker must be
+// on a line of its own.
 func ReplacePart(document, target, text string) (string, error) {
 	begin := "<!-- " + target + ":begin (make " + target + " writes this part) -->\n"
 	end := "<!-- " + target + ":end -->\n"

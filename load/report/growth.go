@@ -10,12 +10,12 @@ import (
 
 // Sweep is the same test at several sizes.
 type Sweep struct {
-	Of       string // what is counted
+	Of       string // the name of the quantity that Sizes counts
 	Sizes    []int
 	Outcomes []*Outcome
 }
 
-// sweepMetrics should not depend on the size.
+// sweepMetrics lists the metrics that should stay constant as the size grows.
 var sweepMetrics = []struct{ name, title string }{
 	{"server.cpu_per_delivery", "CPU for a delivery"},
 	{"received.p50", "From due to received, p50"},
@@ -23,7 +23,7 @@ var sweepMetrics = []struct{ name, title string }{
 	{"server.memory_per_socket", "All resident memory over the connections"},
 }
 
-// Table is in Markdown.
+// Table returns the sweep as a Markdown table.
 func (s *Sweep) Table() string {
 	text := "| " + s.Of + " |"
 	for _, size := range s.Sizes {
@@ -54,7 +54,7 @@ func (s *Sweep) plot(metric, title string) template.HTML {
 	return p.svg()
 }
 
-// WriteSweeps writes a page with their plots, in the style of a test's.
+// WriteSweeps writes an HTML page with the plots of the sweeps, styled like a test's report.
 func WriteSweeps(w io.Writer, sweeps ...Sweep) error {
 	head, _, _ := strings.Cut(strings.Replace(pageText, "{{.Scenario}}", "growth", 1), "</head>")
 	body := ""

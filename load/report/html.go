@@ -24,7 +24,7 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"metric": func(objective string) string { name, _, _ := strings.Cut(objective, " "); return name },
 }).Parse(pageText))
 
-// value is a metric as people read it.
+// value formats a metric's value with its unit.
 func value(metric string, v float64) string {
 	switch scenario.UnitOf(metric) {
 	case scenario.Time:
@@ -39,7 +39,7 @@ func value(metric string, v float64) string {
 	return trim(v)
 }
 
-// show is metrics side by side. One that was not measured is not 0.
+// show formats several metrics separated by slashes. A metric that was not measured appears as a dash.
 func show(values map[string]float64, metrics ...string) string {
 	cells := make([]string, len(metrics))
 	for i, metric := range metrics {
@@ -52,13 +52,12 @@ func show(values map[string]float64, metrics ...string) string {
 	return strings.Join(cells, " / ")
 }
 
-// row is a line of a table.
 type row struct {
 	Name  string
 	Cells []string
 }
 
-// pageData is what the page shows.
+// pageData is the input of the page template.
 type pageData struct {
 	*Outcome
 	Plots      []template.HTML
@@ -69,7 +68,7 @@ type pageData struct {
 	Held       int
 }
 
-// WriteHTML writes the page.
+// WriteHTML writes the report as a self-contained HTML page.
 func (o *Outcome) WriteHTML(w io.Writer) error {
 	d := pageData{Outcome: o, Plots: o.plots(), Histograms: o.histograms(), Latency: o.latencyRows(), Counts: o.countRows()}
 	for _, name := range slices.Sorted(maps.Keys(o.Codes)) {
@@ -83,12 +82,12 @@ func (o *Outcome) WriteHTML(w io.Writer) error {
 	return page.Execute(w, d)
 }
 
-// Colours that are told apart on white, also by most of the colour-blind.
+// Colours that are distinguishable on white, also for most colour-blind readers.
 const (
 	blue, orange, green, red, grey = "#1f6fb2", "#d9730d", "#2a8a4a", "#c0392b", "#777"
 )
 
-// long is from when on a load is worth plots of what may leak, in seconds.
+// long is the duration of a load, in seconds, above which the page also plots resources that could leak.
 const long = 180
 
 func (o *Outcome) plots() []template.HTML {
@@ -157,7 +156,8 @@ func (o *Outcome) quantile(name, which, colour string) curve {
 	})
 }
 
-// server is asked less often than there are moments: the gaps are left out.
+// server returns the curve of a server metric. It skips the moments without a sample, since the nodes are scraped less
+// often than once a second.
 func (o *Outcome) server(name, colour string, of func(*Server) float64) curve {
 	c := curve{name: name, colour: colour}
 	for i := range o.Series {
@@ -197,13 +197,13 @@ func (o *Outcome) latencyRows() []row {
 	return rows
 }
 
-// countRows are the values that are no quantiles.
+// countRows returns the table rows for all values except latencies and trends.
 func (o *Outcome) countRows() []row {
 	var rows []row
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		first, which, _ := strings.Cut(name, ".")
 		if scenario.UnitOf(name) == scenario.Growth {
-			continue // has a table of its own
+			continue // trends have their own table
 		}
 		if _, quantile := scenario.Quantiles[which]; !slices.Contains(scenario.Latencies, first) || !quantile && which != "mean" {
 			rows = append(rows, row{name, []string{value(name, o.Values[name])}})

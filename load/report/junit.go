@@ -31,8 +31,8 @@ type junitMessage struct {
 	Message string `xml:"message,attr"`
 }
 
-// WriteJUnit writes a test case for the run's validity and one for each objective. Those
-// of an invalid run are skipped: they have neither held nor broken.
+// WriteJUnit writes JUnit XML with one test case for the run's validity and one per objective. The objectives of an
+// invalid run are marked as skipped.
 func (o *Outcome) WriteJUnit(w io.Writer) error {
 	name := "loadtest." + o.Scenario
 	s := junitSuite{

@@ -12,62 +12,62 @@ import (
 	"rollcall/saved"
 )
 
-// Outcome is one load test, whole. Times are in ns, memory in bytes, where a
-// field's name does not say otherwise.
+// Outcome is the complete result of one load test. Times are in nanoseconds and memory is in bytes, unless a field says
+// otherwise.
 type Outcome struct {
-	Format      int                          `json:"format"` // of this file: Format
+	Format      int                          `json:"format"` // version of the file format; see Format
 	Scenario    string                       `json:"scenario"`
 	About       string                       `json:"about,omitempty"`
 	Source      string                       `json:"source"` // the scenario's text
 	Seed        uint64                       `json:"seed"`
 	Began       time.Time                    `json:"began"`
-	Load        float64                      `json:"loadSeconds"` // length of what was measured
+	Load        float64                      `json:"loadSeconds"` // length of the measured period, in seconds
 	Environment Environment                  `json:"environment"`
 	Population  Population                   `json:"population"`
-	Values      map[string]float64           `json:"values"` // every metric that an objective may name, if it was measured
+	Values      map[string]float64           `json:"values"` // the measured metrics, by the names used in objectives
 	Verdicts    []Verdict                    `json:"verdicts"`
 	Passed      bool                         `json:"passed"`
 	Result      string                       `json:"result,omitempty"`     // Held, Broken or Invalid
-	Invalid     []string                     `json:"invalid,omitempty"`    // why the figures say nothing of the nodes
-	Bottleneck  *Bottleneck                  `json:"bottleneck,omitempty"` // of a closed loop, or of the step that ended a ramp
-	Steps       []Step                       `json:"steps,omitempty"`      // of a ramp
+	Invalid     []string                     `json:"invalid,omitempty"`    // the reasons why the figures do not describe the nodes
+	Bottleneck  *Bottleneck                  `json:"bottleneck,omitempty"` // set for a closed loop, and for the step that ended a ramp
+	Steps       []Step                       `json:"steps,omitempty"`      // set for a ramp
 	Part        *Part                        `json:"part,omitempty"`
 	Latencies   map[string]measure.Quantiles `json:"latencies"`
 	Bars        map[string][]measure.Bar     `json:"bars"`
-	Codes       map[string]int64             `json:"codes,omitempty"` // refusals and closed connections
-	Notes       []string                     `json:"notes,omitempty"` // what a reader of the figures must know
+	Codes       map[string]int64             `json:"codes,omitempty"` // counts of error and close codes
+	Notes       []string                     `json:"notes,omitempty"` // caveats for the reader
 	Faults      []Fault                      `json:"faults,omitempty"`
 	Trends      []Trend                      `json:"trends,omitempty"`
 	Series      []Moment                     `json:"series"`
 }
 
-// Format is what this version of the program writes and reads.
+// Format is the version of the JSON format that this program writes and reads.
 const Format = 1
 
-// Environment is where it ran.
+// Environment describes where a test ran.
 type Environment struct {
 	Machine string   `json:"machine"`
 	Targets []string `json:"targets"`
 	OwnNode bool     `json:"ownNode"`
-	Fsync   bool     `json:"fsync"` // of an own node
+	Fsync   bool     `json:"fsync"` // applies to nodes that the load tester started
 	Go      string   `json:"go"`
 	Command string   `json:"command"`
 }
 
-// Population is who took part.
+// Population describes the users and devices of a test.
 type Population struct {
 	Users     int     `json:"users"`
-	Scale     float64 `json:"scale,omitempty"`  // of the scenario's own number of users; 0 is 1
-	Stored    int     `json:"stored,omitempty"` // with those who do not come; 0: Users
+	Scale     float64 `json:"scale,omitempty"`  // users relative to the scenario's own number; 0 means 1
+	Stored    int     `json:"stored,omitempty"` // includes users who never log in; 0 means Users
 	Virtual   int     `json:"virtual,omitempty"`
 	Devices   int     `json:"devices"`
-	Endpoints int     `json:"endpoints,omitempty"` // of the devices, those that are virtual endpoints
+	Endpoints int     `json:"endpoints,omitempty"` // devices that are virtual endpoints
 	Tenants   int     `json:"tenants"`
-	Pairs     int     `json:"pairs"` // of watching device and watched user
+	Pairs     int     `json:"pairs"` // watches: pairs of a device and a user that it watches
 	Most      int     `json:"mostWatchers"`
 }
 
-// Verdict is whether an objective holds.
+// Verdict records whether one objective was met.
 type Verdict struct {
 	Objective string  `json:"objective"`
 	Value     float64 `json:"value"`
@@ -75,26 +75,25 @@ type Verdict struct {
 	Held      bool    `json:"held"`
 }
 
-// Fault is something that was done to a node. Times are in seconds since the load
-// began.
+// Fault records a failure injected into a node. Its points in time are seconds since the start of the load.
 type Fault struct {
 	Text      string  `json:"text"`
 	Kind      string  `json:"kind"`
-	Node      int     `json:"node"` // from 1
+	Node      int     `json:"node"` // 1-based
 	At        float64 `json:"at"`
-	Returning float64 `json:"returning,omitempty"` // when the node was started or resumed; 0: not in the test
-	Clients   float64 `json:"clients,omitempty"`   // how long after At the node's last client was back
-	Back      float64 `json:"back,omitempty"`      // when the node was there again; 0: not in the test
-	Synced    float64 `json:"synced,omitempty"`    // of a wipe: how long after the node's start every node had all that it is to hold
-	Felt      Felt    `json:"felt"`                // from At on
-	Return    Felt    `json:"return"`              // from Back on
+	Returning float64 `json:"returning,omitempty"` // when the node was restarted or resumed; 0 if it was not
+	Clients   float64 `json:"clients,omitempty"`   // seconds from At until the node's last client had reconnected
+	Back      float64 `json:"back,omitempty"`      // when the node was ready again; 0 if it was not
+	Synced    float64 `json:"synced,omitempty"`    // after a wipe: seconds from the restart until all replicas were complete
+	Felt      Felt    `json:"felt"`                // the effects on clients after At
+	Return    Felt    `json:"return"`              // the effects on clients after Back
 	Error     string  `json:"error,omitempty"`
 }
 
-// Away is how long the node was away, in seconds, if it came back.
+// Away returns the node's downtime in seconds. It is meaningful only if the node came back.
 func (f Fault) Away() float64 { return f.Back - f.At }
 
-// Most is what was wrong at most, after the fault and after the return.
+// Most returns the peak of each symptom over both the fault and the node's return.
 func (f Fault) Most() Felt {
 	return Felt{
 		Away: max(f.Felt.Away, f.Return.Away), Unanswered: max(f.Felt.Unanswered, f.Return.Unanswered),
@@ -102,27 +101,26 @@ func (f Fault) Most() Felt {
 	}
 }
 
-// Felt is how a moment was felt: until when something was not well, and what at
-// the most.
+// Felt describes how a fault or a node's return affected clients: for how long, and the peak of each symptom.
 type Felt struct {
 	Seconds    float64 `json:"seconds"`
-	Over       bool    `json:"over"`                 // all was well before the next fault, or the end
+	Over       bool    `json:"over"`                 // the symptoms ended before the next fault or the end of the test
 	Away       int     `json:"away,omitempty"`       // devices without a connection
-	Unanswered int     `json:"unanswered,omitempty"` // publishes for more than a second
-	Behind     int     `json:"behind,omitempty"`     // pairs for more than a second
+	Unanswered int     `json:"unanswered,omitempty"` // publishes unanswered for more than a second
+	Behind     int     `json:"behind,omitempty"`     // watches out of date for more than a second
 }
 
-// Trend is how something has grown over the load, after its first quarter.
+// Trend describes the growth of a metric during the last three quarters of the load.
 type Trend struct {
 	Metric string  `json:"metric"`
 	Level  float64 `json:"level"`
 	Slope  float64 `json:"slopePercentPerHour"`
-	Growth float64 `json:"growthPercentPerHour"` // what is certain of it
+	Growth float64 `json:"growthPercentPerHour"` // lower bound of the slope; see measure.Trend.Growth
 }
 
-// Moment is one interval of a second or so.
+// Moment holds the measurements of one interval, usually a second.
 type Moment struct {
-	T         float64                      `json:"t"` // s since the load began; before it, below zero
+	T         float64                      `json:"t"` // seconds since the start of the load; negative before it
 	Seconds   float64                      `json:"seconds"`
 	Phase     string                       `json:"phase"`
 	Counts    map[string]int64             `json:"counts"`
@@ -130,12 +128,12 @@ type Moment struct {
 	Connected int                          `json:"connected"`
 	Waiting   int                          `json:"waiting,omitempty"` // devices whose login has begun and not ended
 	Server    *Server                      `json:"server,omitempty"`
-	OwnCPU    float64                      `json:"ownCPU"` // of the load tester, in CPUs
+	OwnCPU    float64                      `json:"ownCPU"` // CPUs used by the load tester
 
-	Histograms measure.Histograms `json:"histograms,omitempty"` // in files: of a part alone
+	Histograms measure.Histograms `json:"histograms,omitempty"` // written to the file only for one part of a split test
 }
 
-// Sum has the counts and latencies of all the moments together, and nothing else.
+// Sum returns a Moment with the combined counts and latencies of the moments. Its other fields are zero.
 func Sum(moments []Moment) (Moment, error) {
 	counts := map[string]int64{}
 	var all []measure.Histograms
@@ -149,38 +147,38 @@ func Sum(moments []Moment) (Moment, error) {
 	return Moment{Counts: counts, Latencies: sum.Quant}, err
 }
 
-// Server is how the nodes were in an interval.
+// Server holds the nodes' metrics in one interval.
 type Server struct {
-	CPU        float64 `json:"cpu"` // in CPUs
+	CPU        float64 `json:"cpu"` // number of CPUs in use
 	Memory     float64 `json:"memory"`
 	Heap       float64 `json:"heap"`
-	Private    float64 `json:"private,omitempty"` // memory without the files that are mapped
+	Private    float64 `json:"private,omitempty"` // memory excluding mapped files
 	Goroutines float64 `json:"goroutines"`
 	Sockets    float64 `json:"sockets"`
-	Deliveries float64 `json:"deliveries"` // a second
+	Deliveries float64 `json:"deliveries"` // per second
 
-	StoreBatch  float64 `json:"storeBatch,omitempty"` // mean time of a write to the disk
+	StoreBatch  float64 `json:"storeBatch,omitempty"` // mean duration of a write to the disk
 	Descriptors float64 `json:"descriptors"`
-	Store       float64 `json:"store,omitempty"` // on the disk, of nodes of the load tester's own
+	Store       float64 `json:"store,omitempty"` // bytes on disk; known only for nodes that the load tester started
 }
 
-// WriteJSON writes an outcome.
+// WriteJSON writes the outcome as indented JSON.
 func (o *Outcome) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", " ")
 	return e.Encode(o)
 }
 
-// mostJSON is far above what a day of moments takes, in bytes.
+// mostJSON limits the size of a report file, in bytes. Even a day-long test needs far less.
 const mostJSON = 256 << 20
 
-// Read reads what WriteJSON has written to a file.
+// Read reads an outcome from a file written by WriteJSON.
 func Read(file string) (*Outcome, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was read
+	defer func() { _ = f.Close() }()
 	o, err := parse(io.LimitReader(f, mostJSON))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -188,7 +186,7 @@ func Read(file string) (*Outcome, error) {
 	return o, nil
 }
 
-// ErrOutcome says that a file is none of a load test's.
+// ErrOutcome is returned for a file that is not a load test's report.
 var ErrOutcome = errors.New("not the JSON of a load test")
 
 func parse(r io.Reader) (*Outcome, error) {

@@ -9,17 +9,17 @@ import (
 	"rollcall/load/measure"
 )
 
-// plot is one picture over time.
+// plot is a line chart, usually over time.
 type plot struct {
 	title string
 	unit  func(float64) string
 	log   bool
 	lines []curve
-	from  float64 // s
+	from  float64 // start of the x axis, in seconds
 	to    float64
 
 	faults []Fault
-	labels []string // of 0, 1, 2 and so on, instead of times
+	labels []string // if set, labels for x = 0, 1, 2, ..., which replace the time axis
 }
 
 // curve is a line of a plot; a NaN is a gap.
@@ -27,10 +27,10 @@ type curve struct {
 	name   string
 	colour string
 	values []float64
-	at     []float64 // s
+	at     []float64 // the time of each value, in seconds
 }
 
-// Size of a plot in the units of its drawing, and of the margins around it.
+// Size and margins of a plot, in SVG units.
 const (
 	wide, high              = 860.0, 220.0
 	left, right, top, below = 70.0, 12.0, 28.0, 26.0
@@ -40,7 +40,7 @@ func (p *plot) x(t float64) float64 {
 	return left + (t-p.from)/max(p.to-p.from, 1e-9)*(wide-left-right)
 }
 
-// scale is the range of values, rounded outwards to where the axis has a mark.
+// scale returns the range of the y axis, rounded outwards to tick marks, and the marks.
 func (p *plot) scale() (low, up float64, marks []float64) {
 	least, most := math.Inf(1), 0.0
 	for _, c := range p.lines {
@@ -68,7 +68,7 @@ func (p *plot) scale() (low, up float64, marks []float64) {
 	return 0, up, marks
 }
 
-// niceStep is the least of 1, 2, 5 times a power of ten that is not below v.
+// niceStep rounds v up to 1, 2 or 5 times a power of ten.
 func niceStep(v float64) float64 {
 	p := math.Pow(10, math.Floor(math.Log10(v)))
 	for _, f := range []float64{1, 2, 5, 10} {
@@ -115,7 +115,7 @@ func (p *plot) svg() template.HTML {
 	return template.HTML(b.String()) //nolint:gosec // numbers, and text that was escaped
 }
 
-// axis writes the times.
+// axis draws the labels of the x axis.
 func (p *plot) axis(b *strings.Builder) {
 	for i, label := range p.labels {
 		fmt.Fprintf(b, `<text class="mark" x="%.1f" y="%.0f" text-anchor="middle">%s</text>`, p.x(float64(i)), high-8, escape(label))
@@ -132,11 +132,11 @@ func (p *plot) axis(b *strings.Builder) {
 	}
 	step := niceStep(max(p.to-p.from, 1)/unit/10) * unit
 	for t := math.Ceil(p.from/step) * step; t <= p.to; t += step {
-		fmt.Fprintf(b, `<text class="mark" x="%.1f" y="%.0f" text-anchor="middle">%g %s</text>`, p.x(t), high-8, math.Round(t/unit*1e3)/1e3+0, name) // no -0
+		fmt.Fprintf(b, `<text class="mark" x="%.1f" y="%.0f" text-anchor="middle">%g %s</text>`, p.x(t), high-8, math.Round(t/unit*1e3)/1e3+0, name) // +0 turns -0 into 0
 	}
 }
 
-// bands shows when nodes were gone.
+// bands shades the periods in which a node was down.
 func (p *plot) bands(b *strings.Builder) {
 	for i, f := range p.faults {
 		end := f.Back
@@ -160,7 +160,7 @@ func (p *plot) draw(b *strings.Builder, c curve, low, up float64) {
 		}
 		command, dot := "L", ""
 		if !pen {
-			command, dot = "M", "h0" // seen where the next value is missing as well
+			command, dot = "M", "h0" // draws a dot, so that an isolated value is visible
 		}
 		fmt.Fprintf(&path, "%s%.1f %.1f%s", command, p.x(c.at[i]), p.y(v, low, up), dot)
 		pen = true
@@ -209,7 +209,7 @@ func histogramSVG(title, colour string, bars []measure.Bar) template.HTML {
 	return template.HTML(b.String()) //nolint:gosec // numbers, and text that was escaped
 }
 
-// duration is a time in ns in its largest unit.
+// duration formats nanoseconds in the largest unit that fits.
 func duration(ns float64) string {
 	for _, u := range []struct {
 		of   float64

@@ -13,10 +13,10 @@ import (
 const (
 	Held    = "held"
 	Broken  = "broken"  // an objective does not hold
-	Invalid = "invalid" // it was not carried out, or measured the load tester
+	Invalid = "invalid" // the test did not finish, or the load tester was the limit
 )
 
-// Conclude sets the result by the verdicts and the reasons against them.
+// Conclude sets Result and Passed from Invalid and the verdicts.
 func (o *Outcome) Conclude() {
 	switch {
 	case len(o.Invalid) > 0:
@@ -29,7 +29,7 @@ func (o *Outcome) Conclude() {
 	o.Passed = o.Result == Held
 }
 
-// Missed are the objectives that do not hold, each with what was measured.
+// Missed returns the objectives that were not met, each with the measured value.
 func (o *Outcome) Missed() (missed []string) {
 	for _, v := range o.Verdicts {
 		if !v.Held {
@@ -47,7 +47,7 @@ func (v Verdict) measured() string {
 	return value(metric, v.Value)
 }
 
-// Bottleneck is what was at its limit.
+// Bottleneck names the resource that limited a test, with the evidence.
 type Bottleneck struct {
 	Kind     string `json:"kind"`
 	Evidence string `json:"evidence"`
@@ -66,12 +66,12 @@ const (
 
 // Step is one rate of a ramp.
 type Step struct {
-	Rate   float64            `json:"rate"` // publishes a second that were asked for
+	Rate   float64            `json:"rate"` // requested publishes per second
 	Values map[string]float64 `json:"values"`
-	Missed []string           `json:"missed,omitempty"` // none: it held
+	Missed []string           `json:"missed,omitempty"` // the objectives that this step missed
 }
 
-// Limit says what a ramp has found; it is empty for other tests.
+// Limit describes the result of a ramp in a sentence. It returns "" for other tests.
 func (o *Outcome) Limit() string {
 	if len(o.Steps) == 0 {
 		return ""
@@ -87,12 +87,12 @@ func (o *Outcome) Limit() string {
 		o.Steps[len(o.Steps)-2].Rate, last.Rate)
 }
 
-// Part is what a merge needs of one machine's share of a test.
+// Part holds the data of one machine's share of a test that is needed to merge the shares.
 type Part struct {
 	population.Part
 	StartAt    time.Time          `json:"startAt"`
 	Duration   time.Duration      `json:"duration"`
 	Histograms measure.Histograms `json:"histograms"`
-	Stored     []byte             `json:"stored"` // varints: user and newest answered version, for each of its people
-	Seen       []byte             `json:"seen"`   // varints: user, version, and devices that ended with it, for people of other parts
+	Stored     []byte             `json:"stored"` // varint pairs: each of this part's users and its latest answered version
+	Seen       []byte             `json:"seen"`   // varint triples: another part's user, a version, the devices that ended with it
 }

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// tabled are the columns of a table of medians. A cell has the metrics that a
-// scenario has measured.
+// tabled lists the columns of Table. A cell shows only the metrics that its scenario measured.
 var tabled = []struct {
 	title   string
 	metrics []string
@@ -28,9 +27,8 @@ var tabled = []struct {
 	{"reordered", []string{"reordered"}},
 }
 
-// Table writes a Markdown table with a row for each scenario, in the order in
-// which they first come: medians of the tests of the same scenario. Tests of one
-// scenario that are not alike, by seed, people or devices, are an error.
+// Table writes a Markdown table of medians with one row per scenario, in order of first appearance. It fails if tests
+// of one scenario differ in seed or population.
 func Table(w io.Writer, tests []*Outcome) error {
 	var rows [][]*Outcome
 	for _, o := range tests {
@@ -92,8 +90,7 @@ func tableRow(tests []*Outcome) []string {
 	return cells
 }
 
-// medianOf is the middle value of a metric, of an even number the mean of the
-// two in the middle; false where a test has not measured it.
+// medianOf returns the median of a metric over the tests. It returns false if any test lacks the metric.
 func medianOf(tests []*Outcome, metric string) (float64, bool) {
 	values := make([]float64, 0, len(tests))
 	for _, o := range tests {

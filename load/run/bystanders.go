@@ -7,8 +7,8 @@ import (
 	"rollcall/load/measure"
 )
 
-// A device is a bystander from the end of its login. It stops being one while the scenario
-// takes its network or its node away. A connection that a healthy node ends is no excuse.
+// A bystander is a device that has finished its login and is not affected by a fault. It stops being one while the
+// scenario takes its network or its node away. It remains one if a healthy node closes its connection.
 
 // recordBystander records a delivery if watcher and publisher have been bystanders since the
 // publish was due; c.mu is held.
@@ -27,14 +27,16 @@ func (c *client) isBystander(at moment) bool {
 // desktop returns the device that publishes for a user.
 func (r *Run) desktop(user int32) *client { return &r.clients[r.cfg.People.First[user]] }
 
-// excuse records that the scenario takes the device offline; c.mu is held.
+// excuse records that the scenario has taken the device offline on purpose, so it is no longer a bystander. c.mu must
+// be held.
 func (c *client) excuse() {
 	c.bystanderFrom.Store(0)
 	c.onlineVersion.Store(0)
 	c.displacedBy = 0
 }
 
-// displace marks the device if it is connected to a faulted node, and reports whether it is; c.mu is held.
+// displace reports whether the device is connected to a node with an injected fault. If so, the device stops being a
+// bystander. c.mu must be held.
 func (c *client) displace() bool {
 	active := c.run.faults.active
 	if c.transport == nil || c.virtual() || int(c.target) >= len(active) {
@@ -58,14 +60,14 @@ func (c *client) rejoin(now time.Time) {
 	}
 	from := c.run.moment(now)
 	if c.displacedBy != 0 {
-		from++ // the state that it publishes again now is part of its return
+		from++ // exclude the publish that the device repeats on its return
 	}
 	c.bystanderFrom.CompareAndSwap(0, int64(from))
 	c.recordAbsence(now)
 	c.displacedBy = 0
 }
 
-// recordAbsence extends the time for which a fault has displaced its node's clients; c.mu is held.
+// recordAbsence updates how long the fault that displaced this device has kept clients offline. c.mu must be held.
 func (c *client) recordAbsence(now time.Time) {
 	if c.displacedBy == 0 {
 		return

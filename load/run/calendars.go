@@ -12,8 +12,7 @@ import (
 	"rollcall/internal/pause"
 )
 
-// fullCalendar is the publish of somebody who does not work on Fridays: as large as
-// one call may be.
+// fullCalendar returns a publish request with the largest calendar that one call allows.
 func fullCalendar() []byte {
 	type entry struct {
 		Kind    string `json:"kind"`
@@ -38,7 +37,7 @@ const (
 	tries           = 20
 )
 
-// calendars gives the scenario's share of people a full calendar each.
+// calendars publishes a full calendar for each user who has one in the scenario.
 func (r *Run) calendars(ctx context.Context) error {
 	count := r.withCalendar()
 	if count == 0 {
@@ -47,12 +46,12 @@ func (r *Run) calendars(ctx context.Context) error {
 	return r.publishFor(ctx, r.playing(count), calendarsAtOnce, fullCalendar())
 }
 
-// withCalendar is how many users have a calendar: the first ones.
+// withCalendar returns the number of users who have a calendar. They are the users with the lowest numbers.
 func (r *Run) withCalendar() int {
 	return int(r.cfg.Scenario.Population.Calendars*float64(r.cfg.People.Config.Users) + 0.5)
 }
 
-// playing are those of the first users who are in this part.
+// playing returns the users numbered below first that this part of the test simulates.
 func (r *Run) playing(first int) (users []int32) {
 	for u := range int32(first) {
 		if r.cfg.People.Plays(u) {
@@ -79,7 +78,7 @@ func (r *Run) publishFor(ctx context.Context, users []int32, atOnce int, body []
 	})
 }
 
-// forEach calls do for so many of all at once, until the first error.
+// forEach calls do for each element of all, on atOnce goroutines. It stops at the first error.
 func forEach(ctx context.Context, all []int32, atOnce int, do func(context.Context, int32) error) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)
@@ -97,7 +96,7 @@ func forEach(ctx context.Context, all []int32, atOnce int, do func(context.Conte
 	return context.Cause(ctx)
 }
 
-// persist tries again where the nodes have no time just now.
+// persist calls do, and retries it a limited number of times while the error is temporary.
 func persist(ctx context.Context, do func() error) error {
 	for try := 1; ; try++ {
 		err := do()

@@ -15,118 +15,115 @@ import (
 	"rollcall/wheel"
 )
 
-// stage is how far a device has come.
+// stage is the state of a device's connection.
 type stage uint8
 
 const (
 	absent     stage = iota // not logged in, or logged out
-	backingOff              // waits until it may try again
-	dialling                // waits for a connector, or for the handshake
-	helloSent               // has said hello
-	watching                // knows the node; waits for what it watches
+	backingOff              // waiting to retry
+	dialling                // waiting for a connector goroutine, or for the handshake
+	helloSent               // waiting for the welcome
+	watching                // welcomed; waiting for the snapshots of the watched users
 	ready
 )
 
-// slowness is how a device fails to keep up.
+// slowness is the way in which a device simulates a slow consumer.
 type slowness uint8
 
 const (
 	prompt  slowness = iota
-	silent           // reads, does not acknowledge any more once it is ready
+	silent           // keeps reading, but stops acknowledging once it is ready
 	stopped          // stops reading once it is ready
 )
 
-// moment is a time, as the distance from the run's beginning: there may be
-// millions of devices, and a time.Time takes three times as much.
+// moment is a point in time, stored as the offset from the start of the run. It takes a third of the memory of a
+// time.Time, which matters with millions of devices.
 type moment time.Duration
 
-// transport is a device's connection: a WebSocket, an event stream or a virtual
-// endpoint. Its methods do not block and are called with the device's mu held. An
-// error ends the connection, or is an answer.
+// transport is a device's connection: a WebSocket, an event stream or a virtual endpoint. Its methods do not block and
+// are called with the device's mu held. They return no errors: a failure closes the connection or arrives as a
+// response.
 type transport interface {
-	// watch asks for all that the device watches.
+	// watch sends the device's whole watch list.
 	watch()
-	// publish sends what the device's user shows now.
+	// publish sends the user's current state.
 	publish(s population.State)
-	// ack says that all batches up to seq have arrived.
+	// ack acknowledges all batches up to seq.
 	ack(seq uint64)
-	// active says that somebody uses the device.
+	// active reports user input on the device.
 	active()
-	// bye says goodbye.
+	// bye signs the device out.
 	bye()
-	// lose is a lost network: nothing more is read, and the node learns nothing until
-	// close.
+	// lose simulates a network outage: the device stops reading, and the node notices nothing until close.
 	lose()
-	// close ends it without a word.
+	// close closes the connection without signing out.
 	close()
 }
 
-// client is one device with at most one connection. All of a run are in one
-// block of memory.
+// client is one simulated device, with at most one connection. All clients of a run are stored in one slice.
 type client struct {
 	run   *Run
-	index int32       // in People.Devices
+	index int32       // index into People.Devices
 	user  int32       //
-	timer wheel.Timer // while away: of the next try; while connected: of an acknowledgement
+	timer wheel.Timer // schedules the next connection attempt or, while connected, the next acknowledgement
 
-	// Watchers of the user read these without mu.
-	bystanderFrom atomic.Int64  // a moment: publishes due from then on count for measure.Bystanders; 0: none do
-	onlineVersion atomic.Uint64 // an Offline above this version is false; 0: the user may be offline
-	shownOffline  atomic.Bool   // counted in measure.FalseOffline
+	// The devices that watch this user read these fields without holding mu.
+	bystanderFrom atomic.Int64  // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
+	onlineVersion atomic.Uint64 // an Offline state above this version is wrong; 0 if the user may be offline
+	shownOffline  atomic.Bool   // already counted in measure.FalseOffline
 
 	mu            sync.Mutex
-	transport     transport // nil while there is none
-	lostTransport transport // the one that was lost with the network, until that is back
+	transport     transport // nil while disconnected
+	lostTransport transport // the connection cut by a simulated outage; closed when the outage ends
 	rx            trouter.Receiver
 	session       string
-	attemptAt     moment // when it was to connect
+	attemptAt     moment // when the current connection attempt was due
 	lostAt        moment
-	onlineAt      moment // from when on the scenario gives it a network, so that its user waits for changes
-	welcomedAt    moment // of this connection's welcome
+	onlineAt      moment // when the scenario last gave the device a network; delivery waits count from then
+	welcomedAt    moment // when the current connection was welcomed
 	lastAck       moment
-	at            uint32   // of its versions in run.versions; never changed
-	snapshotsLeft int32    // snapshots to come
-	target        int32    // of the connection, or of the next try
-	retryAt       []moment // by target: the end of its Retry-After; nil until a node has sent one
-	displacedBy   int16    // number of the fault, from 1, from which it is not back yet; 0: none
+	at            uint32   // offset of this device's entries in run.versions; constant
+	snapshotsLeft int32    // snapshots still expected
+	target        int32    // index of the node of the current connection or the next attempt
+	retryAt       []moment // when each target's Retry-After ends; nil until a node has sent one
+	displacedBy   int16    // 1-based number of the fault that the device has not recovered from, or 0
 	attempts      uint8
 	stage         stage
-	slow          slowness // not changed once the run has begun
+	slow          slowness // constant once the run has begun
 	state         population.State
-	wasReady      bool // it was ready before
-	arriving      bool // it is one of those on their way that Run.arriving bounds
-	plannedLoss   bool // the connection was last lost by the scenario's will
-	publishSent   bool // the user's publish under way was sent
-	watchRetry    bool // the watch list is about to be sent again on this connection
-	newSession    bool // its session is a new one, which has not been ready yet
-	reconnected   bool // it has given up a connection, or an attempt
-	known         bool // the nodes may keep a session or a list of it
+	wasReady      bool // has been ready at least once
+	arriving      bool // holds a slot in Run.arriving
+	plannedLoss   bool // the scenario caused the last loss of the connection
+	publishSent   bool // the user's pending publish has been sent at least once
+	watchRetry    bool // a resend of the watch list is scheduled on this connection
+	newSession    bool // the session is new and has not been ready yet
+	reconnected   bool // has lost a connection or failed an attempt at least once
+	known         bool // the nodes may still store a session or watch list of this device
 }
 
-// device is what the device is.
 func (c *client) device() population.Device { return c.run.cfg.People.Devices[c.index] }
 
-// publishes is true for the user's device that publishes.
+// publishes reports whether this is the one device that publishes for its user.
 func (c *client) publishes() bool { return c.device().Kind == population.Desktop }
 
-// virtual is true for a device that needs no socket.
+// virtual reports whether the device is a virtual endpoint, which needs no socket.
 func (c *client) virtual() bool { return c.run.cfg.People.Virtual[c.user] }
 
-// list is whom it watches, rising.
+// list returns the users that the device watches, in ascending order.
 func (c *client) list() []int32 { return c.run.cfg.People.Watches[c.user] }
 
-// versions are those that it has, by place in list, each with seenBit; c.mu
-// is held.
+// versions returns the latest version received for each user in list, combined with seenBit. c.mu must be held.
 func (c *client) versions() []uint64 { return c.run.versions[c.at:][:len(c.list())] }
 
-// seenBit of what a device has says that it came in this session. No version has
-// it.
+// seenBit is set in an entry of client.versions once the current session has delivered that user. Real versions never
+// have this bit.
 const seenBit = 1 << 63
 
-// indexOf is where a user is in the device's list.
+// indexOf returns the position of user in the device's watch list.
 func (c *client) indexOf(user int32) (int, bool) { return slices.BinarySearch(c.list(), user) }
 
-// Fire is the timer's: somebody else does what is due, of wheel.Target.
+// Fire implements wheel.Target. It must not block, so it queues the due connection attempt or acknowledgement for a
+// worker.
 func (c *client) Fire(*wheel.Timer, time.Time) {
 	c.mu.Lock()
 	wanted := c.stage == backingOff
@@ -136,17 +133,17 @@ func (c *client) Fire(*wheel.Timer, time.Time) {
 	}
 	c.mu.Unlock()
 	if wanted {
-		c.run.dials <- c // has room for all
+		c.run.dials <- c // never blocks: the channel has room for every device
 		return
 	}
 	select {
 	case c.run.acks <- c:
-	default: // it is in there
+	default: // the queue is full, so the device is in it already
 	}
 }
 
-// login connects the device for the first time, with what its user shows.
-// False: it is there already.
+// login starts the device's first connection, with s as its user's state. It returns false if the device is already
+// logged in.
 func (c *client) login(due time.Time, s population.State) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,11 +154,11 @@ func (c *client) login(due time.Time, s population.State) bool {
 	c.stage, c.attemptAt, c.state, c.plannedLoss = dialling, c.run.moment(due), s, false
 	c.onlineAt, c.known = c.attemptAt, true
 	c.run.waiting.Add(1)
-	c.run.dials <- c // has room for all
+	c.run.dials <- c // never blocks: the channel has room for every device
 	return true
 }
 
-// hasArrived lets the next device come; c.mu is held.
+// hasArrived releases the device's slot in Run.arriving, so that the next one can log in. c.mu must be held.
 func (c *client) hasArrived() {
 	if c.arriving {
 		c.arriving = false
@@ -169,7 +166,7 @@ func (c *client) hasArrived() {
 	}
 }
 
-// logout leaves for good.
+// logout signs the device out and does not reconnect.
 func (c *client) logout() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,7 +180,7 @@ func (c *client) logout() {
 	c.disconnect(absent)
 	c.session, c.wasReady, c.publishSent = "", false, false
 	c.hasArrived()
-	for c.publishes() { // nobody will answer for it
+	for c.publishes() { // drop the user's pending publishes, which will get no response
 		was, next, ok := c.run.ledger.Refused(c.user)
 		if ok {
 			c.run.closed.failed(c.user, was)
@@ -195,14 +192,14 @@ func (c *client) logout() {
 	}
 }
 
-// leave is logout at the end of a run: nothing is said.
+// leave closes the connection at the end of a run, without signing out.
 func (c *client) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.disconnect(absent)
 }
 
-// drop loses the network; the next attempt is at a given moment.
+// drop simulates a network outage that lasts until the time again.
 func (c *client) drop(again time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,9 +216,8 @@ func (c *client) drop(again time.Time) {
 	c.run.wheel.Schedule(&c.timer, again)
 }
 
-// noteLoss notes the loss of a connection, before disconnect, and when the next is tried.
-// One that was not ready yet was an attempt: how long that takes goes on; c.mu is
-// held.
+// noteLoss records when a ready connection was lost and when the next attempt is due. For a connection that was not
+// ready yet, the timing of the earlier attempt continues. Call it before disconnect, with c.mu held.
 func (c *client) noteLoss(now, again time.Time) {
 	if c.stage == ready {
 		c.plannedLoss, c.lostAt, c.attemptAt = false, c.run.moment(now), c.run.moment(again)
@@ -252,10 +248,10 @@ func (c *client) closeLost() {
 	}
 }
 
-// dialTime bounds a handshake, and the wait for the welcome, as in the Go SDK.
+// dialTime is the timeout for the handshake and for the welcome, as in the Go SDK.
 const dialTime = 15 * time.Second
 
-// dial makes a connection and says hello.
+// dial opens a connection and sends the hello.
 func (c *client) dial(ctx context.Context) {
 	if c.virtual() {
 		c.attach(ctx)
@@ -295,14 +291,14 @@ func (c *client) dial(ctx context.Context) {
 	r.wg.Go(w.read)
 }
 
-// endpoint tells a user's devices apart.
+// endpoint returns the endpoint ID, which distinguishes the devices of one user.
 func (c *client) endpoint() string { return endpoints[c.device().Kind] }
 
 var endpoints = [...]string{
 	population.Desktop: "load-Desktop", population.Web: "load-Web", population.Mobile: "load-Mobile",
 }
 
-// failed counts an attempt and waits for the next; c.mu is held.
+// failed counts a failed connection attempt and schedules the next one. c.mu must be held.
 func (c *client) failed(err error) {
 	if c.run.ctx.Err() != nil || c.stage == absent {
 		return
@@ -315,10 +311,10 @@ func (c *client) failed(err error) {
 	c.retryLater(next, retryAfter(err))
 }
 
-// connectionEnded handles an end that the device did not want; c.mu is held.
+// connectionEnded handles an unexpected end of the connection. c.mu must be held.
 func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 	if c.transport != l || c.run.ctx.Err() != nil {
-		return // we did, and know
+		return // we closed it ourselves
 	}
 	if Phase(c.run.phase.Load()) == Leaving {
 		c.disconnect(absent)

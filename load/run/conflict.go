@@ -8,33 +8,34 @@ import (
 	"time"
 )
 
-// ErrSamePeople says that the nodes have given a device's place to somebody else.
+// ErrSamePeople is returned when another client has taken over a device's endpoint, which means that two tests use the
+// same users.
 var ErrSamePeople = errors.New("another test uses the same people: give each machine its own --part, or each test its own --seed")
 
-// conflict notices another run with the same people.
+// conflict detects another run that uses the same users.
 type conflict struct {
 	stop context.CancelCauseFunc
 
-	mu         sync.Mutex // after a client's
-	superseded int        // connections
-	noticed    time.Time  // zero: there is no other run
-	returning  []*client  // that take their place back
+	mu         sync.Mutex // locked after client.mu
+	superseded int        // number of connections closed as superseded
+	noticed    time.Time  // when another run was detected; zero if none was
+	returning  []*client  // devices that reconnect so that the other run notices this one
 }
 
 const (
-	// maxReturning is more than one, since a node's word to another may get lost, and far from a storm.
+	// maxReturning limits the devices that reconnect after a conflict. Several do, because a message between nodes may
+	// be lost.
 	maxReturning = 2 * fewSuperseded
-	// returnTime is how long a run stays for that, at least.
+	// returnTime is the minimum time that a run stays connected after it has detected a conflict.
 	returnTime = 500 * time.Millisecond
 )
 
-// fewSuperseded connections may be the run's own doing: a node can turn to an attempt
-// that was given up after the one that followed it.
+// fewSuperseded is the number of superseded connections that a run tolerates. It can cause a few itself, when a node
+// handles an abandoned attempt after the attempt that replaced it.
 const fewSuperseded = 5
 
-// found is whether a connection has ended because of another run; c.mu is held. A node
-// tells only the older connection, so some devices take their place back: that stops the
-// other run as well.
+// found reports whether another run caused the end of c's connection. A node notifies only the older connection, so a
+// few devices reconnect, which stops the other run too. c.mu must be held.
 func (x *conflict) found(c *client, code string) bool {
 	if c.run.cfg.Fleet != nil || code != "closed_4409" && code != "closed_superseded" {
 		return false
@@ -58,7 +59,7 @@ func (x *conflict) found(c *client, code string) bool {
 	return true
 }
 
-// told is whether another run, if there is one, has had its chance to notice this one.
+// told reports whether the other run, if there is one, has had time to notice this one.
 func (x *conflict) told() bool {
 	x.mu.Lock()
 	noticed, returning := x.noticed, x.returning

@@ -1,6 +1,5 @@
-// Package run plays a scenario: it connects the population's devices, lets them
-// do what they do when it is due, receives, acknowledges, loses connections and
-// resumes them, and finds out what arrived.
+// Package run plays a scenario. It connects the population's devices, performs their events on time, and records which
+// changes arrive and when.
 //
 //	population --events--> driver --publish, drop--> client (one per device)
 //	                                                   |  ^
@@ -10,24 +9,20 @@
 //
 //	connecting --> load --> quiet --> leaving
 //
-// A connected client has a transport: a socket or an event stream, which a goroutine
-// reads, or a virtual endpoint, which calls the client in its own turns. All else is
-// the same.
+// A connected client has a transport: a WebSocket or event stream, each read by its own goroutine, or a virtual
+// endpoint, which calls the client from its actor. The rest of the client is the same for all three.
 //
-// It owns every connection and every goroutine of the test; Run returns when all
-// have ended. It never decides what happens (population), what counts (measure)
-// or what it means (report).
+// The package owns every connection and goroutine of a test, and Run.Do returns only when all have ended. Package
+// population decides the events, measure computes the figures, and report presents them.
 //
-// In the open loop the driver waits for nobody: an event is sent when it is due,
-// or waits for its user's earlier publish, and its latency runs from when it was
-// due. In the closed loop the next publish waits for an answer; it finds the
-// saturation, and its latencies are those of a node that is saturated.
+// In an open loop, each event starts at its due time, and its latency counts from then, even if it has to wait for the
+// user's previous publish. In a closed loop, each publish waits for an earlier one to complete. That finds the maximum
+// throughput, but its latencies are those of a saturated node.
 //
-// A ramp repeats load and quiet at rising rates. A part plays its own people, who watch
-// those of all parts; Merge joins the outcomes. A run that measured the load tester, or
-// nobody, is invalid.
+// A ramp repeats the load and quiet phases at rising rates. A test can be split into parts, each of which simulates
+// some of the users; Merge combines their outcomes. A run is invalid if the load tester was the bottleneck or there was
+// no load.
 //
-// At the end nothing is published any more, and for every watched user that a
-// connected device knows, its version must become the newest there is: what has
-// not after the scenario's settle time is lost.
+// After the load, publishing stops. Every connected device must then reach the latest state of each user that it
+// watches within the scenario's settle time. A watch that does not counts as lost.
 package run

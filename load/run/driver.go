@@ -15,7 +15,8 @@ import (
 	"rollcall/load/scenario"
 )
 
-// load is the load itself: events as they are due, or a closed loop beside them.
+// load runs the load phase: it plays the scheduled events, the closed loop and the faults until the scenario's duration
+// is over.
 func (r *Run) load(ctx context.Context, logins, events iter.Seq[population.Event]) error {
 	s := r.cfg.Scenario
 	began := time.Now()
@@ -62,7 +63,7 @@ func (r *Run) load(ctx context.Context, logins, events iter.Seq[population.Event
 	return nil
 }
 
-// isOver is whether a load's context has ended because its time is over.
+// isOver reports whether the load's context ended because the scenario's duration is over.
 func isOver(ctx context.Context) bool {
 	return context.Cause(ctx) == errOver //nolint:errorlint // it is this very value or another reason
 }
@@ -73,7 +74,7 @@ func (over) Error() string { return "the load's time is over" }
 
 var errOver error = over{}
 
-// drive does what is due when it is due, counting from began.
+// drive performs each event at its due time, counted from began.
 func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[population.Event]) {
 	for e := range events {
 		due := began.Add(e.At)
@@ -95,8 +96,8 @@ func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[popula
 	}
 }
 
-// arrive lets a user's devices come, each when there is room for one more. False: none
-// of those on their way arrives any more, or ctx has ended.
+// arrive logs in a user's devices, each as soon as a slot in r.arriving is free. It returns false if no slot becomes
+// free in time or ctx ends.
 func (r *Run) arrive(ctx context.Context, e population.Event) bool {
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
@@ -132,7 +133,7 @@ func (r *Run) do(e population.Event, due time.Time) {
 	}
 }
 
-// reportInput has the desktops say in turn that somebody uses them.
+// reportInput makes each desktop report user input once per Activity.InputEvery, spread evenly over that interval.
 func (r *Run) reportInput(ctx context.Context) {
 	every, began := r.cfg.Scenario.Activity.InputEvery, time.Now()
 	for done := 0; every > 0 && pause.For(ctx, wheelTick) == nil; {
@@ -147,7 +148,7 @@ func (r *Run) reportInput(ctx context.Context) {
 	}
 }
 
-// connect makes connections for the devices in the queue.
+// connect dials for the devices queued in r.dials until the run ends.
 func (r *Run) connect() {
 	for {
 		select {
@@ -159,7 +160,7 @@ func (r *Run) connect() {
 	}
 }
 
-// acknowledge sends what has waited long enough.
+// acknowledge sends the acknowledgements and retries whose timers have fired, until the run ends.
 func (r *Run) acknowledge() {
 	for {
 		select {
@@ -173,15 +174,14 @@ func (r *Run) acknowledge() {
 	}
 }
 
-// closedLoop keeps a number of publishes in flight, one of a user at most. A publish
-// ends with its answer or, where the scenario says so, when every device that watches
-// has the change as well.
+// closedLoop keeps a fixed number of publishes in flight, at most one per user. A publish ends with its response or, if
+// the scenario asks for it, when every watching device has also received the change.
 type closedLoop struct {
 	run      *Run
-	slots    chan struct{}  // taken by publishes in flight
-	awaits   []atomic.Int32 // by user: the answer and the deliveries to come
-	watchers []int32        // by user: devices that watch; nil: they are not waited for
-	paused   time.Duration  // for which the loop waited for people, not for answers
+	slots    chan struct{}  // semaphore: one slot per publish in flight
+	awaits   []atomic.Int32 // per user: responses and deliveries still expected
+	watchers []int32        // per user: number of watching devices; nil if deliveries are not awaited
+	paused   time.Duration  // total time spent waiting until a user was allowed to publish again
 }
 
 func newClosedLoop(r *Run, a population.Activity) *closedLoop {
@@ -197,15 +197,15 @@ func newClosedLoop(r *Run, a population.Activity) *closedLoop {
 	return l
 }
 
-// play publishes until ctx ends. Users take turns; one whose turn comes before its
-// pause is over is waited for, one whose publish is in flight is passed over.
+// play publishes until ctx ends. Users take turns. The loop waits for a user whose pause is not over yet, and skips a
+// user whose publish is still in flight.
 func (l *closedLoop) play(ctx context.Context, a population.Activity) {
 	turns := l.run.cfg.People.Turns(a)
 	last, count := make([]time.Time, len(l.awaits)), make([]int, len(l.awaits))
 	for n := 0; len(turns) > 0; n++ {
 		u := turns[n%len(turns)]
 		if l.awaits[u].Load() > 0 {
-			if n%len(turns) == 0 && pause.For(ctx, time.Millisecond) != nil { // perhaps all are in flight
+			if n%len(turns) == 0 && pause.For(ctx, time.Millisecond) != nil { // do not spin if every user has a publish in flight
 				return
 			}
 			continue
@@ -239,26 +239,26 @@ func (l *closedLoop) begin(user int32, p measure.Publish) {
 	}
 }
 
-// answered says that a publish is stored.
+// answered records that a node has acknowledged a publish.
 func (l *closedLoop) answered(user int32, p measure.Publish) {
 	if p.ClosedLoop {
 		l.arrived(user)
 	}
 }
 
-// received says that a device has a change of a user.
+// received records that one device has received a change of the user.
 func (l *closedLoop) received(user int32) {
 	if l.watchers != nil {
 		l.arrived(user)
 	}
 }
 
-// arrived lets the next publish go when nothing more is to come of a user's.
+// arrived counts one expected response or delivery for the user. The last one frees the publish's slot.
 func (l *closedLoop) arrived(user int32) {
 	for {
 		n := l.awaits[user].Load()
 		if n == 0 {
-			return // a change that no publish of the loop explains
+			return // the change was not caused by a publish of this loop
 		}
 		if l.awaits[user].CompareAndSwap(n, n-1) {
 			if n == 1 {
@@ -269,21 +269,21 @@ func (l *closedLoop) arrived(user int32) {
 	}
 }
 
-// failed ends a publish of which nothing is to come.
+// failed frees the slot of a publish that was refused or abandoned.
 func (l *closedLoop) failed(user int32, p measure.Publish) {
 	if p.ClosedLoop && l.awaits[user].Swap(0) > 0 {
 		<-l.slots
 	}
 }
 
-// ramp is the steps of a rising rate so far.
+// ramp holds the results of a test whose publish rate rises in steps.
 type ramp struct {
 	steps  []report.Step
-	held   *report.Outcome // of the last step that held; nil: none did
-	broken *report.Outcome // of the step that ended it; nil: none did
+	held   *report.Outcome // outcome of the last step that met the objectives, or nil
+	broken *report.Outcome // outcome of the step that missed an objective, or nil
 }
 
-// climb plays one step after another until an objective breaks.
+// climb plays one step of the ramp after another until a step misses an objective.
 func (r *Run) climb(ctx context.Context) error {
 	s := r.cfg.Scenario
 	objectives := slices.DeleteFunc(slices.Clone(s.Objectives), scenario.Objective.OfLimit)
@@ -308,7 +308,7 @@ func (r *Run) climb(ctx context.Context) error {
 	return nil
 }
 
-// step is a load of its own: what it leaves under way is waited for, and counts for it.
+// step plays one step of the ramp and then waits for its outstanding deliveries, which count towards this step.
 func (r *Run) step(ctx context.Context, events iter.Seq[population.Event]) error {
 	r.startCounting()
 	r.enter(Load)
@@ -323,7 +323,7 @@ func (r *Run) step(ctx context.Context, events iter.Seq[population.Event]) error
 	return r.settle(ctx)
 }
 
-// result has the figures of the last step that held, and the bottleneck of the next.
+// result returns the figures of the last step that met the objectives, with the bottleneck of the step that failed.
 func (p *ramp) result() *report.Outcome {
 	o := p.held
 	if o == nil {

@@ -18,33 +18,34 @@ import (
 	"rollcall/presence"
 )
 
-// eventTransport is server-sent events: what the device says goes by plain requests to the node that holds its stream.
+// eventTransport is a connection by server-sent events. The device sends its requests as HTTP POSTs to the node that
+// serves the stream.
 type eventTransport struct {
 	client      *client
 	events      *socket.Events
 	from        socket.Target
 	token       string
-	url         string // the endpoint's own, from the welcome; the client's mu guards it
+	url         string // the endpoint's URL, from the welcome; guarded by client.mu
 	redirection *redirection
 }
 
-// post is a request of an event stream's device.
+// post is a queued HTTP request of a device that uses an event stream.
 type post struct {
 	line  *eventTransport
-	id    uint64 // of the answer; 0: it is nothing to anybody
-	path  string // below the node's address, or a whole URL
+	id    uint64 // request ID; 0 if the response is ignored
+	path  string // a path on the node, or an absolute URL
 	parts [][]byte
 }
 
-// posters is how many such requests are in flight.
+// posters is the number of goroutines that send posts.
 const posters = 64
 
-// usesEvents is whether a device is one of the share that uses event streams.
+// usesEvents reports whether the device connects by an event stream instead of a WebSocket.
 func (r *Run) usesEvents(device int32) bool {
-	return float64(uint32(device)*2654435761) < r.cfg.Scenario.Connect.SSE*(1<<32) // spread evenly, and the same in every run
+	return float64(uint32(device)*2654435761) < r.cfg.Scenario.Connect.SSE*(1<<32) // a hash: evenly spread, and the same in every run
 }
 
-// stream connects the device by events.
+// stream connects the device by an event stream.
 func (c *client) stream(ctx context.Context, token string, aim int32) {
 	r := c.run
 	c.mu.Lock()
@@ -71,8 +72,8 @@ func (c *client) stream(ctx context.Context, token string, aim int32) {
 	}
 }
 
-// send puts a request into the queue. One that finds no room is sent again later,
-// but for acknowledgements: the node asks for those again.
+// send queues a request. If the queue is full, the request is retried later. An acknowledgement is dropped instead,
+// because the node resends unacknowledged batches.
 func (s *eventTransport) send(id uint64, path string, parts ...any) {
 	p := post{line: s, id: id, path: path}
 	for _, part := range parts {
@@ -119,17 +120,17 @@ func (s *eventTransport) publish(state population.State) {
 
 func (s *eventTransport) ack(seq uint64) { s.send(0, s.url+"ack", map[string]uint64{"seq": seq}) }
 
-// active has no form here.
+// active does nothing: event streams do not report user input.
 func (s *eventTransport) active() {}
 
-// bye has no form here: the session ends by itself.
+// bye does nothing: the session of an event stream expires by itself.
 func (s *eventTransport) bye() {}
 
 func (s *eventTransport) lose() { s.events.Silence() }
 
-func (s *eventTransport) close() { _ = s.events.Close() } // nothing is expected of it any more
+func (s *eventTransport) close() { _ = s.events.Close() }
 
-// read takes what comes until the stream ends.
+// read handles events until the stream ends.
 func (s *eventTransport) read() {
 	c := s.client
 	readLoop(c, s, s.events, s.onEvent, func() *redirection { return s.redirection })
@@ -175,7 +176,7 @@ func (s *eventTransport) onEvent(e socket.Event, now time.Time) error {
 	return nil
 }
 
-// notice of a token that ends: the stream is asked for again with a new one.
+// notice handles a node's notice. When the token is about to expire, the device reconnects with a new one.
 func (s *eventTransport) notice(n *messages.Notice) {
 	c := s.client
 	switch n.Code {
@@ -190,7 +191,7 @@ func (s *eventTransport) notice(n *messages.Notice) {
 	}
 }
 
-// closing reads the event that stands for a close frame.
+// closing converts a "close" event, the equivalent of a WebSocket close frame, to an error.
 func closing(data []byte) error {
 	var x struct {
 		Code   int
@@ -202,7 +203,7 @@ func closing(data []byte) error {
 	return &socket.Closed{Code: x.Code, Text: x.Reason}
 }
 
-// failed reads an error as the node writes them.
+// failed converts a node's JSON error response to an error.
 func failed(data []byte) error {
 	var x struct {
 		Error struct {
@@ -216,7 +217,7 @@ func failed(data []byte) error {
 	return &messages.Error{Code: x.Error.Code, RetryAfter: time.Duration(x.Error.RetryAfterMS) * time.Millisecond}
 }
 
-// speak sends the requests of event streams' devices.
+// speak sends the requests queued in r.posts until the run ends.
 func (r *Run) speak(client *http.Client) {
 	for {
 		select {
@@ -228,7 +229,7 @@ func (r *Run) speak(client *http.Client) {
 	}
 }
 
-// do sends all parts, each after the answer to the one before.
+// do sends the parts of the request one after another, and stops at the first error.
 func (p *post) do(ctx context.Context, by *http.Client) {
 	for _, part := range p.parts {
 		if !p.isCurrent() {
@@ -242,7 +243,7 @@ func (p *post) do(ctx context.Context, by *http.Client) {
 		if p.id == 0 {
 			return
 		}
-		version, _ := presence.ParseVersion(answer.Version) // 0 where there is none
+		version, _ := presence.ParseVersion(answer.Version) // 0 if the response has no version
 		p.answered(len(answer.Refused), uint64(version), err)
 		if err != nil {
 			return
@@ -250,8 +251,8 @@ func (p *post) do(ctx context.Context, by *http.Client) {
 	}
 }
 
-// isCurrent is false once the stream has ended: an acknowledgement of its session
-// is of no use to the next.
+// isCurrent reports whether the request's stream is still open. An acknowledgement for an old session must not reach a
+// new one.
 func (p *post) isCurrent() bool {
 	c := p.line.client
 	c.mu.Lock()
@@ -277,7 +278,7 @@ func (p *post) answered(refused int, version uint64, err error) {
 	}
 }
 
-// unreached is whether the node did not answer at all.
+// unreached reports whether err means that the node sent no response.
 func unreached(err error) bool {
 	_, answered := err.(*messages.Error) //nolint:errorlint // failed gives no other
 	return !answered
@@ -291,7 +292,8 @@ func (p *post) send(ctx context.Context, by *http.Client, body []byte, answer an
 	return call(ctx, by, to, p.line.token, body, answer)
 }
 
-// call posts to a node. A refusal is a *messages.Error.
+// call posts body to url and decodes the response into answer. If the node refuses the request, the error is a
+// *messages.Error.
 func call(ctx context.Context, by *http.Client, url, token string, body []byte, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
@@ -303,7 +305,7 @@ func call(ctx context.Context, by *http.Client, url, token string, body []byte, 
 	if err != nil {
 		return err
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(res.Body, mostAnswer))
 	switch {
 	case err != nil:
@@ -316,5 +318,5 @@ func call(ctx context.Context, by *http.Client, url, token string, body []byte, 
 	return json.Unmarshal(text, answer)
 }
 
-// mostAnswer is far above what a node answers to a request, in bytes.
+// mostAnswer limits the size of a response, in bytes. Real responses are far smaller.
 const mostAnswer = 64 << 10

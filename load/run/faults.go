@@ -13,35 +13,35 @@ import (
 	"rollcall/load/target"
 )
 
-// faults are what is done to the nodes, and how long their people felt it.
+// faults injects the scenario's faults into the nodes and measures how long clients are affected.
 type faults struct {
 	run    *Run
 	nodes  []*target.Node
-	paused []atomic.Bool  // by node
-	active []atomic.Int32 // by node: number of its current fault, from 1; 0: none
+	paused []atomic.Bool  // indexed by node
+	active []atomic.Int32 // per node: 1-based number of its current fault, or 0
 
 	mu       sync.Mutex
-	marks    []report.Fault // with moments as unix seconds until outcome
+	marks    []report.Fault // times are Unix seconds until judge makes them relative
 	probes   []probe
 	surgeEnd time.Time // zero until a surge has ended
 }
 
-// probe is what was wrong at a moment.
+// probe is one sample of the symptoms.
 type probe struct {
 	at       time.Time
 	symptoms symptoms
 }
 
-// symptoms counts what is wrong.
+// symptoms counts the effects of a fault on clients.
 type symptoms struct {
 	away       int // devices that should be connected and are not
-	unanswered int // publishes
-	behind     int // pairs of device and watched user
+	unanswered int // devices with an overdue publish
+	behind     int // watches that lack an overdue change
 }
 
 func (t symptoms) none() bool { return t == symptoms{} }
 
-// play does one fault: to the node at its moment, and the way back.
+// play injects one fault at its scheduled time, and restores the node when the fault's duration is over.
 func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault) {
 	if pause.For(ctx, time.Until(began.Add(what.At))) != nil {
 		return
@@ -52,7 +52,7 @@ func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault)
 	f.run.eachClient(func(c *client) { c.displace() })
 	err := f.inject(n, what)
 	if err == nil && pause.For(ctx, what.For) != nil && !isOver(ctx) {
-		_ = n.Resume() // it is not needed any more, but asked for its figures
+		_ = n.Resume() // the run was cancelled, but the node's metrics are still read
 		return
 	}
 	returning := time.Now()
@@ -74,8 +74,8 @@ func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault)
 	}
 }
 
-// sync waits until a node that came back with nothing has everything, at most for as
-// long as people may be behind at the end.
+// sync measures how long a wiped node takes to get its data back. It gives up after the scenario's duration plus its
+// settle time.
 func (f *faults) sync(i int, since time.Time) {
 	ctx, cancel := context.WithTimeout(f.run.ctx, f.run.cfg.Scenario.Duration+f.run.cfg.Scenario.Settle)
 	defer cancel()
@@ -110,7 +110,7 @@ func (f *faults) recover(n *target.Node, what scenario.Fault) error {
 	return n.Return(f.run.ctx)
 }
 
-// note writes down that a fault begins.
+// note records the start of a fault and returns its index in f.marks.
 func (f *faults) note(what scenario.Fault, now time.Time) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,7 +118,7 @@ func (f *faults) note(what scenario.Fault, now time.Time) int {
 	return len(f.marks) - 1
 }
 
-// endSurge records the end of the highest rate.
+// endSurge records when the surge in the publish rate ended.
 func (f *faults) endSurge(at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -132,7 +132,7 @@ func (f *faults) begun() bool {
 	return len(f.marks) > 0 || !f.surgeEnd.IsZero()
 }
 
-// told are the faults up to now, in a few words each.
+// told returns a short description of each fault so far.
 func (f *faults) told() (texts []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -142,8 +142,8 @@ func (f *faults) told() (texts []string) {
 	return texts
 }
 
-// probeInterval is the time between two probes, slack how late something may be, calm
-// how long nothing must be wrong for a fault to be over.
+// A probe runs every probeInterval. It counts anything that is more than slack late as a symptom. A fault is over when
+// there have been no symptoms for the duration calm.
 const (
 	probeInterval = 200 * time.Millisecond
 	slack         = time.Second
@@ -181,9 +181,9 @@ func (f *faults) probe(now time.Time) (all symptoms) {
 	return all
 }
 
-// symptoms are what is wrong for a device; c.mu is held. A device at a paused node
-// cannot know of the pause: it does not count until the node goes on. The ledger is asked
-// only about users of whom the device lacks the overdue version: there are millions of pairs.
+// symptoms returns the symptoms of one device. A device on a paused node cannot notice the pause, so it is ignored
+// until the node resumes. With millions of watches, the ledger is consulted only where the device lacks the overdue
+// version. c.mu must be held.
 func (c *client) symptoms(overdue []uint64, now time.Time) (t symptoms) {
 	r := c.run
 	switch {
@@ -208,8 +208,8 @@ func (c *client) symptoms(overdue []uint64, now time.Time) (t symptoms) {
 	return t
 }
 
-// judge puts the marks' times to rights and finds how long each was felt. The
-// probes and the marks are over.
+// judge computes how long each fault affected clients, and makes its times relative to the start of the load. Call it
+// after probing has stopped.
 func (f *faults) judge(loaded time.Time) []report.Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -236,8 +236,7 @@ func (f *faults) judge(loaded time.Time) []report.Fault {
 	return f.marks
 }
 
-// felt is how long after a moment something was wrong, as far as no other moment
-// in ends comes between.
+// felt returns how long symptoms lasted after from, and their peaks. It ignores probes after the next time in ends.
 func (f *faults) felt(from time.Time, ends []time.Time) (out report.Felt) {
 	last, well := from, true
 	for _, l := range f.probes {
@@ -262,7 +261,7 @@ func unix(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }
 
 func at(s float64) time.Time { return time.UnixMicro(int64(s * 1e6)) }
 
-// recovery sums the faults up.
+// recovery adds the recovery metrics of all faults to o.Values.
 func recovery(o *report.Outcome) {
 	if len(o.Faults) == 0 {
 		return

@@ -14,14 +14,14 @@ import (
 const (
 	// leaveTime bounds each wait for the nodes at the end of a run.
 	leaveTime = 5 * time.Second
-	// leavingAtOnce is few: a node drops the end of a list when it has no time for it.
+	// leavingAtOnce limits concurrent sign-outs. It is small because an overloaded node skips deleting the watch list.
 	leavingAtOnce = 64
 )
 
 // leave ends every connection.
 func (r *Run) leave(ctx context.Context) {
 	if r.isPart() {
-		_ = pause.For(ctx, clockSlack) // the others may still count; an interrupt does not wait for them
+		_ = pause.For(ctx, clockSlack) // other parts may still be measuring; an interrupt skips the wait
 	}
 	r.await(r.conflict.told)
 	r.enter(Leaving)
@@ -33,7 +33,7 @@ func (r *Run) leave(ctx context.Context) {
 	}
 }
 
-// await is false when a condition has not come true within leaveTime.
+// await polls condition and reports whether it became true within leaveTime.
 func (r *Run) await(condition func() bool) bool {
 	for deadline := time.Now().Add(leaveTime); !condition(); {
 		if time.Now().After(deadline) || pause.For(r.ctx, time.Millisecond) != nil {
@@ -43,8 +43,8 @@ func (r *Run) await(condition func() bool) bool {
 	return true
 }
 
-// signOut has the connected devices say goodbye, for as long as the nodes answer. After
-// an interrupt it takes leaveTime at most.
+// signOut signs out the connected devices in groups, and stops if the nodes do not respond. After an interrupt it
+// continues for at most leaveTime.
 func (r *Run) signOut(ctx context.Context) {
 	began := time.Now()
 	for some := range slices.Chunk(r.clients, leavingAtOnce) {
@@ -61,7 +61,7 @@ func (r *Run) signOut(ctx context.Context) {
 	}
 }
 
-// sayBye is false for a device that cannot on its connection.
+// sayBye signs the device out. It returns false if the device's connection does not allow that.
 func (c *client) sayBye() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +79,7 @@ func (c *client) isConnected() bool {
 	return c.transport != nil
 }
 
-// Remaining are the devices that have logged in, and whose goodbye no node has confirmed.
+// Remaining returns the devices that have logged in and whose sign-out no node has confirmed.
 func (r *Run) Remaining() (devices []int32) {
 	for d := range r.clients {
 		c := &r.clients[d]
@@ -92,11 +92,12 @@ func (r *Run) Remaining() (devices []int32) {
 	return devices
 }
 
-// cleaningPace keeps those who leave at once below the 500 handshakes a second that a node takes.
+// cleaningPace is the interval between the connections of one worker of Clean. It keeps all workers together below a
+// node's default limit of 500 handshakes a second.
 const cleaningPace = leavingAtOnce * time.Second / 400
 
-// Clean removes what the scenario stores at the nodes: the watch lists of the devices, the
-// calendars, and the states of those who do not come. It is not for a run under way.
+// Clean removes the scenario's data from the nodes: the devices' watch lists, the calendars, and the states of users
+// who never log in. Do not call it during a run.
 func (r *Run) Clean(ctx context.Context, devices []int32) error {
 	err := forEach(ctx, devices, leavingAtOnce, func(ctx context.Context, d int32) error {
 		c, to := &r.clients[d], r.cfg.Targets[int(d)%len(r.cfg.Targets)]
@@ -127,8 +128,8 @@ func (r *Run) Clean(ctx context.Context, devices []int32) error {
 	return r.publishFor(ctx, absent, leavingAtOnce, []byte(`{"source":"preferred","clear":true}`))
 }
 
-// Erase has a node's administration erase every person of the scenario, with what no
-// token of theirs can remove: their history, and when they were last seen.
+// Erase erases every user of the scenario through a node's admin API. Unlike Clean, it also removes their history and
+// last-seen times.
 func (r *Run) Erase(ctx context.Context, admin, token string) error {
 	by := &http.Client{Timeout: dialTime, Transport: &http.Transport{MaxIdleConnsPerHost: leavingAtOnce}}
 	defer by.CloseIdleConnections()

@@ -14,12 +14,12 @@ import (
 	"rollcall/presence"
 )
 
-// TryLogin logs one device in and out, and gives the node's name for the token's user.
-// An error names the node, its reason, and what to do.
+// TryLogin logs one device in and out, and returns the user ID that the node derives from the token. An error names the
+// node and its reason, and suggests a fix.
 func TryLogin(ctx context.Context, to socket.Target, token string) (user string, err error) {
 	limited, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
-	_ = persist(limited, func() error { // the node's last answer says more than the timeout
+	_ = persist(limited, func() error { // keep the node's last error, which is more useful than the timeout
 		user, err = visit(ctx, to, token, "load-try-"+rand.Text()[:8])
 		return err
 	})
@@ -52,7 +52,7 @@ func advice(err error, token string) string {
 	return "Check the address, its certificate, and the node's log."
 }
 
-// visit connects an endpoint and signs it out, which ends its watch list.
+// visit connects an endpoint and signs it out, which deletes its watch list.
 func visit(ctx context.Context, to socket.Target, token, endpoint string) (user string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()

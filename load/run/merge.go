@@ -15,7 +15,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// Merge makes one outcome of all parts of a test, and judges the objectives anew.
+// Merge combines the outcomes of all parts of a test into one, and evaluates the objectives again.
 func Merge(parts []*report.Outcome) (*report.Outcome, error) {
 	if err := checkParts(parts); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func Merge(parts []*report.Outcome) (*report.Outcome, error) {
 	return o, nil
 }
 
-// checkParts wants each part of one test once.
+// checkParts returns an error unless parts holds each part of a single test exactly once.
 func checkParts(parts []*report.Outcome) error {
 	if len(parts) == 0 {
 		return errors.New("there is nothing to merge")
@@ -83,11 +83,11 @@ func checkParts(parts []*report.Outcome) error {
 	return nil
 }
 
-// summed are the values that the parts have a share of each.
+// summed lists the metrics that are added up across parts.
 var summed = append(measure.Counters(),
 	"lost", "unanswered", "published.rate", "answered.rate", "delivered.rate", "ready.rate", "tester.cpu", "tester.memory")
 
-// common are the values of the nodes, which every part with --admin sees whole.
+// common lists the nodes' metrics. Every part with --admin measures the same values, so they are not added up.
 var common = []string{"server.cpu", "server.memory", "server.memory_per_socket", "server.store_batch"}
 
 func addPart(o, p *report.Outcome) {
@@ -134,7 +134,7 @@ func setCosts(o *report.Outcome) {
 	}
 }
 
-// addLostBetween counts the devices that lack what a user of another part has stored.
+// addLostBetween adds to "lost" the watches that lack the latest version of a user simulated by another part.
 func addLostBetween(o *report.Outcome, parts []*report.Outcome) (err error) {
 	stored := map[uint64]uint64{}
 	for _, p := range parts {
@@ -154,8 +154,8 @@ func addLostBetween(o *report.Outcome, parts []*report.Outcome) (err error) {
 	return err
 }
 
-// mergeSeries joins the moments whose middles lie in the same second. A part that stood
-// still has none in that second; its devices stay connected.
+// mergeSeries combines the parts' samples whose midpoints fall in the same second. A stalled part has no sample for
+// that second, and its devices still count as connected.
 func mergeSeries(o *report.Outcome, parts []*report.Outcome) error {
 	length := momentLength(parts[0].Part.Duration).Seconds()
 	seconds, arrivals := map[int][]report.Moment{}, map[int]int{}

@@ -11,8 +11,7 @@ import (
 	"rollcall/load/socket"
 )
 
-// target is an address by its index: one of the targets, or behind them one that a
-// node has named.
+// target returns the node with the index aim. Indexes beyond the configured targets refer to addresses from redirects.
 func (r *Run) target(aim int32) socket.Target {
 	if n := int32(len(r.cfg.Targets)); aim >= n {
 		return r.redirects.at(int(aim - n))
@@ -20,11 +19,11 @@ func (r *Run) target(aim int32) socket.Target {
 	return r.cfg.Targets[aim]
 }
 
-// nextTarget is the target after a failed attempt: the targets in turn.
+// nextTarget returns the target to try after a failed attempt, in round-robin order.
 func (r *Run) nextTarget(aim int32) int32 { return (aim + 1) % int32(len(r.cfg.Targets)) }
 
-// otherTarget is the target after the loss of a connection: any other one, so that a
-// node's devices do not all go to the same one.
+// otherTarget returns the target to try after a lost connection. It depends on the device, so that a failed node's
+// devices spread over all other nodes.
 func (r *Run) otherTarget(aim, device int32) int32 {
 	n := int32(len(r.cfg.Targets))
 	if n < 2 {
@@ -41,7 +40,7 @@ func (r *Run) source(device int32) netip.Addr {
 	return r.cfg.Sources[int(device)/len(r.cfg.Targets)%len(r.cfg.Sources)]
 }
 
-// disconnectedDevices counts the devices that should be there and are not.
+// disconnectedDevices counts the logged-in devices that are not ready.
 func (r *Run) disconnectedDevices() int {
 	n := 0
 	for d := range r.clients {
@@ -55,21 +54,19 @@ func (r *Run) disconnectedDevices() int {
 	return n
 }
 
-// missing is when the publishes were due that are not answered, and how many pairs
-// lack the newest. The pairs come second: looking at millions takes a while, and what
-// is answered meanwhile has not arrived.
+// missing returns the due times of unanswered publishes and the number of watches that lack the latest state. It counts
+// the watches last: that is slow, and a publish answered in the meantime may not have been delivered yet.
 func (r *Run) missing() (unanswered []time.Time, lost int) {
 	unanswered = r.ledger.Unanswered()
 	return unanswered, r.lost()
 }
 
-// lost counts the pairs of device and watched user of which the device does not
-// show the newest state. A device that is not there has nothing; one that is
-// slow on purpose is not asked.
+// lost counts the watches (pairs of device and watched user) that lack the latest state. All watches of a disconnected
+// device count. Deliberately slow devices are ignored.
 func (r *Run) lost() int {
 	newest := make([]uint64, r.cfg.People.Config.Users)
 	for u := range newest {
-		if r.cfg.People.Plays(int32(u)) { // Merge judges the others
+		if r.cfg.People.Plays(int32(u)) { // Merge checks the users of other parts
 			newest[u] = r.ledger.Required(int32(u))
 		}
 	}
@@ -88,8 +85,8 @@ func (r *Run) lost() int {
 	return n
 }
 
-// overdue records what should have come and has not at the end of a test, as having
-// taken up to now: it took longer.
+// overdue records a latency for each publish, delivery and login that is still outstanding at the end of a test. It
+// uses the time until now, which is a lower bound.
 func (r *Run) overdue(unanswered []time.Time, lost int, now time.Time) {
 	if lost+len(unanswered) > 0 {
 		r.undelivered(now)
@@ -125,9 +122,8 @@ func (r *Run) undelivered(now time.Time) {
 	}
 }
 
-// waits is for how long a device has lacked each change of the i-th user whom it watches.
-// A lost connection is no excuse, unless the scenario has taken the network away. False:
-// the pair does not count.
+// waits returns how long the device has waited for each missing change of its i-th watched user. Time without a
+// connection counts, unless the scenario caused the outage. counts is false if this watch is not measured.
 func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, counts bool) {
 	user := c.list()[i]
 	c.mu.Lock()
@@ -148,10 +144,10 @@ func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, cou
 	return waits, true
 }
 
-// samplesPerSecond is how many pairs are asked each second how far behind they are.
+// samplesPerSecond is the number of watches whose staleness is sampled each second.
 const samplesPerSecond = 500
 
-// observe measures staleness: it asks devices at random what they have.
+// observe samples the staleness of random watches during the load, until ctx ends.
 func (r *Run) observe(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -164,8 +160,8 @@ func (r *Run) observe(ctx context.Context) {
 		if Phase(r.phase.Load()) != Load {
 			continue
 		}
-		for range samplesPerSecond / 10 * max(r.cfg.People.Part.Of, 1) { // of a part, few pairs count
-			r.sampleStaleness(&r.clients[rand.IntN(len(r.clients))]) // a sample, no part of the plan
+		for range samplesPerSecond / 10 * max(r.cfg.People.Part.Of, 1) { // a part can only measure watches of its own users, so it samples more
+			r.sampleStaleness(&r.clients[rand.IntN(len(r.clients))]) // not seeded: sampling does not affect the load
 		}
 	}
 }

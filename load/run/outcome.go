@@ -13,7 +13,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// result is the figures of a run that has ended, well or with an error.
+// result returns the figures of a finished run. err is the error that ended it, if any.
 func (r *Run) result(err error) *report.Outcome {
 	if len(r.ramp.steps) > 0 {
 		return r.ramp.result()
@@ -21,15 +21,14 @@ func (r *Run) result(err error) *report.Outcome {
 	return r.figures(err == nil)
 }
 
-// figures are those since counting began. Latencies and counts go up to the very end, so
-// that what came late counts; rates are of the load alone. A missing change counts only
-// after it was waited for.
+// figures returns the measurements since counting began. Latencies and counts include late arrivals after the load,
+// while rates cover only the load. Missing changes count as lost only if waited is true.
 func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}
 	if waited {
 		var unanswered []time.Time
 		var lost int
-		if !r.settled { // otherwise a new count would take changes in flight for lost
+		if !r.settled { // after a clean settle, counting again would mistake changes in flight for lost ones
 			unanswered, lost = r.missing()
 		}
 		r.overdue(unanswered, lost, time.Now())
@@ -64,7 +63,7 @@ func setLatencies(o *report.Outcome, t measure.Totals) {
 	}
 }
 
-// complete adds what is of the whole run, and judges it. Nothing else runs any more.
+// complete adds the data of the whole run to o and evaluates the objectives. All goroutines of the run must have ended.
 func (r *Run) complete(o *report.Outcome, err error) {
 	s := r.cfg.Scenario
 	o.Format, o.Scenario, o.About, o.Source, o.Seed, o.Began = report.Format, s.Name, s.About, s.Source, r.cfg.People.Seed, r.began
@@ -83,7 +82,7 @@ func (r *Run) complete(o *report.Outcome, err error) {
 		o.Values["recovery.surge"] = r.faults.felt(r.faults.surgeEnd, nil).Seconds * float64(time.Second)
 	}
 	worstMoments(o)
-	if s.Connect.InFlight == 0 { // otherwise the people wait in the load tester, uncounted
+	if s.Connect.InFlight == 0 { // with a limit, logins queue inside the load tester and the rates mean nothing
 		loginRates(o)
 	}
 	trends(o)
@@ -161,8 +160,7 @@ func (r *Run) server(o *report.Outcome) {
 	}
 }
 
-// verdicts judges every objective. One whose metric was not measured does not
-// hold.
+// verdicts evaluates every objective. An objective whose metric was not measured fails.
 func verdicts(o *report.Outcome, objectives []scenario.Objective) {
 	o.Verdicts = nil
 	for _, x := range objectives {
@@ -172,20 +170,20 @@ func verdicts(o *report.Outcome, objectives []scenario.Objective) {
 	}
 }
 
-// lagging is how late the load tester may be before its figures are in doubt.
+// lagging is the delay in the load tester above which its figures are doubtful.
 const lagging = 20 * time.Millisecond
 
-// idling is the share of a closed loop's time that it may wait for people.
+// idling is the share of its time that a closed loop may spend on users' pauses before the report warns of it.
 const idling = 0.05
 
-// shortOfGrowth is below what a test of growth takes, in seconds.
+// shortOfGrowth is the minimum duration, in seconds, of a test that can show a leak.
 const shortOfGrowth = 2 * 3600
 
 func (r *Run) judgesGrowth() bool {
 	return slices.ContainsFunc(r.cfg.Scenario.Objectives, func(o scenario.Objective) bool { return o.Unit == scenario.Growth })
 }
 
-// note says what a reader of the figures must know.
+// note adds the caveats that a reader of the figures needs to o.Notes.
 func (r *Run) note(o *report.Outcome) {
 	say := func(format string, args ...any) { o.Notes = append(o.Notes, fmt.Sprintf(format, args...)) }
 	if lag := max(o.Values["lag.p99"], o.Values["timer.p99"]); lag > float64(lagging) {
@@ -211,7 +209,7 @@ func (r *Run) note(o *report.Outcome) {
 	}
 }
 
-// gatewayNote says what part of the load tester's figures is a node's.
+// gatewayNote returns a remark that the load tester's figures include its embedded gateway, or "" if it has none.
 func (r *Run) gatewayNote(o *report.Outcome) string {
 	if o.Population.Endpoints == 0 {
 		return ""

@@ -11,12 +11,12 @@ import (
 	"rollcall/load/report"
 )
 
-// clockSlack is by how much the parts of a test may be apart.
+// clockSlack is the tolerated time difference between the parts of a test.
 const clockSlack = time.Second
 
 func (r *Run) isPart() bool { return r.cfg.People.Part.Of > 0 }
 
-// awaitLogins waits until there is just the time left that the logins may take.
+// awaitLogins delays the logins so that they have just enough time to finish before Config.StartAt.
 func (r *Run) awaitLogins(ctx context.Context) error {
 	if r.cfg.StartAt.IsZero() {
 		return nil
@@ -25,7 +25,7 @@ func (r *Run) awaitLogins(ctx context.Context) error {
 	return pause.For(ctx, time.Until(r.cfg.StartAt)-over-max(over, gatherTime))
 }
 
-// awaitStart waits for the agreed beginning of the load.
+// awaitStart waits until Config.StartAt, when all parts begin their load.
 func (r *Run) awaitStart(ctx context.Context) error {
 	if r.cfg.StartAt.IsZero() {
 		return nil
@@ -36,8 +36,8 @@ func (r *Run) awaitStart(ctx context.Context) error {
 	return pause.For(ctx, time.Until(r.cfg.StartAt))
 }
 
-// part is what Merge needs beside the figures. A part cannot tell what its devices lack of
-// other parts' people, so it says what they have.
+// part returns the extra data that Merge needs. A part does not know the latest versions of other parts' users, so it
+// reports the versions that its devices have received.
 func (r *Run) part(t measure.Totals) *report.Part {
 	people := r.cfg.People
 	p := &report.Part{Part: people.Part, StartAt: r.cfg.StartAt, Duration: r.cfg.Scenario.Duration, Histograms: t.Histograms}
@@ -69,7 +69,7 @@ func appendRow(b []byte, row ...uint64) []byte {
 	return b
 }
 
-// readRows reads what appendRow has written.
+// readRows decodes the rows written by appendRow and calls each for every row.
 func readRows(b []byte, width int, each func(row []uint64)) error {
 	for row := make([]uint64, width); len(b) > 0; each(row) {
 		for i := range row {

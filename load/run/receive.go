@@ -7,7 +7,7 @@ import (
 	"rollcall/load/measure"
 )
 
-// Numbers of requests: a device has one of each kind under way.
+// Request IDs. A device has at most one request of each kind in flight, so they are constant.
 const (
 	watchID   = 1
 	publishID = 2
@@ -16,19 +16,19 @@ const (
 	inputID   = 5
 )
 
-// Everything here is called with c.mu held.
+// Unless noted otherwise, the client methods in this file require c.mu to be held.
 
-// stoppedReading says that the device has stopped reading.
+// stoppedReading reports whether the device now simulates a consumer that no longer reads.
 func (c *client) stoppedReading() bool { return c.slow == stopped && c.stage == ready }
 
-// onWelcome goes on with a session or starts over.
+// onWelcome resumes the previous session or starts a new one.
 func (c *client) onWelcome(session string, resumed bool, watches int, now time.Time) {
 	r := c.run
 	c.welcomedAt, c.watchRetry = r.moment(now), false
 	known := c.session != ""
 	c.session = session
 	if resumed {
-		c.rx.Ack() // the hello has said it
+		c.rx.Ack() // the hello carried the acknowledgement
 		r.recorder.Add(measure.Resumes, 1)
 		if !c.newSession {
 			r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
@@ -50,7 +50,7 @@ func (c *client) onWelcome(session string, resumed bool, watches int, now time.T
 		have[i] &^= seenBit
 	}
 	c.stage, c.snapshotsLeft = watching, int32(len(have))
-	// The node keeps lists for a day: the first may be that of another test.
+	// Nodes keep watch lists for a day, so the list found at the first login may belong to another test.
 	if watches != len(have) || !c.wasReady && len(have) > 0 {
 		c.transport.watch()
 	}
@@ -59,11 +59,10 @@ func (c *client) onWelcome(session string, resumed bool, watches int, now time.T
 	}
 }
 
-// graceLeft is what a device may be away for without its session ending on the
-// node, with something to spare.
+// graceLeft is how long a device can be disconnected and still be sure that the node has kept its session.
 const graceLeft = 10 * time.Second
 
-// arrived is when the device knows all that it watches.
+// arrived marks the device as ready, once it has a snapshot of every user that it watches.
 func (c *client) arrived(now time.Time) {
 	r := c.run
 	c.stage = ready
@@ -83,7 +82,7 @@ func (c *client) arrived(now time.Time) {
 	case anew:
 		r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
 	}
-	if !c.publishes() || c.slow == stopped { // it would never read the answer
+	if !c.publishes() || c.slow == stopped { // a device that has stopped reading would never see the response
 		return
 	}
 	if c.plannedLoss {
@@ -92,13 +91,13 @@ func (c *client) arrived(now time.Time) {
 	if c.resend() {
 		return
 	}
-	if anew || c.since(c.lostAt, now) > graceLeft { // the node may not know any more what the device shows
+	if anew || c.since(c.lostAt, now) > graceLeft { // the node may have dropped the device's state
 		c.publishLocked(measure.Publish{Due: now, State: c.state})
 	}
 }
 
-// publish sends what is due, or lets it wait for what is under way. False: it
-// was given up. Other than the rest, it locks c.mu.
+// publish sends p, or queues it behind the user's publish in flight. It returns false if p was dropped. It locks c.mu
+// itself.
 func (c *client) publish(p measure.Publish) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,8 +144,8 @@ func (c *client) sendPublish(p measure.Publish) {
 	c.transport.publish(p.State)
 }
 
-// onDone is the answer to a request: so many users of a list were refused, or
-// this is the version that a publish has led to.
+// onDone handles a successful response. For a watch request, refused is the number of users that were refused. For a
+// publish, version is the resulting version.
 func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 	r := c.run
 	switch id {
@@ -181,7 +180,7 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 
 func (c *client) onError(id uint64, code string, told time.Duration) {
 	if id == inputID && code == "no_session" {
-		return // its first publish is still on the way
+		return // the device's first publish is still in flight
 	}
 	if id == publishID && retryable[code] {
 		c.run.recorder.Deny(measure.PublishErrors, code)
@@ -191,7 +190,7 @@ func (c *client) onError(id uint64, code string, told time.Duration) {
 	c.run.recorder.Deny(measure.Denied, code)
 	if id != publishID {
 		if id == watchID && retryable[code] {
-			c.scheduleRetry(id, told) // until then it knows nobody
+			c.scheduleRetry(id, told) // the device receives nothing until the watch succeeds
 		}
 		return
 	}
@@ -202,15 +201,15 @@ func (c *client) onError(id uint64, code string, told time.Duration) {
 	}
 }
 
-// sendNext sends the publish that has waited for the one before.
+// sendNext sends the publish that was queued behind the previous one, if there is one.
 func (c *client) sendNext(next *measure.Publish) {
 	if next != nil {
 		c.sendPublish(*next)
 	}
 }
 
-// onBatch notes a batch. False: it came again, and only wants its acknowledgement.
-// Only sockets acknowledge lazily, and need its size.
+// onBatch records a batch and reports whether it is new. A repeated batch only needs to be acknowledged. size is used
+// for lazy acknowledgements, which only WebSockets have.
 func (c *client) onBatch(seq uint64, size int, now time.Time) (fresh bool) {
 	r := c.run.recorder
 	r.Add(measure.Batches, 1)
@@ -220,8 +219,8 @@ func (c *client) onBatch(seq uint64, size int, now time.Time) (fresh bool) {
 	return fresh
 }
 
-// userByName is the user with a node's name for them, -1 for a stranger. The text after
-// a tenant is enough: nobody is called like somebody of another tenant.
+// userByName returns the number of the user with the given ID, or -1 if there is none. It ignores the tenant prefix,
+// because MRIs are unique across the test's tenants.
 func (r *Run) userByName(name []byte) int32 {
 	if at := bytes.IndexByte(name, '/'); at >= 0 {
 		name = name[at+1:]
@@ -232,7 +231,7 @@ func (r *Run) userByName(name []byte) int32 {
 	return -1
 }
 
-// userByMRI is userByName without the tenant.
+// userByMRI is like userByName for an ID without a tenant prefix.
 func (r *Run) userByMRI(mri string) int32 {
 	if u, ok := r.names[mri]; ok {
 		return u
@@ -240,7 +239,7 @@ func (r *Run) userByMRI(mri string) int32 {
 	return -1
 }
 
-// onItem is one user's presence.
+// onItem handles one user's presence in a batch.
 func (c *client) onItem(user int32, version uint64, availability, activity []byte, now time.Time) {
 	r := c.run
 	i, listed := c.indexOf(user)
@@ -264,7 +263,7 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 			r.checkOffline(user, version)
 		}
 		if snapshot && !c.wasReady {
-			r.ledger.Note(user, version) // how it was before the login
+			r.ledger.Note(user, version) // the state from before the login, not a delivery
 		} else {
 			c.recordDelivery(user, r.ledger.Delivered(user, had, version, availability), same, now)
 		}
@@ -276,8 +275,9 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 	}
 }
 
-// checkOrder counts a version that is not above the one before it in this session. After an
-// outdated snapshot the node rightly sends what an earlier session had.
+// checkOrder counts a version as reordered or duplicated if it is not newer than the previous one of this session. It
+// compares within the session because, after an outdated snapshot, the node correctly resends versions that an earlier
+// session had.
 func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
 	r, last := c.run, had
 	older, behind := r.outdated.Load([2]int32{c.index, user})
@@ -299,14 +299,14 @@ func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
 	}
 }
 
-// recordDelivery records how long a change took. After a lost connection that is the time
-// since the first change that the device has missed. With same, the device already showed the state.
+// recordDelivery records the latency of a change. After a lost connection, the latency counts from the first change
+// that the device missed. same is true if the device already showed this state.
 func (c *client) recordDelivery(user int32, s measure.Delivery, same bool, now time.Time) {
 	r := c.run
 	r.recorder.Add(measure.Delivered, 1)
 	r.recorder.Add(measure.Coalesced, int64(s.Skipped))
 	switch {
-	case !r.cfg.People.Plays(user): // another part knows when it was due
+	case !r.cfg.People.Plays(user): // only the publisher's part knows when the publish was due
 	case !s.First.IsZero() && s.First.Before(r.time(c.welcomedAt)):
 		r.recorder.Add(measure.Late, 1)
 		if c.slow == prompt {
@@ -324,8 +324,8 @@ func (c *client) recordDelivery(user int32, s measure.Delivery, same bool, now t
 	}
 }
 
-// ackSpacing keeps below the acknowledgements a second that a node takes for
-// free.
+// ackSpacing is the minimum interval between acknowledgements. It keeps a device below the rate at which a node counts
+// them against its limits.
 const ackSpacing = 55 * time.Millisecond
 
 // scheduleAck acknowledges now or arms the timer. A silent device does neither.
@@ -351,7 +351,7 @@ func (c *client) ack(now time.Time) {
 	c.transport.ack(c.rx.Ack())
 }
 
-// acknowledge is what the timer was for. Other than the rest, it locks c.mu.
+// acknowledge sends the pending acknowledgement after its timer has fired. It locks c.mu itself.
 func (c *client) acknowledge(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -360,5 +360,5 @@ func (c *client) acknowledge(now time.Time) {
 	}
 }
 
-// since is how long a moment is ago.
+// since returns the time from m to now.
 func (c *client) since(m moment, now time.Time) time.Duration { return now.Sub(c.run.time(m)) }

@@ -21,13 +21,13 @@ type redirection struct {
 // longestDelay bounds the delay of a redirection.
 const longestDelay = 5 * time.Minute
 
-// redirectTargets are addresses that nodes have named and that are no targets.
+// redirectTargets holds the addresses that nodes have redirected to and that are not among the configured targets.
 type redirectTargets struct {
 	mu      sync.Mutex
 	targets []socket.Target
 }
 
-// maxRedirects bounds the memory that a faulty node can take.
+// maxRedirects limits redirectTargets, so that a faulty node cannot make it grow without bound.
 const maxRedirects = 100
 
 func (e *redirectTargets) at(i int) socket.Target {
@@ -36,7 +36,7 @@ func (e *redirectTargets) at(i int) socket.Target {
 	return e.targets[i]
 }
 
-// add is where a target is, or is put; false: there is no room.
+// add returns the index of t, and appends t if it is new. It returns false if the list is full.
 func (e *redirectTargets) add(t socket.Target) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -52,7 +52,8 @@ func (e *redirectTargets) add(t socket.Target) (int, bool) {
 	return len(e.targets) - 1, true
 }
 
-// targetOf is the index of an address; false for one that is not to be followed.
+// targetOf returns the target index for a redirect to url. It returns false if the URL is invalid, downgrades from
+// HTTPS, or exceeds maxRedirects.
 func (r *Run) targetOf(url string, from socket.Target) (int32, bool) {
 	url = strings.TrimRight(url, "/")
 	for i := range r.cfg.Targets {
@@ -68,22 +69,22 @@ func (r *Run) targetOf(url string, from socket.Target) (int32, bool) {
 	return int32(i + len(r.cfg.Targets)), ok
 }
 
-// notice is what will end the connection; the client's mu is held.
+// notice handles a node's warning that the token will expire or the connection will close. The client's mu must be
+// held.
 func (w *socketTransport) notice(n *messages.Notice) {
 	r := w.client.run
 	switch n.Code {
 	case "token_expiring":
 		select {
 		case r.renewals <- w:
-		default: // has room for all that are told once for each token
+		default: // the queue has room for one notice per device
 		}
 	case messages.ErrClosing.Code:
 		w.redirection = r.redirection(n, w.client.target, w.from)
 	}
 }
 
-// redirection reads the notice of a node that goes away; a device without another
-// address stays with its target.
+// redirection converts the notice of a closing node. If the notice has no usable address, the device keeps its target.
 func (r *Run) redirection(n *messages.Notice, aim int32, from socket.Target) *redirection {
 	h := &redirection{target: aim, delay: min(max(time.Duration(n.DelayMs)*time.Millisecond, 0), longestDelay)}
 	if aim, ok := r.targetOf(n.Url, from); ok && n.Url != "" {
@@ -92,8 +93,7 @@ func (r *Run) redirection(n *messages.Notice, aim int32, from socket.Target) *re
 	return h
 }
 
-// readEnded handles the end of a connection, perhaps one that the node had announced;
-// c.mu is held.
+// readEnded handles the end of a connection, and follows the redirection h if the node sent one. c.mu must be held.
 func (c *client) readEnded(l transport, err error, h *redirection) {
 	if h != nil && c.run.ctx.Err() == nil {
 		c.redirect(h)
@@ -102,7 +102,7 @@ func (c *client) readEnded(l transport, err error, h *redirection) {
 	c.connectionEnded(l, code(err), retryAfter(err))
 }
 
-// renew gets new tokens for connections whose own are about to end.
+// renew refreshes the tokens of the connections queued in r.renewals, until the run ends.
 func (r *Run) renew() {
 	for {
 		select {
@@ -122,14 +122,14 @@ func (r *Run) renewed(w *socketTransport) {
 	switch {
 	case c.transport != transport(w):
 	case err != nil:
-		r.recorder.Deny(measure.Denied, "no_new_token") // the connection ends with the old one
+		r.recorder.Deny(measure.Denied, "no_new_token") // the connection will end when the old token expires
 	default:
 		w.send(&messages.ClientFrame{Id: tokenID, Frame: &messages.ClientFrame_Token{Token: &messages.TokenRefresh{Token: token}}})
 	}
 }
 
-// retryable are the errors after which a request is sent again: its outcome is
-// unknown, or the reason passes.
+// retryable holds the error codes after which a request is sent again, because its outcome is unknown or the cause is
+// temporary.
 var retryable = map[string]bool{
 	"outcome_unknown": true, "overloaded": true, "moved": true, "min_copies": true, "storage_low": true, "going_away": true,
 }
@@ -142,17 +142,17 @@ type retry struct {
 	timer  wheel.Timer
 }
 
-// Fire is of wheel.Target.
+// Fire implements wheel.Target.
 func (p *retry) Fire(*wheel.Timer, time.Time) {
 	select {
 	case p.client.run.retries <- p:
-	default: // has room for all; the next connection sends it as well
+	default: // the queue is full; the next connection resends the request anyway
 	}
 }
 
-// scheduleRetry sends the request in flight again after a while; c.mu is held.
+// scheduleRetry resends the request after a random delay, and no sooner than told. c.mu must be held.
 func (c *client) scheduleRetry(id uint64, told time.Duration) {
-	if id == watchID { // once for all parts of the list
+	if id == watchID { // one retry covers all frames of the watch list
 		if c.watchRetry {
 			return
 		}
@@ -160,7 +160,7 @@ func (c *client) scheduleRetry(id uint64, told time.Duration) {
 	}
 	p := &retry{id: id, client: c, line: c.transport}
 	p.timer.Target = p
-	wait := minBackoff/2 + time.Duration(rand.Int64N(int64(minBackoff/2))) // no part of the plan: it depends on the node
+	wait := minBackoff/2 + time.Duration(rand.Int64N(int64(minBackoff/2))) // not seeded: retries depend on the node
 	c.run.wheel.Schedule(&p.timer, time.Now().Add(max(wait, told)))
 }
 
@@ -179,7 +179,7 @@ func (p *retry) do() {
 	c.resend()
 }
 
-// The back-off of the Go SDK.
+// Reconnect back-off, with the same values as the Go SDK.
 const (
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second

@@ -23,27 +23,27 @@ import (
 	"rollcall/wheel"
 )
 
-// Config is a test and where to carry it out.
+// Config describes a test and the nodes to run it against.
 type Config struct {
 	Scenario *scenario.Scenario
 	People   *population.People
 	Identity identity.People
 	Targets  []socket.Target
-	Virtual  *virtual.Gateway // hosts the devices of virtual users; nil: there are none
-	Sources  []netip.Addr     // of connections, used in turn; none: the system's choice
-	Admins   []string         // URLs of the nodes' admin listeners; none: nothing is known of the server
-	// Fleet are the nodes that the targets are, in their order, where they are the
-	// load tester's own. Faults need it.
+	Virtual  *virtual.Gateway // hosts the devices of virtual users; nil if there are none
+	Sources  []netip.Addr     // local addresses for connections, used in turn; if empty, the system chooses
+	Admins   []string         // URLs of the nodes' admin listeners; if empty, no server metrics are collected
+	// Fleet holds the nodes, in the order of Targets, if the load tester started them itself. It is required for
+	// faults.
 	Fleet *target.Fleet
-	// Progress is told once a second, from one goroutine. It must not block.
+	// Progress is called once a second, from one goroutine. It must not block.
 	Progress func(Progress)
-	// StartAt is when the load begins; zero: when everybody is there.
+	// StartAt is when the load begins. If it is zero, the load begins when all devices are ready.
 	StartAt time.Time
-	// SignOut makes the devices that are connected at the end say goodbye; see Run.Remaining.
+	// SignOut makes the connected devices sign out at the end; see Run.Remaining.
 	SignOut bool
 }
 
-// Phase is how far a run has come.
+// Phase is a stage of a run.
 type Phase int32
 
 // The phases, in order.
@@ -58,29 +58,29 @@ func (p Phase) String() string {
 	return [...]string{"connecting", "load", "quiet", "leaving"}[p]
 }
 
-// Progress is a run at a moment.
+// Progress is a snapshot of a running test.
 type Progress struct {
 	report.Moment
 	Phase     Phase
-	Elapsed   time.Duration // of the phase
-	Length    time.Duration // of the phase, about
+	Elapsed   time.Duration // time spent in this phase
+	Length    time.Duration // expected length of this phase
 	Connected int
 	Devices   int
-	Behind    int      // of Quiet: pairs that have not arrived yet
-	Faults    []string // up to now
-	Last      bool     // no more follows
+	Behind    int      // in the Quiet phase: watches that still lack the latest state
+	Faults    []string // descriptions of the faults so far
+	Last      bool     // this is the final report
 }
 
-// Run is a test under way.
+// Run is one execution of a scenario.
 type Run struct {
 	cfg       Config
 	recorder  *measure.Recorder
 	ledger    *measure.Ledger
 	began     time.Time
-	names     map[string]int32 // users by their MRI
-	clients   []client         // by device
-	versions  []uint64         // what the devices have, see client.versions
-	states    []measure.State  // of these versions
+	names     map[string]int32 // user numbers by MRI
+	clients   []client         // indexed by device
+	versions  []uint64         // the latest version of every watch; see client.versions
+	states    []measure.State  // the state that belongs to each entry of versions
 	wheel     *wheel.Wheel
 	dials     chan *client
 	acks      chan *client
@@ -89,21 +89,21 @@ type Run struct {
 	retries   chan *retry
 	redirects redirectTargets
 	closed    *closedLoop
-	arriving  chan struct{} // devices on their way for the first time; nil: any number may be
+	arriving  chan struct{} // semaphore for first logins in progress; nil if they are not limited
 	ctx       context.Context
 	wg        sync.WaitGroup
 
 	phase             atomic.Int32
 	connected         atomic.Int32
 	behind            atomic.Int64
-	virtualDeliveries atomic.Int64 // items that virtual endpoints were sent for the first time
-	logins            moment       // when the first device was to come
-	loadEnded         atomic.Int64 // a moment; 0: not yet
+	virtualDeliveries atomic.Int64 // items delivered to virtual endpoints, not counting resends
+	logins            moment       // when the logins began
+	loadEnded         atomic.Int64 // the moment at which the load ended, or 0
 	waiting           atomic.Int64 // devices whose first login has begun and not ended
-	arrivals          atomic.Int64 // devices that were there for the first time
-	arrival           atomic.Int64 // the moment when the last one was
+	arrivals          atomic.Int64 // devices that have completed their first login
+	arrival           atomic.Int64 // the moment at which the latest of these logins completed
 
-	outdated sync.Map // by device and user: the version of its session, while an earlier session had a newer one
+	outdated sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
 	settled  bool     // the last settle found nothing missing
 	conflict conflict
 	ramp     ramp
@@ -112,18 +112,18 @@ type Run struct {
 	faults   faults
 }
 
-// wheelTick is how exact acknowledgements and reconnects are.
+// wheelTick is the resolution of the timers for acknowledgements and reconnects.
 const wheelTick = 10 * time.Millisecond
 
-// connectors is how many connections are being made at a time: so many that a node
-// feels a storm as one.
+// connectors is the number of concurrent connection attempts. It is high enough for a reconnect storm to reach the node
+// as a storm.
 const connectors = 1000
 
 // New prepares a run.
 func New(cfg Config) *Run {
 	began := time.Now()
 	_, pairs := cfg.People.Pairs()
-	users := cfg.Identity.Users()[:cfg.People.Config.Users] // there may be others, who do not come
+	users := cfg.Identity.Users()[:cfg.People.Config.Users] // any further users never log in
 	r := &Run{
 		cfg:      cfg,
 		recorder: measure.NewRecorder(began),
@@ -162,7 +162,7 @@ func New(cfg Config) *Run {
 	r.dials = make(chan *client, 2*len(r.clients))
 	r.acks = make(chan *client, len(r.clients))
 	r.renewals = make(chan *socketTransport, len(r.clients))
-	r.posts = make(chan post, 4*len(r.clients)) // a watch, a publish and two acknowledgements of each
+	r.posts = make(chan post, 4*len(r.clients)) // a watch, a publish and two acknowledgements per device
 	r.retries = make(chan *retry, len(r.clients))
 	if n := cfg.Scenario.Connect.InFlight; n > 0 {
 		r.arriving = make(chan struct{}, n)
@@ -171,8 +171,7 @@ func New(cfg Config) *Run {
 	return r
 }
 
-// Do plays the scenario. When ctx ends early, what was measured up to then is the
-// outcome, beside the error.
+// Do plays the scenario. If ctx ends early, it returns the measurements so far together with the error.
 func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	ctx, r.conflict.stop = context.WithCancelCause(ctx)
 	defer r.conflict.stop(nil)
@@ -216,7 +215,7 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	return o, err
 }
 
-// play goes through the phases.
+// play runs the phases of the test in order.
 func (r *Run) play(ctx context.Context) error {
 	s := r.cfg.Scenario
 	logins := r.cfg.People.Logins(s.Connect.Over, s.Activity)
@@ -237,7 +236,7 @@ func (r *Run) play(ctx context.Context) error {
 		return err
 	}
 	if r.cfg.Virtual != nil {
-		runtime.GC() // the logins' garbage: collecting gigabytes during the load would make the load tester late
+		runtime.GC() // collect the logins' garbage now: during the load it would delay the load tester
 	}
 	if err := r.awaitStart(ctx); err != nil {
 		return err
@@ -257,14 +256,14 @@ func (r *Run) play(ctx context.Context) error {
 	return err
 }
 
-// startCounting forgets what was counted up to now.
+// startCounting resets the counters and histograms.
 func (r *Run) startCounting() {
 	r.recorder.Restart(time.Now())
 	r.series.mark()
 }
 
-// readLiveMemory reads the memory of own nodes without garbage. A node that does not
-// answer leaves the figure out.
+// readLiveMemory samples the memory of the load tester's own nodes after a garbage collection. If a node does not
+// respond, the figure is left out.
 func (r *Run) readLiveMemory(ctx context.Context, at int) {
 	if r.cfg.Fleet == nil {
 		return
@@ -287,15 +286,15 @@ func (r *Run) enter(p Phase) {
 	r.phase.Store(int32(p))
 }
 
-// gatherTime is how long it may take until everybody is there after the last has
-// come, at least; where they come over a longer time, as long as that.
+// gatherTime is how long to wait, after the last login began, for all devices to become ready. If the logins are spread
+// over a longer time, that time applies instead.
 const gatherTime = 60 * time.Second
 
-// ErrConnect says that not everybody could connect.
+// ErrConnect is returned when some devices did not become ready in time.
 var ErrConnect = errors.New("not everybody could connect")
 
-// gathered waits until all who logged in are there, have shown their state, and
-// have seen that of the others.
+// gathered waits until all logged-in devices are ready, have published their state and have received the others'
+// states.
 func (r *Run) gathered(ctx context.Context) error {
 	most := max(gatherTime, r.cfg.Scenario.Connect.Over)
 	deadline := time.Now().Add(most)
@@ -305,7 +304,7 @@ func (r *Run) gathered(ctx context.Context) error {
 		}
 		absent := r.disconnectedDevices()
 		if absent == 0 && len(r.ledger.Unanswered()) == 0 {
-			calm++ // a second, in which the last states arrive and are acknowledged
+			calm++ // four calm rounds give the last states a second to arrive and be acknowledged
 			continue
 		}
 		calm = 0
@@ -317,7 +316,8 @@ func (r *Run) gathered(ctx context.Context) error {
 	return nil
 }
 
-// settle waits until everybody knows the newest, as long as the scenario allows.
+// settle waits until every publish is answered and every watch has the latest state, for at most the scenario's settle
+// time.
 func (r *Run) settle(ctx context.Context) error {
 	deadline := time.Now().Add(r.cfg.Scenario.Settle)
 	r.settled = false
@@ -329,7 +329,7 @@ func (r *Run) settle(ctx context.Context) error {
 			return nil
 		}
 		if lost == 0 && len(unanswered) == 0 {
-			if r.isPart() { // it cannot know what the others have on the way
+			if r.isPart() { // a part cannot see other parts' publishes in flight, so it waits the full time
 				return pause.For(ctx, time.Until(deadline))
 			}
 			r.settled = true

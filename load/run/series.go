@@ -14,7 +14,7 @@ import (
 	"rollcall/load/target"
 )
 
-// series is a run second by second, and the node at the load's beginning and end.
+// series records a run second by second, and the nodes' metrics at the start and end of the load.
 type series struct {
 	run  *Run
 	done sync.WaitGroup
@@ -24,24 +24,24 @@ type series struct {
 	entered           time.Time
 	loaded            time.Time // when the load began; zero before
 	moments           []report.Moment
-	at                []time.Time    // of the moments
-	server            target.Sample  // the last one
-	latest            *report.Server // what it says of the time since the one before; nil: nothing yet
+	at                []time.Time    // the time of each entry of moments
+	server            target.Sample  // the latest sample of the nodes' metrics
+	latest            *report.Server // figures from the last two samples; nil until there are two
 	taken             time.Time
-	failed            error // why there is no server
+	failed            error // why the nodes' metrics could not be read
 	from              target.Sample
 	to                target.Sample
-	nodes             [2][]target.Sample // from and to, node by node
-	loading           bool               // the present moment has some of the load in it
+	nodes             [2][]target.Sample // the samples from and to, for each node
+	loading           bool               // the current second overlaps the load phase
 	totals            measure.Totals     // at the load's end
-	virtualDeliveries [2]float64         // items that virtual endpoints had been sent at the load's beginning and end
-	used              [2]usage           // at the load's beginning and end
-	live              [2]target.Sample   // without garbage, of nodes of our own: before the logins, and after the load
-	memory            float64            // of the load tester at the load's end
-	peak              float64            // memory of the server
+	virtualDeliveries [2]float64         // deliveries to virtual endpoints, at the start and end of the load
+	used              [2]usage           // CPU time at the start and end of the load
+	live              [2]target.Sample   // memory after garbage collection, before the logins and after the load
+	memory            float64            // the load tester's memory at the end of the load
+	peak              float64            // the nodes' highest memory use during the load
 }
 
-// usage is CPU time, in seconds: of the load tester, and of all processes.
+// usage is the CPU time in seconds used by the load tester and by the whole machine.
 type usage struct{ own, machine float64 }
 
 func usageNow() (u usage, memory float64) {
@@ -52,7 +52,7 @@ func usageNow() (u usage, memory float64) {
 
 func (u usage) less(o usage) usage { return usage{u.own - o.own, u.machine - o.machine} }
 
-// scrapeEvery is how often the node is asked; a question costs it some ms.
+// scrapeEvery is the interval between reads of the nodes' metrics. Each read costs a node a few milliseconds.
 const scrapeEvery = 2 * time.Second
 
 func (s *series) begin(r *Run, ctx context.Context) {
@@ -73,7 +73,7 @@ func (s *series) enter(p Phase) {
 	s.phase, s.entered, s.loading = p, time.Now(), s.loading || p == Load
 }
 
-// mark is the load's beginning, markEnd its end: with the node's counts there.
+// mark samples the nodes' metrics and the CPU time at the start of the load. markEnd does the same at its end.
 func (s *series) mark() {
 	sample, err := s.run.meter.Read(s.run.ctx)
 	s.mu.Lock()
@@ -81,7 +81,7 @@ func (s *series) mark() {
 	if s.loaded.IsZero() { // otherwise this is the end of the warm-up
 		s.loaded = time.Now()
 	}
-	if s.failed = err; err == nil { // a part of the nodes is no beginning
+	if s.failed = err; err == nil { // a sample that lacks some nodes cannot serve as the baseline
 		s.from = sample
 	}
 	s.nodes[0] = s.run.meter.Nodes()
@@ -126,7 +126,7 @@ func (s *series) scrape(ctx context.Context) {
 	}
 }
 
-// took notes a sample in the last moment, as rates since the one before.
+// took attaches a sample of the nodes' metrics to the latest moment, with rates computed since the previous sample.
 func (s *series) took(now target.Sample, cpu float64, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,22 +146,20 @@ func (s *series) took(now target.Sample, cpu float64, at time.Time) {
 	s.moments[len(s.moments)-1].Server = s.latest
 }
 
-// mostMoments of a load: of one that is longer than an hour they are longer than
-// a second.
+// mostMoments limits the samples of one load. In a load longer than an hour, each covers more than a second.
 const mostMoments = 3600
 
-// storeBatch is how long a write of the stores took between two samples, in ns.
+// storeBatch returns the mean duration of a store write between two samples, in nanoseconds.
 func storeBatch(from, to target.Sample) float64 {
 	return max(to.StoreSeconds-from.StoreSeconds, 0) / max(to.StoreBatches-from.StoreBatches, 1) * float64(time.Second)
 }
 
 func momentLength(load time.Duration) time.Duration { return max(time.Second, load/mostMoments) }
 
-// shortMoment is the least length of a moment: the rates of a shorter one say nothing.
+// shortMoment is the minimum length of a moment. Rates over a shorter time are meaningless.
 const shortMoment = 200 * time.Millisecond
 
-// tick makes a moment of each second and tells it. Parts count their seconds from the
-// same time.
+// tick records a moment every second and reports progress. All parts of a test align their seconds to StartAt.
 func (s *series) tick(ctx context.Context) {
 	length := momentLength(s.run.cfg.Scenario.Duration)
 	origin := cmp.Or(s.run.cfg.StartAt, time.Now())
@@ -201,7 +199,7 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 	return cpu
 }
 
-// length is about how long a phase takes.
+// length returns the expected duration of a phase.
 func (r *Run) length(p Phase) time.Duration {
 	switch p {
 	case Connecting:
@@ -217,14 +215,13 @@ func (r *Run) length(p Phase) time.Duration {
 	return 0
 }
 
-// warm is the share of the load, at its beginning, that says nothing of growth:
-// caches fill, buffers find their size.
+// warm is the initial share of the load that trends ignore, because caches and buffers are still growing.
 const warm = 0.25
 
-// A load that is shorter, in seconds, says nothing of growth.
+// shortest is the minimum duration of a load, in seconds, for which trends are computed.
 const shortest = 60
 
-// trends finds what has grown over the load.
+// trends fits a growth trend to each metric in scenario.Slopes.
 func trends(o *report.Outcome) {
 	if o.Load < shortest {
 		return
@@ -240,7 +237,7 @@ func trends(o *report.Outcome) {
 	}
 }
 
-// course is a metric over the load after its warm-up, where it was measured.
+// course returns the times and values of a metric during the load, without the warm-up.
 func course(o *report.Outcome, metric string) (at, values []float64) {
 	for i := range o.Series {
 		m := &o.Series[i]
@@ -254,7 +251,7 @@ func course(o *report.Outcome, metric string) (at, values []float64) {
 	return at, values
 }
 
-// reading is a metric of a moment.
+// reading returns the value of a metric in m, and whether it was measured.
 func reading(m *report.Moment, metric string) (v float64, ok bool) {
 	switch metric {
 	case "acked.p99":
@@ -283,7 +280,7 @@ func reading(m *report.Moment, metric string) (v float64, ok bool) {
 	return s.Store, s.Store > 0
 }
 
-// worstMoments sets the bystanders' highest p99 of one moment: of the whole run, and of each period.
+// worstMoments records the highest per-second p99 latency of the bystanders, for the whole run and for each period.
 func worstMoments(o *report.Outcome) {
 	for i := range o.Series {
 		m := &o.Series[i]
@@ -297,7 +294,8 @@ func worstMoments(o *report.Outcome) {
 	}
 }
 
-// periods names the periods in which a moment ends. A return lasts until the next fault.
+// periods returns the periods in which m ends: "logins", "fault" or "return". The period after a node's return lasts
+// until the next fault.
 func periods(m *report.Moment, faults []report.Fault) (names []string) {
 	if m.Phase == Connecting.String() || m.Waiting > 0 || logins(m) > 0 {
 		names = append(names, "logins")
@@ -323,13 +321,13 @@ func logins(m *report.Moment) float64 { return float64(m.Latencies[measure.Ready
 // loginWindow is the number of moments over which the login rate is averaged.
 const loginWindow = 5
 
-// loginRates sets the highest login rate, and the lowest as a share of it. A window counts for
-// the lowest only if a second's logins at the highest rate still wait at its end: otherwise
-// the arrivals have limited the rate, not the nodes.
+// loginRates records the peak login rate, and the lowest rate as a share of the peak. A window counts for the lowest
+// rate only if a second's worth of logins is still waiting at its end. Otherwise the arrivals limited the rate, not the
+// nodes.
 func loginRates(o *report.Outcome) {
 	var peak float64
 	rates := make([]float64, len(o.Series))
-	first := -1 // the first moment with a login, begun or ended
+	first := -1 // index of the first moment in which a login began or ended
 	for i := range o.Series {
 		if first < 0 && (o.Series[i].Waiting > 0 || logins(&o.Series[i]) > 0) {
 			first = i

@@ -14,19 +14,19 @@ import (
 	"rollcall/messages"
 )
 
-// socketTransport is a WebSocket.
+// socketTransport is a WebSocket connection.
 type socketTransport struct {
 	client      *client
 	conn        *socket.Conn
 	from        socket.Target
-	redirection *redirection // where the node sends the device; nil: nowhere
-	unwelcomed  *time.Timer  // ends the connection if the welcome does not come
+	redirection *redirection // set when the node has redirected the device
+	unwelcomed  *time.Timer  // closes the connection if no welcome arrives in time
 }
 
-// send writes a frame. A failed write is found by the reader.
+// send writes a frame. It ignores write errors, because the reader then fails too.
 func (w *socketTransport) send(f *messages.ClientFrame) {
 	if b, err := f.MarshalVT(); err == nil {
-		_ = w.conn.Send(b) // the reader will know
+		_ = w.conn.Send(b)
 	}
 }
 
@@ -39,7 +39,7 @@ func (w *socketTransport) hello(token string) {
 	w.send(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: hello}})
 }
 
-// A watch frame holds at most this much: the node takes 200 users in 16 KiB.
+// Limits of one watch frame. A node accepts at most 200 users and 16 KiB.
 const (
 	watchUsers = 200
 	watchBytes = 12 << 10
@@ -70,7 +70,7 @@ func (w *socketTransport) publish(s population.State) {
 	}}})
 }
 
-func (w *socketTransport) ack(seq uint64) { _ = w.conn.Send(socket.AckFrame(nil, seq)) } // the reader will know
+func (w *socketTransport) ack(seq uint64) { _ = w.conn.Send(socket.AckFrame(nil, seq)) } // the reader notices a failure
 
 func (w *socketTransport) active() {
 	w.send(&messages.ClientFrame{Id: inputID, Frame: &messages.ClientFrame_Activity{Activity: &messages.Activity{Active: true}}})
@@ -82,9 +82,9 @@ func (w *socketTransport) bye() {
 
 func (w *socketTransport) lose() { w.conn.Silence() }
 
-func (w *socketTransport) close() { _ = w.conn.Close() } // nothing is expected of it any more
+func (w *socketTransport) close() { _ = w.conn.Close() }
 
-// read takes what comes until the connection ends.
+// read handles messages until the connection ends.
 func (w *socketTransport) read() {
 	c := w.client
 	defer w.unwelcomed.Stop()
@@ -97,9 +97,9 @@ type reader[M any] interface {
 	Received() int64
 }
 
-// readLoop handles messages until the connection ends or the device stops reading. The
-// code that takes the transport from the client closes it. take and sent, the node's
-// redirection, are called with the client's mu held.
+// readLoop handles messages until the connection ends or the device stops reading. It does not close the transport: the
+// code that detaches it from the client does. take handles one message, and sent returns the node's redirection, if
+// any. Both are called with c.mu held.
 func readLoop[M any](c *client, l transport, from reader[M], take func(M, time.Time) error, sent func() *redirection) {
 	for {
 		before := from.Received()
@@ -119,7 +119,7 @@ func readLoop[M any](c *client, l transport, from reader[M], take func(M, time.T
 		case !mine, err != nil:
 			return
 		case halt:
-			<-c.run.ctx.Done() // does not read any more
+			<-c.run.ctx.Done() // simulate a consumer that has stopped reading
 			return
 		}
 	}
@@ -168,7 +168,7 @@ func (w *socketTransport) batch(b socket.Batch, now time.Time) error {
 	return nil
 }
 
-// code names an error for the counts.
+// code returns the name under which an error is counted in the report.
 func code(err error) string {
 	var told *messages.Error
 	var refused *socket.Refused

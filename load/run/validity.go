@@ -19,11 +19,11 @@ import (
 // timerTick is how often the load tester measures its own lateness.
 const timerTick = 10 * time.Millisecond
 
-// timeSelf measures how late the load tester is, whatever the nodes do. Every tick counts
-// from when it was due, also those that fall into a stall.
+// timeSelf measures how late the load tester's own timers fire, independently of the nodes. Ticks missed during a stall
+// are recorded too, each from its due time.
 func (r *Run) timeSelf(ctx context.Context) {
 	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; {
-		runtime.Gosched() // a timer's goroutine jumps the queue in which readers wait
+		runtime.Gosched() // a goroutine woken by a timer runs first; yield to queue up as the readers do
 		loading := Phase(r.phase.Load()) == Load
 		for now := time.Now(); !due.After(now); due = due.Add(timerTick) {
 			if loading || r.moment(due) < moment(r.loadEnded.Load()) {
@@ -34,15 +34,14 @@ func (r *Run) timeSelf(ctx context.Context) {
 }
 
 const (
-	// overwhelmed is the mean lateness at which the load is no longer the scenario's.
+	// overwhelmed is the mean delay above which the load tester no longer produces the scenario's load.
 	overwhelmed = 500 * time.Millisecond
-	// handovers is how often a change may wait for the load tester: when it is due, when it
-	// is sent, and when it is read.
+	// handovers is the number of times that the load tester can delay one change: when it is due, sent and read.
 	handovers = 3
 	moreCPU   = "Give it more CPU, a machine of its own, or several (--part)."
 )
 
-// invalidity is why the figures of a finished run say nothing of the nodes; empty: they do.
+// invalidity returns the reason why a finished run's figures do not describe the nodes, or "" if they are valid.
 func invalidity(o *report.Outcome, s *scenario.Scenario) string {
 	switch {
 	case o.Values["connected"] == 0:
@@ -58,8 +57,8 @@ func invalidity(o *report.Outcome, s *scenario.Scenario) string {
 	return ""
 }
 
-// testerAtFault says how the load tester's lateness has decided a run; empty: it has not.
-// In an open loop lateness only adds to latencies: an objective that holds in spite of it holds.
+// testerAtFault returns evidence that the load tester's own delays decided the run, or "" if they did not. In an open
+// loop such delays only add to latencies, so an objective that is met despite them is really met.
 func testerAtFault(o *report.Outcome, objectives []scenario.Objective) (evidence string) {
 	if late := max(o.Values["timer.mean"], o.Values["lag.mean"]); late > float64(overwhelmed) {
 		return fmt.Sprintf("It was %s late on average.", rounded(late))
@@ -71,7 +70,7 @@ func testerAtFault(o *report.Outcome, objectives []scenario.Objective) (evidence
 		}
 		name, quantile, _ := strings.Cut(x.Metric, ".")
 		late, bars := o.Values["timer."+quantile], o.Bars[name]
-		// Lateness is no excuse where even the fastest sample misses.
+		// The delay does not explain a miss if even the fastest sample misses the objective.
 		if late <= float64(lagging) || len(bars) == 0 || !x.Holds(max(v-handovers*late, bars[0].To)) {
 			return ""
 		}
@@ -82,22 +81,22 @@ func testerAtFault(o *report.Outcome, objectives []scenario.Objective) (evidence
 
 func rounded(ns float64) time.Duration { return time.Duration(ns).Round(100 * time.Microsecond) }
 
-// utilisation is how busy everything was during a load. Shares are of what there is, times
-// are means in ns.
+// utilisation describes how busy each resource was during a load. Shares range from 0 to 1, and times are means in
+// nanoseconds.
 type utilisation struct {
-	tester  float64 // share of its CPUs
-	late    float64 // of its timer
-	machine float64 // share of the CPUs of a machine that nodes and load tester have in common
-	metered bool    // the nodes' figures are known
-	node    float64 // share of its CPUs, of the busiest node
-	store   float64 // share of the time in which it wrote, of the busiest store
-	batch   float64 // one write of that store
-	inside  float64 // from a publish's arrival at a node to its commit
+	tester  float64 // share of its CPUs that the load tester used
+	late    float64 // delay of the load tester's timer
+	machine float64 // share of the machine's CPUs in use, if the nodes run on this machine
+	metered bool    // the nodes' metrics were read
+	node    float64 // share of its CPUs that the busiest node used
+	store   float64 // share of the time that the busiest store spent writing
+	batch   float64 // duration of one write of the busiest store
+	inside  float64 // time from a publish's arrival at a node to its commit
 	acked   float64
 	limited int64 // publishes refused by a quota
 }
 
-// utilisation is of the load that has just ended; the series' mu is held.
+// utilisation computes the utilisation during the load that has just ended. r.series.mu must be held.
 func (r *Run) utilisation(o *report.Outcome) utilisation {
 	s, seconds := &r.series, max(o.Load, 1e-3)
 	u := utilisation{
@@ -125,15 +124,15 @@ func (r *Run) utilisation(o *report.Outcome) utilisation {
 }
 
 const (
-	// saturated is the share from which on something is at its limit.
+	// saturated is the utilisation at which a resource counts as being at its limit.
 	saturated = 0.85
-	// starved is the mean lateness at which the load tester sets the pace of a closed loop.
+	// starved is the mean delay at which the load tester, not the nodes, sets the pace of a closed loop.
 	starved = 10 * time.Millisecond
-	// distant is a mean time outside the nodes that no local network takes.
+	// distant is the mean time outside the nodes above which the network counts as the bottleneck.
 	distant = 20 * time.Millisecond
 )
 
-// kind is what was at its limit. The order matters: without CPU the store is slow too.
+// kind returns the resource that limited the load. The order of the cases matters: a lack of CPU also slows the store.
 func (u utilisation) kind() string {
 	switch outside := u.acked - u.inside; {
 	case u.tester >= saturated || u.late > float64(starved):

@@ -10,18 +10,18 @@ import (
 	"rollcall/presence"
 )
 
-// virtualTransport is a virtual endpoint: its actors.Conn, called from the
-// endpoint's turns, and the device's way back to it.
+// virtualTransport connects a device directly to an endpoint actor, without a socket. It implements actors.Conn, whose
+// methods run in the actor's turns.
 type virtualTransport struct {
 	client *client
-	link   *actors.Link // nil until Attach has returned; the client's mu guards it
+	link   *actors.Link // nil until Attach has returned; guarded by client.mu
 
-	// Requests that wait for a link.
+	// Requests made before link was set. setLink sends them.
 	wantsWatch   bool
 	wantsPublish bool
 }
 
-// attach makes the device's endpoint and connects it.
+// attach creates the device's endpoint actor and connects to it.
 func (c *client) attach(ctx context.Context) {
 	r := c.run
 	h := &virtualTransport{client: c}
@@ -44,7 +44,7 @@ func (c *client) attach(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.transport != transport(h): // it has ended meanwhile
+	case c.transport != transport(h): // the connection was closed in the meantime
 		if err == nil {
 			link.Closed()
 		}
@@ -55,12 +55,12 @@ func (c *client) attach(ctx context.Context) {
 	}
 }
 
-// kinds are the devices as actors call them.
+// kinds maps the population's device kinds to presence devices.
 var kinds = [...]presence.Device{
 	population.Desktop: presence.Desktop, population.Web: presence.Web, population.Mobile: presence.Mobile,
 }
 
-// setLink sends what had to wait for the link.
+// setLink stores the link and sends the requests that were waiting for it.
 func (h *virtualTransport) setLink(link *actors.Link) {
 	h.link = link
 	if h.wantsWatch {
@@ -90,7 +90,7 @@ func (h *virtualTransport) publish(s population.State) {
 
 func (h *virtualTransport) gateway() *virtual.Gateway { return h.client.run.cfg.Virtual }
 
-// refused takes an error where a socket would have brought an answer.
+// refused handles a non-nil err like an error response to the request id.
 func (h *virtualTransport) refused(id uint64, err error) {
 	if err != nil {
 		refusal := h.gateway().Refusal(err)
@@ -100,7 +100,7 @@ func (h *virtualTransport) refused(id uint64, err error) {
 
 func (h *virtualTransport) ack(seq uint64) {
 	if h.link != nil {
-		_ = h.link.Ack(seq) // one that gets lost is asked for again
+		_ = h.link.Ack(seq) // if it is lost, the endpoint resends the batch
 	}
 }
 
@@ -112,11 +112,11 @@ func (h *virtualTransport) active() {
 
 func (h *virtualTransport) bye() {
 	if h.link != nil {
-		_ = h.link.Bye(byeID) // its session ends by itself
+		_ = h.link.Bye(byeID) // if it is lost, the session expires by itself
 	}
 }
 
-// lose is close: there is no network between a device and its endpoint.
+// lose closes the connection, because a virtual endpoint has no network that could fail.
 func (h *virtualTransport) lose() {
 	h.close()
 	h.link = nil
@@ -128,13 +128,13 @@ func (h *virtualTransport) close() {
 	}
 }
 
-// lock locks the client for a call of its endpoint; false: the connection has ended.
+// lock locks the client and reports whether h is still its transport. The caller must unlock in either case.
 func (h *virtualTransport) lock() bool {
 	h.client.mu.Lock()
 	return h.client.transport == transport(h)
 }
 
-// Welcome is of actors.Conn.
+// Welcome implements actors.Conn.
 func (h *virtualTransport) Welcome(a actors.Attached) {
 	c := h.client
 	defer c.mu.Unlock()
@@ -143,7 +143,7 @@ func (h *virtualTransport) Welcome(a actors.Attached) {
 	}
 }
 
-// SendBatch is of actors.Conn.
+// SendBatch implements actors.Conn.
 func (h *virtualTransport) SendBatch(seq uint64, updates []*actors.Update) {
 	c := h.client
 	defer c.mu.Unlock()
@@ -160,7 +160,7 @@ func (h *virtualTransport) SendBatch(seq uint64, updates []*actors.Update) {
 	c.scheduleAck(now)
 }
 
-// Answer is of actors.Conn.
+// Answer implements actors.Conn.
 func (h *virtualTransport) Answer(id uint64, a actors.Answer) {
 	c := h.client
 	defer c.mu.Unlock()
@@ -173,13 +173,13 @@ func (h *virtualTransport) Answer(id uint64, a actors.Answer) {
 	}
 }
 
-// Flush is of actors.Conn: everything is delivered at once.
+// Flush implements actors.Conn. Nothing is buffered.
 func (h *virtualTransport) Flush() {}
 
-// Ping is of actors.Conn.
+// Ping implements actors.Conn.
 func (h *virtualTransport) Ping() {}
 
-// LastHeard is of actors.Conn. A device that has stopped reading answers no ping.
+// LastHeard implements actors.Conn. A device that has stopped reading answers no ping.
 func (h *virtualTransport) LastHeard() time.Time {
 	c := h.client
 	defer c.mu.Unlock()
@@ -192,11 +192,10 @@ func (h *virtualTransport) LastHeard() time.Time {
 	return time.Now()
 }
 
-// Move is of actors.Conn. The load gateway is the only one with virtual
-// endpoints: there is no other to go to.
+// Move implements actors.Conn. It does nothing, because no other gateway hosts virtual endpoints.
 func (h *virtualTransport) Move(actors.Hint) {}
 
-// Close is of actors.Conn.
+// Close implements actors.Conn.
 func (h *virtualTransport) Close(r actors.CloseReason) {
 	c := h.client
 	defer c.mu.Unlock()

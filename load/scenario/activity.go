@@ -12,7 +12,7 @@ import (
 	"rollcall/load/population"
 )
 
-// Of a ramp.
+// Defaults of a ramp.
 const (
 	defaultStep   = 10 * time.Second
 	defaultFactor = 1.25
@@ -75,7 +75,7 @@ func (p *parser) phases(into *[]population.Phase) func(string, *yaml.Node) {
 	}
 }
 
-// require names the fields that a mapping lacks.
+// require reports an error for each of the named fields that the mapping lacks.
 func (p *parser) require(path string, n *yaml.Node, names ...string) {
 	for _, name := range names {
 		if n.Kind == yaml.MappingNode && p.lines[join(path, name)] == 0 {
@@ -104,7 +104,7 @@ func (p *parser) weekday(into *int) func(string, *yaml.Node) {
 
 var zoneForm = regexp.MustCompile(`^(?i:UTC|GMT)?(?:([+-]?)(0?\d|1[0-4])(?::([0-5]\d))?)?$`)
 
-// zone is an offset. A zone's name would need a date, and a scenario is the same on every day.
+// zone parses a UTC offset. Zone names are not accepted: their offset depends on the date, and a scenario must not.
 func (p *parser) zone(into *time.Duration) func(string, *yaml.Node) {
 	return func(path string, n *yaml.Node) {
 		const want = "an offset as UTC-5 or UTC+5:30"
@@ -117,7 +117,7 @@ func (p *parser) zone(into *time.Duration) func(string, *yaml.Node) {
 			p.fail(n.Line, path, "%s, want %s", strconv.Quote(cut(text)), want)
 			return
 		}
-		*into, _ = time.ParseDuration(m[1] + "0" + m[2] + "h0" + m[3] + "m") // the form is checked
+		*into, _ = time.ParseDuration(m[1] + "0" + m[2] + "h0" + m[3] + "m") // zoneForm has validated the text
 	}
 }
 
@@ -137,7 +137,7 @@ func (s *Scenario) checkDay(say func(field, reason string, args ...any)) {
 	say("activity.start", "nobody is at work during the load, from %s to %s: %s", when(a.Start), when(a.End(s.Duration)), advice)
 }
 
-// checkRamp refuses what would make the steps of a ramp unlike, or endless.
+// checkRamp rejects a ramp that has no objective to end it, or whose steps would differ in more than their rate.
 func (s *Scenario) checkRamp(say func(field, reason string, args ...any)) {
 	if slices.ContainsFunc(s.Objectives, Objective.OfLimit) && s.Activity.Kind != population.KindRamp {
 		say("objectives", "limit.rate is measured by activity.kind: ramp")
@@ -153,5 +153,5 @@ func (s *Scenario) checkRamp(say func(field, reason string, args ...any)) {
 	}
 }
 
-// OfLimit is true for an objective that judges a whole ramp, and none of its steps.
+// OfLimit reports whether the objective applies to a ramp as a whole and not to its steps.
 func (o Objective) OfLimit() bool { return o.Metric == "limit.rate" }

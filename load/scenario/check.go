@@ -10,12 +10,12 @@ import (
 	"rollcall/load/population"
 )
 
-// storedNodes is how many nodes hold each user.
+// storedNodes is the number of replicas of each user.
 const storedNodes = 3
 
 type contradiction struct{ field, reason string }
 
-// Check says which fields do not fit together, one a line; nil when all do.
+// Check returns an error with one line for each conflict between fields, or nil.
 func (s *Scenario) Check() error {
 	var errs []error
 	for _, c := range s.contradictions() {
@@ -28,7 +28,7 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	say := func(field, reason string, args ...any) {
 		out = append(out, contradiction{field, fmt.Sprintf(reason, args...)})
 	}
-	if s.Duration < time.Second || s.Duration > longest { // it may have come by a flag, as the number of users
+	if s.Duration < time.Second || s.Duration > longest { // checked here too, because a flag can override it
 		say("duration", "%s, want %s to %s", s.Duration, time.Second, longest)
 	}
 	if n := max(s.Population.Users, s.Population.Stored); n > mostUsers {
@@ -73,8 +73,7 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	return out
 }
 
-// Scale makes it a test of so many users: what is said of all of them together
-// grows or shrinks with them.
+// Scale changes the number of users, and scales the rates and other totals in proportion.
 func (s *Scenario) Scale(users int) {
 	f := float64(users) / float64(s.Population.Users)
 	p, a := &s.Population, &s.Activity
@@ -86,7 +85,7 @@ func (s *Scenario) Scale(users int) {
 	}
 	p.Hot.Watchers = int(math.Floor(float64(p.Hot.Watchers) * f))
 	a.Rate *= f
-	a.Phases = slices.Clone(a.Phases) // a copy of the scenario keeps its own
+	a.Phases = slices.Clone(a.Phases) // do not modify a slice shared with copies of s
 	for i := range a.Phases {
 		a.Phases[i].Rate *= f
 		a.Phases[i].To *= f

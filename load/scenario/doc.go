@@ -1,14 +1,12 @@
-// Package scenario reads what a load test is to do, from YAML: who takes part,
-// what they do, what goes wrong, and what must hold.
+// Package scenario parses the YAML description of a load test: its users, their activity, the faults to inject and the
+// objectives to meet.
 //
-// It owns the file's form, the bounds of every field, and the scenarios that are
-// shipped. It never opens a file or a socket: bytes come in, a Scenario or a list
-// of errors goes out.
+// It owns the file format, the limits of every field and the shipped scenarios. It does no I/O: it takes bytes and
+// returns a Scenario or a list of errors.
 //
 //	YAML --> Parse --> Scenario
 //	           '-----> Errors, one a line: file:line: field: reason
 //
-// A file is refused as a whole: unknown and repeated fields, values out of
-// bounds, aliases, and fields that contradict each other are all named at once.
-// A field that a file leaves out has the default of docs/loadtest.md.
+// An invalid file is rejected as a whole. The errors name unknown and repeated fields, values out of range, YAML
+// aliases and conflicting fields. Omitted fields get the defaults in docs/loadtest.md.
 package scenario

@@ -7,28 +7,28 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Target is what a test without --target starts.
+// Target describes the nodes that the load tester starts when --target is not given.
 type Target struct {
-	Nodes int // of its own cluster; 1 is a node alone
+	Nodes int // cluster size; 1 is a standalone node
 }
 
 // Kinds of faults.
 const (
 	FaultKill    = "kill"    // SIGKILL, and started again after For
 	FaultPause   = "pause"   // SIGSTOP, and SIGCONT after For
-	FaultWipe    = "wipe"    // SIGKILL, and its data is gone; started again after For
-	FaultRestart = "restart" // SIGTERM, which hands over; started again For after its end
+	FaultWipe    = "wipe"    // SIGKILL and delete the data; started again after For
+	FaultRestart = "restart" // SIGTERM, which drains the node; started again For after it has exited
 )
 
-// Fault is something that is done to a node of the load tester's own.
+// Fault is a failure to inject into a node that the load tester has started.
 type Fault struct {
-	At   time.Duration // since the load began
+	At   time.Duration // offset from the start of the load
 	Kind string
-	Node int // from 1
+	Node int // 1-based
 	For  time.Duration
 }
 
-// String is a fault in a few words.
+// String returns a short description of the fault.
 func (f Fault) String() string {
 	switch {
 	case f.Kind == FaultRestart && f.For == 0:
@@ -39,8 +39,7 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s node %d for %s", f.Kind, f.Node, f.For)
 }
 
-// Bounds of clusters and faults. A node that is back needs time until its return
-// can be judged.
+// Limits of clusters and faults. faultRoom is the time needed after a node's return to measure the recovery.
 const (
 	mostNodes  = 9
 	mostFaults = 200
@@ -65,7 +64,7 @@ func (p *parser) faults(s *Scenario, path string, n *yaml.Node) {
 	})
 }
 
-// checkFaults says which faults cannot be carried out as they are written.
+// checkFaults reports faults that are incomplete, overlap, or do not fit into the load.
 func (s *Scenario) checkFaults(say func(field, reason string, args ...any)) {
 	for i, f := range s.Faults {
 		at := fmt.Sprintf("faults[%d]", i)

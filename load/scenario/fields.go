@@ -9,13 +9,13 @@ import (
 	"rollcall/load/population"
 )
 
-// Bounds that no machine of today's makes sense beyond.
+// Upper limits of a scenario's users and durations.
 const (
 	mostUsers = 2_000_000
 	longest   = 24 * time.Hour
 )
 
-// scenario is all fields of a file, with their bounds.
+// scenario returns the parsers for the top-level fields of a scenario file.
 func (p *parser) scenario(s *Scenario) fields {
 	return fields{
 		"name":     p.name(&s.Name),
@@ -134,7 +134,7 @@ func (p *parser) flicker(f *population.Flicker) fields {
 	}
 }
 
-// check finds fields that do not fit together, once each is right by itself.
+// check reports conflicts between fields, provided that each field is valid by itself.
 func (p *parser) check(s *Scenario) {
 	if p.lines["name"] == 0 {
 		p.fail(1, "name", "missing: every scenario has a name")
@@ -150,7 +150,7 @@ func (p *parser) check(s *Scenario) {
 	}
 }
 
-// line is that of a field, or of the nearest field around it that is set.
+// line returns the line number of a field or, if it is not set, of its nearest parent that is.
 func (p *parser) line(path string) int {
 	for {
 		if n := p.lines[path]; n > 0 {

@@ -12,7 +12,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// Objective is something that must hold, as `received.p99 <= 100ms`.
+// Objective is a condition that a test must meet, such as `received.p99 <= 100ms`.
 type Objective struct {
 	Text   string
 	Metric string
@@ -21,7 +21,7 @@ type Objective struct {
 	Unit   Unit
 }
 
-// Unit is what a metric is counted in.
+// Unit is the unit of a metric.
 type Unit uint8
 
 // The units: times in ns, memory in bytes, growth in percent an hour.
@@ -33,7 +33,7 @@ const (
 	Growth
 )
 
-// Holds compares a measured value.
+// Holds reports whether the measured value v meets the objective.
 func (o Objective) Holds(v float64) bool {
 	switch o.Op {
 	case "<=":
@@ -48,20 +48,19 @@ func (o Objective) Holds(v float64) bool {
 	return v == o.Limit
 }
 
-// Latencies are the histograms, each with the quantiles of Quantiles.
+// Latencies lists the names of the histograms. Each has the quantiles in Quantiles.
 var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders"}
 
-// Slopes are what is looked at for growth over a run; of each there are .slope and
-// .growth.
+// Slopes lists the metrics that are checked for growth during a run. Each has the derived metrics .slope and .growth.
 var Slopes = []string{
 	"server.memory", "server.private", "server.heap", "server.goroutines", "server.descriptors", "server.store",
 	"acked.p99", "received.p99",
 }
 
-// Quantiles are what a histogram tells, by name. The maximum is 100.
+// Quantiles maps the names of quantiles to their percentiles.
 var Quantiles = map[string]float64{"p50": 50, "p90": 90, "p99": 99, "p999": 99.9, "max": 100}
 
-// units has every metric.
+// units maps every metric to its unit.
 var units = func() map[string]Unit {
 	m := map[string]Unit{
 		"published.rate": PerSecond, "answered.rate": PerSecond, "delivered.rate": PerSecond, "ready.rate": PerSecond,
@@ -92,10 +91,10 @@ var units = func() map[string]Unit {
 	return m
 }()
 
-// Metrics are the names that an objective may use, in order.
+// Metrics returns the sorted names of the metrics that an objective may use.
 func Metrics() []string { return slices.Sorted(maps.Keys(units)) }
 
-// UnitOf is a metric's.
+// UnitOf returns the unit of a metric.
 func UnitOf(metric string) Unit { return units[metric] }
 
 func (p *parser) objective(s *Scenario, path string, n *yaml.Node) {
@@ -111,7 +110,7 @@ func (p *parser) objective(s *Scenario, path string, n *yaml.Node) {
 	s.Objectives = append(s.Objectives, o)
 }
 
-// ParseObjective reads `metric op limit`.
+// ParseObjective parses an objective of the form `metric op limit`.
 func ParseObjective(text string) (Objective, error) {
 	parts := strings.Fields(text)
 	if len(parts) != 3 {

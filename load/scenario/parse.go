@@ -12,14 +12,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// MaxFile is the largest file that is read, in bytes.
+// MaxFile is the maximum size of a scenario file, in bytes.
 const MaxFile = 64 << 10
 
-// Error is one thing that is wrong with a file.
+// Error is one error in a scenario file.
 type Error struct {
 	File   string
 	Line   int
-	Field  string // empty: the file as a whole
+	Field  string // empty if the error concerns the whole file
 	Reason string
 }
 
@@ -30,7 +30,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d: %s: %s", e.File, e.Line, e.Field, e.Reason)
 }
 
-// Errors are all that is wrong, in the order of lines.
+// Errors lists the errors of a file, sorted by line.
 type Errors []*Error
 
 func (e Errors) Error() string {
@@ -44,10 +44,10 @@ func (e Errors) Error() string {
 	return b.String()
 }
 
-// mostErrors of one file are told.
+// mostErrors is the maximum number of errors reported for one file.
 const mostErrors = 20
 
-// Parse reads a scenario; file is its name, for errors, which are of type Errors.
+// Parse parses a scenario. file is used only in error messages. A returned error has the type Errors.
 func Parse(file string, text []byte) (*Scenario, error) {
 	p := &parser{file: file, lines: map[string]int{}}
 	s := Default()
@@ -65,7 +65,7 @@ func Parse(file string, text []byte) (*Scenario, error) {
 type parser struct {
 	file  string
 	errs  Errors
-	lines map[string]int // of the fields that are set, by path
+	lines map[string]int // line number of each field that is set, by path
 }
 
 func (p *parser) fail(line int, field, reason string, args ...any) {
@@ -74,7 +74,7 @@ func (p *parser) fail(line int, field, reason string, args ...any) {
 	}
 }
 
-// document is the root of the one document that a file must have.
+// document returns the root node of the file, which must hold exactly one YAML document.
 func (p *parser) document(text []byte) *yaml.Node {
 	if len(text) > MaxFile {
 		p.fail(1, "", "%d bytes, at most %d", len(text), MaxFile)
@@ -100,7 +100,7 @@ func (p *parser) document(text []byte) *yaml.Node {
 
 var lineOf = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
 
-// syntax tells an error of the YAML package, which names the line in its text.
+// syntax reports an error of the YAML package, and takes the line number from its text.
 func (p *parser) syntax(err error) {
 	line, reason := 1, err.Error()
 	if m := lineOf.FindStringSubmatch(reason); m != nil {
@@ -110,7 +110,7 @@ func (p *parser) syntax(err error) {
 		reason = m[2]
 	}
 	if strings.HasPrefix(reason, "did not find expected") {
-		line++ // the package counts from 0 where its parser, not its scanner, stumbles
+		line++ // the package's parser counts lines from 0, its scanner from 1
 	}
 	if strings.Contains(reason, "UTF-8") {
 		reason += ", save the file as UTF-8"
@@ -118,7 +118,7 @@ func (p *parser) syntax(err error) {
 	p.fail(line, "", "no YAML: %s", reason)
 }
 
-// fields says how each field of a mapping is read.
+// fields maps each field of a YAML mapping to the function that parses it.
 type fields map[string]func(path string, n *yaml.Node)
 
 func (p *parser) mapping(path string, n *yaml.Node, known fields) {
@@ -177,7 +177,7 @@ func cut(s string) string {
 	return s
 }
 
-// suggest names a known field that was perhaps meant, else all of them.
+// suggest returns a hint for an unknown field: a similar known field, or else all known fields.
 func suggest(name string, known fields) string {
 	var all []string
 	for k := range known {
@@ -189,8 +189,7 @@ func suggest(name string, known fields) string {
 	return ", known here: " + strings.Join(sortedNames(all), ", ")
 }
 
-// near is true for names of which one begins as the other or that differ in one
-// place.
+// near reports whether one name is a prefix of the other or they differ by one character.
 func near(a, b string) bool {
 	if len(a) >= 3 && strings.HasPrefix(b, a) || len(b) >= 3 && strings.HasPrefix(a, b) {
 		return true

@@ -6,15 +6,14 @@ import (
 	"rollcall/load/population"
 )
 
-// Scenario is one load test. All of it comes from its file, so that the same file
-// and seed are the same test.
+// Scenario describes one load test. It comes entirely from a file, so the same file and seed give the same test.
 type Scenario struct {
 	Name       string
 	About      string
 	Seed       uint64
-	Duration   time.Duration // of the load, after everybody has connected
-	Warmup     time.Duration // the first part of Duration, which does not count
-	Settle     time.Duration // within which, at the end, everybody must know the newest
+	Duration   time.Duration // length of the load, which starts after all devices have connected
+	Warmup     time.Duration // the first part of Duration, which is not measured
+	Settle     time.Duration // time after the load within which every watcher must have the latest state
 	Population population.Config
 	Connect    Connect
 	Activity   population.Activity
@@ -25,33 +24,32 @@ type Scenario struct {
 	Faults     []Fault
 	Objectives []Objective
 	Source     string  // the file's text, for reports
-	Scaled     float64 // by Scale, against the file's number of users; 0: not at all
+	Scaled     float64 // the factor that Scale applied; 0 if the scenario was not scaled
 }
 
-// Connect is how people come.
+// Connect describes how users log in.
 type Connect struct {
 	Over     time.Duration
-	Measured bool          // coming is itself the load: it counts, and Duration includes it
-	Token    time.Duration // life of a token that the load tester signs; it is renewed before its end
-	InFlight int           // devices that are on their way at a time; 0: any number
+	Measured bool          // the logins are part of the measured load, and Duration includes them
+	Token    time.Duration // lifetime of the tokens that the load tester signs; they are renewed in time
+	InFlight int           // maximum number of concurrent logins; 0 means no limit
 	SSE      float64       // share of the devices that use server-sent events
 }
 
-// Slow are clients that do not keep up, as a share of all devices.
+// Slow gives the shares of all devices that simulate slow consumers.
 type Slow struct {
 	Silent  float64 // read, but never acknowledge
 	Stopped float64 // stop reading altogether once connected
 }
 
-// Policy is what a node of the load tester's own is told for its tenants; a
-// target's policies are left as they are.
+// Policy is the tenant policy for nodes that the load tester starts. The policies of other nodes are not changed.
 type Policy struct {
-	ChangeInterval time.Duration // least time between two announced changes of a user
-	Grace          time.Duration // for which a lost device still counts
-	Unlimited      bool          // people may publish as often as they like
+	ChangeInterval time.Duration // minimum time between two announced changes of a user
+	Grace          time.Duration // how long a disconnected device still counts as present
+	Unlimited      bool          // lift the quotas on publishing
 }
 
-// Default is a scenario that sets nothing but a name.
+// Default returns the values of the fields that a scenario file leaves out.
 func Default() Scenario {
 	return Scenario{
 		Seed: 1, Duration: 30 * time.Second, Settle: 15 * time.Second,

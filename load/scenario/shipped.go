@@ -9,7 +9,7 @@ import (
 //go:embed shipped/*.yaml
 var shipped embed.FS
 
-// order of the list: from the shortest to the most special.
+// order lists the shipped scenarios for display, from the simplest to the most specialised.
 var order = []string{
 	"smoke", "steady", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "office-day",
 	"hospital", "call-centre", "school", "limit", "saturation", "million", "chaos", "soak",
@@ -17,10 +17,10 @@ var order = []string{
 	"morning", "celebrity", "morning-and-loss", "surge",
 }
 
-// Shipped are the names of the scenarios that come with the program.
+// Shipped returns the names of the scenarios built into the program.
 func Shipped() []string { return order }
 
-// Text is a shipped scenario's file; false when there is none of that name.
+// Text returns the file of a shipped scenario, and whether it exists.
 func Text(name string) ([]byte, bool) {
 	b, err := shipped.ReadFile("shipped/" + name + ".yaml")
 	return b, err == nil

@@ -20,7 +20,7 @@ func sortedNames(names []string) []string {
 	return names
 }
 
-// sortedErrors is by line, and by field where several are wrong in one.
+// sortedErrors returns the errors sorted by line, then by field.
 func (p *parser) sortedErrors() Errors {
 	slices.SortStableFunc(p.errs, func(a, b *Error) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), strings.Compare(a.Field, b.Field))
@@ -28,7 +28,7 @@ func (p *parser) sortedErrors() Errors {
 	return p.errs
 }
 
-// scalar is the text of a plain value; false was told as an error.
+// scalar returns the text of a scalar node. For any other node it records an error and returns false.
 func (p *parser) scalar(path string, n *yaml.Node, want string) (string, bool) {
 	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
 		p.fail(n.Line, path, "%s, want %s", kind(n), want)
@@ -135,7 +135,7 @@ func (p *parser) choice(into *string, words ...string) func(string, *yaml.Node) 
 	}
 }
 
-// text takes a line of it.
+// text parses a single line of text of at most most bytes.
 func (p *parser) text(into *string, most int) func(string, *yaml.Node) {
 	return func(path string, n *yaml.Node) {
 		text, ok := p.scalar(path, n, "a line of text")
@@ -168,7 +168,7 @@ func (p *parser) name(into *string) func(string, *yaml.Node) {
 	}
 }
 
-// clock is a time of the day.
+// clock parses a time of day, such as "08:45".
 func (p *parser) clock(into *time.Duration) func(string, *yaml.Node) {
 	return func(path string, n *yaml.Node) {
 		text, ok := p.scalar(path, n, `a time of the day as "08:45"`)
@@ -187,7 +187,7 @@ func (p *parser) clock(into *time.Duration) func(string, *yaml.Node) {
 	}
 }
 
-// list reads each entry of a list.
+// list calls each for every entry of a YAML list of at most most entries.
 func (p *parser) list(path string, n *yaml.Node, most int, each func(path string, n *yaml.Node)) {
 	if n.Kind != yaml.SequenceNode {
 		p.fail(n.Line, path, "%s, want a list", kind(n))

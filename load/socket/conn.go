@@ -22,43 +22,42 @@ const (
 	final      = 0x80
 	masked     = 0x80
 
-	// maxFrame is far above what a node sends, in bytes.
+	// maxFrame limits the size of a received frame, in bytes. A node's frames are far smaller.
 	maxFrame = 1 << 20
-	// writeTime bounds a write: a peer that takes nothing for so long is gone.
+	// writeTime is the write timeout, after which the peer counts as dead.
 	writeTime = 10 * time.Second
 )
 
-// Errors of a connection whose other side breaks the rules.
+// Errors for a server that violates the protocol.
 var (
 	ErrFrame = errors.New("socket: the other side's bytes are no frame for a client")
 	ErrLarge = errors.New("socket: a frame of more than 1 MiB")
 )
 
-// Closed is the other side's close frame.
+// Closed is the error returned when the server sends a close frame.
 type Closed struct {
-	Code int // 1005: the frame had none
+	Code int // 1005 if the frame had no code
 	Text string
 }
 
 func (e *Closed) Error() string { return fmt.Sprintf("closed by the node: %d %s", e.Code, e.Text) }
 
-// Conn is one connection.
+// Conn is a client's WebSocket connection.
 type Conn struct {
 	raw      net.Conn
 	r        *bufio.Reader
-	skip     int    // bytes of the last frame, still in r
-	large    []byte // of the last frame, where it did not fit into r
+	skip     int    // bytes of the last frame that are still buffered in r
+	large    []byte // the last frame's payload, if it did not fit into r
 	received atomic.Int64
 
 	mu  sync.Mutex // held while writing
 	out []byte
 }
 
-// larges are the buffers of frames that do not fit into a connection's own.
+// larges pools the buffers for frames that exceed a connection's read buffer.
 var larges = sync.Pool{New: func() any { return new([]byte) }}
 
-// Read gives the next message. It answers pings by itself. After an error the
-// connection is of no use; Close it.
+// Read returns the next message and answers pings. After an error, the connection must be closed.
 func (c *Conn) Read() ([]byte, error) {
 	c.release()
 	for {
@@ -80,12 +79,12 @@ func (c *Conn) Read() ([]byte, error) {
 	}
 }
 
-// Received is how many bytes of frames have come so far.
+// Received returns the number of frame bytes read so far.
 func (c *Conn) Received() int64 { return c.received.Load() }
 
 func (c *Conn) release() {
 	if c.skip > 0 {
-		_, _ = c.r.Discard(c.skip) // they were peeked at
+		_, _ = c.r.Discard(c.skip) // cannot fail: the bytes are buffered
 		c.skip = 0
 	}
 	if c.large != nil {
@@ -123,13 +122,13 @@ func (c *Conn) frame() (op byte, payload []byte, err error) {
 	if first&final == 0 || op != opBinary && op != opPing && op != opPong && op != opClose || op >= opClose && n > 125 {
 		return 0, nil, ErrFrame
 	}
-	_, _ = c.r.Discard(size) // they were peeked at
+	_, _ = c.r.Discard(size) // cannot fail: the bytes are buffered
 	c.received.Add(int64(size + n))
 	payload, err = c.take(n)
 	return op, payload, err
 }
 
-// extended is a length of 2 or 8 bytes; what does not fit is above every limit.
+// extended decodes a 2-byte or 8-byte payload length. It caps the result at maxFrame+1, so that it cannot overflow.
 func extended(b []byte) int {
 	if len(b) == 2 {
 		return int(binary.BigEndian.Uint16(b))
@@ -159,7 +158,7 @@ func closed(payload []byte) error {
 	return &Closed{Code: int(binary.BigEndian.Uint16(payload)), Text: string(payload[2:])}
 }
 
-// Send writes a message. The bytes are the caller's again afterwards.
+// Send writes a message. It does not retain the slice.
 func (c *Conn) Send(message []byte) error { return c.write(opBinary, message) }
 
 func (c *Conn) write(op byte, payload []byte) error {
@@ -171,12 +170,12 @@ func (c *Conn) write(op byte, payload []byte) error {
 	}
 	_, err := c.raw.Write(c.out)
 	if cap(c.out) > readBuffer {
-		c.out = nil // a hello or a long list; acknowledgements are small
+		c.out = nil // do not keep a large buffer: most writes are small acknowledgements
 	}
 	return err
 }
 
-// appendFrame masks payload into a client's frame.
+// appendFrame appends payload to b as a masked WebSocket frame.
 func appendFrame(b []byte, op byte, payload []byte) []byte {
 	b = append(b, final|op)
 	switch n := len(payload); {
@@ -196,16 +195,15 @@ func appendFrame(b []byte, op byte, payload []byte) []byte {
 	return b
 }
 
-// Leave says goodbye with a close frame and closes, without waiting for an
-// answer.
+// Leave sends a close frame and closes the connection without waiting for a reply.
 func (c *Conn) Leave() error {
 	err := c.write(opClose, []byte{1000 >> 8, 1000 & 0xff})
 	return errors.Join(err, c.Close())
 }
 
-// Silence ends all reading, now and later: the other side hears and learns nothing
-// more until Close.
-func (c *Conn) Silence() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) } // a closed one is silent
+// Silence makes the current and all later reads fail, without closing the connection. The server notices nothing until
+// Close.
+func (c *Conn) Silence() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) } // fails only if already closed
 
-// Close ends the connection without a word. A Read under way returns.
+// Close closes the connection without a close frame. It unblocks a pending Read.
 func (c *Conn) Close() error { return c.raw.Close() }

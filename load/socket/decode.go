@@ -14,7 +14,7 @@ const (
 	itemActivity                            = 4
 )
 
-// Item is one presence of a batch. Its bytes belong to the message.
+// Item is one user's presence in a batch. Its slices point into the message.
 type Item struct {
 	User         []byte
 	Version      uint64
@@ -22,13 +22,14 @@ type Item struct {
 	Activity     []byte
 }
 
-// Batch is a message's batch; Items is to be read with Each.
+// Batch is a batch whose items are still encoded. Each decodes them.
 type Batch struct {
 	Seq   uint64
 	Items []byte
 }
 
-// Decode tells a batch, which is not unpacked, from everything else, which is.
+// Decode parses a server message. It returns a batch with its items still encoded, and any other frame fully decoded as
+// other.
 func Decode(message []byte) (b Batch, isBatch bool, other *messages.ServerFrame, err error) {
 	if body, ok := onlyField(message, frameBatch); ok {
 		err = fields(body, func(field protowire.Number, number uint64, _ []byte) {
@@ -44,7 +45,7 @@ func Decode(message []byte) (b Batch, isBatch bool, other *messages.ServerFrame,
 	return b, false, other, err
 }
 
-// Each calls with every item.
+// Each decodes the items and calls call for each.
 func (b Batch) Each(call func(Item)) error {
 	var broken error
 	err := fields(b.Items, func(field protowire.Number, _ uint64, text []byte) {
@@ -74,7 +75,7 @@ func (b Batch) Each(call func(Item)) error {
 	return err
 }
 
-// onlyField is the body of a message that is one embedded field and nothing else.
+// onlyField returns the contents of the embedded field want, if m consists of that field alone.
 func onlyField(m []byte, want protowire.Number) ([]byte, bool) {
 	field, kind, n := protowire.ConsumeTag(m)
 	if n < 0 || field != want || kind != protowire.BytesType {
@@ -84,8 +85,8 @@ func onlyField(m []byte, want protowire.Number) ([]byte, bool) {
 	return body, k >= 0 && n+k == len(m)
 }
 
-// fields calls each for every field of a message; number is a varint or a fixed
-// value, text the bytes of the others.
+// fields calls each for every field of the protobuf message m. number holds the value of a varint or fixed64 field, and
+// text that of a length-delimited one.
 func fields(m []byte, each func(field protowire.Number, number uint64, text []byte)) error {
 	for len(m) > 0 {
 		field, kind, n := protowire.ConsumeTag(m)
@@ -114,7 +115,7 @@ func fields(m []byte, each func(field protowire.Number, number uint64, text []by
 	return nil
 }
 
-// AckFrame is an acknowledgement of all batches up to seq, appended to b.
+// AckFrame appends an acknowledgement of all batches up to seq to b.
 func AckFrame(b []byte, seq uint64) []byte {
 	n := protowire.SizeTag(1) + protowire.SizeVarint(seq)
 	b = protowire.AppendTag(b, frameAck, protowire.BytesType)

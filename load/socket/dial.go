@@ -20,21 +20,21 @@ import (
 	"time"
 )
 
-// Subprotocol is what connections speak.
+// Subprotocol is the WebSocket subprotocol that Dial requests.
 const Subprotocol = "rollcall.v1.proto"
 
 // Target is a node's public address.
 type Target struct {
-	URL  string // as given: http:// or https://
-	host string // for the Host field
+	URL  string // the http:// or https:// URL, without a trailing slash
+	host string // for the Host header
 	addr string // host:port
-	path string // of the WebSocket
+	path string // path of the WebSocket route
 	tls  *tls.Config
 
-	prefix string // of all paths
+	prefix string // the URL's path, which precedes every route
 }
 
-// ParseTarget reads a node's URL. roots may hold a tls.Config for https.
+// ParseTarget parses a node's URL. secure is the TLS configuration for an https URL and may be nil.
 func ParseTarget(text string, secure *tls.Config) (Target, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
@@ -59,15 +59,14 @@ func ParseTarget(text string, secure *tls.Config) (Target, error) {
 	return t, nil
 }
 
-// Loopback says whether the target is on this machine by its address.
+// Loopback reports whether the target's host is localhost or a loopback address.
 func (t Target) Loopback() bool {
-	host, _, _ := net.SplitHostPort(t.addr) // made by ParseTarget
+	host, _, _ := net.SplitHostPort(t.addr) // ParseTarget has validated addr
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// Refused is a handshake that was answered with anything but a switch of
-// protocols.
+// Refused is the error returned when the server answers a handshake with an unexpected HTTP status.
 type Refused struct {
 	Status     int
 	Code       string
@@ -78,12 +77,12 @@ func (e *Refused) Error() string {
 	return fmt.Sprintf("the handshake was answered %d %s", e.Status, e.Code)
 }
 
-// readBuffer of a connection, in bytes: a batch of some twenty items. A larger
-// one takes a shared buffer for the moment.
+// readBuffer is the size of a connection's read buffer, enough for a batch of about twenty items. Larger frames borrow
+// a pooled buffer.
 const readBuffer = 2 << 10
 
-// Dial connects, from the source address where it is valid, and makes the
-// handshake. ctx bounds both. A refusal is a *Refused.
+// Dial opens a WebSocket connection, from the address source if that is valid. ctx limits both connecting and the
+// handshake. If the server refuses, the error is a *Refused.
 func Dial(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {
@@ -99,8 +98,8 @@ func Dial(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
 	return c, nil
 }
 
-// connect makes a TCP connection, of which what waits ends with ctx until stop is
-// called; stop is false when it came too late.
+// connect opens a TCP connection whose I/O is aborted when ctx ends, until stop is called. stop returns false if ctx
+// had already ended.
 func connect(ctx context.Context, to Target, source netip.Addr) (raw net.Conn, stop func() bool, err error) {
 	d := net.Dialer{Control: latePort}
 	if source.IsValid() {
@@ -112,7 +111,7 @@ func connect(ctx context.Context, to Target, source netip.Addr) (raw net.Conn, s
 	return raw, context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) }), nil
 }
 
-// secured speaks TLS over a connection where the target wants it.
+// secured performs a TLS handshake on raw if the target is https.
 func secured(ctx context.Context, raw net.Conn, to Target) (net.Conn, error) {
 	if to.tls == nil {
 		return raw, nil
@@ -139,7 +138,7 @@ func handshake(ctx context.Context, raw net.Conn, to Target) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("answer to the handshake: %w", err)
 	}
-	defer func() { _ = res.Body.Close() }() // what follows is read from r
+	defer func() { _ = res.Body.Close() }() // frames are read from r, not from the body
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		return nil, refused(res)
 	}
@@ -149,7 +148,7 @@ func handshake(ctx context.Context, raw net.Conn, to Target) (*Conn, error) {
 	return &Conn{raw: raw, r: r}, nil
 }
 
-// Accept is what a server answers to a handshake's key.
+// Accept returns the Sec-WebSocket-Accept value for a handshake key.
 func Accept(key string) string {
 	sum := sha1.Sum([]byte(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) //nolint:gosec // as above
 	return base64.StdEncoding.EncodeToString(sum[:])
@@ -161,7 +160,7 @@ func refused(res *http.Response) error {
 			Code string `json:"code"`
 		} `json:"error"`
 	}
-	text, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10)) // what is missing is not understood
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10)) // on error, the code falls back to the HTTP status
 	e := &Refused{Status: res.StatusCode, Code: "http_" + strconv.Itoa(res.StatusCode)}
 	if json.Unmarshal(text, &body) == nil && body.Error.Code != "" {
 		e.Code = body.Error.Code

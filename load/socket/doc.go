@@ -1,16 +1,14 @@
-// Package socket is a WebSocket client that costs little: one goroutine, one read
-// buffer and no timers for each connection, so that tens of thousands fit into a
-// process beside the node that they load.
+// Package socket is a lightweight WebSocket and event stream client. A connection needs one goroutine, one read buffer
+// and no timers, so tens of thousands fit on the machine of the node under test.
 //
-// It owns the handshake, the framing and what of the native protocol is read a
-// million times: batches. It never retries, never acknowledges and knows no user.
+// It implements the handshake, the framing and a fast decoder for batches. It never retries or acknowledges, and knows
+// nothing of users.
 //
 //	Dial --> Conn.Read --> Decode --> Batch: each item, without an allocation
 //	         Conn.Send <-- AckFrame, or an encoded messages.ClientFrame
 //
-// Reads belong to one goroutine; Send and Close may be called from any. The
-// result of Read is valid until the next Read.
+// Only one goroutine may read from a connection, but any may call Send and Close. The result of Read is valid until the
+// next Read.
 //
-// The bytes come from the node under test, and are bounded and checked all the
-// same: a frame is at most 1 MiB, and what is no frame ends the connection.
+// Input from the node is validated: a frame that is malformed or larger than 1 MiB ends the connection.
 package socket

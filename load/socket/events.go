@@ -14,36 +14,34 @@ import (
 	"time"
 )
 
-// Stream says which endpoint's events are wanted, and from where on.
+// Stream identifies the event stream to open and the position to resume from.
 type Stream struct {
 	Token    string
 	Endpoint string
 	Device   string
-	Last     string // id of the last event that has arrived; empty: none
+	Last     string // ID of the last event received, or ""
 }
 
-// Events is a connection by server-sent events. It is read by one goroutine;
-// Close may be called from any.
+// Events is a server-sent event stream. Only one goroutine may read it, but any may call Close.
 type Events struct {
 	raw      net.Conn
 	r        *bufio.Reader
-	data     []byte // of the last event
+	data     []byte // buffer for the data of the last event
 	received atomic.Int64
 }
 
-// Event is one of a stream; it is valid until the next is read.
+// Event is one server-sent event. It is valid until the next Read.
 type Event struct {
 	Name string
 	ID   string
 	Data []byte
 }
 
-// silence is how long a stream may be without a sign of life: a node sends a
-// comment every 25 s.
+// silence is the read timeout of a stream. A node sends a keep-alive comment every 25 s.
 const silence = 60 * time.Second
 
-// DialEvents asks for a stream, from the source address where it is valid. ctx
-// bounds that, not what is read later. A refusal is a *Refused.
+// DialEvents opens an event stream, from the address source if that is valid. ctx limits opening the stream but not
+// later reads. If the server refuses, the error is a *Refused.
 func DialEvents(ctx context.Context, to Target, source netip.Addr, s Stream) (*Events, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {
@@ -79,13 +77,13 @@ func ask(ctx context.Context, raw net.Conn, to Target, s Stream) (*Events, error
 		return nil, err
 	}
 	if res.StatusCode != http.StatusOK {
-		defer func() { _ = res.Body.Close() }() // the reason was read
+		defer func() { _ = res.Body.Close() }()
 		return nil, refused(res)
 	}
 	return &Events{raw: raw, r: bufio.NewReaderSize(res.Body, readBuffer)}, nil
 }
 
-// Read gives the next event. Comments are passed over.
+// Read returns the next event and skips comments.
 func (e *Events) Read() (Event, error) {
 	var got Event
 	e.data = e.data[:0]
@@ -113,8 +111,7 @@ func (e *Events) Read() (Event, error) {
 	}
 }
 
-// line is the next one without its end. It is a part of the reader's buffer, or
-// of a copy where it is longer.
+// line returns the next line without its line ending. The result is valid until the next read.
 func (e *Events) line() ([]byte, error) {
 	if err := e.raw.SetReadDeadline(time.Now().Add(silence)); err != nil {
 		return nil, err
@@ -138,11 +135,11 @@ func (e *Events) line() ([]byte, error) {
 	return bytes.TrimRight(line, "\r\n"), nil
 }
 
-// Received is how many bytes of events have come.
+// Received returns the number of event bytes read so far.
 func (e *Events) Received() int64 { return e.received.Load() }
 
-// Silence is that of Conn. A Read that has just begun may go on until the next event.
-func (e *Events) Silence() { _ = e.raw.SetReadDeadline(time.Unix(1, 0)) } // a closed one is silent
+// Silence is like Conn.Silence. A Read that has just started may still block until the next event.
+func (e *Events) Silence() { _ = e.raw.SetReadDeadline(time.Unix(1, 0)) } // fails only if already closed
 
 // Close ends the connection.
 func (e *Events) Close() error { return e.raw.Close() }

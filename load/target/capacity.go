@@ -9,64 +9,64 @@ import (
 	"rollcall/gateway"
 )
 
-// Need is what a load test takes of a machine.
+// Need describes the size of a load test, from which its resource needs are estimated.
 type Need struct {
-	Sockets   int  // at the same time
-	Endpoints int  // virtual ones
-	Pairs     int  // of device and watched user
-	Hosted    int  // of these, those whose device is a virtual endpoint
-	Users     int  // of the population
-	Stored    int  // with those who do not come; 0: Users
-	OwnNode   bool // the nodes run here as well
-	Nodes     int  // then: how many; 0 is one
-	Loopback  bool // the targets are on loopback: several source addresses can be used
-	Elsewhere int  // pairs that other parts of the test play
+	Sockets   int  // concurrent connections
+	Endpoints int  // virtual endpoints
+	Pairs     int  // watches: pairs of a device and a user that it watches
+	Hosted    int  // the watches in Pairs that belong to virtual endpoints
+	Users     int  // users who log in
+	Stored    int  // includes users who never log in; 0 means Users
+	OwnNode   bool // the nodes also run on this machine
+	Nodes     int  // number of nodes, with OwnNode; 0 means 1
+	Loopback  bool // the targets are loopback addresses, so several source addresses can be used
+	Elsewhere int  // watches simulated by other parts of the test
 	Targets   int
 	Sources   int // source addresses
 }
 
-// Machine is what there is. Zero means not known, and is not checked.
+// Machine describes a machine's resources. A zero field is unknown and is not checked.
 type Machine struct {
-	Files     uint64 // descriptors that a process may have, by its hard limit
+	Files     uint64 // hard limit of file descriptors per process
 	Available uint64 // memory, in bytes
-	Ports     int    // ephemeral, for each source address and target
+	Ports     int    // ephemeral ports per pair of source address and target
 	Loopback  int    // addresses that can be used as sources of loopback traffic
 }
 
-// Resident memory in bytes, measured and rounded up. It is about twice the heap (GOGC), and three
-// times in a load tester with virtual endpoints.
+// Resident memory per item in bytes, measured and rounded up. "Here" is the load tester. Resident memory is about twice
+// the heap (GOGC), or three times in a load tester with virtual endpoints.
 const (
 	perSocketHere    = 24 << 10
 	perPairHere      = 16
-	perPairElsewhere = 12  // every part makes up all lists
-	perStoredHere    = 320 // the names of somebody who does not come
+	perPairElsewhere = 12  // every part generates all watch lists
+	perStoredHere    = 320 // the IDs of a user who never logs in
 	perUserHere      = 1 << 10
-	perHostedHere    = 8 << 10 // a virtual endpoint: the load gateway's actor, and the device
-	perHostedPair    = 160     // there
+	perHostedHere    = 8 << 10 // a virtual endpoint: its actor and its simulated device
+	perHostedPair    = 160     // one watch of a virtual endpoint
 	base             = 96 << 20
 	perSocketNode    = 28 << 10
-	perPairNode      = 320 // the registration, the lasting list, and what the endpoint has
-	perHostedNode    = 100 // the same of a virtual endpoint, which is elsewhere
+	perPairNode      = 320 // the subscription, the stored watch list and the endpoint's copy
+	perHostedNode    = 100 // the same for a virtual endpoint, whose actor is in the load tester
 	perUserNode      = 4 << 10
 	baseNode         = 256 << 20
-	perStoredNode    = 3 << 10 // just stored; within minutes it leaves the memory
+	perStoredNode    = 3 << 10 // a user who was just stored; evicted from memory within minutes
 	spareFiles       = 100
 )
 
-// Memory is what the test will use, in bytes, here and in a node of its own.
+// Memory estimates the bytes that the test needs on this machine, including any nodes that it starts.
 func (n Need) Memory() uint64 {
 	m := base + n.Sockets*perSocketHere + n.Pairs*perPairHere + n.Users*perUserHere +
 		n.Endpoints*perHostedHere + n.Hosted*perHostedPair + n.Elsewhere*perPairElsewhere + max(n.Stored-n.Users, 0)*perStoredHere
 	if n.OwnNode {
 		there := n.Sockets*perSocketNode + (n.Pairs-n.Hosted)*perPairNode + n.Hosted*perHostedNode + n.Users*perUserNode
 		copies := min(max(n.Nodes, 1), topology.Replicas) - 1
-		m += max(n.Nodes, 1)*baseNode + copies*n.Users*perUserNode + max(there, max(n.Stored-n.Users, 0)*perStoredNode) // the one after the other
+		m += max(n.Nodes, 1)*baseNode + copies*n.Users*perUserNode + max(there, max(n.Stored-n.Users, 0)*perStoredNode) // max: storing and the load do not overlap
 	}
 	return uint64(m)
 }
 
-// files is the limit of open files that the test needs, and how many sockets fit under another. A single
-// node of its own inherits the limit, and keeps more of it back than the load tester.
+// files returns the file descriptor limit that the test needs, and the number of sockets that fit within limit. A
+// single child node inherits the limit and reserves more of it than the load tester does.
 func (n Need) files(limit int) (want, fit int) {
 	want, fit = n.Sockets+spareFiles, limit-spareFiles
 	if n.OwnNode && n.Nodes <= 1 {
@@ -75,12 +75,11 @@ func (n Need) files(limit int) (want, fit int) {
 	return want, fit
 }
 
-// Check lists what the machine has too little of, and what to change, a line
-// each; none means that the test fits.
+// Check returns one message with advice for each resource that the machine lacks. It returns none if the test fits.
 func (n Need) Check(m Machine) []string {
 	var out []string
 	fewer := func(most int) string { return fmt.Sprintf("or take fewer people: --users %d", max(most, 2)) }
-	share := func(sockets int) int { // users that have so many sockets
+	share := func(sockets int) int { // converts a number of sockets to a number of users
 		return int(float64(n.Users) * float64(max(sockets, 0)) / float64(max(n.Sockets, 1)))
 	}
 	if want, fit := n.files(int(min(m.Files, math.MaxInt32))); m.Files > 0 && n.Sockets > fit {
@@ -112,7 +111,7 @@ func size(b uint64) string {
 	return fmt.Sprintf("%d MiB", b>>20)
 }
 
-// meminfo reads MemAvailable, in bytes, 0 where it is not said.
+// meminfo returns MemAvailable from the text of /proc/meminfo in bytes, or 0 if it is missing.
 func meminfo(text string) uint64 {
 	for line := range strings.Lines(text) {
 		var kib uint64

@@ -2,8 +2,8 @@ package target
 
 import "syscall"
 
-// attributes let the child end with us however we end, and keep a Ctrl-C in the
-// terminal from it: we tell it.
+// attributes makes the child get SIGTERM when this process dies. It also puts the child in its own process group, so
+// that Ctrl-C reaches only the load tester.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
 }

@@ -1,9 +1,7 @@
-// Package target is what a load test is pointed at: a node of its own as a child
-// process, or the nodes of somebody else; what they say of themselves by their
-// metrics; and whether this machine can hold the test at all.
+// Package target manages the nodes under test. It starts nodes as child processes, reads the metrics of any node, and
+// checks whether this machine can hold a test.
 //
-// It owns the child from start to end, its data directory and its log. It never
-// opens a socket of a client.
+// It owns the child processes, their data directories and their logs. It never opens a client connection.
 //
 //	Program --> Start --> Node  --ready--> URL, Admin
 //	                       '-- Stop: SIGTERM, then SIGKILL

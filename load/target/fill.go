@@ -11,14 +11,14 @@ import (
 	"rollcall/presence"
 )
 
-// Stored is what the nodes' stores hold before the nodes start for the first time.
+// Stored is the data written into the nodes' stores before their first start.
 type Stored struct {
 	Policies []presence.Policy
-	Users    []presence.UserID // people who have been there before
+	Users    []presence.UserID // users who appear to have been active earlier
 }
 
-// FreePolicy is a tenant's policy under which people may publish as often as they
-// like. Administrators cannot set it: a policy of theirs can only lower the quotas.
+// FreePolicy returns a tenant policy with practically unlimited publish quotas. It must be written into the store
+// directly, because the admin API can only lower quotas.
 func FreePolicy(tenant presence.TenantID, p Policy) presence.Policy {
 	free := presence.DefaultPolicy(tenant)
 	free.Version, free.ChangeInterval, free.Grace = 1, p.ChangeInterval, p.Grace
@@ -29,8 +29,8 @@ func FreePolicy(tenant presence.TenantID, p Policy) presence.Policy {
 	return free
 }
 
-// write makes a node's data directory. Nodes of a cluster get the same, and none of
-// it in a change feed, of which each would have its own.
+// write creates a node's data directory with s. With feed, it also writes change feed entries. Nodes of a cluster get
+// none, because each would have its own copy of every entry.
 func (s *Stored) write(dir string, at time.Time, feed bool) error {
 	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -73,11 +73,10 @@ func (s *Stored) write(dir string, at time.Time, feed bool) error {
 	return nil
 }
 
-// maxCommits is how many commits are in flight.
+// maxCommits limits the commits in flight while a store is filled.
 const maxCommits = 4096
 
-// pastUser is somebody who was there two days ago and has chosen to be shown as busy:
-// for another day, or for good.
+// pastUser returns the commit for a user who chose Busy two days ago. If ends is true, that state expires in a day.
 func pastUser(u presence.UserID, now time.Time, ends bool) persistence.Commit {
 	version := presence.Version(uint64(now.Add(-48*time.Hour).UnixMilli()) << 16)
 	e := presence.Element{

@@ -11,32 +11,32 @@ import (
 	"time"
 )
 
-// Config says how nodes are started.
+// Config describes the nodes to start.
 type Config struct {
-	Command  []string // program, and its arguments before those of a node that serves
-	Dir      string   // for their data and their logs, which stay after Stop
-	Nodes    int      // 0: one
+	Command  []string // the program, and any arguments that precede the serve command
+	Dir      string   // directory for the nodes' data and logs; Stop does not remove it
+	Nodes    int      // 0 means 1
 	Issuer   string
 	Audience string
-	Sockets  int      // that each must take
+	Sockets  int      // connections that each node must accept
 	NoFsync  bool     // do not force commits to the disk
-	More     []string // further flags of each node
-	Stored   *Stored  // what their stores hold beforehand; nil: nothing
-	Floor    bool     // instead of nodes: the command's floor
+	More     []string // extra flags for each node
+	Stored   *Stored  // initial contents of the stores; nil for empty stores
+	Floor    bool     // run the floor server instead of nodes
 }
 
-// ClusterName is what a cluster of the load tester's own is called.
+// ClusterName is the name of a cluster that the load tester starts.
 const ClusterName = "loadtest"
 
-// Fleet is nodes that run as children. All of it may be called from one
-// goroutine at a time; the nodes' faults may come from another.
+// Fleet is a set of nodes that run as child processes. Its methods are not safe for concurrent use, but another
+// goroutine may inject faults into its nodes.
 type Fleet struct {
 	Nodes  []*Node
 	failed chan error
 }
 
-// Start runs nodes and waits until all are ready and, where they are several,
-// know one another. They end by Stop, and with this process.
+// Start starts the nodes and waits until all are ready and have formed a cluster. They run until Stop is called or this
+// process exits.
 func Start(ctx context.Context, c Config) (*Fleet, error) {
 	count := max(c.Nodes, 1)
 	free, err := freePorts(count * portsEach)
@@ -62,7 +62,7 @@ func Start(ctx context.Context, c Config) (*Fleet, error) {
 	return fleet, nil
 }
 
-// fill writes what the stores hold beforehand, all of it at each node.
+// fill writes all of s into the store of every node.
 func (f *Fleet) fill(s *Stored) error {
 	if s == nil {
 		return nil
@@ -101,7 +101,7 @@ func (f *Fleet) settled(ctx context.Context) error {
 	}
 }
 
-// Synced waits until no node lacks anything that it is to hold.
+// Synced waits until every node holds all the data that it is responsible for.
 func (f *Fleet) Synced(ctx context.Context) error {
 	for f.notSynced(ctx) != nil {
 		select {
@@ -113,8 +113,7 @@ func (f *Fleet) Synced(ctx context.Context) error {
 	return nil
 }
 
-// StartTime is the longest that a node has taken from its first start until it was
-// ready.
+// StartTime returns the longest time that a node took from its first start until it was ready.
 func (f *Fleet) StartTime() (longest time.Duration) {
 	for _, n := range f.Nodes {
 		longest = max(longest, n.startTime)
@@ -131,21 +130,20 @@ func (f *Fleet) notSynced(ctx context.Context) error {
 	return nil
 }
 
-// Failed gets an error for each node that has ended although nobody wanted it to.
+// Failed returns a channel that receives an error for each node that exits unexpectedly.
 func (f *Fleet) Failed() <-chan error { return f.failed }
 
-// URLs are the public addresses of the nodes, Admins those of their
-// administration.
+// URLs returns the nodes' public URLs.
 func (f *Fleet) URLs() []string {
 	return each(f.Nodes, func(n *Node) string { return n.URL })
 }
 
-// Admins are the addresses of the nodes' metrics.
+// Admins returns the URLs of the nodes' admin listeners.
 func (f *Fleet) Admins() []string {
 	return each(f.Nodes, func(n *Node) string { return n.Admin })
 }
 
-// Stores are the directories of the nodes' data.
+// Stores returns the nodes' data directories.
 func (f *Fleet) Stores() []string {
 	return each(f.Nodes, func(n *Node) string { return n.data })
 }
@@ -157,8 +155,7 @@ func each(nodes []*Node, of func(*Node) string) (all []string) {
 	return all
 }
 
-// Stop ends the nodes and waits for them. A node that ends badly is told with its
-// log.
+// Stop stops the nodes and waits for them. If a node exits with an error, the result includes the end of its log.
 func (f *Fleet) Stop() error {
 	errs := make([]error, len(f.Nodes))
 	var stopping sync.WaitGroup
@@ -169,9 +166,9 @@ func (f *Fleet) Stop() error {
 	return errors.Join(errs...)
 }
 
-// arguments are those of a node that serves, after the command's own.
+// arguments returns the command-line arguments for the node n.
 func (c *Config) arguments(n *Node) []string {
-	most := strconv.Itoa(2*c.Sockets + 1000) // in a storm all may be back before the node has seen the old sockets end
+	most := strconv.Itoa(2*c.Sockets + 1000) // in a storm, all clients may reconnect before their old sockets are closed
 	args := append([]string{}, c.Command[1:]...)
 	if c.Floor {
 		return append(args, "floor", "--listen", strings.TrimPrefix(n.URL, "http://"), "--admin-listen", strings.TrimPrefix(n.Admin, "http://"))
@@ -186,7 +183,7 @@ func (c *Config) arguments(n *Node) []string {
 	return append(args, c.More...)
 }
 
-// portsEach is how many ports a node takes, at most.
+// portsEach is the number of ports reserved for each node.
 const portsEach = 4
 
 func newNode(c Config, i int, free []int, failed chan<- error) *Node {

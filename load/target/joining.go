@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// Membership is how the cluster of a node is joined.
+// Membership holds the name and address needed to join a node's cluster.
 type Membership struct {
 	Cluster string
-	Gossip  string // address of the node, host:port
+	Gossip  string // the node's gossip address, as host:port
 }
 
-// mostReport is far above what a node says of a cluster of a thousand, in bytes.
+// mostReport limits the size of a cluster report, in bytes. Even 1,000 nodes need far less.
 const mostReport = 16 << 20
 
-// MembershipOf asks a node, by the URL of its admin listener, for its cluster.
+// MembershipOf asks the node with the given admin URL how to join its cluster.
 func MembershipOf(ctx context.Context, admin string) (c Membership, err error) {
 	url := strings.TrimRight(admin, "/") + "/admin/v1/cluster"
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -29,7 +29,7 @@ func MembershipOf(ctx context.Context, admin string) (c Membership, err error) {
 	if err != nil {
 		return c, fmt.Errorf("cluster: %w", err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	var report struct {
 		Cluster string
 		Gossip  struct{ Addr string }

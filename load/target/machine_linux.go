@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ThisMachine is what there is here.
+// ThisMachine returns the resources of this machine.
 func ThisMachine() Machine {
 	m := Machine{Loopback: 250}
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
-		m.Files = files.Max // a Go program raises itself from the soft to the hard limit
+		m.Files = files.Max // Go raises the soft limit to the hard limit at start-up
 	}
 	if text, err := os.ReadFile("/proc/meminfo"); err == nil {
 		m.Available = meminfo(string(text))
@@ -30,7 +30,7 @@ func ThisMachine() Machine {
 	return m
 }
 
-// Describe is the machine in a line.
+// Describe returns a one-line description of this machine.
 func Describe() string {
 	model := ""
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
@@ -49,7 +49,7 @@ func Describe() string {
 	return fmt.Sprintf("%d CPUs%s, %s free%s", runtime.NumCPU(), model, size(ThisMachine().Available), release)
 }
 
-// onDisk is what a file takes: stores make theirs larger than what is in them.
+// onDisk returns the disk space that a file occupies. A store's files are sparse, so their size would overstate it.
 func onDisk(info fs.FileInfo) float64 {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return float64(st.Blocks) * 512
@@ -57,9 +57,9 @@ func onDisk(info fs.FileInfo) float64 {
 	return float64(info.Size())
 }
 
-// MachineUsage is the CPU time that all processes together have used, in seconds.
+// MachineUsage returns the CPU seconds used by all processes since boot.
 func MachineUsage() float64 {
-	text, _ := os.ReadFile("/proc/stat") // without it nothing is known
+	text, _ := os.ReadFile("/proc/stat") // on error, parsing fails and the result is 0
 	line, _, _ := strings.Cut(string(text), "\n")
 	var user, nice, system, idle, disk, irq, soft, stolen float64
 	_, err := fmt.Sscanf(line, "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &disk, &irq, &soft, &stolen)
@@ -69,7 +69,7 @@ func MachineUsage() float64 {
 	return (user + nice + system + irq + soft + stolen) / 100 // USER_HZ is 100 on Linux
 }
 
-// OwnUsage is what this process has used: seconds of CPU, and resident bytes.
+// OwnUsage returns this process's CPU seconds and resident bytes.
 func OwnUsage() (cpu, memory float64) {
 	var use unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &use) == nil {

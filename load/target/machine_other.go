@@ -8,18 +8,18 @@ import (
 	"runtime"
 )
 
-// ThisMachine knows little of machines that do not run Linux.
+// ThisMachine returns no limits, because they are read only on Linux.
 func ThisMachine() Machine { return Machine{Loopback: 1} }
 
-// Describe is the machine in a line.
+// Describe returns a one-line description of this machine.
 func Describe() string {
 	return fmt.Sprintf("%d CPUs, %s on %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH)
 }
 
 func onDisk(info fs.FileInfo) float64 { return float64(info.Size()) }
 
-// OwnUsage is not known here.
+// OwnUsage returns zeros: it is implemented only on Linux.
 func OwnUsage() (cpu, memory float64) { return 0, 0 }
 
-// MachineUsage is not known here.
+// MachineUsage returns 0: it is implemented only on Linux.
 func MachineUsage() float64 { return 0 }

@@ -11,29 +11,29 @@ import (
 	"time"
 )
 
-// Meter asks nodes for their figures again and again. A node's counts are
-// kept when it is killed and begins at nothing; while it does not answer
-// its last counts stand and it uses nothing.
+// Meter reads the metrics of several nodes repeatedly and adds them up. Counters carry over when a node restarts. While
+// a node does not answer, its counters keep their last values and its gauges are zero.
 type Meter struct {
 	admins []string
-	stores []string      // directories whose size is a part of a sample
-	reads  atomic.Uint64 // that have ended
+	stores []string      // data directories whose size is added to each sample
+	reads  atomic.Uint64 // number of completed reads
 
 	mu   sync.Mutex
-	last []Sample  // of each node's process
-	past []Sample  // of its earlier processes
-	cpu  []cpuRate // by node
+	last []Sample  // per node: the last sample of its current process
+	past []Sample  // per node: the summed counters of its earlier processes
+	cpu  []cpuRate // per node
 }
 
-// cpuRate is a node's CPU use between two of its answers. Each node has its own times,
-// because a busy node answers seconds after the others.
+// cpuRate is a node's CPU use between two scrapes. Each node has its own timestamps, because a busy node may answer
+// seconds after the others.
 type cpuRate struct {
 	cpus float64
-	used float64 // CPU seconds of all its processes
+	used float64 // CPU seconds used by the node, across restarts
 	at   time.Time
 }
 
-// update takes an answer. Answers less than a second apart are too close for a rate.
+// update records a node's total CPU seconds at a time. It ignores a sample less than a second after the previous one,
+// which would give an imprecise rate.
 func (r *cpuRate) update(used float64, at time.Time) {
 	if r.at.IsZero() {
 		r.used, r.at = used, at
@@ -52,17 +52,18 @@ func (m *Meter) CPU() (cpus float64) {
 	return cpus
 }
 
-// NewMeter asks nodes by the URLs of their admin listeners. stores may be empty.
+// NewMeter returns a Meter for the nodes with the given admin URLs. stores lists their data directories and may be
+// empty.
 func NewMeter(admins, stores []string) *Meter {
 	n := len(admins)
 	return &Meter{admins: admins, stores: stores, last: make([]Sample, n), past: make([]Sample, n), cpu: make([]cpuRate, n)}
 }
 
-// askTime bounds a question: a paused node takes connections and is silent.
+// askTime is the timeout of a scrape. A paused node accepts connections but never answers.
 const askTime = 4 * time.Second
 
-// Read is what the nodes have now, in all. With an error it is what those have
-// that answer, and what the others had counted.
+// Read returns the sum of the nodes' current metrics. The sum is usable even with an error: nodes that did not answer
+// contribute their last counters.
 func (m *Meter) Read(ctx context.Context) (Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -84,7 +85,7 @@ func (m *Meter) Read(ctx context.Context) (Sample, error) {
 	return sum, errors.Join(errs...)
 }
 
-// add takes each node's answer and gives the sum. So many reads had ended before the nodes were asked.
+// add stores each node's new sample and returns the sum. before is the value of m.reads when the scrapes began.
 func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before uint64) (sum Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,8 +95,8 @@ func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before u
 		switch {
 		case errs[i] != nil:
 			*last = last.counts()
-		case fresh[i].CPU < last.CPU && overlapped: // it may be the older answer; the next read sees a restart
-		case fresh[i].CPU < last.CPU: // another process
+		case fresh[i].CPU < last.CPU && overlapped: // perhaps just an older response; the next read detects a real restart
+		case fresh[i].CPU < last.CPU: // the node has restarted
 			m.past[i].plus(last.counts())
 			*last = fresh[i]
 		default:
@@ -112,7 +113,7 @@ func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before u
 	return sum
 }
 
-// Nodes is the last Read, node by node.
+// Nodes returns each node's sample from the last Read.
 func (m *Meter) Nodes() []Sample {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,7 +124,7 @@ func (m *Meter) Nodes() []Sample {
 	return nodes
 }
 
-// counts is a sample without what is only of its moment.
+// counts returns s with only its counters; the gauges are zero.
 func (s Sample) counts() Sample {
 	s.Memory, s.Heap, s.Stack, s.Taken, s.Returned = 0, 0, 0, 0, 0
 	s.Goroutines, s.Sockets, s.Descriptors, s.Store, s.CPUs = 0, 0, 0, 0, 0
@@ -138,8 +139,7 @@ func (s *Sample) plus(o Sample) {
 	s.Store += o.Store
 }
 
-// sizeOf is the size of a directory's files, in bytes, as far as it can be seen:
-// files come and go while it is read.
+// sizeOf returns the disk space used by a directory's files, in bytes. It skips files that disappear meanwhile.
 func sizeOf(dir string) (sum float64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -10,35 +10,35 @@ import (
 	"strings"
 )
 
-// Sample is what a node, or several together, says of itself at a moment.
+// Sample holds the metrics of one node, or the sum of several, at one time.
 type Sample struct {
-	CPU          float64 // s, since the start of the process
-	Memory       float64 // resident bytes, files that are mapped included
+	CPU          float64 // CPU seconds since the process started
+	Memory       float64 // resident bytes, including mapped files
 	Heap         float64 // bytes
 	Stack        float64 // bytes
-	Taken        float64 // bytes that Go has ever had of the system
-	Returned     float64 // of them, those that it has given back
+	Taken        float64 // bytes that Go has obtained from the operating system
+	Returned     float64 // the part of Taken that Go has released again
 	Goroutines   float64
 	Descriptors  float64
-	Actors       float64 // virtual ones in memory: a user each, nearly
-	Store        float64 // bytes on the disk, where the nodes are our own
+	Actors       float64 // active virtual actors, roughly one per user
+	Store        float64 // bytes on disk; known only for nodes that the load tester started
 	Sockets      float64
 	Deliveries   float64 // items sent to endpoints for the first time
 	Acknowledged float64
-	Resends      float64 // batches
+	Resends      float64 // batches sent again
 	Resyncs      float64
 	SlowClients  float64
 	Publishes    float64
-	Visible      float64 // of them, those that others could see
+	Visible      float64 // publishes that caused a visible change
 
-	CPUs          float64 // that the process may use
-	StoreSeconds  float64 // that the store's writer has worked
+	CPUs          float64 // GOMAXPROCS of the process
+	StoreSeconds  float64 // total time that the store spent writing
 	StoreBatches  float64
-	CommitSeconds float64 // from the arrival of publishes to their commit
+	CommitSeconds float64 // total time from the arrival of publishes to their commit
 	Commits       float64
 }
 
-// fields are the names of the metrics, and where they go.
+// fields maps Prometheus metric names to the fields of s.
 func (s *Sample) fields() map[string]*float64 {
 	return map[string]*float64{
 		"process_cpu_seconds_total":       &s.CPU,
@@ -67,7 +67,7 @@ func (s *Sample) fields() map[string]*float64 {
 	}
 }
 
-// mostMetrics is far above what a node has to say, in bytes.
+// mostMetrics limits the size of a metrics response, in bytes. Real ones are far smaller.
 const mostMetrics = 4 << 20
 
 // Scrape reads the metrics of nodes, by the URLs of their admin listeners, and
@@ -82,7 +82,7 @@ func Scrape(ctx context.Context, admins []string) (Sample, error) {
 	return sum, nil
 }
 
-// Collected is Scrape after the nodes have collected their garbage.
+// Collected is like Scrape, but first makes the nodes run the garbage collector.
 func Collected(ctx context.Context, admins []string) (Sample, error) {
 	for range collections {
 		for _, admin := range admins {
@@ -94,8 +94,8 @@ func Collected(ctx context.Context, admins []string) (Sample, error) {
 	return Scrape(ctx, admins)
 }
 
-// collections are needed until memory is what is in use: stacks shrink by half in
-// each, pools empty in the second.
+// collections is the number of garbage collections needed to free unused memory. Each halves idle stacks, and
+// sync.Pools are emptied by the second.
 const collections = 3
 
 func scrape(ctx context.Context, admin string, into *Sample) error {
@@ -116,15 +116,15 @@ func get(ctx context.Context, url string, read func(io.Reader) error) error {
 	if err != nil {
 		return fmt.Errorf("metrics: %w", err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("metrics: %s is answered %s: name the node's admin listener", url, res.Status)
 	}
 	return read(res.Body)
 }
 
-// parseMetrics adds what it knows of a text exposition; lines that it does not
-// understand are nothing to it.
+// parseMetrics adds the known metrics in Prometheus text format to into, and returns how many it found. It ignores
+// other lines.
 func parseMetrics(r io.Reader, into *Sample) (found int) {
 	known := into.fields()
 	lines := bufio.NewScanner(r)

@@ -17,12 +17,12 @@ import (
 	"time"
 )
 
-// Node is a child, one process at a time. Its addresses and its data stay.
+// Node is a node that runs as a child process. It keeps its addresses and data across restarts.
 type Node struct {
 	URL    string
 	Admin  string
-	Gossip string // host:port; empty: it is alone
-	Log    string // file, over all its processes
+	Gossip string // host:port; empty for a standalone node
+	Log    string // path of the log file, which restarts append to
 
 	name    string
 	data    string // directory
@@ -31,29 +31,29 @@ type Node struct {
 	args    []string
 	failed  chan<- error
 
-	started   time.Time     // the first process
-	startTime time.Duration // of the first process, until it was ready
+	started   time.Time     // when the first process was started
+	startTime time.Duration // how long the first process took to become ready
 
 	mu      sync.Mutex
-	process *process // nil: none was started
+	process *process // the latest process; nil before the first start
 }
 
-// process is one of a node's.
+// process is one run of a node's program.
 type process struct {
 	cmd       *exec.Cmd
-	endWanted bool          // its end is wanted; guarded by Node.mu
-	ended     chan struct{} // closed when it has ended
-	err       error         // how it ended, set before
+	endWanted bool          // we asked it to exit; guarded by Node.mu
+	ended     chan struct{} // closed when the process has exited
+	err       error         // the result of Wait; set before ended is closed
 }
 
 const (
 	readyTime = 30 * time.Second
 	stopTime  = 20 * time.Second
-	drainTime = 45 * time.Second // the node's own bound is 30 s
+	drainTime = 45 * time.Second // longer than the node's own drain timeout of 30 s
 	waitTime  = 5 * time.Millisecond
 )
 
-// join makes the node a member of the cluster that the nodes are.
+// join adds the flags that make n form a cluster with the other nodes in all.
 func (n *Node) join(all []*Node) {
 	if n.Gossip == "" {
 		return
@@ -66,15 +66,14 @@ func (n *Node) join(all []*Node) {
 	}
 }
 
-// launch starts a process from a thread that stays until the process has ended:
-// the signal of attributes follows the thread, not this process. The caller that
-// ends the node waits for it.
+// launch starts the node's process from a locked OS thread that lives until the process exits. Linux sends the
+// parent-death signal when that thread ends, not when this process does.
 func (n *Node) launch() error {
 	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the child has its own
+	defer func() { _ = log.Close() }() // the child has its own descriptor
 	p := &process{cmd: exec.Command(n.program, n.args...), ended: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr, p.cmd.Env = attributes(), slices.DeleteFunc(os.Environ(), configuresNode)
@@ -99,13 +98,13 @@ func (n *Node) launch() error {
 	return nil
 }
 
-// configuresNode is true for a variable that a node reads. A child that inherited it
-// might join the operator's cluster.
+// configuresNode reports whether a node would read the environment variable. A child that inherited one might join the
+// operator's real cluster.
 func configuresNode(variable string) bool {
 	return strings.HasPrefix(variable, "ROLLCALL_") && !strings.HasPrefix(variable, "ROLLCALL_TEST_")
 }
 
-// exited says that a process has ended.
+// exited records that p has exited, and reports a failure unless the exit was requested.
 func (n *Node) exited(p *process, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,7 +115,7 @@ func (n *Node) exited(p *process, err error) {
 	}
 	select {
 	case n.failed <- n.exitError(err):
-	default: // the first ones say enough
+	default: // the channel already holds earlier failures
 	}
 }
 
@@ -127,8 +126,7 @@ func (n *Node) exitError(err error) error {
 	return fmt.Errorf("%s has ended, its log is %s: %w\n%s", n.name, n.Log, err, n.tail())
 }
 
-// running is the process, with its end wanted or not from now on; nil when it has
-// ended or was never started.
+// running returns the node's running process, or nil. If toEnd is true, it marks the process's exit as expected.
 func (n *Node) running(toEnd bool) *process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -144,13 +142,13 @@ func (n *Node) running(toEnd bool) *process {
 	return n.process
 }
 
-// ErrNotRunning says that a fault meets a node without a process.
+// ErrNotRunning is returned when a fault is injected into a node that is not running.
 var ErrNotRunning = errors.New("the node does not run")
 
-// Kill ends the process in the hardest way and waits for that.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() error { return n.end(syscall.SIGKILL, stopTime) }
 
-// Wipe is Kill, and the loss of the disk: the node comes back with nothing.
+// Wipe kills the node and deletes its data directory.
 func (n *Node) Wipe() error {
 	if err := n.Kill(); err != nil {
 		return err
@@ -158,8 +156,7 @@ func (n *Node) Wipe() error {
 	return os.RemoveAll(n.data)
 }
 
-// Terminate ends the process as an operator does: it hands over what it has and
-// ends, which is waited for.
+// Terminate sends SIGTERM and waits until the node has drained and exited.
 func (n *Node) Terminate() error { return n.end(syscall.SIGTERM, drainTime) }
 
 func (n *Node) end(s syscall.Signal, most time.Duration) error {
@@ -181,10 +178,10 @@ func (n *Node) end(s syscall.Signal, most time.Duration) error {
 	return nil
 }
 
-// Pause stops the process where it is; Resume lets it go on.
+// Pause suspends the process with SIGSTOP.
 func (n *Node) Pause() error { return n.signal(sigStop) }
 
-// Resume ends a Pause.
+// Resume continues a paused process.
 func (n *Node) Resume() error { return n.signal(sigCont) }
 
 func (n *Node) signal(s syscall.Signal) error {
@@ -195,8 +192,7 @@ func (n *Node) signal(s syscall.Signal) error {
 	return p.cmd.Process.Signal(s)
 }
 
-// Return starts the node again after its process has ended, with the data that
-// it has, and waits until it is ready.
+// Return restarts a stopped node with its existing data and waits until it is ready.
 func (n *Node) Return(ctx context.Context) error {
 	if n.running(false) != nil {
 		return fmt.Errorf("%s runs already", n.name)
@@ -231,8 +227,8 @@ func (n *Node) ready(ctx context.Context) error {
 	}
 }
 
-// checkCluster asks the node whether so many members take part in its cluster, and all
-// their shards are in place.
+// checkCluster returns an error unless the node sees the given number of live members and all its shards and replicas
+// have settled.
 func (n *Node) checkCluster(ctx context.Context, members int) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.Admin+"/admin/v1/cluster", nil)
 	if err != nil {
@@ -242,7 +238,7 @@ func (n *Node) checkCluster(ctx context.Context, members int) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	var view struct {
 		Members []struct {
 			State    string
@@ -266,13 +262,13 @@ func (n *Node) checkCluster(ctx context.Context, members int) error {
 	return nil
 }
 
-// tail is the end of the node's log.
+// tail returns the end of the node's log.
 func (n *Node) tail() string {
 	text, _ := os.ReadFile(n.Log) // best effort
 	return string(text[max(0, len(text)-2000):])
 }
 
-// stop ends the node if it runs; with hard it need not hand over anything.
+// stop stops the node if it is running. If hard is true, it kills the node instead of draining it.
 func (n *Node) stop(hard bool) error {
 	p := n.running(true)
 	if p == nil {
@@ -289,12 +285,12 @@ func (n *Node) stop(hard bool) error {
 	return err
 }
 
-// client asks nodes for small things, a connection each.
+// client is used for short requests to nodes. It opens a new connection for each.
 var client = http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 	DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment,
 }}
 
-// Ready asks a node whether it should get traffic.
+// Ready returns nil if the node's /readyz reports that it is ready.
 func Ready(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 	if err != nil {
@@ -304,7 +300,7 @@ func Ready(ctx context.Context, url string) error {
 	if err != nil {
 		return fmt.Errorf("no node answers at %s: %w", url, err)
 	}
-	defer func() { _ = res.Body.Close() }() // only the status counts
+	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s is not ready: its /readyz is answered %s", url, res.Status)
 	}

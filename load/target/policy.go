@@ -12,18 +12,16 @@ import (
 	"rollcall/presence"
 )
 
-// Policy is what a tenant of a load test is told to be.
+// Policy holds the tenant policy settings that a load test changes.
 type Policy struct {
 	ChangeInterval time.Duration
 	Grace          time.Duration
 }
 
-// adminPause keeps below the 10 administrative requests a second that a node
-// takes.
+// adminPause is the delay between policy requests. A node accepts 10 admin requests a second.
 const adminPause = 110 * time.Millisecond
 
-// SetPolicies sets the policy of tenants at a node; token gives an administrator's
-// of a tenant.
+// SetPolicies sets the policy of each tenant on the node at url. token returns an administrator's token for a tenant.
 func SetPolicies(ctx context.Context, url string, tenants []string, p Policy, token func(tenant string) (string, error)) error {
 	body, err := json.Marshal(map[string]string{
 		"changeInterval": presence.FormatDuration(p.ChangeInterval), "grace": presence.FormatDuration(p.Grace),
@@ -61,7 +59,7 @@ func put(ctx context.Context, url, token string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(res.Body, 4<<10))
 	if err != nil || res.StatusCode != http.StatusOK {
 		return fmt.Errorf("answered %s: %.300s", res.Status, text)

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Ports of nodes lie below those that systems give to outgoing connections, so
-// that a node which was killed finds its own free when it comes back.
+// Nodes use ports below the ephemeral range, so that no outgoing connection can take a killed node's port before it
+// restarts.
 const (
 	lowestPort  = 12_000
 	highestPort = 30_000
@@ -18,7 +18,7 @@ const (
 
 func local(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// freePorts are so many of this machine on which nobody listens just now.
+// freePorts returns n local ports that are currently unused.
 func freePorts(n int) ([]int, error) {
 	var free []int
 	for range portTries {
@@ -33,7 +33,7 @@ func freePorts(n int) ([]int, error) {
 	return nil, errors.New("no free ports for nodes between 12000 and 30000: end what listens there, or name a running node with --target")
 }
 
-// unused tries both what TCP and what UDP would take.
+// unused reports whether the port is free for both TCP and UDP.
 func unused(port int) bool {
 	l, err := net.Listen("tcp", local(port))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// StartProgram runs a server that is no node, with its log in dir, and waits until it takes
-// connections. command gets a free port of 127.0.0.1 and returns the program with its arguments.
+// StartProgram starts a server other than Rollcall, with its log in dir, and waits until it accepts connections.
+// command receives a free port on 127.0.0.1 and returns the command line.
 func StartProgram(ctx context.Context, name, dir string, command func(port int) ([]string, error)) (*Node, error) {
 	free, err := freePorts(1)
 	if err != nil {
@@ -29,7 +29,7 @@ func StartProgram(ctx context.Context, name, dir string, command func(port int) 
 	for {
 		c, err := net.Dial("tcp", local(free[0]))
 		if err == nil {
-			_ = c.Close() // it has shown what it should
+			_ = c.Close()
 			return n, nil
 		}
 		select {
@@ -42,7 +42,7 @@ func StartProgram(ctx context.Context, name, dir string, command func(port int) 
 	}
 }
 
-// PID is that of the node's last process.
+// PID returns the process ID of the node's latest process.
 func (n *Node) PID() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Scratch is a temporary directory for the nodes of a test. It is locked while the
-// test lives; one whose test has died without removing it is removed by the next.
+// Scratch is a temporary directory for a test's nodes. It is locked while the test runs, so that the next test can
+// recognise and remove a directory left by a crash.
 type Scratch struct {
 	Dir  string
 	lock *os.File
@@ -18,7 +18,7 @@ const (
 	lockName    = "running"
 )
 
-// NewScratch makes a directory, below that for temporary files.
+// NewScratch removes abandoned scratch directories and creates a new one in os.TempDir.
 func NewScratch() (*Scratch, error) {
 	left, err := filepath.Glob(filepath.Join(os.TempDir(), scratchName+"*", lockName))
 	if err != nil {
@@ -26,8 +26,8 @@ func NewScratch() (*Scratch, error) {
 	}
 	for _, name := range left {
 		if lock, err := locked(name, 0); err == nil {
-			_ = os.RemoveAll(filepath.Dir(name)) // the next test tries again
-			_ = lock.Close()                     // nobody else can want it
+			_ = os.RemoveAll(filepath.Dir(name)) // on failure, the next test tries again
+			_ = lock.Close()
 		}
 	}
 	s := &Scratch{}
@@ -36,7 +36,7 @@ func NewScratch() (*Scratch, error) {
 	}
 	name := filepath.Join(s.Dir, lockName)
 	if s.lock, err = locked(name+".new", os.O_CREATE); err == nil {
-		err = os.Rename(name+".new", name) // others see it locked, or not at all
+		err = os.Rename(name+".new", name) // so that other tests never see the file unlocked
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(s.Dir))
@@ -44,13 +44,13 @@ func NewScratch() (*Scratch, error) {
 	return s, nil
 }
 
-// Close removes the directory, or with keep leaves what is in it for good.
+// Close removes the directory. If keep is true, it leaves the contents, and later tests will not remove them.
 func (s *Scratch) Close(keep bool) error {
 	remove := s.Dir
 	if keep {
 		remove = filepath.Join(s.Dir, lockName)
 	}
 	err := errors.Join(os.RemoveAll(remove), s.lock.Close())
-	_ = os.Remove(s.Dir) // where there is nothing to keep
+	_ = os.Remove(s.Dir) // succeeds only if the directory is empty
 	return err
 }

@@ -14,7 +14,7 @@ const (
 	sigCont = unix.SIGCONT
 )
 
-// locked opens a file that no living process has locked, and locks it.
+// locked opens the file and locks it. It fails if another process holds the lock.
 func locked(name string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|flag, 0o600)
 	if err != nil {

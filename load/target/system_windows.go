@@ -12,7 +12,7 @@ const (
 	sigCont = syscall.Signal(-1)
 )
 
-// locked refuses: a Scratch is for stores, and none opens on Windows.
+// locked always fails. A Scratch holds stores, and the store does not run on Windows.
 func locked(string, int) (*os.File, error) {
 	return nil, errors.New("no node runs on Windows: name running nodes with --target, and take a scenario without virtual users")
 }

@@ -32,7 +32,7 @@ func CompareRuns(w io.Writer, a, b []*report.Outcome) error {
 	fmt.Fprintf(&out, "%-26s %14s %14s %9s\n", "", "before", "after", "change")
 	for _, d := range report.CompareRuns(a, b) {
 		word := ""
-		if same { // less traffic is not worse
+		if same { // with different loads, "better" and "worse" mean nothing
 			word = judgement(d)
 		}
 		fmt.Fprintf(&out, "%-26s %14s %14s %9s %s\n", d.Metric, cell(d.Metric, d.Before, d.HadBefore), cell(d.Metric, d.After, d.HasAfter),

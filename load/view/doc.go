@@ -1,6 +1,5 @@
-// Package view shows a load test while it runs: a table in a terminal, or lines
-// where there is none, and the verdict at the end.
+// Package view shows a running load test as a live table in a terminal, or as plain lines elsewhere, and prints the
+// verdict at the end.
 //
-// It owns what a person sees and nothing else: it is told once a second, never
-// asks, and never holds the test up.
+// It only formats output. The run calls it once a second, and it never queries or delays the run.
 package view

@@ -14,14 +14,13 @@ import (
 	"rollcall/load/run"
 )
 
-// Live is a table in the terminal.
+// Live shows a running test as a table in the terminal.
 type Live struct {
 	program *tea.Program
 	done    chan struct{}
 }
 
-// Show takes over the terminal until End. interrupt is called when the person
-// wants to stop.
+// Show takes over the terminal until End is called. It calls interrupt when the user asks to stop.
 func Show(ctx context.Context, title string, interrupt func()) *Live {
 	l := &Live{
 		program: tea.NewProgram(table{title: title, interrupt: interrupt, width: plainWidth}, tea.WithContext(ctx), tea.WithoutSignalHandler()),
@@ -31,16 +30,16 @@ func Show(ctx context.Context, title string, interrupt func()) *Live {
 		defer close(l.done)
 		_, err := l.program.Run()
 		if err != nil && !errors.Is(err, tea.ErrProgramKilled) {
-			interrupt() // without a terminal nobody could stop it
+			interrupt() // without the terminal, the user could not stop the test
 		}
 	}()
 	return l
 }
 
-// Progress shows what has come about.
+// Progress updates the table.
 func (l *Live) Progress(p run.Progress) { l.program.Send(p) }
 
-// End leaves the last table standing and gives the terminal back.
+// End leaves the last table on the screen and releases the terminal.
 func (l *Live) End() {
 	l.program.Send(over{})
 	<-l.done
@@ -50,27 +49,27 @@ type over struct{}
 
 const plainWidth = 80
 
-// table is the model of bubbletea.
+// table is the tea.Model of the live view.
 type table struct {
 	title     string
 	interrupt func()
 	width     int
 	p         run.Progress
 	sum       map[string]int64
-	rates     []float64 // of deliveries, the newest last
+	rates     []float64 // recent delivery rates, oldest first
 	stopping  bool
 }
 
-// Init has nothing to begin with, of tea.Model.
+// Init implements tea.Model.
 func (t table) Init() tea.Cmd { return nil }
 
-// Update takes what has happened, of tea.Model.
+// Update implements tea.Model.
 func (t table) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch m := msg.(type) {
 	case tea.KeyMsg:
 		switch m.String() {
 		case "q", "esc", "ctrl+c":
-			if t.stopping { // it takes too long: the terminal is given back, with its signals
+			if t.stopping { // on the second request, release the terminal so that Ctrl-C sends a signal again
 				return t, tea.Quit
 			}
 			t.stopping = true
@@ -86,7 +85,7 @@ func (t table) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return t, nil
 }
 
-// history is how many seconds the small plot shows.
+// history is the number of seconds that the sparkline shows.
 const history = 40
 
 func (t table) progress(p run.Progress) table {
@@ -96,7 +95,7 @@ func (t table) progress(p run.Progress) table {
 	}
 	if p.Phase != t.p.Phase && p.Phase == run.Load {
 		for _, name := range []string{"published", "answered", "delivered", "batches", "coalesced"} {
-			sum[name] = p.Counts[name] // the run-up does not count
+			sum[name] = p.Counts[name] // discard the counts from before the load
 		}
 	}
 	t.sum, t.p = sum, p
@@ -104,7 +103,7 @@ func (t table) progress(p run.Progress) table {
 	return t
 }
 
-// problems are the counts that are not 0 as they should be.
+// problems lists the error counters that are not zero.
 func (t table) problems() string {
 	var all []string
 	for _, name := range []string{"denied", "reordered", "duplicated", "unsent", "failed_connects", "disconnected"} {
@@ -118,8 +117,7 @@ func (t table) problems() string {
 	return strings.Join(all, "  ")
 }
 
-// View draws, of tea.Model. It has room in a terminal of 24 lines, of which it
-// leaves the last one empty.
+// View implements tea.Model. The output fits into 23 lines, for a terminal of 24.
 func (t table) View() string {
 	var b strings.Builder
 	p := t.p
@@ -172,7 +170,7 @@ func bar(done, of time.Duration, width int) string {
 	return strings.Repeat("█", n) + strings.Repeat("░", width-n)
 }
 
-// spark is a plot one line high.
+// spark draws the values as a one-line bar chart.
 func spark(values []float64) string {
 	const steps = "▁▂▃▄▅▆▇█"
 	most := 1e-9

@@ -9,11 +9,11 @@ import (
 	"rollcall/load/run"
 )
 
-// plainEvery is how often there is a line.
+// plainEvery is the interval between progress lines.
 const plainEvery = 2 * time.Second
 
-// Lines writes a line to w every two seconds and at the beginning of each phase. A line
-// has the rates and latencies of all the time since the line before.
+// Lines returns a progress function that writes a line to w every two seconds and at the start of each phase. Each line
+// covers the time since the previous one.
 func Lines(w io.Writer) func(run.Progress) {
 	var last run.Progress
 	var at time.Duration
@@ -21,7 +21,7 @@ func Lines(w io.Writer) func(run.Progress) {
 	began, told := false, 0
 	return func(p run.Progress) {
 		for ; told < len(p.Faults); told++ {
-			_, _ = fmt.Fprintf(w, "%-10s %5s  %s\n", "fault", clock(p.Elapsed), p.Faults[told]) // as below
+			_, _ = fmt.Fprintf(w, "%-10s %5s  %s\n", "fault", clock(p.Elapsed), p.Faults[told])
 		}
 		since = append(since, p.Moment)
 		if began && !p.Last && p.Phase == last.Phase && p.Elapsed-at < plainEvery-plainEvery/10 {
@@ -29,16 +29,16 @@ func Lines(w io.Writer) func(run.Progress) {
 		}
 		began, last, at = true, p, p.Elapsed
 		p.Moment, since = joined(since), nil
-		_, _ = fmt.Fprintln(w, line(p)) // remarks; the report is what counts
+		_, _ = fmt.Fprintln(w, line(p)) // progress output is best effort
 	}
 }
 
-// joined is moments that follow each other as one.
+// joined combines consecutive moments into one.
 func joined(moments []report.Moment) report.Moment {
 	if len(moments) == 1 {
 		return moments[0]
 	}
-	m, _ := report.Sum(moments) // they come from the recorder, not from a file
+	m, _ := report.Sum(moments) // cannot fail: the histograms come from the recorder, not from a file
 	for _, x := range moments {
 		m.Seconds, m.Server, m.Waiting = m.Seconds+x.Seconds, x.Server, x.Waiting
 	}
@@ -85,7 +85,7 @@ func rate(p run.Progress, name string) string {
 	return fmt.Sprintf("%.0f", float64(p.Counts[name])/max(p.Seconds, 1e-3))
 }
 
-// Time is a time in ns as people read it, with three digits.
+// Time formats nanoseconds with three significant digits.
 func Time(ns float64) string {
 	switch {
 	case ns < 1e3:
@@ -108,7 +108,7 @@ func digits(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// Size is bytes as people read them.
+// Size formats a number of bytes in KiB, MiB or GiB.
 func Size(b float64) string {
 	switch {
 	case b < 1<<20:

@@ -9,7 +9,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// Value is a metric as people read it.
+// Value formats a metric's value with its unit.
 func Value(metric string, v float64) string {
 	switch scenario.UnitOf(metric) {
 	case scenario.Time:
@@ -27,7 +27,7 @@ func Value(metric string, v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// crowd says who took part.
+// crowd describes the population in one line.
 func crowd(p *report.Population) string {
 	text := fmt.Sprintf("%d users, %d devices, %d watched pairs", p.Users, p.Devices, p.Pairs)
 	if p.Scale != 0 {
@@ -42,8 +42,7 @@ func crowd(p *report.Population) string {
 	return text
 }
 
-// Verdict writes the figures that everybody asks for, and whether the objectives
-// hold.
+// Verdict writes the main figures of a test and the result of each objective.
 func Verdict(w io.Writer, o *report.Outcome) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s, seed %d: %s, %.0f s of load\n\n", o.Scenario, o.Seed, crowd(&o.Population), o.Load)
@@ -65,7 +64,7 @@ func Verdict(w io.Writer, o *report.Outcome) {
 		{"node", "server.cpu", "server.cpu_per_delivery", "server.memory", "server.store_batch"},
 	} {
 		var cells []string
-		worth := row[0] != "again" // which most tests need not say
+		worth := row[0] != "again" // the row "again" appears only if one of its counts is not zero
 		for _, metric := range row[1:] {
 			if v, ok := o.Values[metric]; ok {
 				worth = worth || v > 0
@@ -88,7 +87,7 @@ func Verdict(w io.Writer, o *report.Outcome) {
 		b.WriteString("\n")
 	}
 	conclusion(&b, o)
-	_, _ = io.WriteString(w, b.String()) // the files are what counts
+	_, _ = io.WriteString(w, b.String()) // best effort: the report files hold the same results
 }
 
 // conclusion writes the steps of a ramp, the bottleneck, and why a run is not valid.
@@ -111,7 +110,7 @@ func conclusion(b *strings.Builder, o *report.Outcome) {
 	}
 }
 
-// shortName is a metric's in a line that says what it is about.
+// shortName returns the last component of a metric's name, ignoring a ".growth" suffix.
 func shortName(metric string) string {
 	metric = strings.TrimSuffix(metric, ".growth")
 	return metric[strings.LastIndexByte(metric, '.')+1:]

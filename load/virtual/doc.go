@@ -1,17 +1,13 @@
-// Package virtual is a gateway of the load tester's own: a real node with the
-// role gateway alone, which joins the cluster under test and hosts virtual
-// endpoints.
+// Package virtual runs a gateway inside the load tester. It is a real node with only the gateway role, which joins the
+// cluster under test and hosts virtual endpoints: simulated devices without a socket.
 //
 //	a device --Attach, Watch, Publish, Ack--> endpoint actor --envelopes--> the
 //	        <------ its actors.Conn --------       |            <--------  cluster
 //	                                            gateway.Node
 //
-// The node is the product's: gossip, the data port with its certificates,
-// interest, envelopes, batches, acknowledgements and the admission of publishes
-// and watch lists. A virtual endpoint leaves out the layers before its
-// actor: socket, frames, TLS and token. The node takes no clients: it hands out no URL,
-// and believes no token.
+// Gossip, node-to-node traffic, batching, acknowledgements and admission are the product's own code. A virtual endpoint
+// skips only the layers in front of its actor: socket, frames, TLS and token. The node serves no real clients: it
+// advertises no URL and accepts no token.
 //
-// It owns the node and its store, which stays empty since such a node keeps no
-// users. It decides nothing that devices do.
+// The package owns the node and its store, which stays empty. It does not decide what the devices do.
 package virtual

@@ -11,17 +11,17 @@ import (
 	"rollcall/presence"
 )
 
-// Hello is what a device says first.
+// Hello identifies a connecting device and the session that it wants to resume.
 type Hello struct {
-	User     int32  // in Config.Users
-	Endpoint string // the device's own name for itself
+	User     int32  // index into Config.Users
+	Endpoint string // the endpoint ID that the device chose
 	Device   presence.Device
-	Session  string // to go on with; empty: none
-	Ack      uint64 // the last batch that has arrived in it
+	Session  string // the session to resume, or "" for a new one
+	Ack      uint64 // the last batch received in that session
 }
 
-// Attach connects a device to its endpoint, which calls conn from then on. It
-// waits for the endpoint's turn.
+// Attach connects a device to its endpoint actor, which calls conn from then on. It blocks until the actor has handled
+// the request.
 func (g *Gateway) Attach(ctx context.Context, h Hello, conn actors.Conn) (*actors.Link, error) {
 	return g.node.Front.Actors.Attach(ctx, actors.Attach{
 		Key:    actors.EndpointKey{User: g.users[h.User], ID: h.Endpoint},
@@ -29,13 +29,12 @@ func (g *Gateway) Attach(ctx context.Context, h Hello, conn actors.Conn) (*actor
 	})
 }
 
-// identityOf is what a device's token would say.
+// identityOf returns the identity that the user's token would carry.
 func identityOf(u presence.UserID) auth.Identity {
 	return auth.Identity{User: u, Tenant: u.Tenant, Scopes: auth.PresenceRead | auth.PresenceReadAll | auth.PresenceReadWrite}
 }
 
-// Publish sends what a device shows of its user. The answer goes to its Conn
-// under id.
+// Publish publishes a device's state. The response goes to the device's Conn with the request ID id.
 func (g *Gateway) Publish(l *actors.Link, id uint64, d presence.Device, s population.State) error {
 	key := l.Key()
 	who := identityOf(key.User)
@@ -47,8 +46,8 @@ func (g *Gateway) Publish(l *actors.Link, id uint64, d presence.Device, s popula
 	return l.Publish(id, p)
 }
 
-// Watch makes users, by number, all that a device watches. It is asked for in
-// parts, as over a socket; each is answered under id.
+// Watch replaces a device's watch list with the given user numbers. Like a socket client, it sends a long list in
+// several requests, each answered with the request ID id.
 func (g *Gateway) Watch(l *actors.Link, id uint64, list []int32) error {
 	who := identityOf(l.Key().User)
 	for replace := true; replace || len(list) > 0; replace = false {
@@ -68,5 +67,5 @@ func (g *Gateway) Watch(l *actors.Link, id uint64, list []int32) error {
 	return nil
 }
 
-// Refusal is an error as a client would have been told it.
+// Refusal converts err to the error that a socket client would have received.
 func (g *Gateway) Refusal(err error) *messages.Error { return front.Refusal(g.node.Front.Actor(err)) }

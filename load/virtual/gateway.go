@@ -19,28 +19,27 @@ import (
 	"rollcall/presence"
 )
 
-// Config of a Gateway. All but Log is required.
+// Config configures a Gateway. All fields but Log are required.
 type Config struct {
-	Cluster gateway.ClusterConfig // of a node that joins; its role is always that of a gateway
+	Cluster gateway.ClusterConfig // the cluster to join; Roles is always set to gateway
 	Dir     string                // for the node's store
 	Users   []identity.User
 	Log     *slog.Logger // nil: nothing is logged
 }
 
-// Gateway is the running node. It is safe for concurrent use.
+// Gateway is a gateway node that runs inside the load tester. It is safe for concurrent use.
 type Gateway struct {
 	node  *gateway.Node
 	users []presence.UserID
 }
 
-// ErrJoin says that no node of the cluster has taken the gateway in.
+// ErrJoin is returned when the gateway could not join the cluster.
 var ErrJoin = errors.New("the load gateway has not joined the cluster")
 
-// joinTime bounds how long that may take.
+// joinTime is the timeout for joining the cluster.
 const joinTime = 30 * time.Second
 
-// Start runs the node and returns when every node that keeps users has answered
-// it. Close ends it.
+// Start starts the gateway and returns once every presence node has answered it. The caller must call Close.
 func Start(ctx context.Context, c Config) (*Gateway, error) {
 	users, err := ids(c.Users)
 	if err != nil {
@@ -76,7 +75,7 @@ func Start(ctx context.Context, c Config) (*Gateway, error) {
 	return g, nil
 }
 
-// rejectAll is a verifier that accepts no token: its key is thrown away.
+// rejectAll returns a verifier that accepts no token, because its private key is discarded.
 func rejectAll(ctx context.Context) (*auth.Verifier, error) {
 	public, _, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -86,7 +85,7 @@ func rejectAll(ctx context.Context) (*auth.Verifier, error) {
 	return auth.New(ctx, auth.Config{Keys: map[string][]crypto.PublicKey{issuer: {public}}, Audience: issuer})
 }
 
-// ids are the users as actors know them.
+// ids parses the users' IDs.
 func ids(users []identity.User) ([]presence.UserID, error) {
 	all := make([]presence.UserID, len(users))
 	for i, u := range users {
@@ -103,9 +102,8 @@ func ids(users []identity.User) ([]presence.UserID, error) {
 	return all, nil
 }
 
-// joined waits until the gateway knows whom to ask about users, and has been
-// answered by each of them: until a node knows who asks, requests come back and
-// are made again, and those of one endpoint may overtake one another.
+// joined waits until the gateway has a shard table and every owner in it has answered a request. Until an owner knows
+// the gateway, requests are refused and retried, which could reorder the requests of an endpoint.
 func (g *Gateway) joined(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
@@ -125,11 +123,10 @@ func (g *Gateway) joined(ctx context.Context, seeds []string) error {
 	}
 }
 
-// greeted is how many users are looked through for one of each node.
+// greeted is the number of users that greet searches to find one user of each node.
 const greeted = 10_000
 
-// greet asks every node about a user of its own that has not answered yet, and
-// says whether all have now.
+// greet reads one user from each node that is not yet in met, and reports whether all nodes have now answered.
 func (g *Gateway) greet(ctx context.Context, met map[string]bool) bool {
 	system := g.node.Front.Actors
 	for _, u := range g.users[:min(len(g.users), greeted)] {
@@ -147,9 +144,8 @@ func (g *Gateway) greet(ctx context.Context, met map[string]bool) bool {
 	return true
 }
 
-// Name is what the cluster calls the node.
+// Name returns the gateway's node ID in the cluster.
 func (g *Gateway) Name() string { return g.node.Front.Actors.Node() }
 
-// Close says goodbye to the cluster and ends the node. Endpoints that are still
-// attached are closed.
+// Close leaves the cluster and stops the node. It closes any endpoints that are still attached.
 func (g *Gateway) Close() error { return g.node.Close() }

@@ -12,17 +12,15 @@ import (
 )
 
 const (
-	storers    = 128 // users that are being stored at a time
+	storers    = 128 // number of users stored concurrently
 	storeTries = 30
-	storePause = 500 * time.Millisecond // before the next try
+	storePause = 500 * time.Millisecond // delay between attempts
 	toldEvery  = 2 * time.Second
 )
 
-// Store makes the cluster keep the users from a number on, as people who have
-// been there before: each has chosen for a week to be shown as away. They are
-// published as by an application, one change each. told gets the number of those
-// who are done, now and then and at the end, from one goroutine; it must not
-// block.
+// Store fills the cluster with the users numbered from and above, as if they had been active earlier. It publishes one
+// preferred state, Away for a week, for each. told receives the number of stored users periodically and at the end. It
+// is called from one goroutine and must not block.
 func (g *Gateway) Store(ctx context.Context, from int, told func(done int)) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)
@@ -60,11 +58,11 @@ func (g *Gateway) Store(ctx context.Context, from int, told func(done int)) erro
 	return context.Cause(ctx)
 }
 
-// store publishes for one user, again where the cluster has no time just now.
+// store publishes for one user, and retries if that fails.
 func (g *Gateway) store(ctx context.Context, u presence.UserID) (err error) {
 	for range storeTries {
 		now := time.Now()
-		lasts, _ := presence.PreferredDuration(presence.Away, 0) // legal
+		lasts, _ := presence.PreferredDuration(presence.Away, 0) // cannot fail for these arguments
 		_, err = g.node.Front.Actors.Publish(ctx, u, actors.Publish{
 			Device: "app:loadtest", Received: now,
 			Mutations: []presence.Mutation{{

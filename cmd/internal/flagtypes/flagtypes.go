@@ -14,7 +14,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// Option is given to every parser of flags.
+// Option returns the kong option that installs these decoders. Every flag parser needs it.
 func Option() kong.Option {
 	return kong.OptionFunc(func(k *kong.Kong) error {
 		return errors.Join(

@@ -1,10 +1,10 @@
-// Package mangled recognizes values that a shell, a template or an env file has passed on unfinished:
-// with their quotation marks, with a comment, or with a variable that nothing has replaced.
+// Package mangled recognizes values that a shell, a template or an env file has passed on unprocessed: with quotation
+// marks, a comment or an unexpanded variable.
 //
 //	text ─▶ Check ─▶ nil, or the cause and the remedy
 //
-// It owns the list of these forms. It never repairs a value, because a node may have stored its users
-// under the unrepaired one, and its errors never repeat a value, which may hold a secret.
+// It never repairs a value, because a node may have stored its users under the unrepaired one. Its errors never contain
+// the value, which may be a secret.
 package mangled
 
 import (
@@ -53,7 +53,7 @@ func Check(text string) error {
 // secrets, in which any character may occur by chance.
 func Placeholder(text string) bool { return wholePlaceholder.MatchString(text) }
 
-// bracketed is true for a list in brackets and for the first item of one, but not for an IPv6 address.
+// bracketed reports whether text is a list in brackets or the first item of one. A bracketed IPv6 address is not.
 func bracketed(text string) bool {
 	inner, ok := strings.CutPrefix(text, "[")
 	inner, rest, closed := strings.Cut(inner, "]")

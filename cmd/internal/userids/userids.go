@@ -1,10 +1,10 @@
-// Package userids remembers the settings that decide users' ids, so that a node notices when a change
-// would turn its stored users into strangers.
+// Package userids records the settings that determine user IDs, so that a node notices when a change would cut users
+// off from their stored data.
 //
 //	settings ─▶ Schemes ─▶ Write ─▶ DATA/user-ids ─▶ Read ─▶ Compare
 //
-// It owns that file, which earlier releases ignore. It never reads a token or the store. Write replaces
-// the file in one step and syncs it.
+// It owns that file, which earlier releases ignore, and never reads a token or the store. Write replaces the file
+// atomically and syncs it.
 package userids
 
 import (
@@ -34,7 +34,7 @@ type Scheme struct {
 	Removed     bool   `json:"removed,omitempty"` // the issuer is no longer configured, but its users are still stored
 }
 
-// key is equal for two schemes that give the same claims the same id.
+// key returns a string that is equal for two schemes that map the same claims to the same ID.
 func (s Scheme) key() string {
 	if s.TenantClaim != "" { // the ids of named tenants are derived from the issuer's URL
 		return fmt.Sprintf("%q", []string{s.Issuer, s.TenantClaim, s.UserClaim})
@@ -63,10 +63,9 @@ func (s Scheme) String() string {
 // Schemes holds the Scheme of each issuer of a node.
 type Schemes []Scheme
 
-// Compare finds the schemes whose users cannot sign in with next. The users of a changed scheme
-// get new ids, because its issuer has other settings or a new issuer may have replaced it. The users of
-// a removed scheme only have their tokens refused. A scheme that was removed earlier counts only if
-// its issuer is back.
+// Compare returns the stored schemes whose users cannot sign in under next. Users of a changed scheme would get new
+// IDs, because its issuer has other settings or may have been replaced. Users of a removed scheme only have their
+// tokens refused. A scheme removed earlier counts only if its issuer is back.
 func (all Schemes) Compare(next Schemes) (changed, removed Schemes) {
 	before := all.inForce()
 	added := slices.ContainsFunc(next, func(n Scheme) bool { return before.index(n.Issuer) < 0 && !before.has(n.key()) })
@@ -90,8 +89,8 @@ func (s Scheme) anyTenant() bool {
 	})
 }
 
-// Contested returns the schemes whose tenant claim must hold names. A GUID in it is refused,
-// because another issuer could name the same tenant.
+// Contested returns the schemes whose tenant claim must hold names. A GUID in that claim is refused, because another
+// issuer could name the same tenant.
 func (all Schemes) Contested() Schemes {
 	open := slices.DeleteFunc(slices.Clone(all), func(s Scheme) bool { return !s.anyTenant() })
 	if len(open) < 2 {
@@ -100,7 +99,7 @@ func (all Schemes) Contested() Schemes {
 	return slices.DeleteFunc(open, func(s Scheme) bool { return s.TenantClaim == "" })
 }
 
-// Displaced returns the schemes that next makes contested.
+// Displaced returns the stored schemes that become contested under next.
 func (all Schemes) Displaced(next Schemes) Schemes {
 	before := all.inForce().Contested()
 	return slices.DeleteFunc(next.Contested(), func(s Scheme) bool { return all.index(s.Issuer) < 0 || before.index(s.Issuer) >= 0 })
@@ -117,7 +116,7 @@ func (all Schemes) Successor(stored Scheme, next Schemes) (issuer string, ok boo
 	return "", false
 }
 
-// With returns what is to be remembered once next is in force: next, and the other issuers as removed.
+// With returns the schemes to store once next is in effect: next itself, plus the other issuers marked as removed.
 func (all Schemes) With(next Schemes) Schemes {
 	merged := slices.Clone(next)
 	for _, s := range all {
@@ -140,8 +139,8 @@ func (all Schemes) has(key string) bool {
 	return slices.ContainsFunc(all, func(s Scheme) bool { return s.key() == key })
 }
 
-// Fingerprint is the code by which an operator accepts these schemes and no others. It begins with
-// letters, so that YAML does not read it as a number.
+// Fingerprint returns the code with which an operator accepts exactly these schemes. It begins with letters, so that
+// YAML does not read it as a number.
 func (all Schemes) Fingerprint() string {
 	var lines []string
 	for _, s := range all {
@@ -152,7 +151,7 @@ func (all Schemes) Fingerprint() string {
 	return "ids-" + hex.EncodeToString(sum[:4])
 }
 
-// Read returns the schemes that a data directory remembers, or nil if it remembers none.
+// Read returns the schemes stored in a data directory, or nil if there are none.
 func Read(dir string) (all Schemes, err error) {
 	path := filepath.Join(dir, fileName)
 	text, err := os.ReadFile(path)
@@ -168,7 +167,8 @@ func Read(dir string) (all Schemes, err error) {
 	return all, nil
 }
 
-// Write stores the schemes. The store must be open: it refuses to create itself beside other files.
+// Write stores the schemes atomically. The store must already exist, because it refuses to be created in a directory
+// with other files.
 func (all Schemes) Write(dir string) error {
 	text, err := json.MarshalIndent(all, "", "  ")
 	if err != nil {

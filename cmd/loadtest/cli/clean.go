@@ -12,7 +12,7 @@ import (
 	"rollcall/load/run"
 )
 
-// Clean are the flags of loadtest clean.
+// Clean holds the flags of loadtest clean.
 type Clean struct {
 	Scenario string  `arg:"" help:"Name or file of the test's scenario."`
 	Seed     *uint64 `help:"As in the test."`
@@ -23,7 +23,7 @@ type Clean struct {
 	Remote `embed:"" group:"The nodes, as in the test"`
 }
 
-// Run signs out every device of the scenario, and clears what it has published.
+// Run signs out every device of the scenario and clears the states that it published.
 func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 	if len(c.Target) == 0 {
 		return errors.New("--target is missing: name the nodes that the test ran against")
@@ -39,7 +39,7 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 	if err := o.reachable(ctx); err != nil {
 		return err
 	}
-	s.Duration = 0 // tokens need not last for a load
+	s.Duration = 0 // no load is played, so short-lived tokens are enough
 	p := &prepared{config: run.Config{Scenario: s, People: population.Generate(s.Population, s.Seed)}}
 	if err := o.reach(ctx, p); err != nil {
 		return err
@@ -51,7 +51,7 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 	for d := range devices {
 		devices[d] = int32(d)
 	}
-	_, _ = fmt.Fprintf(out, "cleaning up after %s, seed %d: %d devices\n", s.Name, s.Seed, len(devices)) // a remark
+	_, _ = fmt.Fprintf(out, "cleaning up after %s, seed %d: %d devices\n", s.Name, s.Seed, len(devices))
 	if err := run.New(p.config).Clean(ctx, devices); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 }
 
 func erase(ctx context.Context, out io.Writer, c run.Config) error {
-	_, _ = fmt.Fprintf(out, "erasing the %d people of %s, seed %d\n", len(c.Identity.Users()), c.Scenario.Name, c.Scenario.Seed) // a remark
+	_, _ = fmt.Fprintf(out, "erasing the %d people of %s, seed %d\n", len(c.Identity.Users()), c.Scenario.Name, c.Scenario.Seed)
 	if err := run.New(c).Erase(ctx, c.Admins[0], strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN"))); err != nil {
 		return err
 	}
@@ -70,17 +70,17 @@ func erase(ctx context.Context, out io.Writer, c run.Config) error {
 
 const cleaned = "The test's people are signed out, and their watch lists and states removed."
 
-// cleanUp removes what a run has left at nodes that are not its own. A failure does not
-// change the test's result. After a run that was broken off nobody is kept waiting.
+// cleanUp removes a run's data from nodes that the load tester did not start. A failure does not change the test's
+// result. If the run was aborted (ended is not nil), it only prints how to clean up later.
 func cleanUp(ctx context.Context, out io.Writer, r *run.Run, ended error) {
 	text := "To remove what the test has left at the nodes: loadtest clean, with the same scenario, seed, size, targets and tokens."
 	if ended == nil {
-		_, _ = fmt.Fprint(out, "\n  Cleaning up.") // a remark
+		_, _ = fmt.Fprint(out, "\n  Cleaning up.")
 		if err := r.Clean(ctx, r.Remaining()); err != nil {
 			text = fmt.Sprintf("That failed: %s. %s", err, text)
 		} else {
 			text = cleaned
 		}
 	}
-	_, _ = fmt.Fprintf(out, "\n  %s\n", text) // a remark
+	_, _ = fmt.Fprintf(out, "\n  %s\n", text)
 }

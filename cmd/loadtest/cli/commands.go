@@ -13,7 +13,7 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// commands are the program's.
+// commands lists the load tester's commands for kong.
 type commands struct {
 	Smoke   Smoke       `cmd:"" help:"The scenario smoke: does it work at all? Ten seconds."`
 	Run     Run         `cmd:"" help:"Carry out a scenario."`
@@ -32,22 +32,23 @@ type commands struct {
 	Serve serve.Flags `cmd:"" hidden:"" help:"Be a node: what a test without --target starts."`
 }
 
-// Exit codes besides 0.
+// Exit codes other than 0.
 const (
-	exitFailed = 1 // an objective does not hold
+	exitFailed = 1 // an objective was not met
 	exitError  = 2 // there is no valid result
 )
 
-// errFailed says that an objective does not hold; that was told already.
+// errFailed is returned when an objective was not met. The verdict has already been printed.
 var errFailed = errors.New("an objective does not hold")
 
-// errInvalid says that the figures say nothing of the nodes; why was told already.
+// errInvalid is returned when the figures do not describe the nodes. The reason has already been printed.
 var errInvalid = errors.New("the test is not valid")
 
-// Command is the first argument by which another program is the load tester.
+// Command is the subcommand under which another program embeds the load tester.
 const Command = "loadtest"
 
-// prefix is what stands between the program and the load tester's own arguments.
+// prefix returns the arguments between the program name and the load tester's own: Command if it is embedded, otherwise
+// none.
 func prefix() []string {
 	if len(os.Args) > 1 && os.Args[1] == Command {
 		return []string{Command}
@@ -55,19 +56,19 @@ func prefix() []string {
 	return nil
 }
 
-// self is the command line that starts this load tester again.
+// self returns the command line that starts this load tester again.
 func self() ([]string, error) {
 	program, err := os.Executable()
 	return append([]string{program}, prefix()...), err
 }
 
-// Parser reads the load tester's command line. name is what its help calls it.
+// Parser returns the parser of the load tester's command line. name is the program name shown in the help.
 func Parser(name string) *kong.Kong {
 	return kong.Must(&commands{}, kong.Name(name), kong.UsageOnError(), flagtypes.Option(),
 		kong.Description("Loads Rollcall with people who look real. Start with: "+name+" smoke"))
 }
 
-// Main carries out the process's command line. It returns only on success.
+// Main runs the command in os.Args. It returns on success and exits the process otherwise.
 func Main(name string) {
 	parser := Parser(name)
 	k, err := parser.Parse(os.Args[1+len(prefix()):])

@@ -12,14 +12,14 @@ import (
 	"rollcall/load/view"
 )
 
-// Compare are the flags of loadtest compare.
+// Compare holds the flags of loadtest compare.
 type Compare struct {
 	Before    string `arg:"" help:"JSON of the earlier test; for several runs a directory, or a pattern in quotes."`
 	After     string `arg:"" help:"The same of the later test."`
 	FailAbove string `placeholder:"20%" help:"End with status 1 when a figure is worse by more than this, and by more than noise."`
 }
 
-// Run prints the difference.
+// Run prints the differences between the two tests.
 func (c *Compare) Run(out io.Writer) error {
 	a, err := readOutcomes(c.Before)
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *Compare) Run(out io.Writer) error {
 	return c.gate(out, a, b)
 }
 
-// gateRuns is the least for each side: with fewer, nearly everything would pass as noise.
+// gateRuns is the minimum number of runs per side for --fail-above. With fewer, almost any change would pass as noise.
 const gateRuns = 3
 
 func (c *Compare) gate(out io.Writer, a, b []*report.Outcome) error {
@@ -51,7 +51,7 @@ func (c *Compare) gate(out io.Writer, a, b []*report.Outcome) error {
 	}
 	for _, d := range report.CompareRuns(a, b) {
 		if d.WorseBy(percent / 100) {
-			_, _ = fmt.Fprintf(out, "✗ %s is worse by more than %g %%\n", d.Metric, percent) // the exit status is what counts
+			_, _ = fmt.Fprintf(out, "✗ %s is worse by more than %g %%\n", d.Metric, percent) // best effort: the exit status reports the failure too
 			err = errFailed
 		}
 	}

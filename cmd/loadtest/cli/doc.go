@@ -1,7 +1,5 @@
-// Package cli is the command line of the load tester, for the program loadtest and
-// for "rollcall loadtest".
+// Package cli implements the load tester's command line, for both the loadtest program and "rollcall loadtest".
 //
-// It owns flags, signals, files and the exit code: 0 when every objective holds,
-// 1 when one does not, 2 when the test could not be carried out or is not valid.
-// All else is in the packages under load.
+// It owns flags, signals, files and the exit code: 0 if every objective is met, 1 if one is not, and 2 if the test
+// could not run or is invalid. Everything else is in the packages under load.
 package cli

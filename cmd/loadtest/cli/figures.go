@@ -16,7 +16,7 @@ import (
 	"rollcall/load/target"
 )
 
-// Figures are the flags of loadtest figures.
+// Figures holds the flags of loadtest figures.
 type Figures struct {
 	Scenarios []string `arg:"" optional:"" help:"Of the scenarios that are measured, only these. Default: all."`
 
@@ -26,11 +26,11 @@ type Figures struct {
 	Duration time.Duration `help:"Another length of all loads."`
 }
 
-// figureTests are the scenarios of the figures, in the order in which they are played.
+// figureTests lists the scenarios behind the performance table, in the order in which they run.
 var figureTests = []struct {
 	scenario string
 	flags    []string
-	floor    bool // the floor follows each test
+	floor    bool // also run the scenario against the floor server
 	once     bool
 }{
 	{scenario: "fanout", floor: true},
@@ -82,8 +82,7 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 	return f.write(out, table.String())
 }
 
-// play carries out one test in a process of its own, so that none is slowed by what
-// another has left.
+// play runs one test in a new process, so that the heap of an earlier test cannot slow it down.
 func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into report.Measured, name string, flags ...string) error {
 	program, err := self()
 	if err != nil {
@@ -94,12 +93,12 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 		args = append(args, "--duration", f.Duration.String())
 	}
 	cmd := exec.CommandContext(ctx, program[0], append(program[1:], args...)...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends its nodes
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // an interrupt lets it stop its nodes
 	began := time.Now()
 	text, err := cmd.CombinedOutput()
 	var ended *exec.ExitError
 	if errors.As(err, &ended) && ended.ExitCode() == exitFailed || strings.HasSuffix(string(text), errInvalid.Error()+"\n") {
-		err = nil // the table says what is missed, or not valid
+		err = nil // the table reports missed goals and invalid runs
 	}
 	if err != nil {
 		return fmt.Errorf("loadtest %s: %w\n%s", strings.Join(args, " "), err, text)
@@ -113,7 +112,7 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 	return err
 }
 
-// describe says where and how the figures were taken.
+// describe writes the sentence about the machine and the method that precedes the table.
 func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duration) {
 	others := 0.0
 	for _, all := range tests {
@@ -127,10 +126,10 @@ func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duratio
 	}
 	_, _ = fmt.Fprintf(w, "%s, shared by nodes and load. `make figures`: medians of %d runs, one of those that take long%s, %.0f minutes, "+
 		"in which other processes took at most %.2f CPUs.\n\n",
-		target.Describe(), f.Runs, size, took.Minutes(), others) // a Builder takes everything
+		target.Describe(), f.Runs, size, took.Minutes(), others) // w is a strings.Builder
 }
 
-// noteInvalid names the scenarios whose figures are the load tester's as much as the nodes'.
+// noteInvalid appends a note that names the scenarios in which the load tester was the bottleneck.
 func noteInvalid(table *strings.Builder, nodes, floors report.Measured) {
 	var names []string
 	for suffix, tests := range map[string]report.Measured{"": nodes, " at the floor": floors} {

@@ -12,14 +12,14 @@ import (
 	"rollcall/load/view"
 )
 
-// Files is where a test's results go.
+// Files holds the flags that name a test's report files.
 type Files struct {
 	Report string `default:"loadtest-{scenario}" help:"Files to write, without .html and .json; {scenario} is its name, with the number of a part. Empty: none."`
 	JUnit  string `name:"junit" placeholder:"FILE" help:"JUnit XML to write, with a test case for each objective."`
 }
 
-// conclude prints and writes an outcome, and gives the error for its exit status. ended is
-// why the test was broken off, or nil.
+// conclude prints the verdict, writes the report files, and returns the error that decides the exit status. ended is
+// the error that aborted the test, or nil.
 func (f *Files) conclude(out io.Writer, o *report.Outcome, ended error) error {
 	view.Verdict(out, o)
 	switch err := errors.Join(ended, f.write(out, o), writeFile(f.JUnit, o.WriteJUnit)); {
@@ -33,13 +33,14 @@ func (f *Files) conclude(out io.Writer, o *report.Outcome, ended error) error {
 	return nil
 }
 
-// failed tells CI of a test that has no outcome, so that it does not read an earlier one's file.
+// failed writes a JUnit file for a test that could not run, so that CI does not read the file of an earlier test. It
+// returns err.
 func (f *Files) failed(name string, err error) error {
 	o := report.Outcome{Scenario: name, Invalid: []string{"The test was not carried out: " + err.Error()}}
 	return errors.Join(err, writeFile(f.JUnit, o.WriteJUnit))
 }
 
-// write makes the page and the JSON.
+// write writes the HTML and JSON reports.
 func (f *Files) write(out io.Writer, o *report.Outcome) error {
 	if f.Report == "" {
 		return nil
@@ -48,7 +49,7 @@ func (f *Files) write(out io.Writer, o *report.Outcome) error {
 	if o.Part != nil {
 		name += fmt.Sprintf("-part%d", o.Part.Number)
 	}
-	base := strings.ReplaceAll(f.Report, "{scenario}", filepath.Base(name)) // a merge has the name from a file
+	base := strings.ReplaceAll(f.Report, "{scenario}", filepath.Base(name)) // Base, because in a merge the name comes from a file
 	if err := errors.Join(writeFile(base+".json", o.WriteJSON), writeFile(base+".html", o.WriteHTML)); err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (f *Files) write(out io.Writer, o *report.Outcome) error {
 	return err
 }
 
-// writeFile makes a file and its directory; without a name it does nothing.
+// writeFile creates a file and its directory, and fills it with write. It does nothing if name is empty.
 func writeFile(name string, write func(io.Writer) error) error {
 	if name == "" {
 		return nil
@@ -74,7 +75,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return nil
 }
 
-// readOutcomes reads at least one test for each name: a file, a directory, or a pattern.
+// readOutcomes reads the reports in each named file, directory or glob pattern. Each name must match at least one file.
 func readOutcomes(names ...string) (all []*report.Outcome, err error) {
 	for _, name := range names {
 		files := []string{name}

@@ -6,7 +6,7 @@ import (
 	"rollcall/load/floor"
 )
 
-// Floor are the flags of loadtest floor.
+// Floor holds the flags of loadtest floor.
 type Floor struct {
 	Listen      string `required:"" help:"Address that clients connect to."`
 	AdminListen string `required:"" help:"Address of its metrics."`

@@ -12,7 +12,7 @@ import (
 	"rollcall/load/report"
 )
 
-// Growth are the flags of loadtest growth.
+// Growth holds the flags of loadtest growth.
 type Growth struct {
 	Stored      []int  `default:"10000,100000,1000000" help:"Numbers of stored people, each with the first number of connections."`
 	Connections []int  `default:"1000,5000,20000" help:"Numbers of connections."`

@@ -17,8 +17,7 @@ import (
 	"rollcall/load/virtual"
 )
 
-// Hosting is how a gateway of the load tester's own joins nodes that run already,
-// to host the virtual users of a scenario.
+// Hosting holds the flags with which the load tester's gateway joins a running cluster to host virtual users.
 type Hosting struct {
 	Join         []string `placeholder:"SEED" help:"Gossip address of a node of the cluster, as 10.0.0.1:7946. May be repeated. Default: asked of the first --admin."`
 	Cluster      string   `help:"Name of the cluster. Default: asked of the first --admin, else rollcall."`
@@ -27,11 +26,11 @@ type Hosting struct {
 	PeerListen   string   `placeholder:"HOST:PORT" help:"Where it reaches its data port. Default: a free port beside it."`
 }
 
-// certificateLife is how long the certificates of nodes of our own are valid.
+// certificateLife is the validity of the certificates for nodes that the load tester starts.
 const certificateLife = 30 * 24 * time.Hour
 
-// clusterArgs make nodes of our own, below dir, such that can be joined: with
-// certificates, and a single one a cluster by itself.
+// clusterArgs creates certificates below dir and returns the node flags that let the load gateway join. A single node
+// is made a cluster of one.
 func clusterArgs(dir string, nodes int) ([]string, error) {
 	secrets := filepath.Join(dir, "secrets")
 	err := devca.Write(devca.Request{
@@ -44,11 +43,11 @@ func clusterArgs(dir string, nodes int) ([]string, error) {
 	return args, err
 }
 
-// gatewayGCPercent halves the number of collections, each of which makes a load gateway with
-// gigabytes of endpoints late for seconds. target.Need counts on it.
+// gatewayGCPercent halves the number of garbage collections, each of which can stall a gateway with gigabytes of
+// endpoints for seconds. The estimates of target.Need assume this value.
 const gatewayGCPercent = 200
 
-// host starts the load gateway where the scenario has virtual users.
+// host starts the load gateway if the scenario has virtual users.
 func (o *Options) host(ctx context.Context, p *prepared) error {
 	if devices, _ := p.config.People.Hosted(); devices == 0 {
 		return nil
@@ -57,7 +56,7 @@ func (o *Options) host(ctx context.Context, p *prepared) error {
 		debug.SetGCPercent(gatewayGCPercent)
 	}
 	c := virtual.Config{Users: p.config.Identity.Users()}
-	if people := p.config.People; people.Part.Of > 0 { // it stores its share of those who do not come
+	if people := p.config.People; people.Part.Of > 0 { // a part stores only its share of the users who never log in
 		from, to := people.Absent()
 		c.Users = slices.Concat(c.Users[:people.Config.Users], c.Users[from:to])
 	}
@@ -79,7 +78,7 @@ func (o *Options) host(ctx context.Context, p *prepared) error {
 	if err != nil {
 		return err
 	}
-	c.Cluster = *cluster // there is somebody to join
+	c.Cluster = *cluster // not nil, because Join is set
 	if p.log, err = os.Create(filepath.Join(dir, "gateway.log")); err != nil {
 		return err
 	}
@@ -90,7 +89,7 @@ func (o *Options) host(ctx context.Context, p *prepared) error {
 	return nil
 }
 
-// store makes the cluster keep those who do not come.
+// store fills the cluster with the users who never log in.
 func (p *prepared) store(ctx context.Context, out io.Writer) error {
 	c := p.config.People.Config
 	if c.Stored <= c.Users || p.config.Virtual == nil {
@@ -98,7 +97,7 @@ func (p *prepared) store(ctx context.Context, out io.Writer) error {
 	}
 	from, to := p.config.People.Absent()
 	err := p.config.Virtual.Store(ctx, c.Users, func(done int) {
-		_, _ = fmt.Fprintf(out, "storing     %d of %d people who do not come\n", done, to-from) // a remark
+		_, _ = fmt.Fprintf(out, "storing     %d of %d people who do not come\n", done, to-from)
 	})
 	if err != nil {
 		return err
@@ -107,15 +106,14 @@ func (p *prepared) store(ctx context.Context, out io.Writer) error {
 }
 
 const (
-	// passivationTime is how long a node may take to let go of users for whom nothing comes.
+	// passivationTime is the longest wait for the nodes to evict idle users from memory.
 	passivationTime = 3 * time.Minute
-	// fewActors users in memory disturb nobody.
+	// fewActors is the number of active actors below which evicting them no longer disturbs a test.
 	fewActors = 10_000
 )
 
-// awaitPassivation waits until the nodes have no more in memory of those who were just
-// stored, as of people who were there long ago: letting go of very many takes time
-// that the logins would miss.
+// awaitPassivation waits until the nodes have evicted the users that were just stored. Evicting very many users takes
+// CPU time, which would slow down the logins.
 func (p *prepared) awaitPassivation(ctx context.Context, out io.Writer) error {
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
@@ -124,7 +122,7 @@ func (p *prepared) awaitPassivation(ctx context.Context, out io.Writer) error {
 		if err != nil || s.Actors <= fewActors {
 			return err
 		}
-		_, _ = fmt.Fprintf(out, "storing     %.0f people are still in the nodes' memory\n", s.Actors) // a remark
+		_, _ = fmt.Fprintf(out, "storing     %.0f people are still in the nodes' memory\n", s.Actors)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -140,8 +138,7 @@ func joinOwn(ctx context.Context, admin, secrets string, c *serve.ClusterFlags) 
 	return err
 }
 
-// joinRunning takes what the flags say, and asks the first admin listener for the
-// rest.
+// joinRunning fills c from the flags, and asks the first --admin for the values that are missing.
 func (o *Options) joinRunning(ctx context.Context, c *serve.ClusterFlags) error {
 	c.Join, c.Cluster, c.Secrets, c.GossipListen, c.PeerListen = o.Join, o.Cluster, o.Secrets, o.GossipListen, o.PeerListen
 	if len(c.Join) == 0 {

@@ -12,7 +12,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// Parts is how several machines share a test.
+// Parts holds the flags with which several machines share a test.
 type Parts struct {
 	Part    string `placeholder:"2/5" help:"This machine's share of the people. All other flags and the scenario are the same on each."`
 	StartAt string `placeholder:"TIME" help:"When the load begins, as 14:30 (local) or 2030-01-31T14:30:00Z. People log in before it."`
@@ -21,7 +21,7 @@ type Parts struct {
 	startAt time.Time
 }
 
-// readParts checks both flags against the scenario.
+// readParts parses --part and --start-at and checks them against the scenario.
 func (o *Options) readParts(s *scenario.Scenario, now time.Time) (err error) {
 	if o.StartAt != "" {
 		if o.startAt, err = parseStart(o.StartAt, now); err != nil {
@@ -53,7 +53,7 @@ func (o *Options) readParts(s *scenario.Scenario, now time.Time) (err error) {
 	return nil
 }
 
-// parseStart reads a time. One without a zone is local, one without a date is today's.
+// parseStart parses --start-at. The zone defaults to the local one and the date to today.
 func parseStart(text string, now time.Time) (time.Time, error) {
 	if t, err := (parse.Reference{Now: now, Zone: now.Location()}).Time(text); err == nil {
 		return t, nil
@@ -61,13 +61,13 @@ func parseStart(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("--start-at %q is no time as 14:30 or %s", text, now.UTC().Format(time.RFC3339))
 }
 
-// Merge are the flags of loadtest merge.
+// Merge holds the flags of loadtest merge.
 type Merge struct {
 	Parts []string `arg:"" help:"JSON files of all parts, or a directory with them."`
 	Files `embed:""`
 }
 
-// Run reports as a test on one machine does.
+// Run merges the parts and reports the result like that of a single test.
 func (m *Merge) Run(out io.Writer) error {
 	parts, err := readOutcomes(m.Parts...)
 	if err != nil {

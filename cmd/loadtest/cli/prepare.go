@@ -17,7 +17,7 @@ import (
 	"rollcall/presence"
 )
 
-// Own is how a node of the load tester's own is started.
+// Own holds the flags for nodes that the load tester starts itself.
 type Own struct {
 	Node    string `type:"existingfile" help:"Another build of the node's program. Default: the node that is in this program."`
 	Data    string `help:"Directory for its data and its log, kept afterwards. Default: a temporary one, removed."`
@@ -25,7 +25,7 @@ type Own struct {
 	Floor   bool   `help:"Instead of a node: a program that passes states on and does nothing else, to compare a node with."`
 }
 
-// Remote is how nodes that run already are reached.
+// Remote holds the flags for testing nodes that are already running.
 type Remote struct {
 	Target       []string `placeholder:"URL" help:"Public address of a node; more are further nodes of its cluster, used in turn."`
 	Admin        []string `placeholder:"URL" help:"Address of a node's admin listener, for its CPU and memory. One for each target, to compare with others."`
@@ -39,16 +39,16 @@ type Remote struct {
 	IssuerKey    string   `name:"issuer-key" default:"loadtest.key" help:"With --issuer: its key."`
 }
 
-// prepared is all that a run needs, and what is to be closed after it.
+// prepared holds the configuration of a run and the resources to release after it.
 type prepared struct {
 	config run.Config
-	fleet  *target.Fleet // nil: the nodes are somebody else's
+	fleet  *target.Fleet // nil when testing nodes that were already running
 	keys   *identity.KeyServer
-	dir    *target.Scratch // nil: none is needed
-	log    *os.File        // of the load gateway; nil: there is none
+	dir    *target.Scratch // the temporary directory, if one was needed
+	log    *os.File        // the load gateway's log, if there is a gateway
 }
 
-// close ends all of it. With keep, or when something ends badly, the logs stay.
+// close releases all resources. It keeps the logs if keep is true or something fails to stop.
 func (p *prepared) close(keep bool) (err error) {
 	if p.config.Virtual != nil {
 		err = p.config.Virtual.Close()
@@ -68,7 +68,7 @@ func (p *prepared) close(keep bool) (err error) {
 	return err
 }
 
-// prepare finds or starts the nodes and names the people.
+// prepare starts or contacts the nodes and obtains the users' identities.
 func (o *Options) prepare(ctx context.Context, s *scenario.Scenario, people *population.People) (*prepared, error) {
 	p := &prepared{config: run.Config{Scenario: s, People: people, StartAt: o.startAt, SignOut: len(o.Target) > 0}}
 	var err error
@@ -95,8 +95,7 @@ func (o *Options) prepare(ctx context.Context, s *scenario.Scenario, people *pop
 	return p, nil
 }
 
-// workDir is where nodes of our own keep what they have: the wanted directory, or
-// a temporary one.
+// workDir returns the directory for the data and logs of our own nodes: wanted, or a temporary one if that is empty.
 func (p *prepared) workDir(wanted string) (dir string, err error) {
 	if wanted != "" {
 		return wanted, os.MkdirAll(wanted, 0o700)
@@ -109,7 +108,7 @@ func (p *prepared) workDir(wanted string) (dir string, err error) {
 	return p.dir.Dir, nil
 }
 
-// start runs nodes of our own, with an issuer of our own.
+// start starts the load tester's own token issuer and nodes.
 func (o *Options) start(ctx context.Context, p *prepared) error {
 	dir, err := p.workDir(o.Data)
 	if err != nil {
@@ -154,15 +153,14 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 		return err
 	}
 	if o.Floor || s.Policy.Unlimited {
-		return nil // it has none, or has them already
+		return nil // the floor has no policies, and unlimited ones are already stored
 	}
 	return target.SetPolicies(ctx, p.fleet.Nodes[0].URL, tenants(issuer.Users()),
 		target.Policy{ChangeInterval: s.Policy.ChangeInterval, Grace: s.Policy.Grace}, issuer.Administrator)
 }
 
-// stored is what the nodes' stores hold before they start: policies that nobody can
-// set later, and people who do not come where no load gateway stores them. nil is
-// nothing.
+// stored returns the initial contents of the nodes' stores, or nil if there are none. These are the unlimited policies,
+// which the admin API cannot set, and the users who never log in, unless a load gateway stores them.
 func stored(people *population.People, policy scenario.Policy, users []identity.User) (*target.Stored, error) {
 	var s target.Stored
 	if policy.Unlimited {
@@ -213,8 +211,7 @@ func tenants(users []identity.User) []string {
 	return slices.Compact(all)
 }
 
-// reachable asks the nodes that run already whether they are there, before anything
-// is prepared for them.
+// reachable checks that every --target is ready, before any slow preparation.
 func (o *Options) reachable(ctx context.Context) error {
 	for _, u := range o.Target {
 		t, err := socket.ParseTarget(u, nil)
@@ -228,7 +225,7 @@ func (o *Options) reachable(ctx context.Context) error {
 	return nil
 }
 
-// reach finds nodes that run already and a source of tokens for the people.
+// reach prepares a test of running nodes: it checks their addresses, obtains tokens and tries one login.
 func (o *Options) reach(ctx context.Context, p *prepared) error {
 	if err := p.aim(o.Target...); err != nil {
 		return fmt.Errorf("--target: %w", err)
@@ -251,11 +248,11 @@ func loopback(urls []string) bool {
 	})
 }
 
-// perSource is how many connections share a source address: a port each, with
-// room for those that have just ended.
+// perSource is the number of connections per source address and target. It leaves ports spare for recently closed
+// connections.
 const perSource = 10_000
 
-// sources is how many source addresses are used.
+// sources returns the number of source addresses to use.
 func (o *Options) sources(n target.Need) int {
 	switch most := target.ThisMachine().Loopback; {
 	case !n.Loopback:

@@ -18,28 +18,28 @@ import (
 	"rollcall/load/view"
 )
 
-// Smoke are the flags of loadtest smoke.
+// Smoke holds the flags of loadtest smoke.
 type Smoke struct {
 	Options `embed:""`
 }
 
-// Run carries out the scenario smoke.
+// Run runs the smoke scenario.
 func (s *Smoke) Run(ctx context.Context, out io.Writer) error {
 	return s.carryOut(ctx, out, "smoke")
 }
 
-// Run are the flags of loadtest run.
+// Run holds the flags of loadtest run.
 type Run struct {
 	Scenario string `arg:"" help:"Name of a scenario, as list has it, or a YAML file."`
 	Options  `embed:""`
 }
 
-// Run carries out a scenario.
+// Run runs the scenario.
 func (r *Run) Run(ctx context.Context, out io.Writer) error {
 	return r.carryOut(ctx, out, r.Scenario)
 }
 
-// Options are what both take.
+// Options holds the flags shared by smoke and run.
 type Options struct {
 	Seed     *uint64       `help:"Another seed than the scenario's: other people, other moments."`
 	Users    int           `help:"Another number of people; rates, hot users' watchers and publishes in flight change in proportion."`
@@ -57,7 +57,7 @@ type Options struct {
 	Hosting `embed:"" group:"Virtual users, with nodes that run already"`
 }
 
-// carryOut is a test from the scenario's name to the files.
+// carryOut runs the named scenario from set-up to the report files.
 func (o *Options) carryOut(ctx context.Context, out io.Writer, name string) error {
 	p, err := o.setUp(ctx, out, name)
 	if err != nil {
@@ -74,7 +74,7 @@ func (o *Options) carryOut(ctx context.Context, out io.Writer, name string) erro
 	return err
 }
 
-// setUp is all that comes before the logins.
+// setUp loads the scenario, generates the users, and prepares the nodes and their stores.
 func (o *Options) setUp(ctx context.Context, out io.Writer, name string) (*prepared, error) {
 	s, err := o.scenario(name)
 	if err != nil {
@@ -101,7 +101,7 @@ func (o *Options) setUp(ctx context.Context, out io.Writer, name string) (*prepa
 	return p, nil
 }
 
-// announce says what the test is going to take.
+// announce prints the test's expected duration and memory use.
 func (o *Options) announce(out io.Writer, s *scenario.Scenario, people *population.People) {
 	var steps []string
 	if from, to := people.Absent(); to > from {
@@ -114,10 +114,10 @@ func (o *Options) announce(out io.Writer, s *scenario.Scenario, people *populati
 	if !o.startAt.IsZero() {
 		text += " from " + o.startAt.Format(time.RFC3339)
 	}
-	_, _ = fmt.Fprintf(out, "%s: %s; about %s of this machine's memory\n", s.Name, text, view.Size(float64(o.need(s, people).Memory()))) // a remark
+	_, _ = fmt.Fprintf(out, "%s: %s; about %s of this machine's memory\n", s.Name, text, view.Size(float64(o.need(s, people).Memory())))
 }
 
-// needsOwnNodes refuses what the load tester does only to nodes that it has started.
+// needsOwnNodes returns an error if the scenario needs something that --target or --floor cannot provide.
 func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 	if o.Floor && (s.Target.Nodes > 1 || s.Population.Virtual > 0 || s.Connect.SSE > 0 || len(o.Target) > 0) {
 		return fmt.Errorf("--floor stands for a single node that takes sockets: %s wants more", s.Name)
@@ -163,11 +163,11 @@ func (o *Options) scenario(name string) (*scenario.Scenario, error) {
 	return s, s.Check()
 }
 
-// sampled is how many people are made up to see what more of the same kind need.
+// sampled is the size of the trial population from which the needs of a larger one are estimated.
 const sampled = 20_000
 
-// people makes up the population, if this machine can hold the test: of one that
-// is large, a small one tells before memory is used for it.
+// people generates the population, and fails if this machine cannot hold the test. For a large test it checks a small
+// sample first, so that generating cannot exhaust the memory.
 func (o *Options) people(s *scenario.Scenario) (*population.People, error) {
 	if s.Population.Users > sampled {
 		small := *s
@@ -180,14 +180,13 @@ func (o *Options) people(s *scenario.Scenario) (*population.People, error) {
 	return people, o.fits(s, people)
 }
 
-// sockets is how many devices need one.
+// sockets returns the number of devices that need a socket.
 func sockets(people *population.People) int {
 	endpoints, _ := people.Hosted()
 	return len(people.Devices) - endpoints
 }
 
-// need is what the test takes with as many people as the scenario has, of which these
-// are a sample, or all.
+// need estimates the size of the whole scenario from people, which may be a sample of its population.
 func (o *Options) need(s *scenario.Scenario, people *population.People) target.Need {
 	all := func(n int) int { return int(float64(n) * float64(s.Population.Users) / float64(people.Config.Users)) }
 	_, pairs := people.Pairs()
@@ -201,7 +200,7 @@ func (o *Options) need(s *scenario.Scenario, people *population.People) target.N
 	return need
 }
 
-// fits checks that this machine can hold the test.
+// fits returns an error if this machine cannot hold the test and --force is not set.
 func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
 	lacks := o.need(s, people).Check(target.ThisMachine())
 	if len(lacks) == 0 || o.Force {
@@ -210,7 +209,7 @@ func (o *Options) fits(s *scenario.Scenario, people *population.People) error {
 	return fmt.Errorf("this machine cannot hold the scenario:\n  %s\n(--force begins all the same)", strings.Join(lacks, "\n  "))
 }
 
-// play runs it with something to look at.
+// play runs the test and shows its progress as a live table or as lines.
 func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*run.Run, *report.Outcome, error) {
 	ctx, interrupt := context.WithCancelCause(ctx)
 	var guard sync.WaitGroup
@@ -242,7 +241,7 @@ func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*run.Ru
 	return r, outcome, err
 }
 
-// errInterrupted is a person's reason for a test to end early.
+// errInterrupted is the cause when the user stops a test.
 var errInterrupted = errors.New("interrupted")
 
 func terminal(f *os.File) bool {

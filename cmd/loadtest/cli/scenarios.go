@@ -14,7 +14,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// List has no flags.
+// List is the command loadtest list, which has no flags.
 type List struct{}
 
 // Run prints a line for each scenario.
@@ -31,23 +31,22 @@ func (*List) Run(out io.Writer) error {
 	return nil
 }
 
-// Show are the flags of loadtest show.
+// Show holds the flags of loadtest show.
 type Show struct {
 	Name string `arg:"" help:"Name of a scenario, as list has it."`
 }
 
-// Run prints the file.
+// Run prints the scenario's file.
 func (s *Show) Run(out io.Writer) error {
 	if _, err := scenario.Load(s.Name); err != nil {
 		return err
 	}
-	text, _ := scenario.Text(s.Name) // it was loaded
+	text, _ := scenario.Text(s.Name) // Load has found it
 	_, err := out.Write(text)
 	return err
 }
 
-// load reads a shipped scenario by name, or a file: whatever has a dot or a
-// slash in it.
+// load reads a scenario from a file if what contains a dot or a slash. Otherwise what names a shipped scenario.
 func load(what string) (*scenario.Scenario, error) {
 	if !strings.ContainsAny(what, "./"+string(filepath.Separator)) {
 		return scenario.Load(what)
@@ -56,7 +55,7 @@ func load(what string) (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was read
+	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, scenario.MaxFile+1))
 	if err != nil {
 		return nil, err
@@ -64,7 +63,7 @@ func load(what string) (*scenario.Scenario, error) {
 	return scenario.Parse(what, text)
 }
 
-// Table are the flags of loadtest table.
+// Table holds the flags of loadtest table.
 type Table struct {
 	Files []string `arg:"" help:"JSON files of tests. Those of one scenario become one row of medians."`
 }
@@ -78,7 +77,7 @@ func (t *Table) Run(out io.Writer) error {
 	return report.Table(out, tests)
 }
 
-// Issuer are the flags of loadtest issuer.
+// Issuer holds the flags of loadtest issuer.
 type Issuer struct {
 	Listen   string `default:"127.0.0.1:9400" help:"Address to listen on. Nodes take http issuers on loopback addresses only."`
 	Key      string `default:"loadtest.key" help:"File with the signing key; made when it is missing. Whoever has it can be anybody."`

@@ -16,7 +16,7 @@ import (
 	"rollcall/load/target"
 )
 
-// sizingFlags are the flags of loadtest sizing.
+// sizingFlags holds the flags of loadtest sizing.
 type sizingFlags struct {
 	Runs    int    `default:"3" help:"Tests of each kind, of which the tables have the medians."`
 	Reports string `placeholder:"DIR" help:"Directory that keeps each test's scenario and report. A test whose report is there is not run again. Default: a temporary one."`
@@ -35,11 +35,12 @@ policy: {unlimited: true}
 objectives: [lost == 0, unanswered == 0]
 `
 
-// sdkPings is the ratio of an idle SDK client's pings, one in 5 s, to those of the load tester's
-// clients, which only answer the node's, one in 20 s.
+// sdkPings scales the measured idle cost to real clients. An idle SDK client pings every 5 s, while the load tester's
+// clients only answer the node's ping every 20 s.
 const sdkPings = 4
 
-// maxSaturated is the largest cluster that is saturated too. More nodes on one machine only compete for its CPUs.
+// maxSaturated is the largest cluster that also gets a saturation test. More nodes on one machine only compete for its
+// CPUs.
 const maxSaturated = 3
 
 // Run measures, fits the model and writes the tables.
@@ -57,7 +58,7 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	measured := report.Measured{}
-	for run := range s.Runs { // all sizes in turn, so that a slow minute affects them alike
+	for run := range s.Runs { // interleave the sizes, so that a slow minute affects them all alike
 		if err := s.round(ctx, out, measured, run+1); err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func (s *sizingFlags) round(ctx context.Context, out io.Writer, into report.Meas
 	return nil
 }
 
-// play returns the report of a name, and runs the scenario first if there is none.
+// play returns the saved report with the given name. If there is none, it runs the scenario first.
 func (s *sizingFlags) play(ctx context.Context, out io.Writer, scenario, name string) (*report.Outcome, error) {
 	file := filepath.Join(s.Reports, name+".json")
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
@@ -126,7 +127,7 @@ func (s *sizingFlags) play(ctx context.Context, out io.Writer, scenario, name st
 }
 
 func medianTests(measured report.Measured) (tests [len(sizing.Sizes)]sizing.Test) {
-	const toPublish = sizing.Watchers / 1e9 // from nanoseconds for a delivery
+	const toPublish = sizing.Watchers / 1e9 // converts nanoseconds per delivery to seconds per publish
 	for i, nodes := range sizing.Sizes {
 		ordinary := measured[costName("ordinary", nodes)]
 		tests[i] = sizing.Test{
@@ -139,7 +140,7 @@ func medianTests(measured report.Measured) (tests [len(sizing.Sizes)]sizing.Test
 	return tests
 }
 
-// median returns 0 for no tests.
+// median returns the median of a metric over the tests, or 0 if there are none.
 func median(tests []*report.Outcome, metric string) float64 {
 	if len(tests) == 0 {
 		return 0
@@ -152,7 +153,7 @@ func median(tests []*report.Outcome, metric string) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// method says where and how the tests ran.
+// method returns the sentence about the machine and the method that precedes the tables.
 func (s *sizingFlags) method(measured report.Measured) string {
 	others := 0.0
 	for _, tests := range measured {

@@ -12,10 +12,10 @@ import (
 	"rollcall/load/run"
 )
 
-// identities are the people at nodes that run already, with their tokens.
+// identities returns the users and their tokens for a test of running nodes, from the source that the flags select.
 func (o *Options) identities(ctx context.Context, p *prepared) (identity.People, error) {
 	needs := o.needs(p)
-	if p.config.People.Config.Virtual == 0 { // the load gateway needs the tenant too, which a node does not tell
+	if p.config.People.Config.Virtual == 0 { // virtual users also need the tenant, which a login does not return
 		needs.Whose = func(ctx context.Context, token string) (string, error) {
 			return run.TryLogin(ctx, p.config.Targets[0], token)
 		}
@@ -41,7 +41,7 @@ func (o *Options) identities(ctx context.Context, p *prepared) (identity.People,
 	return identity.NewDev(ctx, o.Target[0], needs)
 }
 
-// lasting refuses supplied tokens that end before the test does.
+// lasting returns an error if a supplied token expires before the test ends.
 func (p *prepared) lasting(c *identity.Command, err error) (identity.People, error) {
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (p *prepared) lasting(c *identity.Command, err error) (identity.People, err
 	return c, nil
 }
 
-// tryLogin logs one person in at each node, so that a mistake costs one refusal and not thousands.
+// tryLogin logs one user in at each node, so that a wrong setting causes one refusal instead of thousands.
 func (p *prepared) tryLogin(ctx context.Context) error {
 	user := p.config.People.Devices[0].User
 	token, err := p.config.Identity.Token(ctx, user)

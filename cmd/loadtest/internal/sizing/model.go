@@ -6,34 +6,34 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// The load of the tests.
+// The load used in the sizing tests.
 const (
 	People   = 3000
-	Watchers = 50  // of each person
+	Watchers = 50  // watchers per user
 	Rate     = 100 // publishes a second under ordinary load
-	InFlight = 256 // publishes under saturation
+	InFlight = 256 // publishes in flight under saturation
 )
 
-// Test is what a cluster of one size took.
+// Test holds the measured costs of a cluster of one size.
 type Test struct {
 	Nodes     int
-	Ordinary  float64 // CPU seconds of all nodes for a publish
-	Saturated float64 // the same; 0: not measured
+	Ordinary  float64 // CPU seconds per publish under ordinary load, summed over the nodes
+	Saturated float64 // the same under saturation; 0 if not measured
 	Memory    float64 // resident bytes of all nodes under ordinary load
 }
 
 // Model predicts the CPU time and memory of a cluster under ordinary load.
 type Model struct {
 	Publish float64 // CPU seconds for a publish and its deliveries on a single node
-	Copy    float64 // more for each further copy
-	Gateway float64 // more for each other node that has a watcher
-	Device  float64 // CPUs for an idle connection
+	Copy    float64 // extra CPU seconds for each further replica
+	Gateway float64 // extra CPU seconds for each other node that has a watcher
+	Device  float64 // CPUs used by one idle connection
 
 	NodeMemory, PersonMemory float64 // resident bytes
 }
 
-// Fit returns the model that reproduces the CPU time of three tests: of one node, of as many as there are copies,
-// and of more. Memory is fitted by least squares. device is the CPUs of an idle connection.
+// Fit fits the model to three tests: one node, as many nodes as there are replicas, and more nodes. CPU time is fitted
+// exactly and memory by least squares. device is the CPUs used by one idle connection.
 func Fit(one, few, more Test, device float64) Model {
 	m := Model{Publish: one.Ordinary, Device: device}
 	m.Gateway = (more.Ordinary - few.Ordinary) / (gateways(more.Nodes) - gateways(few.Nodes))
@@ -48,10 +48,10 @@ func Fit(one, few, more Test, device float64) Model {
 	return m
 }
 
-// copies returns the number of copies beside the owner's.
+// copies returns the number of replicas other than the owner.
 func copies(nodes int) float64 { return float64(min(nodes, topology.Replicas) - 1) }
 
-// gateways returns the expected number of nodes beside the owner that have one of a person's watchers.
+// gateways returns the expected number of nodes, other than the owner, that have a watcher of a given user.
 func gateways(nodes int) float64 {
 	n := float64(nodes)
 	return (n - 1) * (1 - math.Pow(1-1/n, Watchers))

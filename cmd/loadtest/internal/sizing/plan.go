@@ -5,9 +5,9 @@ import "rollcall/cluster/topology"
 // The assumptions of a plan, which docs/sizing.md explains.
 const (
 	changesPerHour = 12
-	maxUse         = 0.5     // of CPUs and memory, with one node lost
-	maxDevices     = 200_000 // of a node, with one node lost
-	maxNodes       = 9       // of a cluster
+	maxUse         = 0.5     // highest share of CPUs and memory in use after one node is lost
+	maxDevices     = 200_000 // most connections per node after one node is lost
+	maxNodes       = 9       // most nodes per cluster
 	bytesPerCPU    = 2 << 30
 )
 

@@ -20,7 +20,7 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// Client is how an operator's tools reach a node.
+// Client calls a node's admin API. Commands embed it to get the flags --admin and --admin-token-file.
 type Client struct {
 	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
 	Credential `embed:""`
@@ -31,7 +31,7 @@ const (
 	MaxResponse = 8 << 20
 )
 
-// ask makes a request of the administration and returns the body of the answer.
+// Do sends a request and returns the response body, within Timeout and MaxResponse.
 func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -39,7 +39,7 @@ func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Close() }() // it was read
+	defer func() { _ = answer.Close() }()
 	body, err := io.ReadAll(io.LimitReader(answer, MaxResponse))
 	if err != nil {
 		return nil, fmt.Errorf("answer of %s: %w", o.Admin, err)
@@ -47,7 +47,7 @@ func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
 	return body, nil
 }
 
-// refused words an answer that is not the one asked for.
+// StatusError converts an unsuccessful response from the server admin to an error that is safe to print.
 func StatusError(admin, path string, status int, body []byte) error {
 	var answer struct {
 		Error struct{ Code, Message string }
@@ -59,7 +59,7 @@ func StatusError(admin, path string, status int, body []byte) error {
 	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.ReplaceAll(display.PlainLines(answer.Error.Message), "\n", "\n  "))
 }
 
-// Credential is an operator's credential. No flag takes the token itself: other users can read command lines.
+// Credential locates the admin token. No flag takes the token itself, because other users can read command lines.
 type Credential struct {
 	AdminTokenFile string `env:"ROLLCALL_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File whose first token is sent to the administration. Default: the token in ROLLCALL_ADMIN_TOKEN, if any."`
 }
@@ -72,7 +72,7 @@ func (a Credential) token() (string, error) {
 	return strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN")), err
 }
 
-// open makes a request of the administration and returns the body of an answer with status 200.
+// Open sends a request and returns the response body, which the caller must close. Any status but 200 is an error.
 func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
 	u, err := url.Parse(o.Admin)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -111,10 +111,10 @@ func (o *Client) DoJSON(ctx context.Context, method, path string, answer any) er
 	return nil
 }
 
-// streamSilence is how long a node may say nothing in a long answer.
+// streamSilence is the idle timeout of a streamed response.
 const streamSilence = time.Minute
 
-// stream asks the administration for an answer of any length.
+// Stream sends a GET request for a response of any length. It fails only if the node is silent for streamSilence.
 func (o *Client) Stream(ctx context.Context, path string) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	a := &answer{cancel: cancel}
@@ -131,15 +131,15 @@ func (o *Client) Stream(ctx context.Context, path string) (io.ReadCloser, error)
 	return a, nil
 }
 
-// answer is a body that is cut off when the node falls silent.
+// answer is a response body with an idle timeout.
 type answer struct {
-	ctx     context.Context // of the request whose body this is
+	ctx     context.Context // the request's context
 	body    io.ReadCloser
 	silence *time.Timer
 	cancel  context.CancelCauseFunc
 }
 
-// Read is that of the body.
+// Read reads from the body and restarts the idle timeout.
 func (a *answer) Read(b []byte) (int, error) {
 	n, err := a.body.Read(b)
 	a.silence.Reset(streamSilence)
@@ -149,7 +149,7 @@ func (a *answer) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the request.
+// Close cancels the request and closes the body.
 func (a *answer) Close() error {
 	a.silence.Stop()
 	a.cancel(nil)

@@ -63,12 +63,13 @@ func Result(out io.Writer, asJSON bool, value any, lines ...string) error {
 	return nil
 }
 
-// UnusedFlag says that a flag has no effect. It is not an error, because earlier releases accept the flag.
+// UnusedFlag warns that a flag has no effect. It is not an error, because earlier releases accept the flag.
 func UnusedFlag(stderr io.Writer, flag, when string) {
 	Line(stderr, "! %s has no effect %s.", flag, when)
 }
 
-// Plain is text of somebody else that can do nothing to a terminal.
+// Plain makes untrusted text safe for a terminal. It turns newlines and tabs into spaces and drops other unprintable
+// characters.
 func Plain(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -81,7 +82,7 @@ func Plain(s string) string {
 	}, s)
 }
 
-// PlainLines is plain for a text whose line breaks stay.
+// PlainLines is like Plain but keeps newlines.
 func PlainLines(text string) string {
 	lines := strings.Split(text, "\n")
 	for i := range lines {
@@ -90,7 +91,7 @@ func PlainLines(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// Row writes cells, which may be another node's words.
+// Row writes a line of tab-separated cells, each passed through Plain. An empty cell after the first is shown as "-".
 func Row(w io.Writer, cells ...string) {
 	for i, c := range cells {
 		if c = Plain(c); c == "" && i > 0 {
@@ -98,10 +99,10 @@ func Row(w io.Writer, cells ...string) {
 		}
 		cells[i] = c
 	}
-	_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // into memory
+	_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // tables are buffered, and Flush reports errors
 }
 
-// TrimLines has no spaces at the ends of lines.
+// TrimLines removes trailing spaces from each line.
 func TrimLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, l := range lines {
@@ -110,7 +111,7 @@ func TrimLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// Line writes a sentence, which may hold other people's words.
+// Line formats a line and writes it through Plain.
 func Line(w io.Writer, format string, args ...any) { Row(w, fmt.Sprintf(format, args...)) }
 
 func Quantity(n int, noun string) string {
@@ -120,7 +121,7 @@ func Quantity(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// Time has the offset, so that it is unambiguous when the clocks go back, and flags accept it.
+// Time formats t in local time with its UTC offset, a form that flags accept. It returns "" for the zero time.
 func Time(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -128,7 +129,7 @@ func Time(t time.Time) string {
 	return t.Local().Format(time.DateTime + " -07:00")
 }
 
-// Age is a time that has passed, in its largest unit.
+// Age formats a duration in its largest unit, such as "3h".
 func Age(d time.Duration) string {
 	switch {
 	case d < time.Minute:
@@ -141,7 +142,7 @@ func Age(d time.Duration) string {
 	return fmt.Sprintf("%dd", int(d.Hours()/24))
 }
 
-// Size is a number of bytes in its largest unit.
+// Size formats a number of bytes in the largest unit that fits.
 func Size(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	v, i := float64(n), 0
@@ -159,8 +160,8 @@ func IsTerminal(f *os.File) bool {
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
-// Redraw writes over what is on the screen, or, where there is none, writes what
-// is not what it was.
+// Redraw overwrites the screen with text. If screen is false, it prints text only if that differs from *last. It stores
+// text in *last.
 func Redraw(out io.Writer, text string, last *string, screen bool) error {
 	same := text == *last
 	*last = text
@@ -177,8 +178,8 @@ func Redraw(out io.Writer, text string, last *string, screen bool) error {
 	return err
 }
 
-// Progress says how far long work is: in a terminal on one line that changes,
-// elsewhere a line every now and then.
+// Progress reports the progress of a long task. In a terminal it rewrites one line; elsewhere it prints a line every
+// few seconds.
 type Progress struct {
 	out     io.Writer
 	screen  bool
@@ -197,7 +198,7 @@ func NewProgress(out io.Writer) *Progress {
 	return &Progress{out: out, screen: ok && IsTerminal(f), began: now, shownAt: now}
 }
 
-// show is cheap while it is not time to say something.
+// Update shows the current progress if the last update is old enough. It is cheap to call often.
 func (m *Progress) Update(format string, args ...any) {
 	every := progressInLog
 	if m.screen {
@@ -209,7 +210,7 @@ func (m *Progress) Update(format string, args ...any) {
 	}
 }
 
-// say writes a line that stays.
+// Printf writes a permanent line.
 func (m *Progress) Printf(format string, args ...any) { m.write(fmt.Sprintf(format, args...), false) }
 
 func (m *Progress) write(text string, passing bool) {
@@ -220,8 +221,8 @@ func (m *Progress) write(text string, passing bool) {
 	if !passing {
 		text += "\n"
 	}
-	_, _ = io.WriteString(m.out, text) // remarks; the work is what counts
+	_, _ = io.WriteString(m.out, text) // progress output is best effort
 }
 
-// since is the time that the work has taken.
+// Elapsed formats the time since the task began.
 func (m *Progress) Elapsed() string { return fmt.Sprintf("%.1f s", time.Since(m.began).Seconds()) }
