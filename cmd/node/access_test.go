@@ -11,14 +11,14 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-func TestTokensOfSeveralNodes(t *testing.T) {
+func TestDemoTokenComesFromTheFirstServerThatAnswers(t *testing.T) {
 	up := true
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if !up {
 			w.WriteHeader(http.StatusNotFound)
 			return
 		}
-		_, _ = io.WriteString(w, `{"access_token":"t","expires_in":3600}`) // the command's end of it is what counts
+		_, _ = io.WriteString(w, `{"access_token":"t","expires_in":3600}`)
 	}))
 	defer s.Close()
 	a := &tokens{servers: []string{"http://127.0.0.1:1", s.URL}, login: "alice"}
@@ -35,8 +35,8 @@ func TestTokensOfSeveralNodes(t *testing.T) {
 	}
 }
 
-// Both tools go on at the second of their nodes when the first is gone.
-func TestToolsGoOnAtTheNextNode(t *testing.T) {
+// publish and watch fall back to the second server when the first is down.
+func TestCommandsFailOverToTheNextServer(t *testing.T) {
 	m := program(t, t.TempDir(), "127.0.0.1:0")
 	defer stopped(t, m)
 	servers := []string{"http://127.0.0.1:1", m.URL}

@@ -18,7 +18,7 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// parsed are the flags of a command line.
+// parsed parses a command line.
 func parsed(t *testing.T, args ...string) (*commands, error) {
 	t.Helper()
 	var c commands
@@ -30,7 +30,7 @@ func parsed(t *testing.T, args ...string) (*commands, error) {
 	return &c, err
 }
 
-// alone is a node of its own with an admin listener.
+// alone starts a standalone node with an admin listener.
 func alone(t *testing.T, data string) *serve.Main {
 	t.Helper()
 	c, err := parsed(t, "serve", "--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--no-fsync", "--data="+data)
@@ -44,7 +44,7 @@ func alone(t *testing.T, data string) *serve.Main {
 	return m
 }
 
-// backedUp is what node backup says; it must succeed.
+// backedUp runs the backup command, which must succeed, and returns its messages.
 func backedUp(t *testing.T, b Backup) string {
 	t.Helper()
 	var said bytes.Buffer
@@ -54,7 +54,7 @@ func backedUp(t *testing.T, b Backup) string {
 	return said.String()
 }
 
-// findings are those of node check, which must end with the error wanted.
+// findings runs the check command, which must return the error want, and returns its findings.
 func findings(t *testing.T, c Check, want error) (f Findings) {
 	t.Helper()
 	c.JSON = true
@@ -148,11 +148,11 @@ func TestBackupOfACluster(t *testing.T) {
 	}
 }
 
-func TestBackupSaysWhatToDo(t *testing.T) {
+func TestBackupErrorsSuggestAFix(t *testing.T) {
 	dir := t.TempDir()
 	half := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/admin/v1/cluster" {
-			_, _ = io.WriteString(w, `{"self":"n1","members":[]}`) // the command's end of it is what counts
+			_, _ = io.WriteString(w, `{"self":"n1","members":[]}`)
 			return
 		}
 		_, _ = io.WriteString(w, "\x89RCB\r\n\x1a\n\x00\x00\x00\x01h")

@@ -15,8 +15,8 @@ import (
 	"rollcall/persistence"
 )
 
-// says is what a node says of shards: "3=a" holds shard 3 with root a, "3=" does
-// not know it yet, "3:a" has an old copy.
+// says builds a node's digest report: "3=a" holds shard 3 with root a, "3=" has no digest yet, and "3:a" has a leftover
+// copy.
 func says(self, table string, shards ...string) gateway.DigestReport {
 	r := gateway.DigestReport{Self: self, TableHash: table, Settled: true}
 	for _, s := range shards {
@@ -55,7 +55,7 @@ func TestCompareDigests(t *testing.T) {
 	}
 }
 
-// told are nodes that answer with what they are given.
+// told starts a fake node that answers each round with the given digests.
 func told(t *testing.T, self string, digests func(round int) string) string {
 	t.Helper()
 	var rounds atomic.Int32
@@ -67,13 +67,13 @@ func told(t *testing.T, self string, digests func(round int) string) string {
 		case "/admin/v1/check":
 			text = "{\"users\":5}\n" + `{"users":9,"report":{"node":"1","users":9,"ghosts":2,"ghostUsers":["t/8:orgid:a","t/8:orgid:b\u001b[2J"]}}`
 		}
-		_, _ = w.Write([]byte(text)) // the command's end of it is what counts
+		_, _ = w.Write([]byte(text))
 	}))
 	t.Cleanup(s.Close)
 	return s.URL
 }
 
-func TestADifferenceMustLast(t *testing.T) {
+func TestCheckIgnoresTransientDifferences(t *testing.T) {
 	shard := func(n int, root string) string {
 		return fmt.Sprintf(`{"shard":%d,"holder":true,"of":2,"root":%q}`, n, root)
 	}

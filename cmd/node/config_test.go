@@ -25,7 +25,7 @@ func saveIn(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// exits runs the program and wants a status, and output that matches a pattern.
+// exits runs the program and checks its exit status and that its output matches pattern.
 func exits(t *testing.T, status int, pattern string, args ...string) string {
 	t.Helper()
 	c := node(t, args...)
@@ -36,7 +36,7 @@ func exits(t *testing.T, status int, pattern string, args ...string) string {
 	return string(out)
 }
 
-// awaitText waits until a text, read again and again, matches a pattern.
+// awaitText polls text until its result matches pattern.
 func (m *member) awaitText(t *testing.T, text func() string, pattern string) {
 	t.Helper()
 	within(t, m, func() string {
@@ -78,14 +78,14 @@ func TestConfigCheckGoesOnAfterAFlagThatCannotBeParsed(t *testing.T) {
 	exits(t, 80, "unexpected argument", "config", "check", file, file)
 }
 
-func TestSIGHUPReloadsAndTheAdminTokenGuards(t *testing.T) {
+func TestSIGHUPReloadsAndTheAdminTokenIsRequired(t *testing.T) {
 	dir := t.TempDir()
 	m := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--config", saveIn(t, dir, "c.yaml", ""))
 	target, err := url.Parse(m.admin)
 	if err != nil {
 		t.Fatal(err)
 	}
-	afar := httptest.NewServer(httputil.NewSingleHostReverseProxy(target)) // its callers are not on loopback for the node
+	afar := httptest.NewServer(httputil.NewSingleHostReverseProxy(target)) // behind a proxy, the node does not treat callers as local
 	defer afar.Close()
 	answers := func(want int, paths ...string) {
 		t.Helper()

@@ -26,7 +26,7 @@ import (
 	"rollcall/persistence"
 )
 
-// operated is a node in this process with its clients and its operator.
+// operated is an in-process node with methods to act as its clients and its operator.
 type operated struct {
 	*gatewaytest.Node
 	t   *testing.T
@@ -92,7 +92,7 @@ func (o operated) answer(method, path, token, body string) string {
 	return fmt.Sprint(status, " ", text)
 }
 
-// socket watches alice and acknowledges nothing. The function waits for its end.
+// socket opens a WebSocket that watches alice and never acknowledges. The returned function waits for it to close.
 func (o operated) socket(login, endpoint string) func() string {
 	ws, _, err := websocket.Dial(o.ctx, o.URL+"/v1/stream?client=Desk%1B/1.2", nil) //nolint:bodyclose // the socket has it
 	if err != nil {
@@ -100,7 +100,7 @@ func (o operated) socket(login, endpoint string) func() string {
 	}
 	hello := fmt.Sprintf(`{"type":"hello","token":%q,"endpoint":%q,"device":"Desktop"}`, o.User(o.t, login), endpoint)
 	for _, text := range []string{hello, `{"type":"watch","add":["` + aliceID + `"]}`} {
-		_ = ws.Write(o.ctx, websocket.MessageText, []byte(text)) // the end says why
+		_ = ws.Write(o.ctx, websocket.MessageText, []byte(text)) // a failure shows up in the close reason
 	}
 	end := make(chan string, 1)
 	go func() {
@@ -112,7 +112,7 @@ func (o operated) socket(login, endpoint string) func() string {
 	return func() string { return <-end }
 }
 
-// stream opens a long answer. The function waits for its end.
+// stream opens a streaming response. The returned function waits for it to end.
 func (o operated) stream(path, token string) func() string {
 	req, _ := http.NewRequestWithContext(o.ctx, http.MethodGet, o.URL+path, nil)
 	req.Header.Set("Authorization", "Bearer "+token)
@@ -164,7 +164,7 @@ func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
 	listsAndCloses(one, edge)
 	revokes(one, edge)
 
-	// The backup of a node that keeps no users.
+	// Back up a node without the presence role.
 	dir := t.TempDir()
 	_, backup := request(t, "GET", edge.Admin+"/admin/v1/backup", "", "")
 	c := persistence.RestoreConfig{Dir: filepath.Join(dir, "data"), Files: []string{filepath.Join(dir, "b")}, Store: persistence.Config{Ballast: -1}}
@@ -228,7 +228,7 @@ func revokes(one, edge operated) {
 	one.says("connections", "^3 ")
 
 	one.says("revoke bob --issued-before now", "Stored on 2 nodes")
-	edge.has(edge.answer("GET", "/v1/me/blocks", bob, ""), "^401.*revoked") // it is in the cache
+	edge.has(edge.answer("GET", "/v1/me/blocks", bob, ""), "^401.*revoked") // although the token is cached
 	edge.has(edge.answer("GET", ticket+"&endpoint=e", "", ""), "^401.*revoked")
 	edge.has(socket(), "4401")
 	edge.has(events(), `"code":4401`)

@@ -28,13 +28,13 @@ import (
 	"rollcall/presence"
 )
 
-// Each planted text has the word "planted" in it, or is one of these.
+// Every sensitive value that the test plants contains the word "planted" or is one of these.
 const (
 	plantedTenant  = "7e4a4700-9d3e-4b61-8f21-00000000beef"
 	plantedAddress = "203.0.113.77"
 )
 
-// plantedIssuer signs any claims.
+// plantedIssuer starts an issuer and returns a function that signs any claims.
 func plantedIssuer(t *testing.T) (issuer string, sign func(claims string) string) {
 	t.Helper()
 	key, text := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), base64.RawURLEncoding.EncodeToString
@@ -89,7 +89,7 @@ func TestTopAndDiagnose(t *testing.T) {
 
 	two.end(t, syscall.SIGKILL)
 	one.awaitText(t, one.log.String, "a member is gone")
-	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.admin}}) // the first is no node
+	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.admin}}) // the first URL is not a node
 	wantParts(t, files["summary.txt"], "n1", "n2")
 	wantParts(t, files["n1/log.jsonl"], "a member is gone")
 	wantParts(t, files["top.txt"], "on 1 of 2 nodes")
@@ -155,7 +155,7 @@ func watchAnn(t *testing.T, m *member, token string) {
 	}
 }
 
-// checkTop allows for requests and batches that were repeated.
+// checkTop checks the output of the top command, allowing for repeated requests and batches.
 func checkTop(t *testing.T, m *member) {
 	t.Helper()
 	top := Top{Client: adminapi.Client{Admin: m.admin}, Minutes: 15}
@@ -180,7 +180,7 @@ func checkTop(t *testing.T, m *member) {
 	wantParts(t, render(), "from 1 to 15")
 }
 
-// diagnosed returns an archive's files by node name and file name, having searched them for what was planted.
+// diagnosed runs diagnose, checks that no planted value is in the archive, and returns its files by node and file name.
 func diagnosed(t *testing.T, d Diagnose) map[string]string {
 	t.Helper()
 	d.Output = path.Join(t.TempDir(), "report")

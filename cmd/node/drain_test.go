@@ -22,7 +22,7 @@ import (
 	"rollcall/shard"
 )
 
-// ended waits until the process has ended by itself.
+// ended waits for the process to exit by itself.
 func (m *member) ended(t *testing.T) error {
 	t.Helper()
 	done := make(chan error, 1)
@@ -46,7 +46,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// connected is the client of a demo user.
+// connected returns a connected client of a demo user.
 func connected(t *testing.T, login, server string) *client.Client {
 	t.Helper()
 	cfg, err := (&Access{Server: []string{server}, User: login}).config()
@@ -61,12 +61,12 @@ func connected(t *testing.T, login, server string) *client.Client {
 	return c
 }
 
-// others are users of the home tenant that nobody has logged in as.
+// others is the number of extra users in the home tenant who never log in.
 const others = 40
 
 func stranger(i int) string { return fmt.Sprintf("8:orgid:5712a463-6c1f-4f0e-a9be-%012d", i) }
 
-// seen takes what a watcher is shown until the context ends.
+// seen collects the changes that a watcher receives until the context ends.
 type seen struct {
 	versions map[string]presence.Version
 	faults   []string
@@ -74,7 +74,7 @@ type seen struct {
 	done     chan struct{}
 }
 
-// observe checks that nobody goes back or offline.
+// observe fails the test if a watched user's version decreases or the user goes offline.
 func observe(t *testing.T, c *client.Client) *seen {
 	ctx, stop := context.WithCancel(t.Context())
 	s := &seen{versions: map[string]presence.Version{}, stop: stop, done: make(chan struct{})}
@@ -95,7 +95,7 @@ func observe(t *testing.T, c *client.Client) *seen {
 	return s
 }
 
-// occupied publishes for the strangers and gives their versions.
+// occupied publishes for the extra users and returns their versions.
 func occupied(t *testing.T, server string) map[string]presence.Version {
 	t.Helper()
 	token, err := (&Token{Server: server, App: true}).fetch(t.Context())
@@ -115,9 +115,8 @@ func occupied(t *testing.T, server string) map[string]presence.Version {
 	return versions
 }
 
-// A node is drained while others look: its client is at the other one soon, nobody
-// is seen offline, what it owned is served there as it was, and the process ends
-// well.
+// A node is drained while it is watched. Its client soon moves to the other node, no user appears offline, its users
+// are served there unchanged, and the process exits cleanly.
 func TestDrainedProcessLosesNothing(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	dir := t.TempDir()
@@ -162,7 +161,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	if r := b.view(t); r.Shards.Served != shard.Count {
 		t.Errorf("the other node serves %d shards", r.Shards.Served)
 	}
-	<-time.After(17 * time.Second) // longer than the grace: who was lost would be offline now
+	<-time.After(17 * time.Second) // longer than the grace period, after which a lost device would show as offline
 	watch.stop()
 	<-watch.done
 	if len(watch.faults) > 0 {
@@ -173,7 +172,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 			t.Errorf("%s is shown as %+v, was %s", user, p, v)
 		}
 	}
-	b.end(t, syscall.SIGTERM) // the last one: nobody takes its shards
+	b.end(t, syscall.SIGTERM) // the last node has nobody to hand its shards to
 }
 
 func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
@@ -185,7 +184,7 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 	for _, p := range []struct {
 		m  *member
 		by syscall.Signal
-	}{{b, syscall.SIGSTOP}, {a, syscall.SIGTERM}} { // b is alive for some seconds, and takes nothing
+	}{{b, syscall.SIGSTOP}, {a, syscall.SIGTERM}} { // b counts as alive for a few seconds but accepts no shards
 		if err := p.m.process.Process.Signal(p.by); err != nil {
 			t.Fatal(err)
 		}
@@ -204,9 +203,8 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 	}
 }
 
-// Nobody takes the shards in time: the command says how many are left, and both
-// it and the process fail.
-func TestDrainThatRunsOutOfTime(t *testing.T) {
+// When no node takes the shards in time, the command reports how many are left, and both it and the node fail.
+func TestDrainFailsOnTimeout(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=100ms")
@@ -215,7 +213,7 @@ func TestDrainThatRunsOutOfTime(t *testing.T) {
 	if err := b.process.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer // at once: in a second b is taken for dead, and nobody is left to take anything
+	var out bytes.Buffer // drain at once: in a second b is declared dead, and a would have no peer to wait for
 	err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).run(t.Context(), &out)
 	if err == nil || !strings.Contains(out.String(), "not drained after ") || !strings.Contains(err.Error(), "the drain has run out of time: ") {
 		t.Errorf("drain: %v\n%s", err, &out)
@@ -226,7 +224,7 @@ func TestDrainThatRunsOutOfTime(t *testing.T) {
 	}
 }
 
-func TestDrainSaysWhatIsLeft(t *testing.T) {
+func TestDrainReportsRemainingShardsAndClients(t *testing.T) {
 	for name, tt := range map[string]struct {
 		status       int
 		lines        string
@@ -248,7 +246,7 @@ func TestDrainSaysWhatIsLeft(t *testing.T) {
 					t.Errorf("%s %s", r.Method, r.URL)
 				}
 				w.WriteHeader(tt.status)
-				_, _ = io.WriteString(w, tt.lines) // the command's end of it is what counts
+				_, _ = io.WriteString(w, tt.lines)
 			}))
 			defer s.Close()
 			var out bytes.Buffer

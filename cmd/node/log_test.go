@@ -17,7 +17,7 @@ func TestVersionIsPrinted(t *testing.T) {
 	}
 }
 
-// Both outputs of a process, with a collector that refuses spans and a second start that fails.
+// Standard output and standard error hold only JSON, even when the collector refuses spans and a second start fails.
 func TestJSONLogHasNoPlainLine(t *testing.T) {
 	collector := httptest.NewServer(http.NotFoundHandler())
 	defer collector.Close()

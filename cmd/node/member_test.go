@@ -29,7 +29,7 @@ type member struct {
 	log                *journal
 }
 
-// journal is what a process logs.
+// journal collects the log of a process.
 type journal struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -47,7 +47,7 @@ func (j *journal) String() string {
 	return j.text.String()
 }
 
-// joined starts a node and reads where it is from what it says.
+// joined starts a node and reads its addresses from its output.
 func joined(t *testing.T, dir, name string, args ...string) *member {
 	t.Helper()
 	args = append([]string{
@@ -72,7 +72,7 @@ func joined(t *testing.T, dir, name string, args ...string) *member {
 	return m
 }
 
-// read takes a line of what the node says.
+// read parses one line of the node's start-up output.
 func (m *member) read(words []string) {
 	for i, w := range words {
 		switch {
@@ -86,7 +86,7 @@ func (m *member) read(words []string) {
 	}
 }
 
-// end ends the process, once.
+// end signals the process and waits for it. Later calls do nothing.
 func (m *member) end(t *testing.T, by os.Signal) {
 	if m.process.ProcessState != nil {
 		return
@@ -97,7 +97,7 @@ func (m *member) end(t *testing.T, by os.Signal) {
 	}
 }
 
-// within waits for a condition that says what is missing.
+// within waits until missing returns "". Otherwise its result describes the failure.
 func within(t *testing.T, m *member, missing func() string) {
 	t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
@@ -109,7 +109,7 @@ func within(t *testing.T, m *member, missing func() string) {
 	}
 }
 
-// request is answered by a node; status 0 where none was there.
+// request sends an HTTP request to a node. The status is 0 if there was no response.
 func request(t *testing.T, method, url, token, body string, header ...string) (int, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
@@ -128,7 +128,7 @@ func request(t *testing.T, method, url, token, body string, header ...string) (i
 	if err != nil {
 		return 0, err.Error()
 	}
-	defer func() { _ = res.Body.Close() }() // it is read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
 	if err != nil {
 		return 0, err.Error()
@@ -136,7 +136,7 @@ func request(t *testing.T, method, url, token, body string, header ...string) (i
 	return res.StatusCode, string(text)
 }
 
-// view is the cluster as a member sees it.
+// view returns the member's cluster report.
 func (m *member) view(t *testing.T) *gateway.ClusterReport {
 	t.Helper()
 	var r gateway.ClusterReport
@@ -147,9 +147,8 @@ func (m *member) view(t *testing.T) *gateway.ClusterReport {
 	return &r
 }
 
-// settled waits until the members are ready, see one another live and no other,
-// have one table, and nothing is on its way between them. It gives what they said
-// at the end, one right after the other.
+// settled waits until the members are ready, see exactly each other as alive, share one shard table and are moving no
+// shards. It returns their final reports.
 func settled(t *testing.T, members ...*member) []*gateway.ClusterReport {
 	t.Helper()
 	views := make([]*gateway.ClusterReport, len(members))
@@ -180,7 +179,7 @@ func settled(t *testing.T, members ...*member) []*gateway.ClusterReport {
 	return views
 }
 
-// tool runs the program and returns what it says.
+// tool runs the program and returns its output.
 func tool(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := node(t, args...).CombinedOutput()
@@ -195,7 +194,7 @@ const (
 	busyCall = `{"source":"app","key":"test","availability":"Busy","activity":"InACall","duration":"PT1H"}`
 )
 
-// published says Busy for alice by one node and waits until another reads it.
+// published publishes Busy for alice on one node and waits until another node returns it.
 func published(t *testing.T, by, read *member, token string) {
 	t.Helper()
 	within(t, by, func() string {
@@ -237,7 +236,7 @@ func TestTwoNodesAreOneCluster(t *testing.T) {
 	if err := <-w.done; err != nil {
 		t.Error("watch ends with", err)
 	}
-	within(t, one, func() string { // a node that answers late is a suspect for a moment
+	within(t, one, func() string { // a node that answers late is briefly a suspect
 		table := strings.Join(lines(tool(t, "members", "--admin", one.admin)), "\n")
 		for _, want := range []string{"cluster berlin: 2 members", "* " + a.Self + " alive", b.Self + " alive", two.url} {
 			if !strings.Contains(table, want) {
@@ -321,7 +320,7 @@ func TestNodeOfAnotherClusterStaysOutside(t *testing.T) {
 	}
 }
 
-func TestMemberSaysWhyItDoesNotStart(t *testing.T) {
+func TestMemberReportsWhyItCannotStart(t *testing.T) {
 	dir := t.TempDir()
 	secrets := filepath.Join(dir, "secrets")
 	tool(t, "certs", "--dir", secrets, "--cluster", "other", "n1")
@@ -329,7 +328,7 @@ func TestMemberSaysWhyItDoesNotStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = taken.Close() }() // nothing was accepted
+	defer func() { _ = taken.Close() }()
 	at := taken.Addr().String()
 	for name, tt := range map[string]struct {
 		args []string

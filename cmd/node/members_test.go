@@ -35,7 +35,7 @@ func report() *gateway.ClusterReport {
 	}
 }
 
-// lines are without their alignment.
+// lines splits text into lines and collapses the padding between columns.
 func lines(text string) []string {
 	all := strings.Split(text, "\n")
 	for i, l := range all {
@@ -58,7 +58,7 @@ func expectLines(t *testing.T, text string, want ...string) {
 	}
 }
 
-func TestMembersAreATable(t *testing.T) {
+func TestMembersPrintsATable(t *testing.T) {
 	var b strings.Builder
 	drawMembers(&b, report(), noon)
 	expectLines(t, b.String(),
@@ -86,7 +86,7 @@ func TestMembersAreATable(t *testing.T) {
 	}
 }
 
-func TestShardsAreBars(t *testing.T) {
+func TestShardsPrintsABarPerMember(t *testing.T) {
 	var b strings.Builder
 	drawShards(&b, report(), noon)
 	expectLines(t, b.String(),
@@ -125,18 +125,18 @@ func TestShardsReadsAUserAsOtherCommandsDo(t *testing.T) {
 	}
 }
 
-// answering is a server that always answers alike.
+// answering returns a ClusterView of a server that always sends the same response.
 func answering(t *testing.T, status int, body string) ClusterView {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
-		_, _ = w.Write([]byte(body)) // the client may have heard enough
+		_, _ = w.Write([]byte(body)) // the client may close the connection early
 	}))
 	t.Cleanup(s.Close)
 	return ClusterView{Client: adminapi.Client{Admin: s.URL}}
 }
 
-func TestAnswersOfNoNodeAreRefused(t *testing.T) {
+func TestResponsesFromOtherServersAreRejected(t *testing.T) {
 	for name, tt := range map[string]struct {
 		status     int
 		body, want string
@@ -167,7 +167,7 @@ func TestAnswersOfNoNodeAreRefused(t *testing.T) {
 	}
 }
 
-// counted ends the watching after some writes.
+// counted is a writer that ends the watch after a number of writes.
 type counted struct {
 	text strings.Builder
 	left int
@@ -181,7 +181,7 @@ func (c *counted) Write(b []byte) (int, error) {
 	return c.text.Write(b)
 }
 
-func TestWatchWritesWhatHasChanged(t *testing.T) {
+func TestWatchPrintsOnlyChangedReports(t *testing.T) {
 	asked := 0
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if asked++; asked == 3 {
@@ -206,7 +206,7 @@ func TestWatchWritesWhatHasChanged(t *testing.T) {
 	}
 }
 
-func TestScreenIsDrawnOver(t *testing.T) {
+func TestRedrawOverwritesTheScreen(t *testing.T) {
 	var out strings.Builder
 	last := ""
 	for range 2 {

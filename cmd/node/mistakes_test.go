@@ -72,7 +72,7 @@ func TestAMissingFieldDeletesNothingSilently(t *testing.T) {
 		{`^200`, native, `{"source":"note","Note":"","pinned":true}`},
 		{`^200.*"warnings":\["The note was removed`, native, `{"source":"note"}`},
 	} {
-		token := n.token(strconv.Itoa(i) + "@example.com") // each has its own rate of publishes
+		token := n.token(strconv.Itoa(i) + "@example.com") // each user has a separate publish quota
 		n.answers("^200", token, native, `{"source":"note","note":"keep"}`)
 		n.answers(c[0], token, c[1], c[2])
 		n.answers(`"statusMessage":null`, token, "GET /v1.0/me/presence", "")

@@ -23,7 +23,7 @@ import (
 	"rollcall/presence"
 )
 
-// namedNode is a node whose users are called by their e-mail addresses.
+// namedNode is a node whose users are identified by e-mail address.
 type namedNode struct {
 	*member
 	t    *testing.T
@@ -77,7 +77,7 @@ func (n namedNode) socket(query, token, want string, frames ...string) string {
 	}
 	n.t.Cleanup(func() { _ = ws.CloseNow() })
 	for _, frame := range append([]string{`{"type":"hello","endpoint":"e","token":"` + token + `"}`}, frames...) {
-		_ = ws.Write(n.t.Context(), websocket.MessageText, []byte(frame)) // the read says why
+		_ = ws.Write(n.t.Context(), websocket.MessageText, []byte(frame)) // a failure shows up in the next read
 	}
 	for {
 		_, frame, err := ws.Read(n.t.Context())
@@ -95,7 +95,7 @@ const (
 	aliceLower   = "alice.smith@example.com"
 )
 
-func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
+func TestUnknownUserNamesAreReportedEverywhere(t *testing.T) {
 	t.Parallel()
 	n := startNamed(t)
 	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
@@ -115,7 +115,7 @@ func TestWhoeverNamesAnUnseenUserIsTold(t *testing.T) {
 		{`^204`, writer, "PUT /v1/me/blocks/nobody"},
 		{`^204`, alice, "PUT /v1/me/blocks/" + other},
 		{`^204`, alice, "PUT /v1/me/blocks/bob@example.com"},
-		{`"Offline".*"userName":"` + aliceAddress + `"}`, bob, "GET /v1/presence?user=" + aliceAddress}, // a block does not show
+		{`"Offline".*"userName":"` + aliceAddress + `"}`, bob, "GET /v1/presence?user=" + aliceAddress}, // the response does not reveal a block
 		{`"availability":"Offline"`, bob, "GET /v1.0/users/" + aliceAddress + "/presence"},
 		{`never seen a presence of \\"Bob@`, alice, "GET /v1/explain?viewer=Bob@example.com"},
 		{`never seen`, app, "GET /v1/explain?user=" + aliceLower},
@@ -145,7 +145,7 @@ func feedTellsOfUnseenUsers(n namedNode, app string) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	_ = res.Body.Close() // only the header counts
+	_ = res.Body.Close()
 	if got := res.Header.Get("Rollcall-Unknown-Users"); got != "no%20body" {
 		n.t.Errorf("the feed names %q: %s", got, res.Status)
 	}
@@ -237,7 +237,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 		}
 	}
 	elsewhere := []string{"watch", "forget"} // need a second user or a dead member
-	// The product of these is a running node, a file, a token or a script.
+	// These commands produce a running node, a file, a token or a script, so they have no --json.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
 		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value a line." })
@@ -268,7 +268,7 @@ func TestPublishWarnsOfFlagsWithoutEffect(t *testing.T) {
 	}
 }
 
-// Scripts that were written for earlier releases have these flags.
+// Scripts written for earlier releases pass these flags.
 func TestFlagsWithoutEffectDoNotFailACommand(t *testing.T) {
 	t.Parallel()
 	n := startNamed(t)

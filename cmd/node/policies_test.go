@@ -16,8 +16,8 @@ import (
 	"rollcall/presence"
 )
 
-// administered is a data directory with so many policies that they go into no one
-// message: the home tenant's is private.
+// administered fills a data directory with more policies than fit into one message. The home tenant's policy is
+// private.
 func administered(t *testing.T, dir string, others int) {
 	t.Helper()
 	s, err := persistence.Open(persistence.Config{
@@ -53,9 +53,9 @@ func administered(t *testing.T, dir string, others int) {
 	}
 }
 
-// Empty nodes that join one with many large policies show a visitor nothing that
-// these hide, from their first answer on, and are ready when they know them all.
-func TestWhoJoinsShowsNothingThatPoliciesHide(t *testing.T) {
+// Empty nodes join a node with many large policies. From their first response they reveal nothing that the policies
+// hide, and they become ready only when they have them all.
+func TestJoiningNodeRevealsNothingThatPoliciesHide(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	dir := t.TempDir()
 	administered(t, filepath.Join(dir, "n1"), norace.Size(250, 10))

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// asProgram makes the test's own binary the program.
+// asProgram is the environment variable that makes the test binary run as the program.
 const asProgram = "ROLLCALL_TEST_AS_PROGRAM"
 
 func init() {
@@ -25,7 +25,7 @@ func init() {
 	}
 }
 
-// node is the real program as a process.
+// node returns a command that runs the real program.
 func node(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
@@ -35,7 +35,7 @@ func node(t *testing.T, args ...string) *exec.Cmd {
 	return c
 }
 
-func TestProcessServesUntilItIsTold(t *testing.T) {
+func TestProcessServesUntilItIsSignalled(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "store")
 	c := node(t, "--listen", "127.0.0.1:0", "--admin-listen=", "--data", data, "--no-fsync", "--log-level", "debug", "--log-requests")
 	var log bytes.Buffer
@@ -80,7 +80,7 @@ func TestProcessServesUntilItIsTold(t *testing.T) {
 	}
 }
 
-func TestProcessSaysWhyItDoesNotStart(t *testing.T) {
+func TestProcessReportsWhyItCannotStart(t *testing.T) {
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestDevelopmentTokensSurviveARestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = res.Body.Close() }() // not read
+	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
 		t.Errorf("a token from before the restart was answered %d", res.StatusCode)
 	}

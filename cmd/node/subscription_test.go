@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// The node that tells a receiver dies between a change and the receiver's answer: another
-// one tells it again, and goes on.
-func TestSubscriptionOutlivesTheNodeThatTellsOfIt(t *testing.T) {
+// The notifying node dies between a change and the receiver's response. Another node repeats the notification and takes
+// over.
+func TestSubscriptionOutlivesTheNotifyingNode(t *testing.T) {
 	called, dead := make(chan string, 1000), make(chan struct{})
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := r.URL.Query().Get("validationToken"); token != "" {

@@ -77,14 +77,14 @@ func TestTokensOfDex(t *testing.T) {
 	m, _ := loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=other")
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", alice, "")
 
-	// What is proposed for alice lets in her group and nobody else.
+	// The settings proposed for alice admit her group and nobody else.
 	_, proposed := followProposals(t, m.Admin, alice, []string{"--issuer=" + issuer})
 	m, _ = loggingNode(t, t.TempDir(), proposed...)
 	wantStatus(t, 200, m.URL+"/v1/publish", alice, `{"source":"note","note":"by group"}`)
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", alice, ""), "by group")
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", bob, "")
 
-	// The recipe lets in everybody, as a user.
+	// The documented recipe admits everybody as a user.
 	m, _ = loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=rollcall", "--tenant=example", "--user-claim=email",
 		"--user-permissions=Presence.Read.All Presence.ReadWrite")
 	wantStatus(t, 200, m.URL+"/v1/publish", bob, `{"source":"note","note":"by recipe"}`)

@@ -20,7 +20,7 @@ import (
 	"rollcall/cmd/serve"
 )
 
-// The user "auth0|42" of the tenant "example", by Python's uuid.uuid5.
+// The GUID of the user "auth0|42" in the tenant "example", computed with Python's uuid.uuid5.
 const namedUser, namedGUID = "auth0|42", "654ef224-878f-5d62-be7d-01f49c325b80"
 
 // oidcServer runs npm's oidc-provider.
@@ -74,7 +74,7 @@ func wantParts(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// wantStatus gets a URL, or posts a body to it.
+// wantStatus sends a GET, or a POST if there is a body, and checks the status.
 func wantStatus(t *testing.T, want int, address, token, body string, header ...string) string {
 	t.Helper()
 	method := http.MethodGet
@@ -147,7 +147,8 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantParts(t, wantStatus(t, 200, m.Admin+"/metrics", "", ""), "\nrollcall_ready 0\n")
 }
 
-// peopleNamedAsClients follows the recipe for RFC 9068, with which no choice of a name makes a person an application.
+// peopleNamedAsClients checks that, with the recipe for RFC 9068, no choice of user name turns a person into an
+// application.
 func peopleNamedAsClients(t *testing.T, issuer, app string, args []string) {
 	t.Helper()
 	m, _ := loggingNode(t, t.TempDir(), append([]string{"--service-account=client_id=service"}, args...)...)
@@ -182,7 +183,7 @@ func watchByName(t *testing.T, m *serve.Main, bob string) {
 	}
 }
 
-func TestTokenAsPeopleCopyIt(t *testing.T) {
+func TestReadTokenAcceptsCopiedForms(t *testing.T) {
 	for _, typed := range []string{
 		"\ufeffa.b.c\r\n", `"a.b.c"`, "a.b\n  .c", "Bearer a.b.c", "'authorization: bearer a.b.c'", "\xff\xfea\x00.\x00b\x00.\x00c\x00",
 	} {

@@ -74,7 +74,7 @@ const (
 	tenantA      = issuerA + ";--tenant=ex"
 )
 
-// proposalCases have flags with semicolons between them. In a case with none, nothing may be proposed.
+// The flags in proposalCases are separated by semicolons. A case marked none must get no proposal.
 var proposalCases = []struct {
 	flags, path, claims, want string
 	none                      bool

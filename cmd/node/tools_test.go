@@ -19,15 +19,14 @@ import (
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // of http.DefaultClient,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // kept for the next request
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // the idle connections
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // of http.DefaultClient
 }
 
-// apart is where no other test takes ports: a node finds its own free when it
-// starts again.
+// apart is an address that no other test uses, so a restarted node finds its port free.
 const apart = "127.0.7.1:0"
 
-// program is the real program serving on a free port until the test ends.
+// program starts a node in this process, which serves until the test ends.
 func program(t *testing.T, data, listen string) *serve.Main {
 	t.Helper()
 	var c commands
@@ -53,7 +52,7 @@ func stopped(t *testing.T, m *serve.Main) {
 	}
 }
 
-// watcher is node watch in plain mode, read line by line.
+// watcher runs the watch command in plain mode and reads its lines.
 type watcher struct {
 	t     *testing.T
 	lines chan string
@@ -90,7 +89,7 @@ func watching(t *testing.T, w *Watch) *watcher {
 	return r
 }
 
-// until reads lines until one has the words, and returns its fields.
+// until reads lines until one contains words, and returns that line's fields.
 func (w *watcher) until(words string) []string {
 	w.t.Helper()
 	deadline := time.After(30 * time.Second)
@@ -180,7 +179,7 @@ func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 	w.until(`"availability":"Offline"`)
 }
 
-func TestToolsSayWhatToDo(t *testing.T) {
+func TestCommandErrorsSuggestAFix(t *testing.T) {
 	m := program(t, t.TempDir(), "127.0.0.1:0")
 	defer stopped(t, m)
 	here := Access{Server: []string{m.URL}, User: "alice"}
@@ -216,7 +215,7 @@ func TestToolsSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestAutoPublishesWhatShowsByItself(t *testing.T) {
+func TestAutoSourceIsVisibleWithoutASignIn(t *testing.T) {
 	for name, tt := range map[string]struct {
 		p    Publish
 		want []string
@@ -251,7 +250,7 @@ func TestAutoPublishesWhatShowsByItself(t *testing.T) {
 	}
 }
 
-func TestApplicationPublishesForSomebody(t *testing.T) {
+func TestApplicationPublishesForAUser(t *testing.T) {
 	p := &Publish{Access: Access{Token: "app", User: "dave"}}
 	got, ok := p.onBehalf(client.Note{}).(client.For)
 	if want := "5c0a7a10-9d3e-4b61-8f21-000000000002/8:orgid:da4e0000-6c1f-4f0e-a9be-000000000004"; !ok || got.User != want {

@@ -50,7 +50,7 @@ func TestTableShowsARowPerUser(t *testing.T) {
 	}
 }
 
-func TestLatencyIsThatOfChangesSeenHappening(t *testing.T) {
+func TestLatencyIsShownOnlyForLiveChanges(t *testing.T) {
 	v, _ := shows(t, busyAlice(noon))
 	if v.rows[0].latency != 0 {
 		t.Errorf("the first state, which may be old, has a latency of %s", v.rows[0].latency)
@@ -83,7 +83,7 @@ func TestTableFitsTheScreen(t *testing.T) {
 	}
 }
 
-func TestHeaderTellsOfTheConnection(t *testing.T) {
+func TestHeaderShowsTheConnectionState(t *testing.T) {
 	_, lines := shows(t, client.State{
 		Status: client.Waiting, Err: errors.New("connection refused"), Retry: noon.Add(3 * time.Second),
 	}, busyAlice(noon))

@@ -21,7 +21,7 @@ func succeeds(t *testing.T, method, url, token, body string) (string, bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func succeeds(t *testing.T, method, url, token, body string) (string, bool) {
 }
 
 // The node's own webhook caller is used, so the test fails if the admin listener no longer recognizes it.
-func TestTheAdminListenerIsNoReceiver(t *testing.T) {
+func TestAdminListenerRefusesWebhookCalls(t *testing.T) {
 	t.Chdir(t.TempDir())
 	m := configured(t, "")
 	issued, _ := succeeds(t, http.MethodGet, m.URL+"/dev/token?user=alice", "", "")

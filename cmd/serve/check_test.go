@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// save replaces a file at once, as a running node may read it.
+// save replaces a file atomically, because a running node may be reading it.
 func save(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
@@ -64,7 +64,7 @@ func TestVerifyNamesTheLine(t *testing.T) {
 	}
 }
 
-func TestAMistakeInReadingHidesNoOther(t *testing.T) {
+func TestParseErrorDoesNotHideOtherErrors(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for file, want := range map[string]string{"tls-cert: gone": "--tls-key is missing", "tls-key: gone": "--tls-cert is missing", "log: [xml": "c:1"} {
 		save(t, "c", file)
@@ -83,7 +83,7 @@ func TestWarningsAboutSettings(t *testing.T) {
 	}
 }
 
-func TestEveryHostGivesAName(t *testing.T) {
+func TestEveryHostNameYieldsAValidMemberName(t *testing.T) {
 	for host, want := range map[string]string{"n1.example": "n1.example", "Büro PC": "B-ro-PC", strings.Repeat("h", 64): strings.Repeat("h", 63)} {
 		if got := hostName(host); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -96,7 +96,7 @@ func TestAPipeIsReadOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = r.Close() }() // it was read
+	defer func() { _ = r.Close() }()
 	if _, err := w.WriteString("\ufeff0123456789abcdef \r\n"); err != nil || w.Close() != nil {
 		t.Fatal(err)
 	}

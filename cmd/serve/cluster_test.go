@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway"
 )
 
-// seedFile is a file of seeds with the text.
+// seedFile writes text to a file of seeds and returns its path.
 func seedFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "seeds")
@@ -169,7 +169,7 @@ func TestGatewayOfAClusterNeedsAnAddressForClients(t *testing.T) {
 	}
 }
 
-func TestANodeThatHasLostItsIssuerEnds(t *testing.T) {
+func TestMemberWithoutTheClustersIssuerStops(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file, _ := issuerWithToken(t)
 	production := configured(t, file+"\ngossip-listen: 127.0.0.1:0")

@@ -22,7 +22,7 @@ import (
 
 // The tests of this file take the settings from Flags, so a new one needs no line here.
 
-// production is a member of a cluster behind a proxy, whose data directory has users.
+// production returns the settings of a cluster member behind a proxy, whose data directory has users.
 func production(t *testing.T) map[string]string {
 	t.Helper()
 	t.Chdir(t.TempDir())
@@ -94,7 +94,7 @@ func variable(name string) string {
 	return "ROLLCALL_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// sources give one setting its value in each of the ways. The error is that of reading the settings.
+// sources holds a function for each way to set a value. Each returns the error from reading the settings.
 var sources = map[string]func(t *testing.T, others map[string]string, name, value string) (*Flags, error){
 	"file": func(t *testing.T, others map[string]string, name, value string) (*Flags, error) {
 		return withFile(t, others, name, name+": "+strconv.QuoteToASCII(value), settings.Input{})
@@ -114,7 +114,7 @@ var sources = map[string]func(t *testing.T, others map[string]string, name, valu
 	},
 }
 
-// manglings have VALUE where the value is.
+// manglings are templates in which VALUE stands for the setting's value.
 var manglings = []string{
 	`"VALUE"`, `'VALUE'`, `VALUE"`, "“VALUE”", "VALUE # production", "[VALUE]", "[]", "\ufeffVALUE", "VALUE\u200b", "VALUE\nVALUE", "file:~/VALUE",
 	"${NAME}", "${NAME}/VALUE", "$NAME", "$(NAME)", "%NAME%", "{{ .Values.name }}", "<no value>", "null", "undefined", "None",
@@ -164,7 +164,7 @@ func TestSpaceAroundASettingIsDroppedOrRefused(t *testing.T) {
 	}
 }
 
-// nature is what a node is.
+// nature summarises the settings that decide which kind of node starts.
 func nature(s *Flags) string {
 	dev, _ := s.mode()
 	return fmt.Sprintf("development %v, ids %v, store %s, TLS %v, cluster %q %v, waits for others %v, open administration %v",
@@ -186,7 +186,7 @@ func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
 				}
 			}
 		}
-		if name != "data" { // the image uses its default, and nothing tells that choice from a lost line
+		if name != "data" { // the image relies on this default, so a missing line cannot be an error
 			judge("left out", name == "admin-token-file")(withFile(t, inUse, name, "", settings.Input{}))
 		}
 		judge("without a value", false)(withFile(t, inUse, name, name+":", settings.Input{}))
@@ -224,7 +224,7 @@ func TestNoSettingForTokensStartsDevelopmentMode(t *testing.T) {
 	}
 }
 
-func TestNoSlipStartsDevelopmentMode(t *testing.T) {
+func TestNoTypoStartsDevelopmentMode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	refused := func(how string, s *Flags, want bool) {
 		t.Helper()
@@ -254,7 +254,7 @@ func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
 	for name := range unreadable {
 		unreadable[name] = "${NAME}"
 	}
-	// These can be read, and are wrong.
+	// These values parse but are invalid.
 	wrong := map[string]string{
 		"name": "a b", "listen": "8080", "admin-listen": "8081", "admin-token-file": "gone", "public-url": "presence", "tls-cert": "tokens",
 		"max-sockets": "0", "max-sockets-per-address": "0", "max-handshakes": "0", "min-copies": "9", "log-level": "loud",

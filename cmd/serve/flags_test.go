@@ -119,9 +119,8 @@ func TestStorageErrorEndsTheProgram(t *testing.T) {
 	}
 }
 
-// After a panic that concerns every user the node ends in order: the store is closed when
-// the process ends, and the next one starts.
-func TestPanicEndsTheProgramInOrder(t *testing.T) {
+// After a panic that affects every user, the node shuts down cleanly: its store is closed, and the next start succeeds.
+func TestPanicShutsTheNodeDownCleanly(t *testing.T) {
 	f, err := flags(t, "--listen=127.0.0.1:0", "--admin-listen=", "--data="+t.TempDir()+"/store", "--no-fsync")
 	if err != nil {
 		t.Fatal(err)
@@ -164,13 +163,13 @@ func TestTLS(t *testing.T) {
 	if err != nil || !strings.HasPrefix(m.URL, "https://") {
 		t.Fatalf("%s: %v", m.URL, err)
 	}
-	defer func() { _ = res.Body.Close() }() // not read
+	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK || res.TLS.Version < tls.VersionTLS12 {
 		t.Errorf("answered %d over TLS %x", res.StatusCode, res.TLS.Version)
 	}
 }
 
-// certificate writes one for 127.0.0.1 and gives its files.
+// certificate writes a certificate for 127.0.0.1 and returns its files.
 func certificate(t *testing.T, dir string) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -82,8 +82,8 @@ func TestEveryMistakeOfAnIssuerIsReported(t *testing.T) {
 	}
 }
 
-// Each value is tried alone, with its issuer's name beside another issuer, and there without the name.
-func TestSettingsThatCannotBeMeant(t *testing.T) {
+// Each value is tried with one issuer, then with two issuers, with and without the ISSUER= prefix.
+func TestImplausibleIssuerSettingsAreRefused(t *testing.T) {
 	const read = "grant=Presence.Read if "
 	for want, all := range map[string][]string{
 		"all be one user":    {"user-claim=aud", "user-claim=tid", "user-claim=iss", "user-claim=client_id", "user-claim=groups"},
@@ -124,7 +124,7 @@ func TestSettingsThatCannotBeMeant(t *testing.T) {
 
 func TestAnotherIssuerDoesNotLockStoredUsersOut(t *testing.T) {
 	data := t.TempDir()
-	save(t, data+"/identity", "") // it stands for a store
+	save(t, data+"/identity", "") // makes the directory look like a store
 	check := func(args ...string) (s *Flags, said string) {
 		t.Helper()
 		s, err := flags(t, append(args, "--data="+data, "--audience=a", "--issuer=https://a", "--tenant-claim=https://a=org")...)

@@ -36,7 +36,7 @@ func startProxied(t *testing.T, args ...string) proxied {
 	return proxied{t: t, address: address}
 }
 
-// send writes a preamble and a request on a connection that stays open. Status 0 is no answer.
+// send writes a preamble and a request on a connection that stays open. The status is 0 if there was no response.
 func (p proxied) send(preamble, request string) (status int, body io.Reader) {
 	p.t.Helper()
 	c, err := net.Dial("tcp", p.address)
@@ -57,7 +57,7 @@ func (p proxied) send(preamble, request string) (status int, body io.Reader) {
 	return res.StatusCode, res.Body
 }
 
-func TestManyBehindOneProxy(t *testing.T) {
+func TestClientsBehindOneProxyAreLimitedSeparately(t *testing.T) {
 	cert, key, pool := certificate(t, t.TempDir())
 	plain := startProxied(t, "--trusted-proxy=127.0.0.1", "--proxy-protocol")
 	secure := startProxied(t, "--trusted-proxy=127.0.0.0/8", "--proxy-protocol", "--tls-cert="+cert, "--tls-key="+key)
@@ -78,8 +78,8 @@ func TestManyBehindOneProxy(t *testing.T) {
 			{"", "X-Forwarded-For: 192.0.2.1\r\n", 200},
 			{"", "Forwarded: for=192.0.2.2\r\n", 200},
 			{"PROXY TCP4 192.0.2.3 192.0.2.99 1 2\r\n", "", 200},
-			{version2 + "\x21\x11\x00\x0c\xc0\x00\x02\x04\xc0\x00\x02\x63\x00\x01\x00\x02", "", 200}, // of 192.0.2.4
-			{version2 + "\x20\x00\x00\x00", "", 200},                                                 // the proxy's own
+			{version2 + "\x21\x11\x00\x0c\xc0\x00\x02\x04\xc0\x00\x02\x63\x00\x01\x00\x02", "", 200}, // from 192.0.2.4
+			{version2 + "\x20\x00\x00\x00", "", 200},                                                 // a connection of the proxy itself
 			{"", "", 429},
 			{"", "X-Forwarded-For: 192.0.2.50, 192.0.2.4\r\n", 429},
 			{"PROXY TCP4 192.0.2.1 192.0.2.99 1 2\r\n", "X-Forwarded-For: 192.0.2.51\r\n", 429},
@@ -98,7 +98,7 @@ func TestManyBehindOneProxy(t *testing.T) {
 	}
 }
 
-func TestPROXYHeaderOfAStranger(t *testing.T) {
+func TestPROXYHeaderFromAnUntrustedAddress(t *testing.T) {
 	p := startProxied(t, "--trusted-proxy=192.0.2.99", "--proxy-protocol")
 	if got, _ := p.send("PROXY TCP4 192.0.2.1 192.0.2.99 1 2\r\n", "GET /livez HTTP/1.1\r\n"); got != http.StatusBadRequest {
 		t.Errorf("answered %d", got)

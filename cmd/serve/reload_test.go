@@ -36,7 +36,7 @@ func configured(t *testing.T, file string) *Main {
 	return m
 }
 
-// reloaded wants the report, or the error, to contain a text.
+// reloaded reloads the node from file and checks that the report or the error contains want.
 func reloaded(t *testing.T, m *Main, file, want string) {
 	t.Helper()
 	save(t, "c", file)
@@ -45,7 +45,7 @@ func reloaded(t *testing.T, m *Main, file, want string) {
 	}
 }
 
-// fromPage asks as a page of https://app.example does.
+// fromPage sends a request with the origin https://app.example.
 func fromPage(t *testing.T, url, token string) (status int, allowed bool, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -57,7 +57,7 @@ func fromPage(t *testing.T, url, token string) (status int, allowed bool, body s
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = res.Body.Close() }() // it was read
+	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestReloadReplacesIssuers(t *testing.T) {
 	reloaded(t, m, second, "{[issuer] []}")
 	believes(ofSecond, ofFirst)
 	reloaded(t, m, "issuer:", "an --issuer is needed")
-	reloaded(t, m, "", "{[] [issuer audience]}") // an emptied file never opens the development mode
+	reloaded(t, m, "", "{[] [issuer audience]}") // an emptied file never turns on development mode
 	believes(ofSecond, ofFirst)
 }
 
@@ -155,7 +155,7 @@ func TestARenewedCertificateIsServed(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		defer func() { _ = conn.Close() }() // nothing was sent
+		defer func() { _ = conn.Close() }()
 		wantGauge(t, m, `rollcall_certificate_expiry_timestamp_seconds{certificate="public"}`, conn.ConnectionState().PeerCertificates[0].NotAfter.Unix())
 		return true
 	}

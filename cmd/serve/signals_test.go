@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Who sees that the first signal was heard ends the process with the next one.
+// Once the context has reported the first signal, the next one kills the process.
 func TestSecondSignalEndsTheProcess(t *testing.T) {
 	if os.Getenv("ROLLCALL_SIGNALLED") != "" {
 		ctx := Signalled()
-		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // the parent sees what becomes of it
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // the parent checks how this process ends
 		<-ctx.Done()
 		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
 		<-time.After(10 * time.Second)

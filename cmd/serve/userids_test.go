@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway/auth"
 )
 
-// ran starts a node with a file, gives it to use, and closes it. It returns the error of the start.
+// ran starts a node with a configuration file, passes it to use, and closes it. It returns the error of the start.
 func ran(t *testing.T, file string, use func(*Main)) error {
 	t.Helper()
 	save(t, "c", file)
@@ -42,7 +42,7 @@ func TestEveryFieldOfAMappingIsRemembered(t *testing.T) {
 	}
 }
 
-func TestANodeRemembersWhatDecidesUsersIDs(t *testing.T) {
+func TestNodeRemembersItsUserIDSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file, token := issuerWithToken(t)
 	other := file + "\nuser-claim: name"

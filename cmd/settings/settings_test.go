@@ -54,7 +54,7 @@ func TestLaterSourcesWin(t *testing.T) {
 	}
 }
 
-func TestFilesAsPeopleWriteThem(t *testing.T) {
+func TestCommonFileFormsAreAccepted(t *testing.T) {
 	const plain = "---\n# c\n\nListen: ''\nname: 010\norigin:\n - x,y\n -\nhost: a, b\nMAX_SOCKETS: '7'\nfsync: No\nlog: JSON\nwait:\ncert: ''\n---\n"
 	want := sample{"c.yaml", "", "010", []string{"x,y"}, []string{"a", "b"}, 7, false, "json", time.Second, ""}
 	for _, file := range []string{

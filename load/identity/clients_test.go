@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// The provider's tokens have neither tid nor oid, so a node is asked whose they are.
+// The provider's tokens have neither tid nor oid, so the user is looked up on a node.
 func TestClientCredentials(t *testing.T) {
 	t.Parallel()
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

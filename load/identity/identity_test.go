@@ -18,13 +18,13 @@ import (
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // of http.DefaultClient,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // kept for the next request
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // the idle connections
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // of http.DefaultClient
 }
 
 func needs(n int) Needs { return Needs{Seed: 9, Tenant: make([]int32, n)} }
 
-func TestANodeBelievesTheIssuer(t *testing.T) {
+func TestNodeAcceptsTheIssuersTokens(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "key")
 	key, err := LoadKey(file, true)
@@ -76,7 +76,7 @@ func TestANodeBelievesTheIssuer(t *testing.T) {
 	}
 }
 
-func TestMadeUpUsers(t *testing.T) {
+func TestGeneratedUsers(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(3) {
@@ -89,7 +89,7 @@ func TestMadeUpUsers(t *testing.T) {
 	}
 }
 
-func TestKeysThatAreNone(t *testing.T) {
+func TestInvalidKeyFilesAreRefused(t *testing.T) {
 	t.Parallel()
 	if _, err := LoadKey(filepath.Join(t.TempDir(), "none"), false); err == nil || !strings.Contains(err.Error(), "loadtest issuer makes one") {
 		t.Errorf("a missing key: %v", err)

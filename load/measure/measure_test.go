@@ -45,7 +45,7 @@ func TestLatencyRunsFromWhenThePublishWasDue(t *testing.T) {
 	}
 }
 
-func TestChangesThatNobodyPublished(t *testing.T) {
+func TestChangesWithoutAPublishHaveNoDueTime(t *testing.T) {
 	t.Parallel()
 	l := NewLedger(1, t0)
 	l.Begin(0, due(0, population.Busy))
@@ -122,9 +122,9 @@ func TestPostponeMovesOnlyForward(t *testing.T) {
 	}
 }
 
-// However answers and sights come, the newest only rises and a sight never dates
-// from after the version that it shows was answered.
-func TestLedgerLaws(t *testing.T) {
+// In any order of responses and deliveries, the newest version only rises, and a delivery's due time is never after its
+// version was answered.
+func TestLedgerInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := NewLedger(1, t0)
@@ -148,7 +148,7 @@ func TestLedgerLaws(t *testing.T) {
 				v := rapid.Uint64Range(1, version+1).Draw(t, "version")
 				s := l.Delivered(0, v-1, v, []byte("Offline"))
 				newest = max(newest, v)
-				if answered >= keptAnswers && v < version-2*(keptAnswers-1) { // long forgotten, and late all the same
+				if answered >= keptAnswers && v < version-2*(keptAnswers-1) { // no longer in the ledger, but still counted as late
 					if want := dues[version-2*(keptAnswers-1)]; !s.Due.Equal(want) {
 						t.Fatalf("version %d is dated %s, want that of the oldest, %s", v, s.Due.Sub(t0), want.Sub(t0))
 					}
@@ -192,7 +192,7 @@ func TestRecorder(t *testing.T) {
 	}
 }
 
-func TestBarsHoldEverything(t *testing.T) {
+func TestBarsCountEverySample(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := histogram()
@@ -213,7 +213,7 @@ func TestBarsHoldEverything(t *testing.T) {
 	})
 }
 
-func TestNamesAreThoseOfObjectives(t *testing.T) {
+func TestMetricNamesMatchObjectives(t *testing.T) {
 	t.Parallel()
 	for _, l := range All() {
 		if l.String() == "" {

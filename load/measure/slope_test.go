@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// series is so many seconds of a value a second.
+// seconds returns a series of n samples, one per second.
 func seconds(n int, of func(s float64) float64) (at, values []float64) {
 	for s := range n {
 		at, values = append(at, float64(s)), append(values, of(float64(s)))
@@ -14,18 +14,18 @@ func seconds(n int, of func(s float64) float64) (at, values []float64) {
 	return at, values
 }
 
-func TestALineIsFound(t *testing.T) {
+func TestFitTrendFindsALine(t *testing.T) {
 	t.Parallel()
 	at, v := seconds(600, func(s float64) float64 { return 100 + s/36 })
 	trend, ok := FitTrend(at, v)
-	// 100 an hour on a level of 108.3 in the middle.
+	// A rise of 100 per hour, relative to a level of 108.3 at the middle.
 	if !ok || math.Abs(trend.PerHour()-92.3) > 0.5 || math.Abs(trend.Growth()-92.3) > 1 || math.Abs(trend.Slope-1.0/36) > 1e-4 {
 		t.Errorf("%+v %v: %g an hour, growth %g", trend, ok, trend.PerHour(), trend.Growth())
 	}
 }
 
-// Leaks that are seeded are found in noise, and noise is none: with what memory
-// looks like, a saw of collections with steps at random.
+// A leak is found in realistic noise (a sawtooth of garbage collections with random steps), and noise alone is not
+// reported as one.
 func TestSeededLeaks(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -61,7 +61,7 @@ func TestSeededLeaks(t *testing.T) {
 	}
 }
 
-func TestTooLittleForALine(t *testing.T) {
+func TestFitTrendNeedsEnoughValues(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 5} {
 		at, v := seconds(n, func(float64) float64 { return 1 })

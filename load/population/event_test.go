@@ -44,7 +44,7 @@ func TestRateIsKeptAndEverybodyTakesTurns(t *testing.T) {
 	}
 }
 
-func TestHotUsersKeepTheirBeat(t *testing.T) {
+func TestHotUsersPublishAtTheirInterval(t *testing.T) {
 	t.Parallel()
 	c := office
 	c.Users = 1000

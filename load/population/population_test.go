@@ -27,7 +27,7 @@ func TestSameSeedSamePeople(t *testing.T) {
 	print := func(seed uint64) string {
 		p := Generate(office, seed)
 		h := fnv.New64a()
-		add := func(what ...any) { _, _ = fmt.Fprintln(h, what...) } // a hash takes everything
+		add := func(what ...any) { _, _ = fmt.Fprintln(h, what...) } // writing to a hash cannot fail
 		add(p.Tenant, p.Watches, p.Devices, p.Hot, p.Slow(0.05))
 		a := Activity{Kind: KindDay, Start: 8 * time.Hour, Speed: 600}
 		for e := range p.Logins(time.Second, a) {
@@ -95,9 +95,9 @@ func TestHotUsersHaveTheirAudience(t *testing.T) {
 	}
 }
 
-// Whatever the configuration: lists rise, name others only, are no longer than a
-// node takes, and hold the team; tenants are never empty.
-func TestGraphLaws(t *testing.T) {
+// For any configuration, watch lists are sorted, exclude their owner, fit a node's limit and include the team. No
+// tenant is empty.
+func TestGraphInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		users := rapid.IntRange(2, 400).Draw(t, "users")
@@ -154,8 +154,8 @@ func TestCheckNamesTheField(t *testing.T) {
 	}
 }
 
-// The package promises to be pure.
-func TestPure(t *testing.T) {
+// The package must use no clock, I/O or global randomness.
+func TestPackageIsPure(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("*.go")
 	if err != nil || len(files) == 0 {

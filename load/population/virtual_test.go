@@ -37,7 +37,7 @@ func TestVirtualUsersAreAShareOfTheSamePeople(t *testing.T) {
 	}
 }
 
-func TestWhoDoesNotComeHasAnOrganisation(t *testing.T) {
+func TestAbsentUsersHaveATenant(t *testing.T) {
 	t.Parallel()
 	c := Config{Users: 100, Tenants: 3, Team: 5, Contacts: Contacts{Median: 10, Most: 50}, Virtual: 1, Stored: 1000}
 	if field, err := c.Check(); err != nil {

@@ -53,7 +53,7 @@ func sample() *Outcome {
 	return o
 }
 
-// The page stands alone, and nothing of the test's own text is markup in it.
+// The page is self-contained and escapes all text that comes from the test.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
@@ -85,8 +85,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// A test that was broken off has not lost nothing: nobody has looked.
-func TestWhatWasNotMeasuredIsNoZero(t *testing.T) {
+// An aborted test never counted its lost changes, so the page must not show 0.
+func TestUnmeasuredValuesAreNotShownAsZero(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	if err := (&Outcome{Format: Format}).WriteHTML(&b); err != nil {
@@ -97,7 +97,7 @@ func TestWhatWasNotMeasuredIsNoZero(t *testing.T) {
 	}
 }
 
-// A value between two gaps is seen.
+// A value between two gaps is still visible.
 func TestALoneValueIsDrawn(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
@@ -108,7 +108,7 @@ func TestALoneValueIsDrawn(t *testing.T) {
 	}
 }
 
-func TestJSONComesBackAsItWent(t *testing.T) {
+func TestJSONRoundTrip(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "a.json")
 	var b bytes.Buffer

@@ -66,7 +66,7 @@ func (r *trio) change(user int32, version uint64, s population.State) int64 {
 
 func (r *trio) count(name string) int64 { return r.recorder.Total(r.now).Counts[name] }
 
-func TestClientsOfAFaultedNodeAreNoBystanders(t *testing.T) {
+func TestClientsOfAFaultedNodeAreNotBystanders(t *testing.T) {
 	t.Parallel()
 	r := newTrio(t)
 	if n := r.change(0, 20, population.Busy); n != 2 {
@@ -91,7 +91,7 @@ func TestClientsOfAFaultedNodeAreNoBystanders(t *testing.T) {
 func TestUnchangedAndFalseOffline(t *testing.T) {
 	t.Parallel()
 	r := newTrio(t)
-	r.change(0, 20, population.Available) // a publish explains it
+	r.change(0, 20, population.Available) // this change matches a publish
 	r.show(1, 0, 21, "Available")
 	r.show(1, 0, 22, "Away")
 	if n := r.count("unchanged"); n != 1 {
@@ -171,7 +171,7 @@ func TestWorstLoginRateCountsOnlyWhilePeopleWait(t *testing.T) {
 	}
 }
 
-// The node answers no publish after the logins, so it is not normal before the run ends.
+// The node answers no publish after the logins, so it never recovers during the run.
 func TestRecoveryFromASurge(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)

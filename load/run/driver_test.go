@@ -9,8 +9,8 @@ import (
 	"rollcall/load/scenario"
 )
 
-// A node at which nobody arrives does not keep the test waiting for ever.
-func TestArrivalsThatNeverEnd(t *testing.T) {
+// The test does not wait for ever for a node on which no login completes.
+func TestLoginsThatNeverCompleteTimeOut(t *testing.T) {
 	t.Parallel()
 	people := population.Generate(population.Config{Users: 2, Tenants: 1, Team: 1}, 1)
 	synctest.Test(t, func(t *testing.T) {
@@ -23,8 +23,8 @@ func TestArrivalsThatNeverEnd(t *testing.T) {
 	})
 }
 
-// Devices come one after the other where one may be on its way at a time.
-func TestArrivalsAreBounded(t *testing.T) {
+// With a limit of one login in flight, devices log in one after another.
+func TestConcurrentLoginsAreLimited(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Connect.Over, s.Connect.InFlight = 0, 1 })

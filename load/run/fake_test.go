@@ -15,7 +15,7 @@ import (
 	"rollcall/messages"
 )
 
-// fakeNode speaks the protocol and does what a test wants wrong.
+// fakeNode speaks the protocol and misbehaves in the ways that a test configures.
 type fakeNode struct {
 	*httptest.Server
 	t *testing.T
@@ -24,20 +24,19 @@ type fakeNode struct {
 	version uint64
 	states  map[string]*messages.PresenceItem
 	peers   map[*peer]bool
-	// faulty may change what is sent to a watcher for a change, the n-th of all
-	// that were sent; nil sends nothing.
+	// faulty, if set, returns the items to send in place of the n-th delivery. Returning nil drops it.
 	faulty func(n int, it *messages.PresenceItem) []*messages.PresenceItem
 	sent   int
-	// refuse answers a publish with an error, mute not at all.
+	// refuse selects the publishes that get an error, and mute those that get no response.
 	refuse, mute func(n int) bool
 	published    int
-	code         string // of refusals; empty: publish_rate
-	// kept is whom every device watches, from another test, until it says otherwise.
+	code         string // the error code of refusals; publish_rate if empty
+	// kept is a watch list left by another test. Every device has it until it sends its own.
 	kept []string
-	// welcomed is called with each connection that is welcome.
+	// welcomed is called for each connection after its welcome.
 	welcomed func(p *peer)
 	active   map[string]bool      // users who have reported input
-	renewed  []string             // tokens
+	renewed  []string             // the tokens received in renewals
 	left     map[string]time.Time // when a user's last connection ended
 }
 
@@ -68,7 +67,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		delete(n.peers, p)
 		n.left[p.user] = time.Now()
 		n.mu.Unlock()
-		_ = ws.CloseNow() // the other side has left
+		_ = ws.CloseNow()
 	}()
 	for {
 		_, b, err := ws.Read(context.Background())
@@ -159,5 +158,5 @@ func (n *fakeNode) send(p *peer, f *messages.ServerFrame) {
 	if err != nil {
 		n.t.Error(err)
 	}
-	_ = p.ws.Write(context.Background(), websocket.MessageBinary, b) // it may have left
+	_ = p.ws.Write(context.Background(), websocket.MessageBinary, b) // the client may have disconnected
 }

@@ -8,7 +8,7 @@ import (
 	"rollcall/load/report"
 )
 
-// looks makes one look a quarter of a second, each with so many devices away.
+// looksOf returns one probe every quarter of a second, with the given numbers of disconnected devices.
 func looksOf(from time.Time, away ...int) (all []probe) {
 	for i, n := range away {
 		all = append(all, probe{from.Add(time.Duration(i) * 250 * time.Millisecond), symptoms{away: n}})
@@ -16,7 +16,7 @@ func looksOf(from time.Time, away ...int) (all []probe) {
 	return all
 }
 
-// times are n looks with the same.
+// times returns n copies of away.
 func times(n, away int) (all []int) {
 	for range n {
 		all = append(all, away)
@@ -24,7 +24,7 @@ func times(n, away int) (all []int) {
 	return all
 }
 
-func TestHowLongAFaultIsFelt(t *testing.T) {
+func TestDurationOfAFaultsSymptoms(t *testing.T) {
 	t.Parallel()
 	t0 := time.Now().Truncate(time.Microsecond)
 	all := func(parts ...[]int) (list []int) {
@@ -35,7 +35,7 @@ func TestHowLongAFaultIsFelt(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		away []int
-		end  time.Duration // of another moment; 0: none
+		end  time.Duration // time of the next fault, or 0
 		want report.Felt
 	}{
 		"not at all":               {times(40, 0), 0, report.Felt{Over: true}},
@@ -80,7 +80,7 @@ func TestRecoveryOfSeveralFaults(t *testing.T) {
 	}
 }
 
-// Growth is judged after the first quarter, and a leak that is seeded shows.
+// Growth is measured after the first quarter of the load, and an injected leak is detected.
 func TestSeededLeakInARun(t *testing.T) {
 	t.Parallel()
 	o := &report.Outcome{Load: 600, Values: map[string]float64{}}

@@ -11,8 +11,8 @@ import (
 	"rollcall/load/scenario"
 )
 
-// finished is a part whose people are all at version 7, and whose devices have a version of the
-// other part's people. So many deliveries took so long. between counts the pairs across parts.
+// finished returns the outcome of a part whose users are all at version 7, and whose devices have the given version of
+// the other part's users. between counts the watches across parts.
 func finished(t *testing.T, number int, version uint64, deliveries int, took time.Duration) (o *report.Outcome, between int) {
 	t.Helper()
 	c := configFor(t, newFake(t), func(s *scenario.Scenario) { s.Objectives = objectives(t, "lost == 0") })

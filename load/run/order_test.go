@@ -7,9 +7,9 @@ import (
 	"rollcall/load/measure"
 )
 
-func TestOrderIsThatOfOneSession(t *testing.T) {
+func TestOrderIsCheckedWithinASession(t *testing.T) {
 	for _, x := range []struct {
-		versions []uint64 // of a session, after one that ended with 7
+		versions []uint64 // received in one session, after a session that ended with version 7
 		want     [3]int64 // outdated, reordered, duplicated
 	}{
 		{[]uint64{7, 8}, [3]int64{}},

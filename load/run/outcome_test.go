@@ -8,8 +8,8 @@ import (
 	"rollcall/load/target"
 )
 
-// What a node has used since its start is not what the load took of it.
-func TestFiguresOfNodesNeedBothEnds(t *testing.T) {
+// A node's figures need samples from both the start and the end of the load.
+func TestServerFiguresNeedAStartAndAnEndSample(t *testing.T) {
 	t.Parallel()
 	at := func(cpu float64) target.Sample { return target.Sample{CPU: cpu, Memory: 1, Deliveries: 100 * cpu} }
 	for name, tt := range map[string]struct {
@@ -27,9 +27,8 @@ func TestFiguresOfNodesNeedBothEnds(t *testing.T) {
 	}
 }
 
-// What a node says of itself is told as rates, and its memory without the files
-// that it maps.
-func TestWhatANodeSaysOfItself(t *testing.T) {
+// A node's counters are reported as rates, and its private memory excludes mapped files.
+func TestServerSamplesBecomeRates(t *testing.T) {
 	t.Parallel()
 	s := series{moments: make([]report.Moment, 1)}
 	began := time.Now()

@@ -13,8 +13,8 @@ import (
 	"rollcall/wheel"
 )
 
-// An answer that asks for another try is followed by one, and is no refusal.
-func TestTemporaryErrorsAreRepeated(t *testing.T) {
+// A retryable error leads to a retry and does not count as a refusal.
+func TestTemporaryErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	n.code, n.refuse = "outcome_unknown", func(i int) bool { return i > 20 && i%5 == 0 }
@@ -28,7 +28,7 @@ func TestTemporaryErrorsAreRepeated(t *testing.T) {
 	}
 }
 
-// A connection that ends takes the answer along: the publish is sent again.
+// A publish is sent again if its connection ends before the response.
 func TestPublishesOfLostConnectionsAreRepeated(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
@@ -37,7 +37,7 @@ func TestPublishesOfLostConnectionsAreRepeated(t *testing.T) {
 			return false
 		}
 		for p := range n.peers {
-			_ = p.ws.CloseNow() // as of a node that is killed
+			_ = p.ws.CloseNow() // like a node that is killed
 		}
 		return true
 	}
@@ -51,9 +51,8 @@ func TestPublishesOfLostConnectionsAreRepeated(t *testing.T) {
 	}
 }
 
-// How long coming takes runs from the first attempt, though the node takes
-// connections and ends them.
-func TestComingCountsFromTheFirstAttempt(t *testing.T) {
+// Login latency counts from the first attempt, even if the node accepts connections and then closes them.
+func TestLoginLatencyCountsFromTheFirstAttempt(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	first, tries := map[string]time.Time{}, map[string]int{}
@@ -66,7 +65,7 @@ func TestComingCountsFromTheFirstAttempt(t *testing.T) {
 			longest = max(longest, time.Since(first[p.user]))
 			return
 		}
-		_ = p.ws.CloseNow() // as of a node that has no time
+		_ = p.ws.CloseNow() // like an overloaded node
 	}
 	o, err := play(t, n, nil)
 	n.mu.Lock()
@@ -76,12 +75,11 @@ func TestComingCountsFromTheFirstAttempt(t *testing.T) {
 	}
 }
 
-// A node that goes away names another one: everybody is there then, without an
-// attempt that fails.
+// A closing node redirects its clients, and all of them reach the other node without a failed attempt.
 func TestHintsAreFollowed(t *testing.T) {
 	t.Parallel()
 	leaving, staying := newFake(t), newFake(t)
-	staying.version = 1_000_000 // what it says is newer
+	staying.version = 1_000_000 // so that its states are newer
 	leaving.mute = func(i int) bool {
 		if i != 30 {
 			return false
@@ -134,7 +132,7 @@ func TestHintsThatAreNotFollowed(t *testing.T) {
 	}
 }
 
-// A token that is about to end is replaced on the connection.
+// A token that is about to expire is replaced without reconnecting.
 func TestTokensAreRenewed(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
@@ -147,9 +145,8 @@ func TestTokensAreRenewed(t *testing.T) {
 	}
 }
 
-// A snapshot of a new session may be older than what the device had; within a
-// session nothing may.
-func TestOldSnapshotsAreSetApart(t *testing.T) {
+// A new session's snapshot may be older than the device's version. Within a session, versions must rise.
+func TestOutdatedSnapshotsAreCountedSeparately(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
@@ -157,10 +154,10 @@ func TestOldSnapshotsAreSetApart(t *testing.T) {
 			return false
 		}
 		for _, it := range n.states {
-			it.Version-- // what the other copies have
+			it.Version-- // the version of a stale replica
 		}
 		for p := range n.peers {
-			_ = p.ws.CloseNow() // as of a node that is killed
+			_ = p.ws.CloseNow() // like a node that is killed
 		}
 		return true
 	}
@@ -170,10 +167,9 @@ func TestOldSnapshotsAreSetApart(t *testing.T) {
 	}
 }
 
-// A list that nobody has asked for yet, since too many requests wait or the node
-// was not reached, is asked for again: without it the device would be there and
-// know nobody.
-func TestListsOfStreamsAreAskedForAgain(t *testing.T) {
+// A watch list that could not be sent, because the queue was full or the node unreachable, is sent again. Otherwise the
+// device would stay connected and watch nobody.
+func TestEventStreamResendsItsWatchList(t *testing.T) {
 	t.Parallel()
 	for name, fails := range map[string]func(*eventTransport){
 		"no room":     func(s *eventTransport) { s.send(watchID, "/v1/watch", struct{}{}) },
@@ -198,8 +194,7 @@ func TestListsOfStreamsAreAskedForAgain(t *testing.T) {
 	}
 }
 
-// A network that is gone says no goodbye: the node learns of it when the device is
-// back.
+// In a simulated outage the node notices nothing until the device reconnects.
 func TestALostNetworkIsSilent(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)

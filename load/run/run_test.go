@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// plain are people whose tokens are their names.
+// plain is an identity.People whose tokens are the users' names.
 type plain []identity.User
 
 func (p plain) Users() []identity.User { return p }
@@ -60,7 +60,7 @@ func configFor(t *testing.T, n *fakeNode, change func(*scenario.Scenario)) Confi
 	return Config{Scenario: &s, People: people, Identity: users, Targets: []socket.Target{target}}
 }
 
-func TestASoundNode(t *testing.T) {
+func TestCorrectNodeShowsNoErrors(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -89,7 +89,7 @@ func TestASoundNode(t *testing.T) {
 	}
 }
 
-// Faults that are seeded are found, each under its name.
+// Each kind of misbehaviour of a node is detected and counted under its own name.
 func TestFaultsAreFound(t *testing.T) {
 	t.Parallel()
 	old := &messages.PresenceItem{}
@@ -124,7 +124,7 @@ func TestFaultsAreFound(t *testing.T) {
 	} {
 		n := newFake(t)
 		plant(n)
-		o, err := play(t, n, func(s *scenario.Scenario) { s.Settle = 3 * time.Second }) // what is lost stays so
+		o, err := play(t, n, func(s *scenario.Scenario) { s.Settle = 3 * time.Second }) // waiting longer would not recover a lost change
 		if err != nil {
 			t.Errorf("%s: %v", want, err)
 			continue
@@ -137,8 +137,8 @@ func TestFaultsAreFound(t *testing.T) {
 	}
 }
 
-// A device that cannot come back has nothing: its pairs are lost.
-func TestAnAbsentDeviceIsNoSuccess(t *testing.T) {
+// All watches of a device that cannot reconnect count as lost.
+func TestWatchesOfADisconnectedDeviceAreLost(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -184,12 +184,12 @@ func TestMeasuredLoginsAndADay(t *testing.T) {
 	if err != nil || o.Values["connected"] != 20 || o.Values["lost"] != 0 || o.Values["published"] < 60 {
 		t.Errorf("a day: %v, %v", o.Values, err)
 	}
-	if rate := o.Values["ready.rate"]; rate <= 0 || rate > 200 { // they come over some tenths of a second
+	if rate := o.Values["ready.rate"]; rate <= 0 || rate > 200 { // the logins are spread over a few tenths of a second
 		t.Errorf("%g logins a second", rate)
 	}
 }
 
-func TestSlowClientsAreSetApart(t *testing.T) {
+func TestSlowClientsAreExcludedFromTheFigures(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Slow = scenario.Slow{Silent: 0.2, Stopped: 0.2} })
@@ -198,7 +198,7 @@ func TestSlowClientsAreSetApart(t *testing.T) {
 	}
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestRunWithoutANodeCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	s := scenario.Default()
 	people := population.Generate(s.Population, 1)
@@ -218,7 +218,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// The node has kept lists as long as ours, of another test with the same people.
+// The node still has watch lists of the same length from another test with the same users.
 func TestListsOfAnotherTestAreReplaced(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
@@ -229,14 +229,13 @@ func TestListsOfAnotherTestAreReplaced(t *testing.T) {
 	}
 }
 
-// What never came is in the latencies, as long as was waited for it: a node that
-// dies is no fast one.
-func TestWhatNeverCameCounts(t *testing.T) {
+// A change that never arrives is recorded with the time waited for it, so that a dying node does not look fast.
+func TestMissingChangesCountInTheLatencies(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
 		if i == 30 {
-			_ = n.Listener.Close() // nobody comes back
+			_ = n.Listener.Close() // no device can reconnect
 			for p := range n.peers {
 				_ = p.ws.CloseNow()
 			}
@@ -276,7 +275,7 @@ func TestClosedLoopWaitsForWatchers(t *testing.T) {
 	}
 }
 
-// What happens in the warm-up does not count.
+// Measurements from the warm-up are discarded.
 func TestWarmupDoesNotCount(t *testing.T) {
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Warmup = 6*time.Second, 2*time.Second })

@@ -24,7 +24,7 @@ func objectives(t *testing.T, texts ...string) (all []scenario.Objective) {
 	return all
 }
 
-func TestAnEmptyRunIsNotCarriedOut(t *testing.T) {
+func TestRunWithoutLoadIsInvalid(t *testing.T) {
 	t.Parallel()
 	for want, a := range map[string]population.Activity{
 		"no device became ready": {Kind: population.KindDay, Start: 22 * time.Hour, Speed: 1},
@@ -39,8 +39,8 @@ func TestAnEmptyRunIsNotCarriedOut(t *testing.T) {
 	}
 }
 
-// The node stands still from the first publish of the load to the end: nothing is answered.
-func TestAStoppedNodeIsStale(t *testing.T) {
+// The node stalls from the load's first publish to the end and answers nothing.
+func TestStalledNodeShowsAsStaleness(t *testing.T) {
 	t.Parallel()
 	n, over := newFake(t), make(chan struct{})
 	defer close(over)
@@ -56,7 +56,7 @@ func TestAStoppedNodeIsStale(t *testing.T) {
 	}
 }
 
-// One device is kept out while the others go on: what it then gets has waited.
+// One device is locked out while the others publish. The changes that it gets afterwards include that wait.
 func TestChangesAfterALostConnectionAreTimed(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)
@@ -98,7 +98,7 @@ func TestTheSeriesHasEverySample(t *testing.T) {
 	}
 }
 
-func TestWhenLatenessDecides(t *testing.T) {
+func TestLateLoadTesterIsBlamedOnlyIfItDecidesTheResult(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		acked, timer, lost float64
@@ -122,7 +122,7 @@ func TestWhenLatenessDecides(t *testing.T) {
 	}
 }
 
-func TestWhatWasAtItsLimit(t *testing.T) {
+func TestBottleneckKind(t *testing.T) {
 	t.Parallel()
 	for u, want := range map[utilisation]string{
 		{tester: 0.1, late: 32e6, metered: true, node: 0.17}: report.LimitTester,
@@ -141,7 +141,7 @@ func TestWhatWasAtItsLimit(t *testing.T) {
 	}
 }
 
-// The node refuses publishes from within the third step on.
+// The node starts refusing publishes during the third step.
 func TestARampReportsTheLastRateThatHeld(t *testing.T) {
 	t.Parallel()
 	n := newFake(t)

@@ -5,11 +5,11 @@ import (
 	"unsafe"
 )
 
-// A virtual device takes at most 360 bytes of ours, beside its endpoint, its link
-// and 10 bytes for each user that it watches: there may be millions.
+// There may be millions of virtual devices, so each may take at most 360 bytes, apart from its endpoint, its link and
+// 10 bytes per watch.
 func TestAVirtualDeviceIsSmall(t *testing.T) {
 	t.Parallel()
-	const session = 32 // the text
+	const session = 32 // bytes of the session ID
 	size := unsafe.Sizeof(client{}) + unsafe.Sizeof(virtualTransport{}) + session
 	t.Logf("%d bytes: the device %d, its line %d, its session %d",
 		size, unsafe.Sizeof(client{}), unsafe.Sizeof(virtualTransport{}), session)

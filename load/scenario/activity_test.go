@@ -24,8 +24,8 @@ func played(t *testing.T, text string) (*Scenario, *population.People, []populat
 
 func about(got, want int) bool { return math.Abs(float64(got-want)) <= 0.12*float64(want) }
 
-// A second of the load is an hour, from Friday 00:00 on.
-func TestWhoIsAtWork(t *testing.T) {
+// One second of the load simulates an hour, starting on Friday at 00:00.
+func TestShiftsDecideWhichUsersAreLoggedIn(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
 	s, p, events := played(t, `duration: 48s
@@ -64,7 +64,7 @@ activity:
 	}
 }
 
-// A second of the load is a minute.
+// One second of the load simulates a minute.
 func TestMeetingsAndCalls(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()

@@ -217,7 +217,7 @@ func TestManualIsComplete(t *testing.T) {
 
 func TestObjectiveHolds(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string][3]bool{ // of 9, 10 and 11
+	for text, want := range map[string][3]bool{ // the results for the values 9, 10 and 11
 		"lost <= 10": {true, true, false},
 		"lost < 10":  {true, false, false},
 		"lost >= 10": {false, true, true},

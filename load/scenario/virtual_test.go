@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// everything else is.
 func TestInvalidVirtualFields(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -36,7 +35,7 @@ func TestInvalidVirtualFields(t *testing.T) {
 	}
 }
 
-func TestScaleIsSaid(t *testing.T) {
+func TestScaleIsRecorded(t *testing.T) {
 	t.Parallel()
 	s := Default()
 	s.Population.Stored = 1000

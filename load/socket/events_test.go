@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// stream is a server of one stream of events.
+// stream starts a server with handler and returns it as a target.
 func stream(t *testing.T, handler http.HandlerFunc) Target {
 	t.Helper()
 	s := httptest.NewServer(handler)
@@ -41,7 +41,7 @@ func TestEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = e.Close() }() // the other side has
+	defer func() { _ = e.Close() }()
 	for _, want := range []Event{
 		{"welcome", "", []byte(`{"a":1}`)}, {"batch", "s/8", []byte(long)}, {"batch", "s/9", []byte("12")}, {"close", "", nil},
 	} {
@@ -63,7 +63,7 @@ func TestStreamsThatAreRefused(t *testing.T) {
 	target := stream(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "3")
 		w.WriteHeader(http.StatusTooManyRequests)
-		_, _ = io.WriteString(w, `{"error":{"code":"too_many_from_address"}}`) // the reader is the test
+		_, _ = io.WriteString(w, `{"error":{"code":"too_many_from_address"}}`)
 	})
 	_, err := DialEvents(t.Context(), target, netip.Addr{}, Stream{})
 	var refused *Refused
@@ -74,7 +74,7 @@ func TestStreamsThatAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = silent.Close() }() // nobody took anything
+	defer func() { _ = silent.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	nobody, _ := ParseTarget("http://"+silent.Addr().String(), nil)
@@ -101,7 +101,7 @@ func FuzzEvents(f *testing.F) {
 	})
 }
 
-func TestEventsWithoutEnd(t *testing.T) {
+func TestOversizedEventsAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, wire := range map[string]io.Reader{
 		"a line":   io.MultiReader(strings.NewReader("data: "), endless{'x'}),

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// serve is a server whose sockets are the function's.
+// serve starts a WebSocket server that calls each for every connection.
 func serve(t *testing.T, tls bool, each func(*websocket.Conn)) (Target, *httptest.Server) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +66,7 @@ func dial(t *testing.T, target Target) *Conn {
 	return c
 }
 
-// Messages of all sizes come back as they went, past pings.
+// Messages of all sizes are echoed unchanged, with pings in between.
 func TestEcho(t *testing.T) {
 	t.Parallel()
 	for _, tls := range []bool{false, true} {
@@ -80,7 +80,7 @@ func TestEcho(t *testing.T) {
 				if err != nil {
 					return
 				}
-				pinging.Go(func() { _ = ws.Ping(context.Background()) }) // its answer is not what is tested
+				pinging.Go(func() { _ = ws.Ping(context.Background()) }) // the pong is not under test
 				if err := ws.Write(context.Background(), kind, b); err != nil {
 					return
 				}
@@ -144,7 +144,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Servers that are none.
+// The server sends bytes that are not valid frames.
 func TestInvalidFramesAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]string{
@@ -185,7 +185,7 @@ func TestDialHonoursItsContext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = l.Close() }() // nobody took anything
+	defer func() { _ = l.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	target, _ := ParseTarget("http://"+l.Addr().String(), nil)
@@ -256,7 +256,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// What Each reads by hand is what the generated code reads.
+// Batch.Each decodes the same values as the generated code.
 func FuzzDecode(f *testing.F) {
 	m, _ := (&messages.ServerFrame{Frame: &messages.ServerFrame_Batch{Batch: &messages.Batch{
 		Seq: 1, Items: []*messages.PresenceItem{{User: "8:orgid:a", Version: 3, Availability: "Busy"}},
@@ -272,7 +272,7 @@ func FuzzDecode(f *testing.F) {
 		broken := b.Each(func(it Item) { items = append(items, it) })
 		var want messages.ServerFrame
 		if want.UnmarshalVT(m) != nil || broken != nil || want.GetBatch() == nil {
-			return // stricter or laxer about what no node sends
+			return // the two may differ on input that no node sends
 		}
 		if len(items) != len(want.GetBatch().Items) || b.Seq != want.GetBatch().Seq {
 			t.Fatalf("%d items of batch %d, want %v", len(items), b.Seq, want.GetBatch())
@@ -298,7 +298,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// deaf takes every write.
+// deaf is a connection that discards all writes.
 type deaf struct{ net.Conn }
 
 func (deaf) Write(b []byte) (int, error)      { return len(b), nil }

@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// What the scenario million needs is asked of memory, and of descriptors only for
-// those with sockets.
-func TestWhatVirtualUsersNeed(t *testing.T) {
+// The scenario "million" needs memory for all users, but descriptors only for those with sockets.
+func TestVirtualUsersNeedMemoryButNoDescriptors(t *testing.T) {
 	t.Parallel()
 	million := Need{
 		Sockets: 2_000, Endpoints: 198_000, Pairs: 20_000_000, Hosted: 19_800_000, Users: 200_000, Stored: 1_000_000,

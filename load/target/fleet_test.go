@@ -35,7 +35,7 @@ func serve() {
 		answer := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/admin/v1/cluster" {
 				member := `{"state":"alive","admitted":true}`
-				_, _ = fmt.Fprintf(w, `{"members":[%[1]s,%[1]s,%[1]s],"shards":{"settled":true}}`, member) // the reader is the test
+				_, _ = fmt.Fprintf(w, `{"members":[%[1]s,%[1]s,%[1]s],"shards":{"settled":true}}`, member)
 			}
 		})
 		go func() { panic(http.Serve(l, answer)) }() //nolint:gosec // a test's, on loopback; ends with the process
@@ -58,8 +58,8 @@ func standIns(t *testing.T, nodes int) *Fleet {
 	return f
 }
 
-// soon is whether a node comes to answer, or to be silent, before long: a signal
-// takes its time to all threads.
+// soon reports whether the node starts or stops answering within a short time. A signal takes a while to reach all
+// threads.
 func soon(t *testing.T, n *Node, answers bool) bool {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); {
@@ -73,7 +73,7 @@ func soon(t *testing.T, n *Node, answers bool) bool {
 	return false
 }
 
-// What faults do to a node, and that nobody is told of an end that was wanted.
+// Each fault has its effect on the node, and a requested exit is not reported as a failure.
 func TestFaultsOfANode(t *testing.T) {
 	f := standIns(t, 3)
 	for i, n := range f.Nodes {
@@ -120,8 +120,8 @@ func TestStopOfAPausedNode(t *testing.T) {
 	}
 }
 
-// An end that nobody wanted is told once, with the log.
-func TestANodeThatEndsByItself(t *testing.T) {
+// An unexpected exit is reported once, with the log.
+func TestUnexpectedExitIsReported(t *testing.T) {
 	f := standIns(t, 1)
 	if err := f.Nodes[0].process.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ func TestMembershipOf(t *testing.T) {
 			t.Errorf("asked for %s", r.URL)
 		}
 		w.WriteHeader(status)
-		_, _ = w.Write([]byte(answer)) // the reader is the test
+		_, _ = w.Write([]byte(answer))
 	}))
 	defer s.Close()
 	for _, tt := range []struct {

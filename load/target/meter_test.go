@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// A node that is killed and comes back counts from nothing: what was before stays
-// counted, and while it is away it has no memory.
-func TestMeterOverTheDeathOfANode(t *testing.T) {
+// A restarted node's counters begin at zero, and the meter adds its earlier counts. While it is down, its memory counts
+// as zero.
+func TestMeterKeepsCountsAcrossARestart(t *testing.T) {
 	t.Parallel()
 	var cpu, deliveries atomic.Int64
 	var down atomic.Bool
@@ -25,7 +25,7 @@ func TestMeterOverTheDeathOfANode(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\nrollcall_deliveries_total %d\nprocess_resident_memory_bytes 100\n"+
 			"go_memstats_sys_bytes 300\ngo_memstats_heap_released_bytes 200\n",
-			cpu.Load(), deliveries.Load()) // the reader is the test
+			cpu.Load(), deliveries.Load())
 	}
 	mortal := httptest.NewServer(http.HandlerFunc(node))
 	defer mortal.Close()
@@ -65,7 +65,7 @@ func TestMeterOverTheDeathOfANode(t *testing.T) {
 	}
 }
 
-func TestOvertakenAnswerIsNoRestart(t *testing.T) {
+func TestOutOfOrderScrapeIsNotARestart(t *testing.T) {
 	t.Parallel()
 	var cpu atomic.Int64
 	var m *Meter
@@ -76,7 +76,7 @@ func TestOvertakenAnswerIsNoRestart(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\n", used) // the reader is the test
+		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\n", used)
 	}))
 	m = NewMeter([]string{"http://" + node.Listener.Addr().String()}, nil)
 	node.Start()

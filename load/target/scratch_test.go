@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// What a test that was killed has left is removed by the next one; what is in use,
-// or was kept for its log, is not.
+// The next test removes a killed test's directory, but not one that is in use or was kept for its log.
 func TestScratchOfDeadTestsIsRemoved(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var all []*Scratch
@@ -24,7 +23,7 @@ func TestScratchOfDeadTestsIsRemoved(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(kept.Dir, "log"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(dead.lock.Close(), kept.Close(true)); err != nil { // as the end of a process does
+	if err := errors.Join(dead.lock.Close(), kept.Close(true)); err != nil { // exiting would release the lock too
 		t.Fatal(err)
 	}
 	next, err := NewScratch()

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// standIn makes the test's own binary something that serves as a node does.
+// standIn is the environment variable that makes the test binary act as a fake node.
 const standIn = "ROLLCALL_TEST_STAND_IN"
 
 func TestMain(m *testing.M) {
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func TestWhatAMachineLacks(t *testing.T) {
+func TestCheckReportsMissingResources(t *testing.T) {
 	t.Parallel()
 	plenty := Machine{Files: 1 << 20, Available: 64 << 30, Ports: 28_000, Loopback: 250}
 	big := Need{Sockets: 20_000, Pairs: 600_000, Users: 10_000, OwnNode: true, Loopback: true, Targets: 1, Sources: 2}
@@ -71,7 +71,7 @@ func TestScrape(t *testing.T) {
 		"rollcall_resends_total NaN\nrollcall_publishes_total -4\nprocess_resident_memory_bytes\n\x00\xff 7\n"
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/metrics" {
-			_, _ = w.Write([]byte(text)) // the reader is the test
+			_, _ = w.Write([]byte(text))
 			return
 		}
 		http.NotFound(w, r)
@@ -122,7 +122,7 @@ func TestPortsOfNodesDiffer(t *testing.T) {
 	}
 }
 
-func TestProgramThatIsNoNode(t *testing.T) {
+func TestStartProgram(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, err := Start(t.Context(), Config{Command: []string{"/bin/false"}, Dir: dir})

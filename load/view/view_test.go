@@ -46,7 +46,7 @@ func TestTable(t *testing.T) {
 	t.Parallel()
 	stops := 0
 	var m tea.Model = table{title: "Rollcall load test  smoke", interrupt: func() { stops++ }, width: plainWidth}
-	m.View() // before anything is known
+	m.View() // must not panic before the first progress report
 	for _, p := range []run.Progress{progress(run.Connecting, time.Second), progress(run.Load, time.Second), progress(run.Load, 5*time.Second)} {
 		m, _ = m.Update(p)
 	}
@@ -109,7 +109,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-func TestALineHasAllSinceTheLast(t *testing.T) {
+func TestLineCoversTheTimeSinceThePreviousOne(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	tell, r := Lines(&b), measure.NewRecorder(time.Time{})

@@ -15,8 +15,8 @@ import (
 	"rollcall/presence"
 )
 
-// BenchmarkLogin is what people who come cost the node and the load gateway
-// together: to attach, to have the states of some others, and to publish.
+// BenchmarkLogin measures the cost of a login to the node and the load gateway together: attaching, receiving the
+// contacts' states, and publishing.
 func BenchmarkLogin(b *testing.B) {
 	const people = 500
 	h := atHome(b, people)
@@ -46,7 +46,7 @@ func BenchmarkLogin(b *testing.B) {
 	}
 }
 
-// comeAll connects a guest for each list, some at a time.
+// comeAll connects a guest for each watch list, several at a time.
 func comeAll(b *testing.B, g *virtual.Gateway, lists [][]int32) []guest {
 	const atOnce = 32
 	guests := make([]guest, len(lists))
@@ -66,7 +66,7 @@ func comeAll(b *testing.B, g *virtual.Gateway, lists [][]int32) []guest {
 // guest is a connection that acknowledges everything.
 type guest struct {
 	link    *actors.Link
-	missing int // states that are to come; the endpoint's
+	missing int // states still expected; used only by the endpoint actor
 	answers chan error
 }
 
@@ -103,7 +103,7 @@ func (c *guest) wait(b *testing.B) {
 	}
 }
 
-// SendBatch is of actors.Conn, as the rest.
+// SendBatch and the following methods implement actors.Conn.
 func (c *guest) SendBatch(seq uint64, updates []*actors.Update) {
 	if c.missing > 0 {
 		if c.missing -= len(updates); c.missing <= 0 {

@@ -12,9 +12,8 @@ import (
 	"rollcall/load/socket"
 )
 
-// Two hundred people, half of them by sockets and half by virtual endpoints, in
-// one graph: all lose their connection once, phones all the time, and nothing is
-// lost between the two kinds.
+// Two hundred users watch each other, half on sockets and half on virtual endpoints. All lose their connection once,
+// and phones repeatedly, yet no change is lost.
 func TestBothKindsOfClientsInOneGraph(t *testing.T) {
 	o := play(t, func(s *scenario.Scenario) {
 		s.Population.Virtual, s.Population.Mobile = 0.5, 0.3
@@ -38,9 +37,9 @@ func TestBothKindsOfClientsInOneGraph(t *testing.T) {
 	}
 }
 
-// Virtual devices are slow on purpose as others are: the endpoints of those who
-// do not acknowledge, or do not read, get nothing more, and nobody else suffers.
-func TestSlowVirtualDevicesAreSetApart(t *testing.T) {
+// Virtual devices can be slow consumers too. Those that do not acknowledge or read get nothing more, and other devices
+// are unaffected.
+func TestSlowVirtualDevicesDoNotAffectOthers(t *testing.T) {
 	o := play(t, func(s *scenario.Scenario) {
 		s.Population.Virtual = 1
 		s.Slow = scenario.Slow{Silent: 0.2, Stopped: 0.2}
@@ -81,7 +80,7 @@ func play(t *testing.T, change func(*scenario.Scenario)) *report.Outcome {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A node without CPU answers a list too late, and the device sends it again: "lost" shows whether that worked.
+	// A starved node answers a watch list too late, and the device resends it. "lost" shows whether that worked.
 	o.Values["denied"] = max(o.Values["denied"]-float64(o.Codes["outcome_unknown"]), 0)
 	return o
 }

@@ -14,7 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-// device is a connection that tells the test what its endpoint says.
+// device is a connection that passes the endpoint's calls to the test.
 type device struct {
 	welcome chan actors.Attached
 	batches chan batch
@@ -42,7 +42,7 @@ func (d *device) LastHeard() time.Time                     { return time.Now() }
 func (d *device) Move(actors.Hint)                         {}
 func (d *device) Close(r actors.CloseReason)               { d.closed <- r }
 
-// next is what comes out of a channel, in time.
+// next receives from a channel, with a timeout.
 func next[T any](t *testing.T, from chan T) T {
 	t.Helper()
 	select {
@@ -65,10 +65,9 @@ func attach(t *testing.T, g *virtual.Gateway, h virtual.Hello) (*device, *actors
 	return d, l, next(t, d.welcome)
 }
 
-// A device at a load gateway sees what another one there publishes: by way of the
-// node that keeps both users. What was sent while it was away, or was not
-// acknowledged, it gets when it goes on.
-func TestAVirtualEndpointIsOneLikeOthers(t *testing.T) {
+// A virtual device receives another's publishes through the node that owns both users. After resuming, it gets the
+// changes that it missed or did not acknowledge.
+func TestVirtualEndpointReceivesAndResumes(t *testing.T) {
 	h := atHome(t, 3)
 	g := h.gateway(t)
 	watcher, link, w := attach(t, g, virtual.Hello{User: 0, Endpoint: "load-Desktop", Device: presence.Desktop})
@@ -127,8 +126,8 @@ func TestAVirtualEndpointIsOneLikeOthers(t *testing.T) {
 	}
 }
 
-// What a socket would be refused is refused here, too.
-func TestARefusalIsOneLikeOthers(t *testing.T) {
+// A virtual endpoint is refused the same requests as a socket client.
+func TestVirtualEndpointGetsTheSameRefusals(t *testing.T) {
 	h := atHome(t, 600)
 	g := h.gateway(t)
 	d, link, _ := attach(t, g, virtual.Hello{User: 0, Endpoint: "load-Desktop"})
@@ -157,7 +156,7 @@ func TestARefusalIsOneLikeOthers(t *testing.T) {
 	}
 }
 
-func TestWhatCannotJoinSaysWhy(t *testing.T) {
+func TestFailedJoinReportsTheCause(t *testing.T) {
 	h := atHome(t, 1)
 	for name, tt := range map[string]struct {
 		change func(*virtual.Config)
@@ -176,7 +175,7 @@ func TestWhatCannotJoinSaysWhy(t *testing.T) {
 		}
 	}
 	c := h.joining(t)
-	c.Cluster.Join = []string{"127.0.0.1:9"} // nobody is there
+	c.Cluster.Join = []string{"127.0.0.1:9"} // nothing listens there
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if _, err := virtual.Start(ctx, c); !errors.Is(err, virtual.ErrJoin) || !strings.Contains(err.Error(), c.Cluster.Join[0]) {

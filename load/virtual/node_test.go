@@ -20,22 +20,21 @@ import (
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), // of keys that were fetched
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), // left from fetching the issuer's keys
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
 }
 
 const clusterName = "virtual"
 
-// home is a node in this process that keeps users and takes sockets, and what
-// others need to join it.
+// home is an in-process node with both roles, and the settings needed to join it.
 type home struct {
 	*gateway.Node
 	url     string
 	issuer  *identity.Issuer
-	secrets string // of the load gateway
+	secrets string // the load gateway's certificates
 }
 
-// atHome starts one, with certificates, for so many users.
+// atHome starts a home node with certificates for the given number of users.
 func atHome(t testing.TB, users int) *home {
 	t.Helper()
 	dir := t.TempDir()
@@ -82,7 +81,7 @@ func atHome(t testing.TB, users int) *home {
 	return h
 }
 
-// joining is the configuration of a load gateway that joins it.
+// joining returns the configuration of a load gateway that joins h.
 func (h *home) joining(t testing.TB) virtual.Config {
 	t.Helper()
 	m, _ := h.Membership()
@@ -92,7 +91,7 @@ func (h *home) joining(t testing.TB) virtual.Config {
 	}
 }
 
-// gateway starts a load gateway beside it.
+// gateway starts a load gateway that joins h.
 func (h *home) gateway(t testing.TB) *virtual.Gateway {
 	t.Helper()
 	g, err := virtual.Start(t.Context(), h.joining(t))

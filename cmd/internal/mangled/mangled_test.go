@@ -15,7 +15,7 @@ func TestOrdinaryValuesPass(t *testing.T) {
 	}
 }
 
-func TestOnlyAWholePlaceholderIsNoSecret(t *testing.T) {
+func TestPlaceholderMatchesOnlyTheWholeText(t *testing.T) {
 	for text, want := range map[string]bool{
 		"${ROLLCALL_ADMIN_TOKEN}": true, `"$ROLLCALL_ADMIN_TOKEN"`: true, "{{.Values.adminToken}}": true, "<put-the-token-here>": true,
 		"k9$Qx{{7<a>0123456789": false, "$Qx-0123456789abcdef": false,

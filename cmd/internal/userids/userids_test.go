@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestWhichChangesMakeStrangers(t *testing.T) {
+func TestCompareFindsChangesThatGiveUsersNewIDs(t *testing.T) {
 	const a, b, guid = "https://a.example", "https://b.example", "5c0a7a10-9d3e-4b61-8f21-000000000001"
 	one, two := Scheme{Issuer: a, Tenant: "one"}, Scheme{Issuer: b, Tenant: "two"}
 	entra := Scheme{Issuer: a + "/" + guid + "/v2.0"}

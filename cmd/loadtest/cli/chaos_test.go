@@ -53,8 +53,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// What others have started is not killed.
-func TestFaultsOfForeignNodes(t *testing.T) {
+// The load tester injects faults only into nodes that it has started.
+func TestFaultsAreRefusedWithTarget(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"chaos", scenarioFile(t, shaken)} {
 		_, err := loadtest(t, "run", name, "--target", "http://127.0.0.1:1")

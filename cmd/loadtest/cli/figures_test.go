@@ -11,7 +11,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// The whole way from a node and the floor to the document, as small as it can be.
+// A minimal run of a node and the floor server ends up as a table in the document.
 func TestFiguresAreWritten(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
@@ -49,7 +49,7 @@ func TestFiguresAreWritten(t *testing.T) {
 	}
 }
 
-// Each figure is of a scenario that is played, and its goal can be read.
+// Every figure belongs to a scenario that is run, and has a goal that parses.
 func TestEveryFigureIsMeasured(t *testing.T) {
 	t.Parallel()
 	played := map[string]bool{}
@@ -67,7 +67,7 @@ func TestEveryFigureIsMeasured(t *testing.T) {
 	}
 }
 
-// A node that loses its disk gets everything from the others.
+// A node that loses its disk recovers all its data from the others.
 func TestWipedNodeIsFilled(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()

@@ -23,7 +23,7 @@ storms: [{at: 500ms, share: 1, away: 100ms, spread: 200ms}]
 objectives: [lost == 0, reordered == 0, duplicated == 0, denied == 0, unanswered == 0, unsent == 0, snapshots == 0, resumes > 40]
 `
 
-func TestVirtualUsersAtANodeOfItsOwn(t *testing.T) {
+func TestVirtualUsersWithAChildNode(t *testing.T) {
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "mixed")
 	out, err := loadtest(t, "run", scenarioFile(t, mixed), "--report", base, "--no-fsync", "--scale", "2")
@@ -53,8 +53,8 @@ func TestVirtualUsersAtANodeOfItsOwn(t *testing.T) {
 	}
 }
 
-// The load gateway joins nodes that somebody else runs.
-func TestVirtualUsersAtNodesThatRun(t *testing.T) {
+// The load gateway joins a cluster that the load tester did not start.
+func TestVirtualUsersWithRunningNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, keyFile := scenarioFile(t, mixed), filepath.Join(dir, "key")
@@ -66,7 +66,7 @@ func TestVirtualUsersAtNodesThatRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = keys.Close() }() // its node is gone
+	defer func() { _ = keys.Close() }()
 	more, err := clusterArgs(dir, 1)
 	if err != nil {
 		t.Fatal(err)

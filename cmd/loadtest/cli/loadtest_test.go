@@ -22,7 +22,7 @@ import (
 	"rollcall/load/target"
 )
 
-// asProgram makes the test's own binary the program.
+// asProgram is the environment variable that makes the test binary run as the program.
 const asProgram = "ROLLCALL_TEST_AS_PROGRAM"
 
 func init() {
@@ -33,10 +33,10 @@ func init() {
 }
 
 func TestMain(m *testing.M) {
-	if err := os.Setenv(asProgram, "1"); err != nil { // of the children, which are nodes
+	if err := os.Setenv(asProgram, "1"); err != nil { // inherited by the child nodes
 		panic(err)
 	}
-	dir, err := os.MkdirTemp("", "loadtest-tests-") // logs of what is to go wrong stay there
+	dir, err := os.MkdirTemp("", "loadtest-tests-") // tests that provoke failures leave their logs here
 	if err == nil {
 		err = os.Setenv("TMPDIR", dir)
 	}
@@ -49,11 +49,11 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(code)
 	}),
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // of http.DefaultClient,
-		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // kept for the next request
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // the idle connections
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // of http.DefaultClient
 }
 
-// loadtest runs a command line in this process and gives what it wrote.
+// loadtest runs a command line in this process and returns its output.
 func loadtest(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -113,7 +113,7 @@ func scenarioFile(t *testing.T, text string) string {
 	return file
 }
 
-func TestOwnNode(t *testing.T) {
+func TestRunWithAChildNode(t *testing.T) {
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "out-{scenario}")
 	out, err := loadtest(t, "run", scenarioFile(t, tiny), "--report", base, "--seed", "5", "--no-fsync")
@@ -128,8 +128,7 @@ func TestOwnNode(t *testing.T) {
 	if !o.Passed || o.Seed != 5 || !o.Environment.OwnNode || o.Population.Users != 30 || len(o.Series) < 4 || o.Source != tiny {
 		t.Errorf("outcome %+v", o)
 	}
-	// What the load tester counts is what the node counts, save what the clients
-	// were sent before the load began or after it ended.
+	// The load tester's counts match the node's, except for deliveries before or after the load.
 	if o.Values["received.p50"] <= 0 || o.Values["server.cpu_per_delivery"] <= 0 || o.Values["ready.max"] <= 0 {
 		t.Errorf("values %v", o.Values)
 	}
@@ -143,9 +142,8 @@ func TestOwnNode(t *testing.T) {
 	}
 }
 
-// A node that somebody else runs, with each way to tokens; and an objective that
-// cannot hold.
-func TestTarget(t *testing.T) {
+// A running node is tested with each source of tokens, and with an objective that cannot be met.
+func TestRunAgainstATarget(t *testing.T) {
 	t.Parallel()
 	file := scenarioFile(t, strings.Split(tiny, "storms:")[0]+"objectives: [lost == 0, received.max < 1us]\n")
 	keyFile := filepath.Join(t.TempDir(), "key")
@@ -223,7 +221,7 @@ func TestListAndShow(t *testing.T) {
 	}
 }
 
-// As a process: an interrupt still reports, and the exit code says how it was.
+// An interrupted process still writes its report, and the exit code reflects the result.
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	run := func(args ...string) *exec.Cmd {
@@ -275,7 +273,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// loaded notes when the load has begun, in a file.
+// loaded is a writer that creates a file when the load begins.
 type loaded struct {
 	bytes.Buffer
 	file string
@@ -290,8 +288,8 @@ func (l *loaded) Write(b []byte) (int, error) {
 	return l.Buffer.Write(b)
 }
 
-// A node that dies ends the test, with the reason and what was seen until then.
-func TestANodeThatDies(t *testing.T) {
+// When a node dies, the test ends and reports the reason and the measurements so far.
+func TestRunEndsWhenANodeDies(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	script, out := filepath.Join(dir, "node"), &loaded{file: filepath.Join(dir, "loaded")}

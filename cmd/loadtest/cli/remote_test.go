@@ -22,11 +22,11 @@ import (
 	"rollcall/load/target"
 )
 
-// standing is a node that somebody else runs, with an audience of its own.
+// standing is a running node that the load tester did not start. It has its own audience.
 type standing struct {
 	*target.Node
 	issuer *identity.Issuer
-	tokens []string // flags
+	tokens []string // the flags that give the load tester valid tokens
 }
 
 func stand(t *testing.T) standing {
@@ -58,7 +58,7 @@ func (s standing) args(command, file string, more ...string) []string {
 	return slices.Concat([]string{command, file, "--target", s.URL}, s.tokens, more)
 }
 
-// awaitStore waits until the node's check of its store has a text.
+// awaitStore waits until the node's store check report contains want.
 func (s standing) awaitStore(t *testing.T, want string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
@@ -75,7 +75,7 @@ func (s standing) awaitStore(t *testing.T, want string) {
 	}
 }
 
-// loading starts the program and returns when its load has begun. rest waits for its end.
+// loading starts the program and returns when its load has begun. rest waits for it to exit.
 func loading(t *testing.T, args ...string) (c *exec.Cmd, rest func() string) {
 	t.Helper()
 	c = exec.CommandContext(t.Context(), os.Args[0], args...)
@@ -92,7 +92,7 @@ func loading(t *testing.T, args ...string) (c *exec.Cmd, rest func() string) {
 	}
 	return c, func() string {
 		text, _ := io.ReadAll(lines)
-		_ = c.Wait() // the caller looks at the status
+		_ = c.Wait() // the caller checks the exit status
 		return string(text)
 	}
 }
@@ -107,7 +107,7 @@ activity: {kind: rate, rate: 8, pause: 2s, input_every: 1s}
 objectives: [lost == 0, reordered == 0, denied == 0]
 `
 
-func TestAtAStandingNode(t *testing.T) {
+func TestRunAndCleanUpOnARunningNode(t *testing.T) {
 	t.Parallel()
 	n, file, junit := stand(t), scenarioFile(t, small), filepath.Join(t.TempDir(), "junit.xml")
 	_, err := loadtest(t, n.args("run", file, "--audience", "api://wrong", "--junit", junit)...)
@@ -155,7 +155,7 @@ func TestTwoRunsWithTheSamePeopleStop(t *testing.T) {
 	}
 }
 
-func TestTwoPartsOneReport(t *testing.T) {
+func TestTwoPartsMergeIntoOneReport(t *testing.T) {
 	t.Parallel()
 	n, dir := stand(t), t.TempDir()
 	file := scenarioFile(t, strings.NewReplacer("30s", "3s", "calendars: 0.05, ", "", "[lost == 0, ", "[").Replace(small))
@@ -183,7 +183,7 @@ func TestTwoPartsOneReport(t *testing.T) {
 	}
 }
 
-// slowProxy holds back what a node sends.
+// slowProxy returns the URL of a proxy that delays the node's output.
 func slowProxy(t *testing.T, url string, delay time.Duration) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -212,8 +212,8 @@ func slowProxy(t *testing.T, url string, delay time.Duration) string {
 	return "http://" + l.Addr().String()
 }
 
-// A slow way to the node breaks an objective, and is not blamed on the load tester.
-func TestASlowProxy(t *testing.T) {
+// A slow network breaks an objective and is not blamed on the load tester.
+func TestSlowNetworkIsNotBlamedOnTheLoadTester(t *testing.T) {
 	t.Parallel()
 	n, junit := stand(t), filepath.Join(t.TempDir(), "new", "junit.xml")
 	file := scenarioFile(t, strings.NewReplacer("denied == 0", "acked.p50 < 50ms", "sse: 0.2", "sse: 0").Replace(small))

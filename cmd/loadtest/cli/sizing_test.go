@@ -12,7 +12,7 @@ import (
 	"rollcall/load/scenario"
 )
 
-// With all reports there, the command runs nothing and fits their medians.
+// If all reports exist, the command runs no test and fits the model to their medians.
 func TestSizingFromKeptReports(t *testing.T) {
 	dir := t.TempDir()
 	keep := func(name string, perDelivery, lost float64) {

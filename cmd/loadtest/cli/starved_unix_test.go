@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// The load tester gets 20 ms of every 200. No objective notices; its timer does.
-func TestALoadTesterWithoutCPU(t *testing.T) {
+// The load tester runs for only 20 ms of every 200 ms. No objective detects that, but its own timer does.
+func TestStarvedLoadTesterInvalidatesTheRun(t *testing.T) {
 	t.Parallel()
 	file := scenarioFile(t, `
 name: starved
