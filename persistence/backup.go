@@ -1,163 +1,79 @@
 package persistence
 
 import (
-	"bufio"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"hash"
 	"io"
-	"os"
 
-	"github.com/dgraph-io/badger/v4"
-
-	"rollcall/limit"
-	"rollcall/messages"
+	"rollcall/persistence/internal/backup"
+	"rollcall/persistence/internal/badgerdb"
 )
 
-// largeCopy is the size beyond which a user is written in several records.
-const largeCopy = 256 << 10
+type (
+	// BackupHead describes one part of a backup.
+	BackupHead = backup.BackupHead
+	// BackupCount counts the contents of a backup that were written or read so far.
+	BackupCount = backup.BackupCount
+	// BackupReader reads a backup and verifies its checksums.
+	BackupReader = backup.BackupReader
+	// BackupRecord is a user or a policy in a backup.
+	BackupRecord = backup.BackupRecord
+	// CheckConfig tells a check about the node that serves the store. Use the zero value if there is none.
+	CheckConfig = backup.CheckConfig
+	// CheckReport counts the contents of a store and lists the inconsistencies found.
+	CheckReport = backup.CheckReport
+	// RestoreProgress is the progress of a restore.
+	RestoreProgress = backup.RestoreProgress
+	// RestoreReport describes a restored store.
+	RestoreReport = backup.RestoreReport
+)
 
-// Backup writes one part of a backup: all users, policies and revocations as they were at one
-// moment, from a single read transaction, in the caller's goroutine. The feed is
-// not in it. h says what the part is of; Node and Taken are set here. Commits go
-// on meanwhile; Close waits for the end, so ctx or an error of w should bring it
-// then. progress, which may be nil, is called after every user.
+// MaxBackupParts is the largest number of nodes in one backup.
+const MaxBackupParts = backup.MaxBackupParts
+
+// NewBackupReader returns a reader of the backup in r. It makes small reads, so r should be buffered.
+func NewBackupReader(r io.Reader) *BackupReader { return backup.NewBackupReader(r) }
+
+func (s *Store) source() backup.Source {
+	return backup.Source{
+		Node: s.node, Now: s.cfg.Now, Failure: s.failure, Reader: s.reader, Users: s.users, Feed: s.feed, Policies: s.policies,
+	}
+}
+
+// Backup writes one part of a backup to w: a snapshot of all users, policies and revocations, without the feed. It sets
+// h.Node and h.Taken. progress may be nil, and is called for every user. Commits continue meanwhile, but Close waits,
+// so end a running backup through ctx or w first.
 func (s *Store) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {
-	h.Node, h.Taken = s.Node(), s.cfg.Now().UTC()
-	b, err := newBackupWriter(w, &h)
-	if err != nil {
-		return BackupCount{}, err
-	}
-	err = s.view(func(txn *badger.Txn) error {
-		err := s.walkAll(ctx, txn, nil, func(u *walked) error {
-			if progress != nil {
-				progress(b.count)
-			}
-			return b.user(u.copy())
-		})
-		if err != nil {
-			return err
-		}
-		if err := s.backUpRevocations(txn, b); err != nil {
-			return err
-		}
-		return s.scanPolicies(txn, func(payload []byte) error {
-			if _, err := readPolicy(payload); err != nil {
-				return err
-			}
-			return b.policy(payload)
-		})
+	return s.source().Backup(ctx, w, h, progress)
+}
+
+// Check reads a snapshot of the whole store, verifies every checksum and counts the contents. Then it recomputes the
+// digest of every shard. Commits continue meanwhile, but Close waits.
+func (s *Store) Check(ctx context.Context, c CheckConfig) (CheckReport, error) {
+	return s.source().Check(ctx, c)
+}
+
+// RestoreConfig says what to restore and where.
+type RestoreConfig struct {
+	Dir     string   // empty or missing
+	Files   []string // backups, whose copies of a user are merged
+	Cluster string   // that they must be of; empty: any, but all of one
+	Store   Config   // of the new store; Dir and NoSync are set here
+	// Progress, which may be nil, is called often from one goroutine.
+	Progress func(RestoreProgress)
+}
+
+// Restore creates a store with a new identity from backups, merging all copies of each user. It returns when the store
+// is verified and on the disk. If it fails, it leaves the directory as it was.
+func Restore(ctx context.Context, c RestoreConfig) (report RestoreReport, err error) {
+	cfg := c.Store
+	cfg.NoSync, cfg.Fatal = true, func(error) {} // the restore syncs all files at its end, and its writes return errors
+	cfg.defaults()
+	return backup.Restore(ctx, backup.Plan{
+		Dir: c.Dir, Files: c.Files, Cluster: c.Cluster, Progress: c.Progress, Now: cfg.Now,
+		Open: func(dir string) (backup.Target, error) {
+			cfg.Dir = dir
+			return Open(cfg)
+		},
+		Verify: func() error { return badgerdb.Verify(cfg.database()) },
 	})
-	if err != nil {
-		return b.count, err
-	}
-	return b.count, b.end()
-}
-
-// OpenExisting is Open for a directory that has a store: it makes none.
-func OpenExisting(cfg Config) (*Store, error) {
-	names, err := os.ReadDir(cfg.Dir)
-	if err != nil {
-		return nil, refuse(cfg.Dir, ErrAccess, remedyDir, "%v", err)
-	}
-	if len(names) == 0 {
-		return nil, refuse(cfg.Dir, ErrForeign, remedyDir, "it is empty")
-	}
-	return Open(cfg)
-}
-
-// backupWriter writes one part.
-type backupWriter struct {
-	w     *bufio.Writer
-	sum   hash.Hash
-	count BackupCount
-	frame []byte
-
-	revocationRecords uint64 // which the end counts as policies
-}
-
-// errBackup marks what is wrong with the writing of a backup, not with the store.
-var errBackup = errors.New("persistence: write the backup")
-
-func newBackupWriter(w io.Writer, h *BackupHead) (*backupWriter, error) {
-	if err := h.check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", errBackup, err)
-	}
-	head, err := json.Marshal(h)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errBackup, err)
-	}
-	b := &backupWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
-	begin := append([]byte(backupMagic), 0, 0, 0, backupFormat)
-	return b, b.write(frameRecord(begin, recordHead, head))
-}
-
-func (b *backupWriter) write(raw []byte) error {
-	b.sum.Write(raw)
-	n, err := b.w.Write(raw)
-	b.count.Bytes += int64(n)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errBackup, err)
-	}
-	return nil
-}
-
-func (b *backupWriter) record(kind byte, payload []byte) error {
-	if len(payload) > maxRecord {
-		return fmt.Errorf("%w: a record of %d bytes, at most %d", errBackup, len(payload), maxRecord)
-	}
-	b.frame = frameRecord(b.frame[:0], kind, payload)
-	b.count.Records++
-	return b.write(b.frame)
-}
-
-// user writes a copy in as many records as it needs.
-func (b *backupWriter) user(c Commit) error {
-	b.count.Users++
-	kind := byte(recordUser)
-	for _, part := range pieces(c.Message()) {
-		payload, err := part.MarshalVT()
-		if err != nil {
-			return fmt.Errorf("%w: encode %s: %w", errBackup, c.User, err)
-		}
-		if err := b.record(kind, payload); err != nil {
-			return err
-		}
-		kind = recordMore
-	}
-	return nil
-}
-
-// pieces parts a copy so that each part is small; the first has the state.
-func pieces(m *messages.UserCopy) []*messages.UserCopy {
-	parts := []*messages.UserCopy{m}
-	for i, elements := range limit.Pages(largeCopy, m.Elements, (*messages.Element).SizeVT) {
-		if i == 0 {
-			m.Elements = elements
-			continue
-		}
-		parts = append(parts, &messages.UserCopy{User: m.User, Elements: elements})
-	}
-	return parts
-}
-
-func (b *backupWriter) policy(payload []byte) error {
-	b.count.Policies++
-	return b.record(recordRule, payload)
-}
-
-// end writes the last record, which says that the part is whole.
-func (b *backupWriter) end() error {
-	count := b.count
-	count.Policies += b.revocationRecords
-	frame := frameRecord(nil, recordEnd, endRecord(count, b.sum.Sum(nil)))
-	n, err := b.w.Write(frame)
-	b.count.Bytes += int64(n)
-	if err = errors.Join(err, b.w.Flush()); err != nil {
-		return fmt.Errorf("%w: %w", errBackup, err)
-	}
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rollcall/internal/norace"
+	"rollcall/persistence/internal/backup"
 	"rollcall/presence"
 )
 
@@ -215,7 +216,7 @@ func TestBackupEndsWithItsReader(t *testing.T) {
 	mergeAll(t, s, richUsers(400, time.Now())...)
 	r, w := io.Pipe()
 	_ = r.CloseWithError(errors.New("the reader is gone"))
-	if _, err := s.Backup(t.Context(), w, only, nil); err == nil || !errors.Is(err, errBackup) {
+	if _, err := s.Backup(t.Context(), w, only, nil); err == nil || !errors.Is(err, backup.ErrWrite) {
 		t.Errorf("a reader that is gone: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

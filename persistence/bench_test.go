@@ -18,7 +18,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
-	"rollcall/persistence/merge"
+	"rollcall/persistence/internal/badgerdb"
 	"rollcall/presence"
 )
 
@@ -173,7 +173,7 @@ func BenchmarkWakeups(b *testing.B) {
 func BenchmarkBesideLargeUsers(b *testing.B) {
 	var slow atomic.Bool
 	cfg := Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}
-	cfg.faults.commit = func(txn *badger.Txn) error {
+	cfg.faults.Commit = func(txn *badger.Txn) error {
 		if slow.Load() {
 			<-time.After(20 * time.Millisecond)
 		}
@@ -224,7 +224,7 @@ func BenchmarkBesideLargeUsers(b *testing.B) {
 // BenchmarkCommitBesideCompactions uses small tables and levels, so that several levels are compacted all the time.
 func BenchmarkCommitBesideCompactions(b *testing.B) {
 	small := func(o *badger.Options) { o.BaseLevelSize = 4 << 20 }
-	s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1, faults: faults{table: 4 << 20, options: small}})
+	s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1, faults: faults{Faults: badgerdb.Faults{MemTable: 4 << 20, Tune: small}}})
 	began := cpu(b)
 	b.ResetTimer()
 	fill{commits: b.N, users: 1_000_000, inFlight: 4096, announced: true}.run(b, s)
@@ -252,35 +252,4 @@ func diskBytes(b *testing.B, dir string) (total int64) {
 		b.Fatal(err)
 	}
 	return total
-}
-
-// BenchmarkReadBack shows what a look at what is about to be stored costs beside
-// the encoding of it.
-func BenchmarkReadBack(b *testing.B) {
-	key := userKey(kindPresence, user(contoso, 1), "")
-	usual := rich(user(contoso, 1), noon)
-	usual.Elements = slices.DeleteFunc(usual.Elements, func(e presence.Element) bool { return isSeparate(e.Key) })
-	for name, c := range map[string]Commit{"usual": usual, "60-KB": largeUser(1, 60<<10)} {
-		var u storedUser
-		u.Merge(merge.Change{Elements: c.Elements, State: c.State, Version: c.Version}, noon)
-		hash := ownerHash(ownerIn(key))
-		e, err := u.entry(key)
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Run(name+"/whole", func(b *testing.B) {
-			for b.Loop() {
-				if _, err := u.entry(key); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-		b.Run(name+"/look", func(b *testing.B) {
-			for b.Loop() {
-				if err := intact(e.Value[sumSize:], hash, u.Digest(hash)); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
 }

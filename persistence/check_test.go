@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -98,7 +99,7 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 	commit(t, s, rich(user(contoso, 2), time.Now().Add(time.Hour)))
 	orphan := []byte("zkey")
 	err := s.spoil(func(txn *badger.Txn) error {
-		return txn.Set(orphan, seal(orphan, make([]byte, sumSize+3)))
+		return txn.Set(orphan, kv.Seal(orphan, make([]byte, kv.SumSize+3)))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +107,9 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 	if r := checked(t, s, CheckConfig{}); r.WrongDigests != 0 {
 		t.Fatalf("report %+v", r)
 	}
-	s.digests.roots[u.Shard()].Add(1)
+	if err := s.spoil(func(txn *badger.Txn) error { return txn.Delete(kv.UserKey(kv.KindWatch, u, "phone")) }); err != nil {
+		t.Fatal(err)
+	}
 	r := checked(t, s, CheckConfig{})
 	if !r.Wrong() || r.Orphans != 1 || len(r.OrphanKeys) != 1 || r.Ahead != 1 || r.AheadUsers[0] != user(contoso, 2).String() ||
 		r.WrongDigests != 1 || !slices.Equal(r.WrongShards, []uint16{u.Shard()}) {

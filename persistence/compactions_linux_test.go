@@ -21,6 +21,9 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
+
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
 )
 
 const (
@@ -41,7 +44,7 @@ var compactionCases = map[string]compactionCase{
 	"no fault":                {want: "compacted"},
 	"a table is not created":  {fault: occupyNextTable, want: "wrote 0 of its 1 tables"},
 	"no table can be synced":  {fault: failMsync, want: "wrote 0 of its 1 tables"},
-	"the log line is missing": {fault: occupyNextTable, withheld: logTable, want: "was not announced"},
+	"the log line is missing": {fault: occupyNextTable, withheld: badgerdb.LogTable, want: "was not announced"},
 	"the hook is not called":  {fault: removeManifestHook, want: "entered the manifest unchecked"},
 }
 
@@ -88,12 +91,12 @@ func dueForCompaction(t *testing.T) string {
 	storeUsers(t, s, filesUsers)
 	closeStore(t, s)
 
-	cfg.faults.options = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
+	cfg.faults.Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
 	s = openStore(t, cfg)
-	eventually(t, "the first level is compacted", func() bool { return s.db.Levels()[0].NumTables == 0 })
+	eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
 	closeStore(t, s)
 
-	db, err := badger.Open(badgerOptions(&cfg).WithReadOnly(true).WithLogger(nil))
+	db, err := badger.Open(cfg.database().Options().WithReadOnly(true).WithLogger(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +118,7 @@ func dueForCompaction(t *testing.T) string {
 			tables[i].Level = upperLevel
 		}
 	}
-	writeManifest(t, filepath.Join(cfg.Dir, badgerDir, manifestFile), tables)
+	writeManifest(t, filepath.Join(cfg.Dir, datadir.BadgerDir, badgerdb.ManifestFile), tables)
 	return cfg.Dir
 }
 
@@ -143,14 +146,14 @@ func writeManifest(t *testing.T, name string, tables []badger.TableInfo) {
 func runCompactions(t *testing.T, dir string, c compactionCase) {
 	cfg := crashConfig(dir)
 	cfg.Fatal = func(err error) { fmt.Println(err) }
-	cfg.faults.options = func(o *badger.Options) {
+	cfg.faults.Tune = func(o *badger.Options) {
 		o.BaseLevelSize = 1 << 20 // the upper level is too large now
 		o.Logger = &overlappingLog{Logger: o.Logger, dir: o.Dir, c: c, second: make(chan struct{}), begun: make(chan struct{})}
 	}
 	s := openStore(t, cfg)
-	before := s.db.Levels()[upperLevel].NumTables
+	before := s.db.Badger.Levels()[upperLevel].NumTables
 	eventually(t, "two compactions end", func() bool {
-		return s.failure() != nil || c.fault == nil && s.db.Levels()[upperLevel].NumTables <= before-2
+		return s.failure.Err() != nil || c.fault == nil && s.db.Badger.Levels()[upperLevel].NumTables <= before-2
 	})
 	if c.fault != nil {
 		wantRefusedCommit(t, s)
@@ -176,7 +179,7 @@ type overlappingLog struct {
 
 func (l *overlappingLog) Debugf(format string, args ...any) {
 	switch {
-	case format == logTable:
+	case format == badgerdb.LogTable:
 		l.beforeTable()
 	case strings.HasPrefix(format, "Discard stats"): // a compaction has begun its tables
 		l.once.Do(func() { close(l.begun) })
@@ -208,7 +211,7 @@ func (l *overlappingLog) beforeTable() {
 
 // occupyNextTable creates the file of the next table, which Badger then fails to create.
 func occupyNextTable(dir string) error {
-	ids, err := tableFiles(dir)
+	ids, err := badgerdb.TableIDs(dir)
 	if err != nil {
 		return err
 	}

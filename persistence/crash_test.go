@@ -31,7 +31,7 @@ var crashTenants = []presence.TenantID{{1}, {2}, {3}}
 // compactions.
 func crashConfig(dir string) Config {
 	cfg := Config{Dir: dir, Ballast: -1}
-	cfg.faults.table = imageTable
+	cfg.faults.MemTable = imageTable
 	cfg.faults.statfs = func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil }
 	return cfg
 }

@@ -9,10 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"rollcall/internal/norace"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -24,7 +27,7 @@ const (
 
 func imageConfig(dir string) Config {
 	cfg := Config{Dir: dir, Ballast: -1}
-	cfg.faults.table = imageTable
+	cfg.faults.MemTable = imageTable
 	return cfg
 }
 
@@ -84,7 +87,7 @@ func contents(t *testing.T, dir string) map[string]string {
 			return err
 		}
 		b, err := os.ReadFile(path)
-		sums[name] = fmt.Sprintf("%d %x", len(b), crc32.Checksum(b, castagnoli))
+		sums[name] = fmt.Sprintf("%d %x", len(b), crc32.Checksum(b, kv.Castagnoli))
 		return err
 	})
 	if err != nil {
@@ -200,15 +203,15 @@ func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
 		"manifest: empty":                 {manifest, cut(0), ErrDamaged},
 		"manifest: gone":                  {manifest, nil, ErrDamaged},
 		"manifest: of another format": {manifest, func(b []byte) []byte {
-			binary.BigEndian.PutUint16(b[4:], formatVersion+1)
+			binary.BigEndian.PutUint16(b[4:], datadir.FormatVersion+1)
 			return b
 		}, ErrFormat},
 		"registry: a bit":             {"badger/KEYREGISTRY", flip(1), ErrDamaged},
 		"identity: gone":              {"identity", nil, ErrIdentity},
 		"identity: empty":             {"identity", cut(0), ErrIdentity},
 		"identity: cut off":           {"identity", cut(0.7), ErrIdentity},
-		"identity: of another node":   {"identity", rewritten(func(id *identity) { id.Node++ }), ErrMismatch},
-		"identity: of another format": {"identity", rewritten(func(id *identity) { id.Format++ }), ErrFormat},
+		"identity: of another node":   {"identity", rewritten(func(id *datadir.Identity) { id.Node++ }), ErrMismatch},
+		"identity: of another format": {"identity", rewritten(func(id *datadir.Identity) { id.Format++ }), ErrFormat},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := copyDir(t, image)
@@ -226,14 +229,14 @@ func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
 }
 
 // rewritten is a well-formed identity file with another content.
-func rewritten(change func(*identity)) func([]byte) []byte {
+func rewritten(change func(*datadir.Identity)) func([]byte) []byte {
 	return func(b []byte) []byte {
-		id, err := parseIdentity(b)
+		id, err := datadir.ParseIdentity(b)
 		if err != nil {
 			panic(err)
 		}
 		change(&id)
-		text, err := id.text()
+		text, err := id.Text()
 		if err != nil {
 			panic(err)
 		}
@@ -241,10 +244,24 @@ func rewritten(change func(*identity)) func([]byte) []byte {
 	}
 }
 
-func logEndOf(b []byte) int {
-	end, _, _ := walkLog(b, func(logRecord) {})
-	return end
+// logHeader is the size of the header of Badger's write-ahead log.
+const logHeader = 20
+
+// transactionEnds returns the offset after each transaction in a write-ahead log. A transaction ends with a record of
+// a 5-byte header, a key that starts with a fixed mark, a value and a 4-byte checksum.
+func transactionEnds(b []byte) (ends []int) {
+	for at := 0; ; {
+		i := bytes.Index(b[at:], []byte("!badger!txn"))
+		if i < 0 {
+			return ends
+		}
+		key := at + i
+		at = key + int(b[key-3]) + int(b[key-2]) + 4
+		ends = append(ends, at)
+	}
 }
+
+func logEndOf(b []byte) int { return slices.Max(transactionEnds(b)) }
 
 func inLog(share float64) func([]byte) []byte {
 	return func(b []byte) []byte {
@@ -257,13 +274,8 @@ func inLog(share float64) func([]byte) []byte {
 // end) of the log's last transaction.
 func lastTransaction(offset int) func([]byte) []byte {
 	return func(b []byte) []byte {
-		begin, end := logHeader, logEndOf(b)
-		for at := logHeader; at < end; {
-			r, _ := parseRecord(b[at:])
-			if at += r.size; r.ends() && at < end {
-				begin = at
-			}
-		}
+		ends := append([]int{logHeader}, transactionEnds(b)...)
+		begin, end := ends[len(ends)-2], ends[len(ends)-1]
 		if offset < 0 {
 			begin = end
 		}
@@ -275,7 +287,7 @@ func lastTransaction(offset int) func([]byte) []byte {
 func TestEveryBitOfTheIdentityCounts(t *testing.T) {
 	t.Parallel()
 	dir := copyDir(t, crashedImage(t))
-	name := filepath.Join(dir, identityFile)
+	name := filepath.Join(dir, datadir.IdentityFile)
 	good, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -283,7 +295,7 @@ func TestEveryBitOfTheIdentityCounts(t *testing.T) {
 	for bit := range len(good) * 8 {
 		bad := bytes.Clone(good)
 		bad[bit/8] ^= 1 << (bit % 8)
-		if id, err := parseIdentity(bad); err == nil {
+		if id, err := datadir.ParseIdentity(bad); err == nil {
 			t.Fatalf("with bit %d flipped it reads as %+v", bit, id)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"rollcall/persistence/internal/users"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -134,13 +135,13 @@ func TestGarbageInHaveIsHarmless(t *testing.T) {
 	of := alice.Shard()
 	root(t, s, of)
 	good, err := s.Have(of)
-	if err != nil || len(good) != haveSize {
+	if err != nil || len(good) != users.HaveSize {
 		t.Fatalf("%d bytes, %v", len(good), err)
 	}
 	wrong := slices.Clone(good)
 	wrong[15] ^= 1
 	r := rand.New(rand.NewPCG(1, 1))
-	noise := make([]byte, 1000*haveSize)
+	noise := make([]byte, 1000*users.HaveSize)
 	for i := 0; i < len(noise); i += 8 {
 		binary.BigEndian.PutUint64(noise[i:], r.Uint64())
 	}

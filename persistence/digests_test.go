@@ -12,6 +12,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/messages"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/users"
 	"rollcall/persistence/merge"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -21,19 +23,19 @@ import (
 func recomputed(t testing.TB, s *Store) map[uint16]uint64 {
 	t.Helper()
 	sums := map[uint16]uint64{}
-	err := s.view(func(txn *badger.Txn) error {
-		for _, k := range userKinds {
-			err := s.scan(txn, []byte{byte(k)}, func(key, payload []byte) error {
-				u := ownerID(ownerIn(key))
+	err := s.reader.View(func(txn *badger.Txn) error {
+		for _, k := range kv.UserKinds {
+			err := s.reader.Scan(txn, []byte{byte(k)}, func(key, payload []byte) error {
+				u := kv.OwnerID(kv.OwnerIn(key))
 				var all merge.User
-				if k == kindPresence {
+				if k == kv.KindPresence {
 					stored, err := messages.DecodeStored(payload)
 					if err != nil {
 						return err
 					}
 					all = merge.User{Record: stored.Record, Version: stored.Version}
 				} else {
-					e, err := element(payload)
+					e, err := messages.DecodeElement(payload)
 					if err != nil {
 						return err
 					}
@@ -52,7 +54,7 @@ func recomputed(t testing.TB, s *Store) map[uint16]uint64 {
 		t.Fatal(err)
 	}
 	for shard, sum := range sums {
-		if sums[shard] = sum + s.feeds.root(shard); sum == 0 {
+		if sums[shard] = sum + s.feed.Root(shard); sum == 0 {
 			delete(sums, shard)
 		}
 	}
@@ -91,7 +93,7 @@ func TestDigestsFollowWhatIsStored(t *testing.T) {
 		clock.add(13 * time.Hour)
 		randomStep(t, s, r)
 		for shard := range uint16(shard.Count) {
-			s.pruneShard(shard)
+			s.users.PruneShard(t.Context(), shard)
 		}
 		commit(t, s, Commit{User: user(contoso, 0), Version: versionAt(clock.now())}) // behind the last removal
 		wantRoots(t, s)
@@ -221,7 +223,7 @@ func TestDropRemovesAShardThatIsStillTheSame(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.NoSync = true
 	s := openStore(t, cfg)
-	of, users := crowd(2*dropKeys + 10)
+	of, users := crowd(2*users.DropKeys + 10)
 	var cs []Commit
 	for _, u := range users {
 		cs = append(cs, Commit{User: u, Version: 5})
@@ -267,14 +269,14 @@ func TestDropStopsAtWhatComesMeanwhile(t *testing.T) {
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
 	s := openStore(t, cfg)
-	shard, users := crowd(dropKeys + 10)
+	shard, users := crowd(users.DropKeys + 10)
 	var cs []Commit
 	for _, u := range users {
 		cs = append(cs, Commit{User: u, Version: 5})
 	}
 	mergeCopies(t, s, cs)
 	closeStore(t, s)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s = openStore(t, cfg)
 	dropped := make(chan bool, 1)
 	s.Drop(shard, root(t, s, shard), func(d bool, err error) { dropped <- d && err == nil })
@@ -316,7 +318,7 @@ func TestSweepRemovesWhatIsLongOver(t *testing.T) {
 		{merge.KeepCleared, []presence.Key{"watch/live"}},
 	} {
 		clock.set(noon.Add(step.at))
-		s.pruneShard(alice.Shard())
+		s.users.PruneShard(t.Context(), alice.Shard())
 		commit(t, s, Commit{User: bob, Version: versionAt(clock.now())}) // behind the removal
 		c, _, err := s.Copy(alice)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
@@ -104,19 +105,19 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 	t.Parallel()
 	for name, leave := range map[string]func(t *testing.T, dir string){
 		"an identity not yet in place": func(t *testing.T, dir string) {
-			writeFile(t, filepath.Join(dir, identityFile+halfWritten), "{")
+			writeFile(t, filepath.Join(dir, datadir.IdentityFile+datadir.HalfWritten), "{")
 		},
 		"an identity only": func(t *testing.T, dir string) { makeIdentity(t, dir) },
 		"an empty Badger folder": func(t *testing.T, dir string) {
 			makeIdentity(t, dir)
-			if err := os.Mkdir(filepath.Join(dir, badgerDir), 0o700); err != nil {
+			if err := os.Mkdir(filepath.Join(dir, datadir.BadgerDir), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"a store without the identity inside": func(t *testing.T, dir string) {
 			s := openStore(t, Config{Dir: dir, Ballast: -1})
 			closeStore(t, s)
-			if err := os.RemoveAll(filepath.Join(dir, badgerDir)); err != nil {
+			if err := os.RemoveAll(filepath.Join(dir, datadir.BadgerDir)); err != nil {
 				t.Fatal(err)
 			}
 			makeIdentity(t, dir)
@@ -138,11 +139,11 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 
 func makeIdentity(t *testing.T, dir string) {
 	t.Helper()
-	id, err := newIdentity(noon)
+	id, err := datadir.NewIdentity(noon)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := writeIdentity(dir, id); err != nil {
+	if err := datadir.WriteIdentity(dir, id); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -154,7 +155,7 @@ func TestResetMovesADamagedStoreAside(t *testing.T) {
 	node := s.Node()
 	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
 	closeStore(t, s)
-	edit(t, filepath.Join(dir, identityFile), flip(0.5))
+	edit(t, filepath.Join(dir, datadir.IdentityFile), flip(0.5))
 	wantRefused(t, dir, ErrIdentity)
 	before := contents(t, dir)
 

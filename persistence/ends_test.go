@@ -6,32 +6,35 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
 )
 
 // odd is a step that goes wrong in a way that nobody has thought of.
-type odd func(*batch) error
+type odd func(*writer.Batch) error
 
-func (o odd) apply(b *batch, _ int) (int, error) { return 0, o(b) }
+func (o odd) Apply(b *writer.Batch, _ int) (int, error) { return 0, o(b) }
 
 // What goes wrong with one write, whatever it is, is the trouble of its caller.
 func TestAnOddWriteIsItsCallersTrouble(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s := openStore(t, cfg)
 	first := make(chan error, 1)
 	s.Commit(small(9), func(err error) { first <- err })
 	receive(t, hold.entered) // all that follows is one batch
-	halfway := func(b *batch) error {
-		return errors.Join(b.txn.Set(userKey(kindPresence, user(contoso, 5), ""), []byte("half")), errors.New("odd"))
+	halfway := func(b *writer.Batch) error {
+		return errors.Join(b.Txn.Set(kv.UserKey(kv.KindPresence, user(contoso, 5), ""), []byte("half")), errors.New("odd"))
 	}
-	steps := []step{odd(func(*batch) error { panic("odd") }), odd(halfway), odd(func(b *batch) error { return b.txn.Delete(nil) })}
+	steps := []writer.Step{odd(func(*writer.Batch) error { panic("odd") }), odd(halfway), odd(func(b *writer.Batch) error { return b.Txn.Delete(nil) })}
 	answers := make(chan error, len(steps))
 	stored := make(chan error, len(steps))
 	for i, one := range steps {
-		s.writer.add(&write{step: one, done: func(err error) { answers <- err }})
+		s.writer.Add(&writer.Write{Step: one, Done: func(err error) { answers <- err }})
 		s.Commit(small(i), func(err error) { stored <- err })
 	}
 	close(hold.release)
@@ -57,12 +60,12 @@ func TestAnOddReadIsItsCallersTrouble(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	commit(t, s, small(1))
-	err := s.view(func(*badger.Txn) error { panic("odd") })
-	if !errors.Is(err, errPanic) {
+	err := s.reader.View(func(*badger.Txn) error { panic("odd") })
+	if !errors.Is(err, kv.ErrPanic) {
 		t.Errorf("a panic gave %v", err)
 	}
-	err = s.view(func(txn *badger.Txn) error {
-		return s.scan(txn, []byte{byte(kindPresence)}, func(_, _ []byte) error { panic("odd") })
+	err = s.reader.View(func(txn *badger.Txn) error {
+		return s.reader.Scan(txn, []byte{byte(kv.KindPresence)}, func(_, _ []byte) error { panic("odd") })
 	})
 	if err != nil {
 		t.Errorf("a panic over one value gave %v", err)
@@ -77,10 +80,10 @@ func TestAnOddReadIsItsCallersTrouble(t *testing.T) {
 func TestWhatBadgerCannotReadEndsTheStore(t *testing.T) {
 	t.Parallel()
 	for name, op := range map[string]func(s *Store){
-		"a read": func(s *Store) { _ = s.view(func(*badger.Txn) error { return errBadger }) },
+		"a read": func(s *Store) { _ = s.reader.View(func(*badger.Txn) error { return kv.ErrBadger }) },
 		"a write": func(s *Store) {
 			_ = await(t, func(done func(error)) {
-				s.writer.add(&write{step: odd(func(*batch) error { return errBadger }), done: done})
+				s.writer.Add(&writer.Write{Step: odd(func(*writer.Batch) error { return kv.ErrBadger }), Done: done})
 			})
 		},
 	} {
@@ -90,7 +93,7 @@ func TestWhatBadgerCannotReadEndsTheStore(t *testing.T) {
 			cfg.Fatal = func(err error) { fatal <- err }
 			s := openStore(t, cfg)
 			op(s)
-			if err := receive(t, fatal); !errors.Is(err, errBadger) || s.Writable() {
+			if err := receive(t, fatal); !errors.Is(err, kv.ErrBadger) || s.Writable() {
 				t.Errorf("fatal got %v, writable %t", err, s.Writable())
 			}
 			err := await(t, func(done func(error)) { s.Load(presence.UserID{}, func(_ Loaded, err error) { done(err) }) })
@@ -110,7 +113,7 @@ func TestAnAnswerThatPanicsIsItsCallersTrouble(t *testing.T) {
 	s.Load(user(contoso, 1), func(Loaded, error) { panic("odd") })
 	s.Merge([]Commit{small(2)}, nil, func([]bool, error) { panic("odd") })
 	commit(t, s, small(3))
-	for range readers + 1 {
+	for range reader.Goroutines + 1 {
 		s.Load(user(contoso, 1), func(Loaded, error) { panic("odd") })
 	}
 	for i := range 3 {
@@ -131,7 +134,7 @@ func TestAPanicInACommitEndsTheStore(t *testing.T) {
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
 	cfg.Fatal = func(err error) { fatal <- err }
-	cfg.faults.commit = func(*badger.Txn) error {
+	cfg.faults.Commit = func(*badger.Txn) error {
 		hold.entered <- struct{}{}
 		<-hold.release
 		panic("odd")

@@ -2,87 +2,54 @@ package persistence
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
 	"rollcall/messages"
+	"rollcall/persistence/internal/backup"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/users"
 )
 
-// Errors of commits and reads.
+// Errors of writes and reads.
 var (
-	// ErrOverloaded: the queue is full; nothing was stored, try again later.
-	ErrOverloaded = errors.New("persistence: too many operations are waiting, try again later")
-	// ErrStorageLow: the disk is nearly full; nothing was stored. Reads go on.
-	ErrStorageLow = errors.New("persistence: free disk space is low, commits are refused until there is room")
-	// ErrClosed: the store is closed or closing.
-	ErrClosed = errors.New("persistence: the store is closed")
-	// ErrFailed: an earlier storage error ended this store. Whether a commit
-	// answered with it is on the disk is not known.
-	ErrFailed = errors.New("persistence: the store has failed")
-	// ErrTooBig: one value is larger than maxValue; nothing was stored.
-	ErrTooBig = errors.New("persistence: the value is too big")
-	// ErrUnreadable: what was to be stored could not be read back; nothing was
-	// stored.
-	ErrUnreadable = errors.New("persistence: the value could not be read back")
-	// ErrCorrupt: a stored value does not match its checksum or its form.
-	ErrCorrupt = errors.New("persistence: stored data is corrupt")
-	// ErrQuarantined: what was stored could not be read and was quarantined. Other nodes
-	// may have it.
-	ErrQuarantined = errors.New("persistence: the stored value could not be read and was put aside")
-	// ErrUnread: the digest of a shard is not known yet; ask again in a second.
-	ErrUnread = errors.New("persistence: the shard is still being read, ask again soon")
-	// ErrResync: changes after the token may be missing from the feed; read
-	// the present state and go on from FeedEnd.
-	ErrResync = errors.New("persistence: the feed no longer reaches back to the token, read the state anew")
-	// ErrToken: not a token of this feed.
-	ErrToken = errors.New("persistence: not a valid feed token")
+	ErrOverloaded  = kv.ErrOverloaded  // the queue is full; nothing was stored, try again later
+	ErrStorageLow  = kv.ErrStorageLow  // the disk is nearly full; nothing was stored, but reads work
+	ErrClosed      = kv.ErrClosed      // the store is closed or closing
+	ErrFailed      = kv.ErrFailed      // a storage error has ended the store; the commit may or may not be on the disk
+	ErrTooBig      = kv.ErrTooBig      // a value exceeds 512 KiB; nothing was stored
+	ErrUnreadable  = kv.ErrUnreadable  // the encoded value could not be decoded again; nothing was stored
+	ErrCorrupt     = kv.ErrCorrupt     // a stored value has a wrong checksum or is malformed
+	ErrQuarantined = kv.ErrQuarantined // a corrupt value was quarantined; other nodes may have a good copy
+	ErrUnread      = users.ErrUnread   // the shard's digest is not known yet; try again in a second
+	ErrResync      = feed.ErrResync    // changes may be missing; read the current state and continue from FeedEnd
+	ErrToken       = feed.ErrToken     // the token is malformed or belongs to another tenant
 )
 
-// Why a data directory was not opened; a RefusedError wraps one of them.
+// RefusedError explains why a data directory was refused and what to do. The directory is unchanged.
+type RefusedError = datadir.RefusedError
+
+// Reasons for refusing a data directory. A RefusedError wraps one of them.
 var (
-	ErrForeign  = errors.New("the directory holds files that are not a Rollcall store")
-	ErrIdentity = errors.New("the identity of the directory is missing or damaged")
-	ErrMismatch = errors.New("the identity file and the store inside belong to different nodes")
-	ErrFormat   = errors.New("the store has a format that this version does not know")
-	ErrLocked   = errors.New("another process uses the directory")
-	ErrAccess   = errors.New("the directory cannot be used")
-	ErrDamaged  = errors.New("the store is damaged")
-	ErrNoSpace  = errors.New("there is too little free space on the disk")
+	ErrForeign  = datadir.ErrForeign  // it holds files that are not a store
+	ErrIdentity = datadir.ErrIdentity // its identity is missing or damaged
+	ErrMismatch = datadir.ErrMismatch // its identity file and its database belong to different nodes
+	ErrFormat   = datadir.ErrFormat   // it has an unknown format
+	ErrLocked   = datadir.ErrLocked   // another process uses it
+	ErrAccess   = datadir.ErrAccess   // the operating system does not allow its use
+	ErrDamaged  = datadir.ErrDamaged  // its database is damaged
+	ErrNoSpace  = datadir.ErrNoSpace  // its disk is too full
+	ErrNotEmpty = backup.ErrNotEmpty  // it is not empty, which Restore requires
 )
 
-// RefusedError says why a data directory was refused and what to do. Nothing
-// in the directory was changed.
-type RefusedError struct {
-	Dir    string
-	Err    error // one of the reasons above
-	Detail string
-	Remedy string
-}
-
-func (e *RefusedError) Error() string {
-	return fmt.Sprintf("data directory %s: %v: %s; %s", e.Dir, e.Err, e.Detail, e.Remedy)
-}
-
-func (e *RefusedError) Unwrap() error { return e.Err }
-
-const (
-	remedyReset  = "start once with --reset-data to move it aside and begin empty, or restore it from a copy"
-	remedyFormat = "use the version of Rollcall that wrote it; or, where other nodes have the data, start once with --reset-data and they fill this one"
-	remedyDir    = "name another directory with --data"
+// Errors of backups and checks.
+var (
+	ErrNoBackup      = backup.ErrNoBackup      // the file is not a backup
+	ErrBackupFormat  = backup.ErrBackupFormat  // the backup has an unknown format
+	ErrBackupDamaged = backup.ErrBackupDamaged // the backup is truncated or modified
+	ErrBackupCluster = backup.ErrBackupCluster // the backup belongs to another cluster
+	ErrCheck         = backup.ErrCheck         // the check found inconsistencies
 )
-
-// refuse makes a RefusedError. An error of the system among args is named as
-// that, whatever it has kept from being read.
-func refuse(dir string, reason error, remedy, format string, args ...any) error {
-	for _, arg := range args {
-		err, ok := arg.(error)
-		if o := osErrorIn(err); ok && o != nil {
-			reason, remedy = o.reason, o.remedy
-		}
-	}
-	detail := strings.TrimPrefix(fmt.Sprintf(format, args...), reason.Error()+": ") // an error among args may wrap it
-	return &RefusedError{Dir: dir, Err: reason, Detail: detail, Remedy: remedy}
-}
 
 // ClientError gives a refusal of the store the code that clients see. Other errors pass.
 func ClientError(err error) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/internal/skip"
+	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
@@ -24,7 +25,7 @@ func TestFailedStoreOpensAgainWithEverything(t *testing.T) {
 	cfg.Fatal = func(error) {}
 	broken := cfg
 	n := 0
-	broken.faults.commit = func(txn *badger.Txn) error {
+	broken.faults.Commit = func(txn *badger.Txn) error {
 		if n++; n > before {
 			return errDisk
 		}
@@ -60,7 +61,7 @@ func TestDirectoryOfAFailedStoreIsToldFromOneThatLostItsLog(t *testing.T) {
 	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
 	lost := copyDir(t, cfg.Dir)
 	closeStore(t, s)
-	edit(t, filepath.Join(cfg.Dir, identityFile), rewritten(func(id *identity) { id.State = stateFirst }))
+	edit(t, filepath.Join(cfg.Dir, datadir.IdentityFile), rewritten(func(id *datadir.Identity) { id.State = datadir.StateFirst }))
 	if err := os.Truncate(imageFile(t, cfg.Dir, "badger/*.vlog"), 1<<20); err != nil { // Badger cuts it last
 		t.Fatal(err)
 	}
@@ -165,26 +166,4 @@ func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOwner("restored", empty)
-}
-
-// What the system refuses is named as that wherever a store cannot be read, also
-// by Badger, whose errors are only text.
-func TestWhatTheSystemRefusesIsNoDamage(t *testing.T) {
-	t.Parallel()
-	for _, errno := range []syscall.Errno{
-		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.ENOSPC, syscall.EDQUOT,
-	} {
-		for _, err := range []error{
-			&fs.PathError{Op: "open", Path: "000007.sst", Err: errno},
-			errors.New("badger: while opening memtables err: open 00001.mem: " + errno.Error()),
-		} {
-			refused := refuse("data", ErrDamaged, remedyReset, "%v", err)
-			if errors.Is(refused, ErrDamaged) || strings.Contains(refused.Error(), "--reset-data") || !strings.Contains(refused.Error(), errno.Error()) {
-				t.Errorf("%v is answered with %v", errno, refused)
-			}
-		}
-	}
-	if err := refuse("data", ErrDamaged, remedyReset, "%v", errors.New("000007.sst: checksum mismatch")); !errors.Is(err, ErrDamaged) {
-		t.Errorf("damage is answered with %v", err)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/persistence/internal/feed"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -45,7 +46,7 @@ func clocked(t *testing.T) (Config, *atomic.Int64) {
 // trimAll removes all of a tenant's log.
 func trimAll(t *testing.T, s *Store) {
 	t.Helper()
-	if _, err := s.trim(contoso, func(time.Time, int64) bool { return true }); err != nil {
+	if _, err := s.feed.Trim(contoso, func(time.Time, int64) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -153,12 +154,12 @@ func TestEndsOfDeadChainsAreForgotten(t *testing.T) {
 	announce(t, s, alice, 1, 1)
 	trimAll(t, s)
 	announce(t, s, user(contoso, 2), 2, 2)
-	clock.Add((chainsFor + time.Hour).Milliseconds())
-	if err := s.forget(); err != nil {
+	clock.Add((feed.ChainLifetime + time.Hour).Milliseconds())
+	if err := s.feed.Forget(); err != nil {
 		t.Fatal(err)
 	}
-	if ends := s.FeedEnds(alice.Shard()); len(ends) != 0 || s.feeds.root(alice.Shard()) != 0 {
-		t.Errorf("ends %v, root %x", ends, s.feeds.root(alice.Shard()))
+	if ends := s.FeedEnds(alice.Shard()); len(ends) != 0 || s.feed.Root(alice.Shard()) != 0 {
+		t.Errorf("ends %v, root %x", ends, s.feed.Root(alice.Shard()))
 	}
 	var e FeedEntry
 	c := commitOf(alice, 3, presence.Busy)
@@ -168,8 +169,8 @@ func TestEndsOfDeadChainsAreForgotten(t *testing.T) {
 		t.Errorf("a forgotten chain goes on after %d", e.Prev)
 	}
 	trimAll(t, s)
-	clock.Add((2 * chainsFor).Milliseconds())
-	if err := s.forget(); err != nil {
+	clock.Add((2 * feed.ChainLifetime).Milliseconds())
+	if err := s.feed.Forget(); err != nil {
 		t.Fatal(err)
 	}
 	closeStore(t, s)
@@ -187,7 +188,7 @@ func TestEntryWithoutItsPredecessorIsLateAndNotLost(t *testing.T) {
 	cfg, clock := clocked(t)
 	s := openStore(t, cfg)
 	c := commitOf(user(contoso, 1), 7, presence.Busy)
-	c.Feed = &FeedEntry{Origin: 9, Seq: position(noon) + 2, Prev: position(noon) + 1, At: noon}
+	c.Feed = &FeedEntry{Origin: 9, Seq: feed.Position(noon) + 2, Prev: feed.Position(noon) + 1, At: noon}
 	mergeEarly := func() {
 		t.Helper()
 		if err := await(t, func(done func(error)) { s.Merge([]Commit{c}, nil, func(_ []bool, err error) { done(err) }) }); err != nil {
@@ -198,16 +199,16 @@ func TestEntryWithoutItsPredecessorIsLateAndNotLost(t *testing.T) {
 	mergeEarly()
 	begin := s.FeedStart(contoso)
 	for range 2 {
-		if err := s.resolveLate(); err != nil {
+		if err := s.feed.ResolveLate(); err != nil {
 			t.Fatal(err)
 		}
 		wantChanges(t, s, contoso, begin, 9, "[]")
 		closeStore(t, s)
 		s = openStore(t, cfg)
 	}
-	clock.Add((lateFor + time.Second).Milliseconds())
+	clock.Add((feed.LateWait + time.Second).Milliseconds())
 	for range 2 {
-		if err := s.resolveLate(); err != nil {
+		if err := s.feed.ResolveLate(); err != nil {
 			t.Fatal(err)
 		}
 		wantChanges(t, s, contoso, begin, 9, "[7]")

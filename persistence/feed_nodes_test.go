@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/persistence/internal/feed"
 	"rollcall/presence"
 )
 
@@ -21,21 +22,34 @@ var (
 // nodes are some stores that tell each other what they commit, over a network
 // that loses, repeats and reorders, and that compare and pull now and then.
 type nodes struct {
-	t       *testing.T
-	rnd     *rand.Rand
-	clock   atomic.Int64 // unix ms
-	list    []*feedNode
-	users   []presence.UserID
-	shards  []uint16
-	version presence.Version
-	stored  map[seenChange]bool // changes that some node has
-	flying  []flight
-	readers []*feedReaderAt
+	t         *testing.T
+	rnd       *rand.Rand
+	clock     atomic.Int64 // unix ms
+	list      []*feedNode
+	users     []presence.UserID
+	shards    []uint16
+	version   presence.Version
+	stored    map[seenChange]bool // changes that some node has
+	flying    []flight
+	followers []*feedReaderAt
 }
 
 type feedNode struct {
 	*Store
-	cfg Config
+	cfg  Config
+	full atomic.Bool // the disk
+}
+
+func (n *feedNode) statfs(string) (free, total uint64, err error) {
+	if n.full.Load() {
+		return 200 << 20, 1 << 40, nil
+	}
+	return 1 << 40, 1 << 40, nil
+}
+
+func (n *feedNode) setFull(full bool) {
+	n.full.Store(full)
+	n.guard.Check()
 }
 
 // flight is a commit on its way to one node.
@@ -74,7 +88,8 @@ func newNodes(t *testing.T, seed uint64, n int) *nodes {
 	for i := range n {
 		skew := int64(i-1) * 3000
 		node := &feedNode{cfg: testConfig(t)}
-		node.cfg.NoSync = true
+		node.cfg.NoSync, node.cfg.faults.statfs = true, node.statfs
+		node.cfg.faults.every = time.Hour                                          // only setFull checks the disk
 		node.cfg.faults.shards = []int{0, 16 * 200, 16 * 4096}[(seed+uint64(i))%3] // pack never, now and then, always
 		node.cfg.Now = func() time.Time { return time.UnixMilli(w.clock.Load() + skew) }
 		node.Store = openStore(t, node.cfg)
@@ -97,14 +112,14 @@ func (w *nodes) commit() {
 	w.version++
 	c := commitOf(w.users[w.rnd.IntN(len(w.users))], w.version, presence.Busy)
 	dies, full := w.rnd.IntN(40) == 0, w.rnd.IntN(20) == 0
-	n.guard.low.Store(full)
+	n.setFull(full)
 	err := errDies
 	if dies {
 		n.loses(w.t, &c)
 	} else {
 		err = await(w.t, func(done func(error)) { n.Store.Commit(c, done) })
 	}
-	n.guard.low.Store(false)
+	n.setFull(false)
 	if (err != nil) != (dies || full) {
 		w.t.Fatalf("commit: %v", err)
 	}
@@ -130,13 +145,11 @@ var errDies = errors.New("the process dies")
 // before.
 func (n *feedNode) loses(t *testing.T, c *Commit) {
 	c.Feed.User, c.Feed.State, c.Feed.Version = c.User, c.State, c.Version
-	op, err := n.feedWrite(c.Feed)
+	op, err := feed.Encode(c.Feed)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.writer.mu.Lock()
-	defer n.writer.mu.Unlock()
-	n.feeds.number(op)
+	n.feed.Number(op)
 }
 
 func (w *nodes) deliver() {
@@ -205,7 +218,7 @@ func (w *nodes) pull(to, from int, shard uint16) {
 func (w *nodes) trim() {
 	n := w.list[w.rnd.IntN(len(w.list))]
 	left := 1 + w.rnd.IntN(30)
-	_, err := n.trim([]presence.TenantID{contoso, fabrikam}[w.rnd.IntN(2)], func(time.Time, int64) bool {
+	_, err := n.feed.Trim([]presence.TenantID{contoso, fabrikam}[w.rnd.IntN(2)], func(time.Time, int64) bool {
 		left--
 		return left >= 0
 	})

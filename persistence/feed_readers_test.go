@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/persistence/internal/feed"
 	"rollcall/presence"
 )
 
@@ -26,24 +27,24 @@ func (w *nodes) step(trims bool) {
 			w.trim()
 		}
 	case k == 72:
-		if err := w.list[w.rnd.IntN(len(w.list))].resolveLate(); err != nil {
+		if err := w.list[w.rnd.IntN(len(w.list))].feed.ResolveLate(); err != nil {
 			w.t.Fatal(err)
 		}
 	case k < 76:
-		r := w.readers[w.rnd.IntN(len(w.readers))]
+		r := w.followers[w.rnd.IntN(len(w.followers))]
 		r.node, r.moved = w.rnd.IntN(len(w.list)), true
 	default:
-		w.readers[w.rnd.IntN(len(w.readers))].read(w, 1+w.rnd.IntN(8))
+		w.followers[w.rnd.IntN(len(w.followers))].read(w, 1+w.rnd.IntN(8))
 	}
 }
 
 // settle lets all nodes meet until they hold the same.
 func (w *nodes) settle() {
 	w.flying = nil
-	w.clock.Add((lateFor + time.Minute).Milliseconds())
+	w.clock.Add((feed.LateWait + time.Minute).Milliseconds())
 	for range 2 {
 		for _, n := range w.list {
-			if err := n.resolveLate(); err != nil {
+			if err := n.feed.ResolveLate(); err != nil {
 				w.t.Fatal(err)
 			}
 		}
@@ -77,13 +78,13 @@ func TestReadersOfSeveralNodesMissNothing(t *testing.T) {
 			for i := range 6 {
 				r := &feedReaderAt{tenant: []presence.TenantID{contoso, fabrikam}[i%2], node: i % 3}
 				r.begin(w)
-				w.readers = append(w.readers, r)
+				w.followers = append(w.followers, r)
 			}
 			for range 400 {
 				w.step(seed%2 == 0)
 			}
 			w.settle()
-			for _, r := range w.readers {
+			for _, r := range w.followers {
 				for r.read(w, 100) {
 				}
 				if err := r.check(w); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -21,6 +22,22 @@ func announce(t testing.TB, s *Store, u presence.UserID, from, to presence.Versi
 	for v := from; v <= to; v++ {
 		commit(t, s, commitOf(u, v, presence.Busy))
 	}
+}
+
+func seqOf(t Token) uint64 {
+	_, _, seq, _ := t.Open()
+	return seq
+}
+
+func hasMarks(t Token) bool {
+	_, _, _, marks := t.Open()
+	return len(marks) > 0
+}
+
+// moved returns t with another position.
+func moved(t Token, seq uint64) Token {
+	tenant, node, _, marks := t.Open()
+	return TokenOf(tenant, node, seq, marks)
 }
 
 func versions(changes []Change) string {
@@ -90,9 +107,7 @@ func TestTokenOfAnotherFeedIsRefused(t *testing.T) {
 	announce(t, s, user(contoso, 1), 1, 3)
 	announce(t, other, user(contoso, 1), 1, 3)
 	end := s.FeedEnd(contoso)
-	ahead, between := end, end
-	ahead.seq++
-	between.seq = s.FeedStart(contoso).seq + 1
+	ahead, between := moved(end, seqOf(end)+1), moved(end, seqOf(s.FeedStart(contoso))+1)
 	if _, _, err := s.Changes(contoso, between, 1); !errors.Is(err, ErrResync) {
 		t.Errorf("a place between two changes: %v, want ErrResync", err)
 	}
@@ -127,7 +142,7 @@ func TestTokenFromLostCommitGetsResync(t *testing.T) {
 	s := openStore(t, cfg)
 	announce(t, s, user(contoso, 1), 1, 2)
 	lost := s.FeedEnd(contoso)
-	lost.seq += 2 // as if two more had been read before the machine lost them
+	lost = moved(lost, seqOf(lost)+2) // as if two more had been read before the machine lost them
 	closeStore(t, s)
 	s = openStore(t, cfg)
 	announce(t, s, user(contoso, 1), 5, 9)
@@ -147,7 +162,7 @@ func TestHoleInTheFeedIsNeverPassedOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	hole := changes[2].Token
-	err = s.spoil(func(txn *badger.Txn) error { return txn.Delete(feedKey(contoso, hole.node, hole.seq)) })
+	err = s.spoil(func(txn *badger.Txn) error { return txn.Delete(kv.FeedKey(contoso, s.Node(), seqOf(hole))) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +172,7 @@ func TestHoleInTheFeedIsNeverPassedOver(t *testing.T) {
 		}
 	}
 	for range 2 {
-		eventually(t, "the log begins behind the hole", func() bool { return s.FeedStart(contoso).seq == hole.seq })
+		eventually(t, "the log begins behind the hole", func() bool { return seqOf(s.FeedStart(contoso)) == seqOf(hole) })
 		wantChanges(t, s, contoso, s.FeedStart(contoso), 10, "[4 5]")
 		closeStore(t, s)
 		s = openStore(t, cfg)
@@ -166,12 +181,12 @@ func TestHoleInTheFeedIsNeverPassedOver(t *testing.T) {
 
 func TestLiveReadersFollowEveryChange(t *testing.T) {
 	t.Parallel()
-	const changes, readers = 400, 4
+	const changes, followers = 400, 4
 	s := openStore(t, testConfig(t))
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	var wg sync.WaitGroup
-	for range readers {
+	for range followers {
 		wg.Go(func() { followAll(ctx, t, s, changes) })
 	}
 	var acks sync.WaitGroup
@@ -223,41 +238,4 @@ func TestFeedWaitEndsWithItsContextAndWithTheStore(t *testing.T) {
 	if err := receive(t, ended); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
-}
-
-func FuzzParseToken(f *testing.F) {
-	f.Add("")
-	f.Add("AQ")
-	f.Add(Token{tenant: contoso, node: 1, seq: 2}.String())
-	f.Add(Token{node: ^uint64(0), seq: ^uint64(0), marks: packMarks([]FeedMark{{1, 2}, {3, 4}}, 5)}.String())
-	f.Add(Token{node: 3, marks: packMarks([]FeedMark{{1, 2}, {3, 4}}, 5)}.String())
-	f.Fuzz(func(t *testing.T, s string) {
-		token, err := ParseToken(s)
-		if err != nil {
-			if !errors.Is(err, ErrToken) || token != (Token{}) {
-				t.Fatalf("%q gave %v and %v", s, token, err)
-			}
-			return
-		}
-		if token.String() != s {
-			t.Fatalf("%q reads as %q", s, token.String())
-		}
-	})
-}
-
-func FuzzFeedEntry(f *testing.F) {
-	s := Store{cfg: Config{Now: func() time.Time { return noon }}}
-	c := commitOf(user(contoso, 1), 1, presence.Busy)
-	w, err := s.feedWrite(&FeedEntry{User: c.User, State: c.State, Version: c.Version})
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(w.value[sumSize:])
-	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, payload []byte) {
-		walk := feedWalk{tenant: contoso, each: func(uint64, FeedEntry, int) bool { return true }}
-		if _, err := walk.take(1, payload); err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrResync) {
-			t.Fatalf("unexpected error %v", err)
-		}
-	})
 }

@@ -2,7 +2,6 @@ package persistence
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,8 +15,15 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/limit"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
+
+type chainKey struct {
+	shard uint16
+	chain uint64
+}
 
 // indexed is a store whose index is compared with a look at every entry of the
 // logs: what is packed, what waits, and what was read again at a start.
@@ -78,21 +84,21 @@ func (x *indexed) burst() {
 
 // mergeRemote brings the next entries of another node's chains, or that some are gone.
 func (x *indexed) mergeRemote() {
-	var feed []FeedEntry
+	var entries []FeedEntry
 	for range 1 + x.rnd.IntN(40) {
 		c := x.change()
 		k := chainKey{c.User.Shard(), 1 + x.rnd.Uint64N(2)}
 		e := FeedEntry{Origin: k.chain, Prev: x.ends[k], At: x.cfg.Now(), User: c.User, State: c.State, Version: c.Version}
-		e.Seq = max(e.Prev, position(e.At)) + 1
+		e.Seq = max(e.Prev, feed.Position(e.At)) + 1
 		if x.rnd.IntN(20) == 0 {
 			e = FeedEntry{Origin: e.Origin, Seq: e.Seq, At: noon.Add(-time.Hour), Version: presence.Version(k.shard)}
 		} else {
 			x.logs[c.User.Tenant] = append(x.logs[c.User.Tenant], e)
 		}
 		x.ends[k] = e.Seq
-		feed = append(feed, e)
+		entries = append(entries, e)
 	}
-	err := await(x.t, func(done func(error)) { x.s.Merge(nil, feed, func(_ []bool, err error) { done(err) }) })
+	err := await(x.t, func(done func(error)) { x.s.Merge(nil, entries, func(_ []bool, err error) { done(err) }) })
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -100,7 +106,7 @@ func (x *indexed) mergeRemote() {
 
 func (x *indexed) trim() {
 	left := x.rnd.IntN(8)
-	_, err := x.s.trim([]presence.TenantID{contoso, fabrikam}[x.rnd.IntN(2)], func(time.Time, int64) bool {
+	_, err := x.s.feed.Trim([]presence.TenantID{contoso, fabrikam}[x.rnd.IntN(2)], func(time.Time, int64) bool {
 		left--
 		return left >= 0
 	})
@@ -115,7 +121,7 @@ func (x *indexed) stored() map[chainKey][]FeedEntry {
 	chains := map[chainKey][]FeedEntry{}
 	for tenant, all := range x.logs {
 		var found []FeedEntry
-		q := FeedQuery{Tenant: tenant, From: FeedOldest, Shards: everyShard, Limit: 1 + x.rnd.IntN(300), Bytes: 1 + x.rnd.IntN(100_000)}
+		q := FeedQuery{Tenant: tenant, From: FeedOldest, Shards: kv.AllShards, Limit: 1 + x.rnd.IntN(300), Bytes: 1 + x.rnd.IntN(100_000)}
 		for more := true; more; q.From = FeedAfter {
 			p, err := x.s.FeedRead(q)
 			if err != nil {
@@ -187,10 +193,10 @@ func (x *indexed) read(shard uint16, had map[uint64]uint64) map[uint64][]FeedEnt
 		for chain, seq := range had {
 			ends = append(ends, FeedEnd{Origin: chain, Seq: seq})
 		}
-		known := x.s.feeds.ends(shard)
-		err := x.s.view(func(txn *badger.Txn) (err error) {
+		chains := x.s.feed.Chains(shard)
+		err := x.s.reader.View(func(txn *badger.Txn) (err error) {
 			var entries []FeedEntry
-			entries, more, err = x.s.feedAfter(txn, known, shard, ends, &limit.Page{Room: 1 + x.rnd.IntN(50_000)})
+			entries, more, err = chains.After(txn, ends, &limit.Page{Room: 1 + x.rnd.IntN(50_000)})
 			for _, e := range entries {
 				if e.Marker() {
 					e = FeedEntry{Origin: e.Origin, Seq: e.Seq}
@@ -223,7 +229,7 @@ func (x *indexed) reopen() {
 func (x *indexed) endsOf(shard uint16) string {
 	ends := x.s.FeedEnds(shard)
 	slices.SortFunc(ends, func(a, b FeedEnd) int { return cmp.Compare(a.Origin, b.Origin) })
-	return fmt.Sprint(ends, x.s.feeds.root(shard))
+	return fmt.Sprint(ends, x.s.feed.Root(shard))
 }
 
 func TestIndexFindsWhatTheLogsHave(t *testing.T) {
@@ -251,30 +257,5 @@ func TestIndexFindsWhatTheLogsHave(t *testing.T) {
 			}
 			closeStore(t, x.s)
 		})
-	}
-}
-
-func TestWhatIsNoIndexOrPageIsCorrupt(t *testing.T) {
-	t.Parallel()
-	rows := packEntry(chainKey{1, 2}, []feedRow{{contoso, 3, 4}, {contoso, 5, 6}}).Value[sumSize:]
-	if got, err := packedRows(rows); err != nil || len(got) != 2 || got[1] != (feedRow{contoso, 5, 6}) {
-		t.Errorf("rows came back as %v, %v", got, err)
-	}
-	disorder := append(slices.Clone(rows[feedRowSize:]), rows[:feedRowSize]...)
-	for name, b := range map[string][]byte{"nothing": nil, "half a row": rows[:feedRowSize+1], "disorder": disorder} {
-		if _, err := packedRows(b); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s in a pack: %v", name, err)
-		}
-	}
-	var s feedPage
-	s.add(1, []byte("entry"))
-	s.add(2, []byte("another"))
-	good := s.value[sumSize:]
-	for n := range len(good) {
-		entries := 0
-		err := eachInPage(good[:n], func(uint64, []byte) (bool, error) { entries++; return true, nil })
-		if whole := n == 0 || n == feedPageHead+len("entry"); whole != (err == nil) || err != nil && !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%d bytes of a page: %d entries, %v", n, entries, err)
-		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -18,7 +19,7 @@ func shardsOf(users ...presence.UserID) (set shard.Set) {
 	return set
 }
 
-func (p *FeedPart) versions() string {
+func partVersions(p FeedPart) string {
 	list := make([]presence.Version, len(p.Changes))
 	for i := range p.Changes {
 		list[i] = p.Changes[i].Version
@@ -33,7 +34,7 @@ func wantPart(t *testing.T, s *Store, q FeedQuery, want string) FeedPart {
 	}
 	q.Tenant = contoso
 	p, err := s.FeedRead(q)
-	got := p.versions()
+	got := partVersions(p)
 	if errors.Is(err, ErrResync) {
 		got, err = "resync", nil
 	}
@@ -58,7 +59,7 @@ func TestFeedReadOfSomeShards(t *testing.T) {
 	cfg, clock := clocked(t)
 	s := openStore(t, cfg)
 	alice, bob := user(contoso, 1), user(contoso, 2)
-	first := wantPart(t, s, FeedQuery{From: FeedWhole, Shards: everyShard}, "[]")
+	first := wantPart(t, s, FeedQuery{From: FeedWhole, Shards: kv.AllShards}, "[]")
 	for v := presence.Version(1); v < 9; v += 2 {
 		clock.Add(1000)
 		announce(t, s, alice, v, v)
@@ -101,7 +102,7 @@ func TestFeedArrives(t *testing.T) {
 	t.Parallel()
 	cfg, _ := clocked(t)
 	s := openStore(t, cfg)
-	end := wantPart(t, s, FeedQuery{From: FeedNewest, Shards: everyShard}, "[]")
+	end := wantPart(t, s, FeedQuery{From: FeedNewest, Shards: kv.AllShards}, "[]")
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := s.FeedArrived(ctx, contoso, end.Next); !errors.Is(err, context.DeadlineExceeded) {
@@ -146,7 +147,7 @@ func TestMarksAreOfTheShardsHeld(t *testing.T) {
 		t.Errorf("after that: %s", marks(both))
 	}
 	s.FeedHolds(bob)
-	if marks(alice) != "[]" || marks(bob) != "[{77 6}]" || s.FeedEnd(contoso).marks != "" {
+	if marks(alice) != "[]" || marks(bob) != "[{77 6}]" || hasMarks(s.FeedEnd(contoso)) {
 		t.Errorf("what is held no more: %s; %s", marks(alice), marks(bob))
 	}
 }

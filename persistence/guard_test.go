@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rollcall/internal/skip"
+	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
@@ -72,7 +73,7 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 				t.Errorf("reads go on, but gave version %d", got.Version)
 			}
 			d.free.Store(tt.above) // not enough to come back
-			s.guard.check()
+			s.guard.Check()
 			if s.Writable() {
 				t.Error("commits are taken right at the limit: they would flap")
 			}
@@ -88,7 +89,7 @@ func TestBallastIsGivenUpWhenTheDiskIsNearlyFull(t *testing.T) {
 	const mib, total = 1 << 20, 4096 << 20
 	cfg, d := guarded(t, total, total)
 	s := openStore(t, cfg)
-	ballast := filepath.Join(cfg.Dir, ballastFile)
+	ballast := filepath.Join(cfg.Dir, datadir.BallastFile)
 	info, err := os.Stat(ballast)
 	if err != nil || info.Size() != cfg.Ballast {
 		t.Fatalf("no ballast after open: %v", err)
@@ -165,7 +166,7 @@ func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 	s := openStore(t, cfg)
 	defer closeStore(t, s) // before the umount
 	filler := filepath.Join(mount, "filler")
-	if err := allocate(filler, 330<<20); err != nil {
+	if err := datadir.Allocate(filler, 330<<20); err != nil {
 		t.Fatal(err)
 	}
 	refused := func() bool {
@@ -176,10 +177,10 @@ func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 		return err != nil
 	}
 	eventually(t, "commits are refused", refused)
-	if err := allocate(filepath.Join(mount, "more"), 400<<20); err != nil {
+	if err := datadir.Allocate(filepath.Join(mount, "more"), 400<<20); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the ballast is released", func() bool { return !there(filepath.Join(cfg.Dir, ballastFile)) })
+	eventually(t, "the ballast is released", func() bool { return !there(filepath.Join(cfg.Dir, datadir.BallastFile)) })
 	for _, name := range []string{"filler", "more"} {
 		if err := os.Remove(filepath.Join(mount, name)); err != nil {
 			t.Fatal(err)
@@ -198,7 +199,7 @@ func TestCloseWithoutADisk(t *testing.T) {
 	if err := await(t, func(done func(error)) { s.Commit(commitOf(user(contoso, 1), 1, presence.Busy), done) }); err != nil {
 		t.Fatal(err)
 	}
-	dir, away := filepath.Join(cfg.Dir, badgerDir), filepath.Join(cfg.Dir, "away")
+	dir, away := filepath.Join(cfg.Dir, datadir.BadgerDir), filepath.Join(cfg.Dir, "away")
 	if err := os.Rename(dir, away); err != nil {
 		t.Fatal(err)
 	}

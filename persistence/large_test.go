@@ -10,6 +10,8 @@ import (
 
 	"rollcall/internal/norace"
 	"rollcall/messages"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -55,7 +57,7 @@ const atOnce = 64 // users in one message of another node
 func TestManyLargeUsersChangeAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ size, users int }{
-		"60 KB": {60 << 10, atOnce}, "the largest records": {maxValue - 1024, atOnce / 4},
+		"60 KB": {60 << 10, atOnce}, "the largest records": {kv.MaxValue - 1024, atOnce / 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := atNoon(t)
@@ -126,7 +128,7 @@ func TestABackupOfLargeUsersIsRestored(t *testing.T) {
 	}
 	users = append(users, Commit{User: user(contoso, atOnce), Elements: blocks(25_000), Version: versionAt(noon)})
 	for n := range 8 {
-		users = append(users, largeUser(atOnce+1+n, maxValue-1024))
+		users = append(users, largeUser(atOnce+1+n, kv.MaxValue-1024))
 	}
 	mergeCopies(t, s, users)
 	backup := file(t, backedUp(t, s, only))
@@ -156,10 +158,10 @@ func TestLargeRecordsAreSwept(t *testing.T) {
 		c := largeUser(n, presence.MaxEntries*1100)
 		c.Elements = append(c.Elements, over)
 		commit(t, s, c)
-		keys = append(keys, userKey(kindPresence, c.User, ""))
+		keys = append(keys, kv.UserKey(kv.KindPresence, c.User, ""))
 	}
 	clock.add(48 * time.Hour)
-	s.prune(keys)
+	s.users.Prune(keys)
 	commit(t, s, small(99)) // comes behind it
 	for n := range 16 {
 		got := load(t, s, user(contoso, n))
@@ -173,7 +175,7 @@ func TestLargeRecordsAreSwept(t *testing.T) {
 func TestAUserThatIsTooLargeIsRefusedAlone(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
-	big := largeUser(0, maxValue-1024)
+	big := largeUser(0, kv.MaxValue-1024)
 	commit(t, s, big)
 	more := Commit{User: big.User}
 	for i := range 20 {
@@ -203,12 +205,12 @@ func TestATransactionThatBadgerRefuses(t *testing.T) {
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
 	cfg.NoSync, cfg.Now = true, func() time.Time { return noon }
-	cfg.faults.table, cfg.faults.batch, cfg.faults.commit = imageTable, 1<<30, hold.commit
+	cfg.faults.MemTable, cfg.faults.batch, cfg.faults.Commit = imageTable, 1<<30, hold.commit
 	s := openStore(t, cfg)
 	first := make(chan error, 1)
 	s.Commit(small(999), func(err error) { first <- err })
 	receive(t, hold.entered) // all that follows is one batch
-	fits, huge := largeUser(0, maxValue-1024), largeUser(1, maxValue-1024)
+	fits, huge := largeUser(0, kv.MaxValue-1024), largeUser(1, kv.MaxValue-1024)
 	huge.Elements = append(huge.Elements, blocks(800)...)
 	cs := []Commit{fits, small(0), huge, small(1), small(0), small(2)}
 	answers := make([]chan error, len(cs))
@@ -236,32 +238,32 @@ func TestATransactionThatBadgerRefuses(t *testing.T) {
 		t.Errorf("%+v, %v", report, err)
 	}
 	closeStore(t, s)
-	cfg.faults.commit = nil
+	cfg.faults.Commit = nil
 	if got := load(t, openStore(t, cfg), user(contoso, 0)); len(got.Record.Elements()) != len(fits.Elements)+1 {
 		t.Errorf("opened again, user 0 has %d elements", len(got.Record.Elements()))
 	}
 }
 
-// Changes that came before their predecessors are looked at many at a time.
+// TestManyLongChangesThatCameTooEarly that came before their predecessors are looked at many at a time.
 func TestManyLongChangesThatCameTooEarly(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	cfg.NoSync = true
 	s := openStore(t, cfg)
-	var feed []FeedEntry
-	for n := range 2 * lateChunk {
-		seq := position(noon) + uint64(2*n)
-		feed = append(feed, FeedEntry{
+	var entries []FeedEntry
+	for n := range 2 * feed.LateChunk {
+		seq := feed.Position(noon) + uint64(2*n)
+		entries = append(entries, FeedEntry{
 			Origin: uint64(n + 1), Seq: seq + 2, Prev: seq + 1, At: noon, User: user(contoso, n), Version: versionAt(noon),
 			State: presence.State{Availability: presence.Away, OutOfOfficeMessage: strings.Repeat("x", 8000)},
 		})
 	}
-	mergeCopies(t, s, nil, feed...)
-	clock.Add((lateFor + time.Second).Milliseconds())
-	if err := s.resolveLate(); err != nil {
+	mergeCopies(t, s, nil, entries...)
+	clock.Add((feed.LateWait + time.Second).Milliseconds())
+	if err := s.feed.ResolveLate(); err != nil {
 		t.Fatal(err)
 	}
-	if changes, _, err := s.Changes(contoso, s.FeedStart(contoso), len(feed)+1); err != nil || len(changes) != len(feed) {
-		t.Errorf("%d changes, want %d, %v", len(changes), len(feed), err)
+	if changes, _, err := s.Changes(contoso, s.FeedStart(contoso), len(entries)+1); err != nil || len(changes) != len(entries) {
+		t.Errorf("%d changes, want %d, %v", len(changes), len(entries), err)
 	}
 }

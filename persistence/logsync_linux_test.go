@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
@@ -20,12 +22,12 @@ func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 	var synced atomic.Pointer[[]byte]
 	logs := map[string]bool{}
 	cfg := testConfig(t)
-	cfg.faults.options = func(o *badger.Options) { o.Logger = nil } // the sync depends on no log line
-	cfg.faults.syncLog = func(f *os.File) error {
+	cfg.faults.Tune = func(o *badger.Options) { o.Logger = nil } // the sync depends on no log line
+	cfg.faults.SyncLog = func(f *os.File) error {
 		content, err := os.ReadFile(f.Name())
 		logs[f.Name()] = true
 		synced.Store(&content)
-		return errors.Join(err, syncData(f))
+		return errors.Join(err, datadir.SyncData(f))
 	}
 	s := openStore(t, cfg)
 	const size = 400 << 10
@@ -50,7 +52,7 @@ func TestNoCommitIsAcknowledgedInADeletedLog(t *testing.T) {
 	cfg.Fatal = func(error) {}
 	s := openStore(t, cfg)
 	commit(t, s, commitOf(user(contoso, 1), 1, presence.Away))
-	if err := os.Remove(s.log.name(1)); err != nil {
+	if err := os.Remove(filepath.Join(cfg.Dir, datadir.BadgerDir, "00001.mem")); err != nil {
 		t.Fatal(err)
 	}
 	wantRefusedCommit(t, s)
@@ -62,9 +64,9 @@ func TestACommitIsNeitherReadNorAnsweredBeforeItsSync(t *testing.T) {
 	syncing, outcome := make(chan struct{}), make(chan error, 1)
 	cfg := testConfig(t)
 	cfg.Fatal = func(error) {}
-	cfg.faults.syncLog = func(f *os.File) error {
+	cfg.faults.SyncLog = func(f *os.File) error {
 		if !hold.Swap(false) {
-			return syncData(f)
+			return datadir.SyncData(f)
 		}
 		close(syncing)
 		return <-outcome
@@ -95,9 +97,9 @@ func TestANewStoreSyncsItsLogUnlessToldNotTo(t *testing.T) {
 		var syncs atomic.Int32
 		cfg := testConfig(t)
 		cfg.NoSync = noSync
-		cfg.faults.syncLog = func(f *os.File) error {
+		cfg.faults.SyncLog = func(f *os.File) error {
 			syncs.Add(1)
-			return syncData(f)
+			return datadir.SyncData(f)
 		}
 		s := openStore(t, cfg)
 		if got := syncs.Load(); got != want {

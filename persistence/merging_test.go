@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -83,9 +84,9 @@ func randomElement(r *rand.Rand) presence.Element {
 func contentsOf(t testing.TB, s *Store) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	err := s.view(func(txn *badger.Txn) error {
-		for _, k := range userKinds {
-			err := s.scan(txn, []byte{byte(k)}, func(key, payload []byte) error {
+	err := s.reader.View(func(txn *badger.Txn) error {
+		for _, k := range kv.UserKinds {
+			err := s.reader.Scan(txn, []byte{byte(k)}, func(key, payload []byte) error {
 				all[string(key)] = string(payload)
 				return nil
 			})
@@ -130,7 +131,7 @@ func root(t testing.TB, s *Store, shard uint16) (sum uint64) {
 // allRoots waits until all digests are known, and gives those that are not 0.
 func allRoots(t testing.TB, s *Store) map[uint16]uint64 {
 	t.Helper()
-	eventually(t, "all digests are known", func() bool { return s.digests.unknown.Load() == 0 })
+	eventually(t, "all digests are known", func() bool { return s.users.Digests.Complete() })
 	all := map[uint16]uint64{}
 	for shard := range uint16(shard.Count) {
 		if sum := root(t, s, shard); sum != 0 {
@@ -268,7 +269,7 @@ func TestWholeCommitIsRefusedWhenTheMergeIsTooBig(t *testing.T) {
 	alice, bob := user(contoso, 1), user(contoso, 2)
 	half := func(key presence.Key) presence.Element {
 		return presence.Element{
-			Key: key, Stamp: presence.Stamp{Version: 1}, Value: presence.Location{PlaceID: string(bytes.Repeat([]byte("x"), maxValue/2))},
+			Key: key, Stamp: presence.Stamp{Version: 1}, Value: presence.Location{PlaceID: string(bytes.Repeat([]byte("x"), kv.MaxValue/2))},
 		}
 	}
 	commit(t, s, Commit{User: alice, Version: 1, Elements: []presence.Element{half(presence.LocationKey(presence.Manual))}})

@@ -2,7 +2,6 @@ package persistence
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -44,12 +43,12 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 // publish registers everything; the gauges look at an open store.
 func (m *metrics) publish(s *Store) error {
 	return m.register(m.commits, m.failures, m.refused, m.loads, m.aside, m.panics, m.batches, m.seconds,
-		gauge("queued", "Commits waiting for the writer.", func() float64 { return float64(s.writer.depth()) }),
+		gauge("queued", "Commits waiting for the writer.", func() float64 { return float64(s.writer.Depth()) }),
 		gauge("writable", "1 while commits are taken, 0 while the disk is full.", func() float64 { return truth(s.Writable()) }),
-		gauge("disk_free_bytes", "Free space on the disk of the data directory.", func() float64 { return float64(s.guard.free.Load()) }),
-		gauge("disk_min_free_bytes", "Free space below which commits are refused.", func() float64 { return float64(s.guard.limit.Load()) }),
+		gauge("disk_free_bytes", "Free space on the disk of the data directory.", func() float64 { return float64(s.guard.Free()) }),
+		gauge("disk_min_free_bytes", "Free space below which commits are refused.", func() float64 { return float64(s.guard.Limit()) }),
 		gauge("feed_bytes", "Bytes of change feed kept, about.", func() float64 {
-			total, _ := s.feeds.sizes()
+			total, _ := s.feed.Sizes()
 			return float64(total)
 		}))
 }
@@ -84,14 +83,4 @@ func (m *metrics) unregister() {
 		m.registerer.Unregister(c)
 	}
 	m.registered = nil
-}
-
-func (m *metrics) batch(n int, took time.Duration, err error) {
-	if err != nil {
-		m.failures.Add(float64(n))
-		return
-	}
-	m.commits.Add(float64(n))
-	m.batches.Observe(float64(n))
-	m.seconds.Observe(took.Seconds())
 }

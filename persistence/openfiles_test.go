@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"rollcall/internal/norace"
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
@@ -45,8 +47,8 @@ func filesChild() bool {
 		os.Exit(1)
 	}
 	if os.Getenv(filesModeEnv) == "once" {
-		cfg.faults.options = filterLog(func(format string) bool {
-			if format == logTable {
+		cfg.faults.Tune = filterLog(func(format string) bool {
+			if format == badgerdb.LogTable {
 				thief.strike()
 			}
 			return true
@@ -87,7 +89,7 @@ func (t *fileHog) fill(s *Store) {
 			}
 		}
 		fmt.Println("stored", n+filesGroup)
-		if s.cfg.faults.options == nil || s.db.Levels()[0].NumTables < s.db.Opts().NumLevelZeroTables {
+		if s.cfg.faults.Tune == nil || s.db.Badger.Levels()[0].NumTables < s.db.Badger.Opts().NumLevelZeroTables {
 			continue
 		}
 		// More commits could stall behind the compaction that is due, which waits for them.
@@ -155,7 +157,7 @@ func (t *fileHog) strike() {
 	t.once.Do(func() {
 		<-t.waits
 		for {
-			if logs, err := filesOf(filepath.Join(t.dir, badgerDir), ".mem"); err == nil && len(logs) == 1 {
+			if logs, err := filepath.Glob(filepath.Join(t.dir, datadir.BadgerDir, "*.mem")); err == nil && len(logs) == 1 {
 				break // every full log is a table
 			}
 			time.Sleep(time.Millisecond)

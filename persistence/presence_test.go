@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -75,7 +75,7 @@ func TestCommitsOfOneBatchSeeEachOther(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s := openStore(t, cfg)
 	alice := user(contoso, 1)
 	answers := make(chan error, 3)
@@ -157,37 +157,12 @@ func TestTooBigValueIsRefusedAtOnce(t *testing.T) {
 	c := commitOf(user(contoso, 1), 1, presence.Available)
 	c.Elements = append(c.Elements, presence.Element{
 		Key: presence.NoteKey, Stamp: presence.Stamp{Version: 1},
-		Value: presence.Note{Content: strings.Repeat("x", maxValue)},
+		Value: presence.Note{Content: strings.Repeat("x", kv.MaxValue)},
 	})
 	if err := await(t, func(done func(error)) { s.Commit(c, done) }); !errors.Is(err, ErrTooBig) {
 		t.Fatalf("answered %v, want ErrTooBig", err)
 	}
 	if load(t, s, c.User).Found {
 		t.Error("the refused commit is stored")
-	}
-}
-
-func TestKeysAreFixedAndApart(t *testing.T) {
-	t.Parallel()
-	u := presence.UserID{Tenant: presence.TenantID{0xAA}, MRI: "8:x"}
-	shard := u.Shard()
-	want := append([]byte{'p', byte(shard >> 8), byte(shard), 0xAA}, make([]byte, 15)...)
-	want = append(want, "8:x"...)
-	if got := userKey(kindPresence, u, ""); !bytes.Equal(got, want) {
-		t.Errorf("presence key %x, want %x", got, want)
-	}
-	if got, ok := userOf(want); !ok || got != u {
-		t.Errorf("user of the key is %v, want %v", got, u)
-	}
-	want[0] = 'w'
-	if got := userKey(kindWatch, u, "e"); !bytes.Equal(got, append(want, 0, 'e')) {
-		t.Errorf("watch key %x", got)
-	}
-	longer := presence.UserID{Tenant: u.Tenant, MRI: "8:xy"}
-	if bytes.HasPrefix(userKey(kindWatch, longer, "e"), userKey(kindWatch, u, "")) {
-		t.Error("a user's range holds a user with a longer name")
-	}
-	if got := feedKey(u.Tenant, 1, 2); len(got) != feedKeySize || feedSeq(got) != 2 {
-		t.Errorf("feed key %x", got)
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -14,8 +16,8 @@ import (
 // keysWith are all keys that begin so.
 func keysWith(t testing.TB, s *Store, prefix ...byte) (keys [][]byte) {
 	t.Helper()
-	err := s.view(func(txn *badger.Txn) error {
-		it := keysOf(txn, prefix)
+	err := s.reader.View(func(txn *badger.Txn) error {
+		it := kv.Iterate(txn, prefix)
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
 			keys = append(keys, it.Item().KeyCopy(nil))
@@ -34,9 +36,9 @@ func TestAChangeThatWaitsIsNothingWrong(t *testing.T) {
 	s := atNoon(t)
 	early := commitOf(user(contoso, 1), versionAt(noon), presence.Busy)
 	early.Wake = noon.Add(time.Hour)
-	early.Feed = &FeedEntry{Origin: 9, Seq: position(noon) + 2, Prev: position(noon) + 1, At: noon}
+	early.Feed = &FeedEntry{Origin: 9, Seq: feed.Position(noon) + 2, Prev: feed.Position(noon) + 1, At: noon}
 	mergeCopies(t, s, []Commit{early})
-	if len(keysWith(t, s, byte(kindFeedLate))) != 1 {
+	if len(keysWith(t, s, byte(kv.KindFeedLate))) != 1 {
 		t.Fatal("it does not wait")
 	}
 	if report, err := s.Check(t.Context(), CheckConfig{}); err != nil || report.Wrong() {
@@ -50,13 +52,13 @@ func TestTheFeedBehindAnUnreadableValue(t *testing.T) {
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(fabrikam, 2)
 	for name, prefix := range map[string][]byte{
-		"pages":      feedKey(contoso, 0, 0)[:1+tenantSize],
-		"an extent":  append([]byte{byte(kindMeta), byte(kindFeed)}, contoso[:]...),
-		"extents":    {byte(kindMeta), byte(kindFeed)},
-		"the birth":  sinceKey(),
-		"the round":  packedKey(),
-		"the index":  {byte(kindFeedIndex)},
-		"what waits": {byte(kindFeedLate)},
+		"pages":      kv.FeedKey(contoso, 0, 0)[:1+kv.TenantSize],
+		"an extent":  append([]byte{byte(kv.KindMeta), byte(kv.KindFeed)}, contoso[:]...),
+		"extents":    {byte(kv.KindMeta), byte(kv.KindFeed)},
+		"the birth":  kv.SinceKey(),
+		"the round":  kv.PackedKey(),
+		"the index":  {byte(kv.KindFeedIndex)},
+		"what waits": {byte(kv.KindFeedLate)},
 	} {
 		for _, reopened := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
@@ -66,7 +68,7 @@ func TestTheFeedBehindAnUnreadableValue(t *testing.T) {
 				announce(t, s, alice, 1, 9)
 				announce(t, s, bob, 1, 9)
 				early := commitOf(alice, 10, presence.Busy)
-				early.Feed = &FeedEntry{Origin: 9, Seq: position(noon) + 2, Prev: position(noon) + 1, At: noon}
+				early.Feed = &FeedEntry{Origin: 9, Seq: feed.Position(noon) + 2, Prev: feed.Position(noon) + 1, At: noon}
 				mergeCopies(t, s, []Commit{early})
 				end := s.FeedEnd(contoso)
 				keys := keysWith(t, s, prefix...)
@@ -84,8 +86,8 @@ func TestTheFeedBehindAnUnreadableValue(t *testing.T) {
 				if _, err := s.Differing(alice.Shard(), nil, presence.UserID{}, nil, 1<<20); err != nil && !errors.Is(err, ErrUnread) {
 					t.Error(err)
 				}
-				clock.Add(lateFor.Milliseconds() + 1)
-				s.retain()
+				clock.Add(feed.LateWait.Milliseconds() + 1)
+				s.sweep()
 				for _, u := range []presence.UserID{alice, bob} {
 					if _, _, err := s.Changes(u.Tenant, end, 100); u == alice && err != nil && !errors.Is(err, ErrResync) {
 						t.Error(err)

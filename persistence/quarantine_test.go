@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/internal/norace"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/quarantine"
 	"rollcall/presence"
 )
 
@@ -32,8 +34,8 @@ func replaceValue(t testing.TB, s *Store, key []byte, change func(value []byte) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	if kind(key[0]) == kindPresence {
-		s.writer.cache.remove(ownerHash(ownerIn(key)))
+	if kv.Kind(key[0]) == kv.KindPresence {
+		s.users.Evict(key)
 	}
 }
 
@@ -42,9 +44,9 @@ func damages(t testing.TB, s *Store, key, other []byte) map[string]func([]byte) 
 	return map[string]func([]byte) []byte{
 		"a flipped bit": func(value []byte) []byte { value[len(value)/2] ^= 4; return value },
 		"no value":      func([]byte) []byte { return nil },
-		"another form":  func([]byte) []byte { return seal(key, append(make([]byte, sumSize), 0xff, 0xff, 0xff)) },
+		"another form":  func([]byte) []byte { return kv.Seal(key, append(make([]byte, kv.SumSize), 0xff, 0xff, 0xff)) },
 		"the value of another": func([]byte) (value []byte) {
-			err := s.view(func(txn *badger.Txn) error {
+			err := s.reader.View(func(txn *badger.Txn) error {
 				item, err := txn.Get(other)
 				if err != nil {
 					return err
@@ -81,8 +83,8 @@ func TestAnUnreadableRecordCostsOneUser(t *testing.T) {
 			mergeCopies(t, s, cs)
 			mergeCopies(t, other, cs)
 			root(t, s, alice.Shard())
-			key := userKey(kindPresence, alice, "")
-			replaceValue(t, s, key, damages(t, s, key, userKey(kindPresence, bob, ""))[name])
+			key := kv.UserKey(kv.KindPresence, alice, "")
+			replaceValue(t, s, key, damages(t, s, key, kv.UserKey(kv.KindPresence, bob, ""))[name])
 
 			err := await(t, func(done func(error)) { s.Load(alice, func(_ Loaded, err error) { done(err) }) })
 			if !errors.Is(err, ErrQuarantined) || lost.Load() != 1 {
@@ -148,10 +150,10 @@ func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func
 		"backup":  func() error { _, err := s.Backup(t.Context(), &bytes.Buffer{}, only, nil); return err },
 		"check":   func() error { _, err := s.Check(t.Context(), CheckConfig{}); return err },
 		"prune": func() error {
-			s.prune([][]byte{userKey(kindPresence, u, ""), userKey(kindWatch, u, "phone")})
+			s.users.Prune([][]byte{kv.UserKey(kv.KindPresence, u, ""), kv.UserKey(kv.KindWatch, u, "phone")})
 			return nil
 		},
-		"sweep":  func() error { s.pruneShard(u.Shard()); return nil },
+		"sweep":  func() error { s.users.PruneShard(t.Context(), u.Shard()); return nil },
 		"commit": wait(func(done func(error)) { s.Commit(news, done) }),
 		"merge":  wait(func(done func(error)) { s.Merge([]Commit{news}, nil, func(_ []bool, err error) { done(err) }) }),
 		"drop": wait(func(done func(error)) {
@@ -170,8 +172,8 @@ func TestNoReaderStumblesOverAnUnreadableValue(t *testing.T) {
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
 	keys := map[string][]byte{
-		"record": userKey(kindPresence, alice, ""), "list": userKey(kindWatch, alice, "phone"),
-		"block": userKey(kindBlock, alice, string(presence.BlockKey(user(contoso, 900)))),
+		"record": kv.UserKey(kv.KindPresence, alice, ""), "list": kv.UserKey(kv.KindWatch, alice, "phone"),
+		"block": kv.UserKey(kv.KindBlock, alice, string(presence.BlockKey(user(contoso, 900)))),
 	}
 	for what, key := range keys {
 		for name := range readersOfRecords(t, nil, alice) {
@@ -209,8 +211,8 @@ func TestWhatIsUnreadableHidesRatherThanShows(t *testing.T) {
 	alice, viewer := user(contoso, 1), presence.BlockKey(user(contoso, 900))
 	mergeCopies(t, s, []Commit{rich(alice, noon)})
 	storedPolicy(t, s, contoso, versionAt(noon), time.Minute)
-	block := userKey(kindBlock, alice, string(viewer))
-	for _, key := range [][]byte{block, policyKey(contoso)} {
+	block := kv.UserKey(kv.KindBlock, alice, string(viewer))
+	for _, key := range [][]byte{block, kv.PolicyKey(contoso)} {
 		replaceValue(t, s, key, func([]byte) []byte { return nil })
 	}
 	for range 2 { // as it is met, and as it is then stored
@@ -241,7 +243,7 @@ func TestAKeyOfNobody(t *testing.T) {
 	alice := user(contoso, 1)
 	mergeCopies(t, s, []Commit{rich(alice, noon)})
 	err := s.spoil(func(txn *badger.Txn) error {
-		for _, key := range []string{"p", "w\x00\x00", "b\xff\xff0123456789abcdef8:x", string(shardPrefix(kindPresence, alice.Shard())), "f", "t1", "i", "l"} {
+		for _, key := range []string{"p", "w\x00\x00", "b\xff\xff0123456789abcdef8:x", string(kv.ShardPrefix(kv.KindPresence, alice.Shard())), "f", "t1", "i", "l"} {
 			if err := txn.Set([]byte(key), []byte("x")); err != nil {
 				return err
 			}
@@ -271,7 +273,7 @@ func TestWhatWasPutAsideIsForgotten(t *testing.T) {
 	cfg, clock := clocked(t)
 	s := openStore(t, cfg)
 	commit(t, s, commitOf(user(contoso, 1), versionAt(noon), presence.Busy))
-	replaceValue(t, s, userKey(kindPresence, user(contoso, 1), ""), func([]byte) []byte { return nil })
+	replaceValue(t, s, kv.UserKey(kv.KindPresence, user(contoso, 1), ""), func([]byte) []byte { return nil })
 	aside := func() int {
 		report, err := s.Check(t.Context(), CheckConfig{})
 		if err != nil {
@@ -282,9 +284,9 @@ func TestWhatWasPutAsideIsForgotten(t *testing.T) {
 	for _, step := range []struct {
 		after time.Duration
 		want  int
-	}{{time.Second, 1}, {quarantineKept - time.Minute, 1}, {time.Minute, 0}} {
+	}{{time.Second, 1}, {quarantine.Lifetime - time.Minute, 1}, {time.Minute, 0}} {
 		clock.Add(step.after.Milliseconds())
-		if err := s.dropOldQuarantined(); err != nil {
+		if err := s.quarantine.DropOld(); err != nil {
 			t.Fatal(err)
 		}
 		commit(t, s, commitOf(user(contoso, 2), versionAt(noon), presence.Busy)) // comes behind it

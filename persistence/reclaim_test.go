@@ -6,6 +6,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
 )
 
 const mib = 1 << 20
@@ -13,7 +16,7 @@ const mib = 1 << 20
 // used is what the tables in a store take on the disk.
 func used(t *testing.T, s *Store) (n int64) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(s.cfg.Dir, badgerDir), func(name string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(s.cfg.Dir, datadir.BadgerDir), func(name string, _ fs.DirEntry, err error) error {
 		var st syscall.Stat_t
 		if err == nil && filepath.Ext(name) == ".sst" && syscall.Stat(name, &st) == nil {
 			n += st.Blocks * 512
@@ -40,7 +43,7 @@ func storeUsers(t *testing.T, s *Store, users int) {
 		}
 	}
 	eventually(t, "every full log is a table", func() bool {
-		logs, err := filesOf(filepath.Join(s.cfg.Dir, badgerDir), ".mem")
+		logs, err := filepath.Glob(filepath.Join(s.cfg.Dir, datadir.BadgerDir, "*.mem"))
 		return err == nil && len(logs) == 1
 	})
 }
@@ -54,7 +57,7 @@ func TestLowDiskGetsBackWhatIsDeleted(t *testing.T) {
 	cfg.NoSync = true
 	cfg.Retention = Retention{Age: time.Nanosecond}
 	cfg.faults.every = 20 * time.Millisecond
-	cfg.faults.giving = 10 * time.Millisecond
+	cfg.faults.Reclaim = 10 * time.Millisecond
 	s := openStore(t, cfg)
 	storeUsers(t, s, users)
 	before := used(t, s)
@@ -91,12 +94,12 @@ func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
 	cfg.faults.every = 20 * time.Millisecond
 	s := openStore(t, cfg)
 	storeUsers(t, s, filesUsers/2)
-	s.flatten()
-	if n := s.db.Levels()[0].NumTables; n == 0 {
-		t.Errorf("the first level was compacted: does Badger say something else than %q?", logFlatten)
+	s.db.Flatten(s.writer.Pad)
+	if n := s.db.Badger.Levels()[0].NumTables; n == 0 {
+		t.Errorf("the first level was compacted: does Badger say something else than %q?", badgerdb.LogFlatten)
 	}
 	d.free.Store(400 * mib)
 	eventually(t, "space is low", func() bool { return !s.Writable() })
-	s.flatten() // what was begun and stopped keeps nothing from the next
+	s.db.Flatten(s.writer.Pad) // what was begun and stopped keeps nothing from the next
 	closeStore(t, s)
 }

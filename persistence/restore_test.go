@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -16,6 +17,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rollcall/internal/norace"
+	"rollcall/persistence/internal/backup"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -132,26 +136,29 @@ func TestEveryCutAndEveryFlippedBitIsNoticed(t *testing.T) {
 	}
 }
 
-// forged is a part with right checksums whose records are anything.
-func forged(t *testing.T, h BackupHead, records func(b *backupWriter)) []byte {
-	t.Helper()
-	var out bytes.Buffer
-	b, err := newBackupWriter(&out, &h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	records(b)
-	if err := b.end(); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
+// The backup format, stated independently of the code under test.
+const (
+	backupMagic                                                 = "\x89RCB\r\n\x1a\n"
+	recordHead, recordUser, recordMore, recordPolicy, recordEnd = 'h', 'u', 'm', 'p', 'e'
+	recordFrame                                                 = 1 + 4
+)
+
+// appendRecord appends a record with a correct checksum and any payload.
+func appendRecord(b []byte, kind byte, payload []byte) []byte {
+	record := append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload))), payload...)
+	return append(b, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, kv.Castagnoli))...)
+}
+
+// partWithHead returns the beginning of a part.
+func partWithHead(head []byte) []byte {
+	return appendRecord([]byte(backupMagic+"\x00\x00\x00\x02"), recordHead, head)
 }
 
 // without leaves out one record of a part, in which nothing else is wrong.
 func without(t *testing.T, part []byte, kind byte) []byte {
 	t.Helper()
 	for at := len(backupMagic) + 4; at < len(part); {
-		end := at + recordFrame + int(binary.BigEndian.Uint32(part[at+1:])) + sumSize
+		end := at + recordFrame + int(binary.BigEndian.Uint32(part[at+1:])) + kv.SumSize
 		if part[at] == kind {
 			return append(bytes.Clone(part[:at]), part[end:]...)
 		}
@@ -168,7 +175,7 @@ func TestRestoreRefuses(t *testing.T) {
 	binary.BigEndian.PutUint32(other[len(backupMagic):], 7)
 	huge := binary.BigEndian.AppendUint32(append(bytes.Clone(good[:12]), recordHead), 1<<31)
 	bad := func(kind byte, payload []byte) []byte {
-		return forged(t, only, func(b *backupWriter) { _ = b.record(kind, payload) })
+		return appendRecord(partWithHead([]byte(`{"cluster":"berlin","node":"1","part":1,"of":1}`)), kind, payload)
 	}
 	extra, err := json.Marshal(map[string]any{"node": "1", "taken": noon, "part": 1, "of": 1, "colour": "red"})
 	if err != nil {
@@ -188,13 +195,13 @@ func TestRestoreRefuses(t *testing.T) {
 		"the second part":      {[][]byte{sample(t, BackupHead{Part: 2, Of: 2})}, ErrBackupDamaged, "part 2 of 2 follows part 0 of 0"},
 		"something after it":   {[][]byte{append(bytes.Clone(good), "and more of something"...)}, ErrBackupDamaged, "no part of a backup"},
 		"garbage for a user":   {[][]byte{bad(recordUser, []byte("garbage"))}, ErrBackupDamaged, "a user that"},
-		"garbage for a policy": {[][]byte{bad(recordRule, []byte{8})}, ErrBackupDamaged, "a policy that"},
+		"garbage for a policy": {[][]byte{bad(recordPolicy, []byte{8})}, ErrBackupDamaged, "a policy that"},
 		"a user left out":      {[][]byte{without(t, good, recordUser)}, ErrBackupDamaged, "checksum or count"},
 		"no end":               {[][]byte{without(t, good, recordEnd)}, ErrBackupDamaged, "ends in the middle"},
 		"an unknown record":    {[][]byte{bad('x', nil)}, ErrBackupDamaged, "unknown kind 'x'"},
 		"a second head":        {[][]byte{bad(recordHead, extra)}, ErrBackupDamaged, "unknown kind 'h'"},
-		"more of nobody":       {[][]byte{forged(t, only, func(b *backupWriter) { _ = b.record(recordMore, nil) })}, ErrBackupDamaged, "no user before"},
-		"an unknown head":      {[][]byte{frameRecord(append([]byte(backupMagic), 0, 0, 0, backupFormat), recordHead, extra)}, ErrBackupDamaged, "colour"},
+		"more of nobody":       {[][]byte{bad(recordMore, nil)}, ErrBackupDamaged, "no user before"},
+		"an unknown head":      {[][]byte{partWithHead(extra)}, ErrBackupDamaged, "colour"},
 		"two clusters":         {[][]byte{good, sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not of "berlin"`},
 		"the other cluster":    {[][]byte{sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not of "berlin"`},
 		"one of two is bad":    {[][]byte{good, good[:50]}, ErrBackupDamaged, "ends in the middle"},
@@ -278,11 +285,11 @@ func TestRestoreThatIsCutOffLeavesNothing(t *testing.T) {
 		all = append(all, Commit{User: user(contoso, n), Elements: []presence.Element{note(5, "x")}, Version: 5})
 	}
 	mergeAll(t, s, all...)
-	backup := file(t, backedUp(t, s, only))
+	name := file(t, backedUp(t, s, only))
 	for _, stage := range []string{"storing", "comparing", "checking digests"} {
 		dir := t.TempDir()
 		ctx, cancel := context.WithCancel(t.Context())
-		_, err := Restore(ctx, RestoreConfig{Dir: dir, Files: []string{backup}, Store: Config{Ballast: -1}, Progress: func(p RestoreProgress) {
+		_, err := Restore(ctx, RestoreConfig{Dir: dir, Files: []string{name}, Store: Config{Ballast: -1}, Progress: func(p RestoreProgress) {
 			if p.Stage == stage {
 				cancel()
 			}
@@ -296,13 +303,13 @@ func TestRestoreThatIsCutOffLeavesNothing(t *testing.T) {
 	}
 	// A process that was killed leaves what the next restore takes away.
 	dir := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(dir, restoreDir, badgerDir), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, backup.RestoreDir, datadir.BadgerDir), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Config{Dir: dir, Ballast: -1}); !errors.Is(err, ErrForeign) {
 		t.Errorf("half a restore opens with %v", err)
 	}
-	if _, err := Restore(t.Context(), RestoreConfig{Dir: dir, Files: []string{backup}, Store: Config{Ballast: -1}}); err != nil {
+	if _, err := Restore(t.Context(), RestoreConfig{Dir: dir, Files: []string{name}, Store: Config{Ballast: -1}}); err != nil {
 		t.Error(err)
 	}
 }

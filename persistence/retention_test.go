@@ -43,14 +43,13 @@ func TestOldChangesAreRemovedAndTheirReadersResync(t *testing.T) {
 	clock.Add(31 * time.Minute.Milliseconds())
 	eventually(t, "the first three are removed", func() bool { return s.FeedStart(contoso) == first })
 	wantChanges(t, s, contoso, first, 10, "[4 5]")
-	early := first
-	early.seq--
+	early := moved(first, seqOf(first)-1)
 	for _, token := range []Token{{}, early} {
 		if _, _, err := s.Changes(contoso, token, 10); !errors.Is(err, ErrResync) {
-			t.Errorf("reading from %d answered %v, want ErrResync", token.seq, err)
+			t.Errorf("reading from %d answered %v, want ErrResync", seqOf(token), err)
 		}
 		if err := s.FeedWait(t.Context(), contoso, token); !errors.Is(err, ErrResync) {
-			t.Errorf("waiting after %d answered %v, want ErrResync", token.seq, err)
+			t.Errorf("waiting after %d answered %v, want ErrResync", seqOf(token), err)
 		}
 	}
 
@@ -89,16 +88,16 @@ func TestTheLargestTenantGivesWayFirst(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	before, _ := s.feeds.sizes()
+	before, _ := s.feed.Sizes()
 	closeStore(t, s)
 
 	cfg.Retention.Bytes = before / 10
 	cfg.faults.every = time.Millisecond
 	s = openStore(t, cfg)
 	eventually(t, "the feed fits", func() bool {
-		x := s.feeds.extent(contoso)
-		total, _ := s.feeds.sizes()
-		return x.floor > 0 && x.floor < x.last && total <= cfg.Retention.Bytes
+		_, _, err := s.Changes(contoso, Token{}, 1)
+		total, _ := s.feed.Sizes()
+		return errors.Is(err, ErrResync) && seqOf(s.FeedStart(contoso)) < seqOf(s.FeedEnd(contoso)) && total <= cfg.Retention.Bytes
 	})
 	wantChanges(t, s, fabrikam, Token{}, 10, "[1 2 3 4 5 6 7 8 9 10]")
 	kept, _, err := s.Changes(contoso, s.FeedStart(contoso), loud)

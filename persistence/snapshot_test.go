@@ -10,8 +10,8 @@ import (
 
 // spoil changes the store behind its back.
 func (s *Store) spoil(change func(*badger.Txn) error) error {
-	err := s.db.Update(change)
-	s.snapshots.renew(s.db)
+	err := s.db.Badger.Update(change)
+	s.db.Publish()
 	return err
 }
 
@@ -22,7 +22,7 @@ func TestReadsDoNotWaitForTheCommitUnderWay(t *testing.T) {
 	stored, release := make(chan struct{}), make(chan struct{})
 	cfg := testConfig(t)
 	first := true
-	cfg.faults.commit = func(txn *badger.Txn) error {
+	cfg.faults.Commit = func(txn *badger.Txn) error {
 		err := txn.Commit()
 		if !first {
 			stored <- struct{}{}

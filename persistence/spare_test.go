@@ -2,34 +2,9 @@ package persistence
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"rollcall/presence"
 )
-
-func TestSpareWritesWaitForAnother(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWriter(&Store{})
-		queue := func(spare bool) {
-			if err := w.enqueue([]*write{{spare: spare}}); err != nil {
-				t.Error(err)
-			}
-		}
-		// Each case queues a spare write, and a second write a little later.
-		for _, c := range []struct {
-			secondSpare bool
-			wait        time.Duration
-		}{{false, 10 * time.Millisecond}, {true, SpareDelay}, {false, 10 * time.Millisecond}} {
-			began := time.Now()
-			queue(true)
-			time.AfterFunc(10*time.Millisecond, func() { queue(c.secondSpare) })
-			if batch, _ := w.take(nil); len(batch) != 2 || time.Since(began) != c.wait {
-				t.Fatalf("%+v: %d writes were taken after %v", c, len(batch), time.Since(began))
-			}
-		}
-	})
-}
 
 func TestSpareCopyIsStored(t *testing.T) {
 	t.Parallel()

@@ -1,251 +1,221 @@
 package persistence
 
 import (
-	"errors"
-	"fmt"
-	"log/slog"
+	"context"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
-	"github.com/prometheus/client_golang/prometheus"
-
+	"rollcall/messages"
 	"rollcall/panics"
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/policies"
+	"rollcall/persistence/internal/quarantine"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/users"
+	"rollcall/persistence/internal/writer"
+	"rollcall/presence"
+	"rollcall/shard"
 )
 
-// Retention bounds the change feed; what is older or beyond it is removed.
-type Retention struct {
-	Age   time.Duration // 0: 72 h
-	Bytes int64         // 0: 1 GiB, over all tenants; the largest tenant gives first
-}
-
-// Config says how a Store runs. Only Dir is needed.
-type Config struct {
-	Dir        string
-	NoSync     bool // true: commits survive a crash of the process, not of the machine
-	ProbeSyncs bool // measure the disk for SyncTime, unless NoSync is set
-	Log        *slog.Logger
-	Now        func() time.Time // stamps feed entries; nil: time.Now
-	Fatal      func(error)      // called once on a storage error; must not call Close; nil: log and exit
-	Retention  Retention
-	Ballast    int64 // bytes held back for a full disk; 0: 256 MiB, negative: none
-	Registerer prometheus.Registerer
-
-	// FirstUser is called once, before the first commit after which the store holds a user is answered.
-	// Commits wait for it, and it must not use the store. It may be nil.
-	FirstUser func()
-
-	faults faults
-}
-
-// faults lets tests stand in for the disk.
-type faults struct {
-	statfs  func(dir string) (free, total uint64, err error)
-	commit  func(*badger.Txn) error
-	syncLog func(*os.File) error
-	syncDir func(dir string) error // before the manifest names a table
-	options func(*badger.Options)
-	every   time.Duration // of the guard and the sweep
-	table   int64         // bytes of a memtable
-	batch   int           // bytes of a transaction
-	piece   time.Duration // of a look at shards whose digest is not known
-	giving  time.Duration // between two compactions while space is low
-	shards  int           // whose rows are packed for packPace entries of the feed
-}
-
-// memTable is the size of Badger's memtables; part of the format, since logs
-// are twice as long.
-func (c *Config) memTable() int64 {
-	if c.faults.table > 0 {
-		return c.faults.table
-	}
-	return 16 << 20
-}
-
-// Store is one data directory in use. All methods may be called from any
-// goroutine.
+// Store is an open data directory. It is a facade over the packages in internal, and is safe for concurrent use.
+//
+// Methods with a done callback never block. They call done exactly once: immediately if they refuse the request, and
+// otherwise from one of the store's goroutines, so done must not block. Other methods read in the caller's goroutine.
 type Store struct {
-	cfg         Config
-	id          identity
-	lock        *os.File
-	db          *badger.DB
-	log         logSync
-	probe       syncProbe
-	compactions *compactionGuard
-	writer      *writer
-	reader      *reader
-	digests     *digests
-	feeds       *feeds
-	guard       *guard
-	metrics     *metrics
-	panics      *panics.Log
+	cfg     Config
+	node    uint64
+	lock    *os.File
+	failure *datadir.Failure
+	guard   *datadir.Guard
+	probe   datadir.SyncProbe
+	metrics *metrics
+	panics  *panics.Log
 
-	snapshots snapshots
-	onLoss    atomic.Pointer[func(shard uint16)]
+	db         *badgerdb.DB
+	writer     *writer.Writer
+	reader     *reader.Reader
+	users      *users.Table
+	feed       *feed.Log
+	policies   policies.Table
+	quarantine *quarantine.Area
+	firstUser  func() // Config.FirstUser until it was called, then nil
 
-	failed  atomic.Pointer[error]
-	broken  chan struct{} // closed when failed is set
-	stop    chan struct{}
-	closing sync.Once
-	wg      sync.WaitGroup // guard, sweep and readers
-	writing sync.WaitGroup
-	err     error // of Close
-
-	reading sync.RWMutex // held for reading while a caller reads by itself
-	closed  bool
+	closing   context.Context // ends when Close has stopped the writer
+	stop      context.CancelFunc
+	writing   sync.WaitGroup // the writer's goroutine
+	jobs      sync.WaitGroup // all other goroutines
+	closeOnce sync.Once
+	closeErr  error
 }
 
-func (c *Config) defaults() {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
+type (
+	// Commit is an update of one user: changed elements, and optionally a versioned state.
+	Commit = users.Commit
+	// Loaded is the result of Store.Load.
+	Loaded = users.Loaded
+	// Part is one page of the result of Store.Differing.
+	Part = users.Part
+	// Refused is the error of a Merge that stored all users but some. It maps their indexes to the reasons.
+	Refused = users.Refused
+)
+
+// SpareDelay is the longest time that a Merge of spare copies waits for another write to share a sync with.
+const SpareDelay = writer.SpareDelay
+
+// CommitOf is the inverse of Commit.Message. It does not check that the values are allowed.
+func CommitOf(m *messages.UserCopy) (c Commit, err error) { return users.CommitOf(m) }
+
+// Node returns the ID of the data directory: a random nonzero number that lasts until the directory is reset.
+func (s *Store) Node() uint64 { return s.node }
+
+// Writable reports whether commits are accepted. It is false while the disk is nearly full and after a storage error.
+func (s *Store) Writable() bool { return !s.guard.Low() && s.failure.Err() == nil }
+
+// Tables returns the number of Badger's tables, each of which is an open file.
+func (s *Store) Tables() int { return s.db.Tables() }
+
+// SyncTime returns the duration of the last probe of the disk, or of the running probe if that is longer. It returns 0
+// unless Config.ProbeSyncs is set.
+func (s *Store) SyncTime() time.Duration { return s.probe.Time() }
+
+// OnLoss sets the function that is called when an unreadable value of a user was quarantined, so that the shard can be
+// fetched from other nodes. Call it once, before the first write. f may run on any goroutine and must not block.
+func (s *Store) OnLoss(f func(shard uint16)) { s.quarantine.OnLoss(f) }
+
+// Commit merges an update made on this node into the stored user. The newer version of each element and of the state
+// wins. c.Wake replaces the stored time, unless c holds only watch lists. Unless the commit is refused, c.Feed has its
+// number when Commit returns. done gets nil once the whole commit is on the disk.
+func (s *Store) Commit(c Commit, done func(error)) {
+	if s.guard.Low() {
+		done(ErrStorageLow)
+		return
 	}
-	if c.Now == nil {
-		c.Now = time.Now
+	s.users.Commit(c, done)
+}
+
+// reportFirstUser calls Config.FirstUser if that is due.
+func (s *Store) reportFirstUser() {
+	if s.firstUser == nil {
+		return
 	}
-	if c.Fatal == nil {
-		log := c.Log
-		c.Fatal = func(err error) {
-			log.Error("storage failed, the process ends", "error", err)
-			os.Exit(1)
-		}
-	}
-	if c.Retention.Age == 0 {
-		c.Retention.Age = 72 * time.Hour
-	}
-	if c.Retention.Bytes == 0 {
-		c.Retention.Bytes = 1 << 30
-	}
-	if c.Ballast == 0 {
-		c.Ballast = 256 << 20
-	}
-	if c.faults.statfs == nil {
-		c.faults.statfs = statfs
-	}
-	if c.faults.syncDir == nil {
-		c.faults.syncDir = syncDir
+	defer s.panics.All("the report of the first user")
+	if shards, err := s.Shards(); err == nil && len(shards) > 0 {
+		report := s.firstUser
+		s.firstUser = nil
+		report()
 	}
 }
 
-// Open opens the store in cfg.Dir, or creates one in an empty or missing
-// directory. A directory that it will not use gives a RefusedError and stays
-// as it was.
-func Open(cfg Config) (*Store, error) {
-	cfg.defaults()
-	s := &Store{cfg: cfg, stop: make(chan struct{}), broken: make(chan struct{})}
-	if err := s.open(); err != nil {
-		return nil, errors.Join(err, s.abandon())
+// Merge stores users and feed entries that other nodes have sent. changed[i] reports whether cs[i] held anything newer.
+// If the error is Refused, everything except the users that it names is on the disk. After any other error a part may
+// be stored, and it is safe to merge the same data again.
+func (s *Store) Merge(cs []Commit, feed []FeedEntry, done func(changed []bool, err error)) {
+	if s.guard.Low() {
+		done(nil, ErrStorageLow)
+		return
 	}
-	s.begin(&s.writing, s.writer.run)
-	for range readers {
-		s.begin(&s.wg, s.reader.run)
-	}
-	for _, work := range []func(){s.guard.run, s.sweep, s.scanAll, s.pruneAll, s.reclaim, s.probeSyncs} {
-		s.begin(&s.wg, work)
-	}
-	return s, nil
+	s.users.Merge(cs, feed, done)
 }
 
-// begin starts one of the store's goroutines, which a panic ends together with the store.
-func (s *Store) begin(wg *sync.WaitGroup, work func()) {
-	wg.Go(func() {
-		defer s.panics.All("the store")
-		work()
-	})
+// Large reports whether u is known to have a large stored value. Writes of other users should not wait for such a user.
+func (s *Store) Large(u presence.UserID) bool { return s.users.Large(u) }
+
+// Backlogged reports whether a change of u would wait too long in the queue. That happens only to large users.
+func (s *Store) Backlogged(u presence.UserID) bool { return s.users.Large(u) && s.writer.Backlogged() }
+
+// Load reads a user. It sees every commit that has been answered. After ErrQuarantined, fetch the user from other nodes
+// before loading it again.
+func (s *Store) Load(u presence.UserID, done func(Loaded, error)) { s.users.Load(u, done) }
+
+// LoadWatch reads the watch list of one of u's endpoints, even if it is expired or cleared. The bool reports whether
+// the list exists.
+func (s *Store) LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error)) {
+	s.users.LoadWatch(u, endpoint, done)
 }
 
-// answer tells one caller. Later callers are told whatever it does.
-func (s *Store) answer(tell func(error), err error) {
-	defer s.panics.One("an answer of the store")
-	tell(err)
+// Endpoints lists the endpoints of u whose watch list is neither cleared nor expired.
+func (s *Store) Endpoints(u presence.UserID, done func([]string, error)) { s.users.Endpoints(u, done) }
+
+// Subscriptions reads the webhook subscriptions of u, including expired and cleared ones.
+func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, error)) {
+	s.users.Subscriptions(u, done)
 }
 
-func (s *Store) open() (err error) {
-	s.metrics = newMetrics(s.cfg.Registerer)
-	s.panics = panics.New(s.cfg.Log, s.metrics.panics.Inc, func(err error) { _ = s.fail(err) }) // it went to Fatal
-	if s.lock, err = lockDir(s.cfg.Dir); err != nil {
-		return err
-	}
-	if s.id, err = examine(&s.cfg); err != nil {
-		return err
-	}
-	if s.guard, err = newGuard(s); err != nil {
-		return err
-	}
-	if err := s.openBadger(); err != nil {
-		return err
-	}
-	s.writer, s.reader, s.digests = newWriter(s), newReader(s), newDigests(s)
-	if s.cfg.faults.commit != nil {
-		s.writer.apply = s.cfg.faults.commit
-	}
-	if s.feeds, err = loadFeeds(s); err != nil {
-		return err
-	}
-	s.snapshots.renew(s.db)
-	return s.metrics.publish(s)
+// Subscribers calls each for every user with a stored webhook subscription, which may be expired or cleared. It stops
+// at the first error of each or ctx.
+func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) error) error {
+	return s.users.Subscribers(ctx, &kv.AllShards, each)
 }
 
-// abandon gives back what a failed open holds.
-func (s *Store) abandon() error {
-	err := s.closeBadger()
-	s.metrics.unregister()
-	if s.lock == nil {
-		return err
+// SubscribersIn is like Subscribers, but reads only the given shards.
+func (s *Store) SubscribersIn(ctx context.Context, shards *shard.Set, each func(presence.UserID) error) error {
+	return s.users.Subscribers(ctx, shards, each)
+}
+
+// Wakeups calls each for every user whose presence will change without a request, with the time of that change. It
+// reads one snapshot, in no particular order, and stops at the first error of each or ctx.
+func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Time) error) error {
+	return s.users.Wakeups(ctx, &kv.AllShards, each)
+}
+
+// WakeupsIn is like Wakeups, but reads only the given shards.
+func (s *Store) WakeupsIn(ctx context.Context, shards *shard.Set, each func(presence.UserID, time.Time) error) error {
+	return s.users.Wakeups(ctx, shards, each)
+}
+
+// Copy returns a user's state and all elements, sorted by key. The bool reports whether anything is stored for u.
+func (s *Store) Copy(u presence.UserID) (Commit, bool, error) { return s.users.Copy(u) }
+
+// Shards returns the shards that hold any user, in ascending order.
+func (s *Store) Shards() ([]uint16, error) { return s.users.Shards() }
+
+// Root returns the digest of a shard. It is equal on two stores that hold the same users and feed entries, and 0 if the
+// shard has no user. It is unknown for a while after Open; asking for it has the shard scanned soon.
+func (s *Store) Root(number uint16) (root uint64, known bool) { return s.users.Digests.Root(number) }
+
+// Have returns a summary of a shard, 16 bytes per user, to pass to Differing on another store.
+func (s *Store) Have(shard uint16) ([]byte, error) { return s.users.Have(shard) }
+
+// Differing returns a page of the data that another store lacks in a shard, given that store's Have and FeedEnds: first
+// the users whose ID is greater than after, in order, and then feed entries. A page holds at most maxBytes of stored
+// data, unless a single item is larger. The error is ErrUnread while the shard's digest is unknown.
+func (s *Store) Differing(shard uint16, have []byte, after presence.UserID, ends []FeedEnd, maxBytes int) (Part, error) {
+	return s.users.Differing(shard, have, after, ends, maxBytes)
+}
+
+// Drop removes all users of a shard, but not its feed, if the shard's digest still equals root. It works even if the
+// disk is nearly full. A large shard takes several transactions; a write or a crash between them leaves the remaining
+// users in place. That is harmless, because the caller has checked that other nodes hold the whole shard.
+func (s *Store) Drop(number uint16, root uint64, done func(dropped bool, err error)) {
+	s.users.Drop(number, root, done)
+}
+
+// CommitPolicy stores a tenant's policy unless a newer one is stored. In both cases done gets nil.
+func (s *Store) CommitPolicy(p presence.Policy, done func(error)) {
+	if s.guard.Low() {
+		done(ErrStorageLow)
+		return
 	}
-	s.keepOwner()
-	return errors.Join(err, s.lock.Close())
+	s.policies.CommitPolicy(p, done)
 }
 
-// Close stores what is queued, answers every waiting call, and gives the
-// directory back. Later calls get ErrClosed.
-func (s *Store) Close() error {
-	s.closing.Do(func() {
-		s.writer.close()
-		s.writing.Wait()
-		close(s.stop)
-		s.reader.close()
-		s.wg.Wait()
-		s.feeds.close()
-		s.endReading()
-		s.err = s.abandon()
-		if err := s.failure(); err != nil {
-			s.err = errors.Join(err, s.err)
-		}
-	})
-	return s.err
-}
+// Policies returns all stored policies.
+func (s *Store) Policies() ([]presence.Policy, error) { return s.policies.Policies() }
 
-// endReading waits for the callers that read by themselves.
-func (s *Store) endReading() {
-	s.reading.Lock()
-	defer s.reading.Unlock()
-	s.closed = true
-}
-
-// Node is the identity of this data directory: random, made with it, never
-// zero, and the same until the directory is lost or reset.
-func (s *Store) Node() uint64 { return s.id.Node }
-
-// Writable tells whether commits are taken: false while the disk is nearly
-// full and after a storage error.
-func (s *Store) Writable() bool { return !s.guard.low.Load() && s.failure() == nil }
-
-// fail records the first storage error, tells Fatal about it, and returns what
-// the callers of the failed operation get.
-func (s *Store) fail(cause error) error {
-	err := fmt.Errorf("%w: %w", ErrFailed, withAdvice(cause))
-	if s.failed.CompareAndSwap(nil, &err) {
-		close(s.broken)
-		s.cfg.Fatal(err)
+// CommitRevocation stores a revocation unless a newer one is stored. A spent revocation is deleted instead.
+func (s *Store) CommitRevocation(r *messages.Revocation, done func(error)) {
+	if s.guard.Low() {
+		done(ErrStorageLow)
+		return
 	}
-	return err
+	s.policies.CommitRevocation(r, done)
 }
 
-func (s *Store) failure() error {
-	if err := s.failed.Load(); err != nil {
-		return *err
-	}
-	return nil
+// Revocations returns all stored revocations, including lifted ones.
+func (s *Store) Revocations() (all []*messages.Revocation, err error) {
+	return s.policies.Revocations()
 }

@@ -32,15 +32,17 @@ func user(t presence.TenantID, n int) presence.UserID {
 // on a small disk and open quickly.
 func testConfig(t testing.TB) Config {
 	cfg := Config{Dir: t.TempDir(), Ballast: -1, Fatal: func(err error) { t.Errorf("fatal: %v", err) }}
-	cfg.faults.table = imageTable
+	cfg.faults.MemTable = imageTable
 	return cfg
 }
 
 // testClock is a clock that a test moves while the store looks at it.
 type testClock struct{ ms atomic.Int64 }
 
-func (m *testClock) set(t time.Time)     { m.ms.Store(t.UnixMilli()) }
-func (m *testClock) now() time.Time      { return time.UnixMilli(m.ms.Load()).UTC() }
+func (m *testClock) set(t time.Time) { m.ms.Store(t.UnixMilli()) }
+
+func (m *testClock) now() time.Time { return time.UnixMilli(m.ms.Load()).UTC() }
+
 func (m *testClock) add(d time.Duration) { m.ms.Add(d.Milliseconds()) }
 
 func openStore(t testing.TB, cfg Config) *Store {

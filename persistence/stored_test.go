@@ -8,7 +8,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/messages"
-	"rollcall/persistence/merge"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/users"
 	"rollcall/presence"
 )
 
@@ -16,8 +17,8 @@ import (
 // locations without type and place.
 func shortened(key []byte, lost int) func(value []byte) []byte {
 	return func(value []byte) []byte {
-		short := append(make([]byte, sumSize+lost), value[sumSize:len(value)-lost]...)
-		return seal(key, short)
+		short := append(make([]byte, kv.SumSize+lost), value[kv.SumSize:len(value)-lost]...)
+		return kv.Seal(key, short)
 	}
 }
 
@@ -26,7 +27,7 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 	t.Helper()
 	m := &messages.Stored{State: messages.FromState(c.State), Version: uint64(c.Version), Wake: c.Wake.UnixMilli()}
 	for _, e := range c.Elements {
-		if isSeparate(e.Key) {
+		if users.IsSeparate(e.Key) {
 			m.Blocks = true
 			continue
 		}
@@ -41,7 +42,7 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(make([]byte, sumSize), payload...)
+	return append(make([]byte, kv.SumSize), payload...)
 }
 
 // What the first release has stored a byte short is whole for whoever reads it, and
@@ -49,7 +50,7 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 func TestRecordsThatWereStoredShort(t *testing.T) {
 	t.Parallel()
 	alice := rich(user(contoso, 1), noon)
-	key := userKey(kindPresence, alice.User, "")
+	key := kv.UserKey(kv.KindPresence, alice.User, "")
 	for locations := 1; locations <= 3; locations++ {
 		cfg := testConfig(t)
 		cfg.Now = func() time.Time { return noon }
@@ -84,12 +85,12 @@ func TestRecordsThatWereStoredShort(t *testing.T) {
 
 func isShort(t testing.TB, s *Store, key []byte) (yes bool) {
 	t.Helper()
-	err := s.view(func(txn *badger.Txn) error {
+	err := s.reader.View(func(txn *badger.Txn) error {
 		item, err := txn.Get(key)
 		if err != nil {
 			return err
 		}
-		yes = short(item)
+		yes = kv.IsShort(item)
 		return nil
 	})
 	if err != nil {
@@ -119,33 +120,5 @@ func TestWhatCannotBeReadBackIsNotStored(t *testing.T) {
 	}
 	if _, found := loadWatch(t, s, alice, "phone"); found {
 		t.Error("it is stored")
-	}
-}
-
-func TestReadingBack(t *testing.T) {
-	t.Parallel()
-	key := userKey(kindPresence, user(contoso, 1), "")
-	hash := user(contoso, 1).Hash()
-	c := largeUser(1, 4000)
-	var u storedUser
-	u.Merge(merge.Change{Elements: c.Elements, State: c.State, Version: c.Version}, noon)
-	e, err := u.entry(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := intact(e.Value[sumSize:], hash, u.Digest(hash)); err != nil {
-		t.Error(err)
-	}
-	short := shortened(key, 1)(e.Value)
-	if err := intact(short[sumSize:], hash, u.Digest(hash)); err == nil {
-		t.Error("what is a byte short passes")
-	}
-	u.Record.Merge(appSession("more"))
-	if err := intact(e.Value[sumSize:], hash, u.Digest(hash)); err == nil {
-		t.Error("what lacks an element passes")
-	}
-	panics := func() ([]byte, error) { panic("index out of range") }
-	if _, err := checkedValue(key, panics, nil); !errors.Is(err, ErrUnreadable) || !callers(err) {
-		t.Errorf("an encoder that panics: %v", err)
 	}
 }

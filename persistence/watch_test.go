@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
 
@@ -96,7 +97,7 @@ func TestOnlyKnownKeysAreStored(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	for _, key := range []presence.Key{"", "/", "watch", "watch/", "block", "block/", "session", "call/", "note/x", "location", "other/x",
-		presence.WatchKey(strings.Repeat("x", maxElementKey))} {
+		presence.WatchKey(strings.Repeat("x", kv.MaxElementKey))} {
 		c := Commit{User: user(contoso, 1), Elements: []presence.Element{{Key: key}}}
 		if err := await(t, func(done func(error)) { s.Commit(c, done) }); !errors.Is(err, presence.ErrValue) {
 			t.Errorf("key %q answered %v, want ErrValue", key, err)

@@ -11,6 +11,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
 )
 
@@ -27,7 +29,7 @@ func TestStorageErrorEndsTheStore(t *testing.T) {
 	)
 	cfg := testConfig(t)
 	cfg.Fatal = func(err error) { fatal <- err }
-	cfg.faults.commit = func(txn *badger.Txn) error {
+	cfg.faults.Commit = func(txn *badger.Txn) error {
 		if commits.Add(1) > good {
 			return errDisk
 		}
@@ -73,7 +75,7 @@ func TestFullQueueRefusesAndWhatWasQueuedIsStored(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s := openStore(t, cfg)
 	var (
 		wg     sync.WaitGroup
@@ -90,23 +92,23 @@ func TestFullQueueRefusesAndWhatWasQueuedIsStored(t *testing.T) {
 	}
 	send(0)
 	receive(t, hold.entered)
-	for n := range maxQueued {
+	for n := range writer.MaxQueued {
 		send(n + 1)
 	}
-	over := user(contoso, maxQueued+1)
+	over := user(contoso, writer.MaxQueued+1)
 	err := await(t, func(done func(error)) { s.Commit(commitOf(over, 1, presence.Busy), done) })
 	if !errors.Is(err, ErrOverloaded) {
 		t.Errorf("beyond the queue: %v, want ErrOverloaded", err)
 	}
 	close(hold.release)
 	wg.Wait()
-	if n := stored.Load(); n != maxQueued+1 {
-		t.Errorf("%d stored, want %d", n, maxQueued+1)
+	if n := stored.Load(); n != writer.MaxQueued+1 {
+		t.Errorf("%d stored, want %d", n, writer.MaxQueued+1)
 	}
 	if load(t, s, over).Found {
 		t.Error("the refused commit is stored")
 	}
-	if !load(t, s, user(contoso, maxQueued)).Found {
+	if !load(t, s, user(contoso, writer.MaxQueued)).Found {
 		t.Error("the last queued commit is not stored")
 	}
 }
@@ -117,13 +119,13 @@ func TestLoadsBeyondTheQueueAreRefused(t *testing.T) {
 	release := make(chan struct{})
 	entered := make(chan struct{})
 	var wg sync.WaitGroup
-	for range readers {
+	for range reader.Goroutines {
 		wg.Add(1)
 		s.Load(user(contoso, 1), func(Loaded, error) { close(entered); <-release; wg.Done() })
 		<-entered
 		entered = make(chan struct{})
 	}
-	for range maxLoads {
+	for range reader.MaxLoads {
 		wg.Add(1)
 		s.Load(user(contoso, 1), func(_ Loaded, err error) {
 			if err != nil {
@@ -145,7 +147,7 @@ func TestCloseStoresWhatIsQueuedAndRefusesTheRest(t *testing.T) {
 	const queued = 1000
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s := openStore(t, cfg)
 	var failed atomic.Int32
 	for n := range queued {
@@ -178,7 +180,7 @@ func TestCloseStoresWhatIsQueuedAndRefusesTheRest(t *testing.T) {
 			t.Errorf("%s after Close: %v, want ErrClosed", name, err)
 		}
 	}
-	cfg.faults.commit = nil
+	cfg.faults.Commit = nil
 	s = openStore(t, cfg)
 	if !load(t, s, user(contoso, queued-1)).Found {
 		t.Error("the last queued commit is not stored")
@@ -195,7 +197,7 @@ func TestLargeCommitsAreSplitOverTransactions(t *testing.T) {
 	const lists = 40
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
-	cfg.faults.commit = hold.commit
+	cfg.faults.Commit = hold.commit
 	s := openStore(t, cfg)
 	targets := make([]presence.UserID, presence.MaxTargets)
 	for n := range targets {

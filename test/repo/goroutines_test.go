@@ -17,21 +17,21 @@ var guarded = []string{"cmd/serve", "internal/node", "internal/admin", "internal
 
 // unguarded are the functions that start goroutines without a guard, with the reason.
 var unguarded = map[string]string{
-	"client New":                       "it calls functions of the program that uses it, whose panics are its own",
-	"client link.serve":                "as New",
-	"client link.close":                "it only cancels",
-	"client pool.start":                "as New",
-	"client feedReader.read":           "it only cancels",
-	"cmd/serve Main.closeAfterFailure": "the node ends already",
-	"cmd/serve Signalled":              "it only waits",
-	"gateway/native API.serveChanges":  "it only cancels",
-	"gateway/wsconn workerPool.start":  "what a peer sends is handled under a guard",
-	"gateway/wsconn pollers.start":     "it only queues connections",
-	"actors/testnet Link.post":         "it runs in tests",
-	"gateway/wsconn hijackStream":      "it forgets what it reads",
-	"persistence Store.endBadger":      "the store is closed: with the node, or by a command",
-	"persistence verifier.openTables":  "openTable recovers, and the node is not ready yet",
-	"wheel Wheel.StartBy":              "each Fire has a guard",
+	"client New":                                        "it calls functions of the program that uses it, whose panics are its own",
+	"client link.serve":                                 "as New",
+	"client link.close":                                 "it only cancels",
+	"client pool.start":                                 "as New",
+	"client feedReader.read":                            "it only cancels",
+	"cmd/serve Main.closeAfterFailure":                  "the node ends already",
+	"cmd/serve Signalled":                               "it only waits",
+	"gateway/native API.serveChanges":                   "it only cancels",
+	"gateway/wsconn workerPool.start":                   "what a peer sends is handled under a guard",
+	"gateway/wsconn pollers.start":                      "it only queues connections",
+	"actors/testnet Link.post":                          "it runs in tests",
+	"gateway/wsconn hijackStream":                       "it forgets what it reads",
+	"persistence/internal/badgerdb DB.shutDown":         "the store is closed: with the node, or by a command",
+	"persistence/internal/badgerdb verifier.openTables": "openTable recovers, and the node is not ready yet",
+	"wheel Wheel.StartBy":                               "each Fire has a guard",
 }
 
 // start is a place where a goroutine begins.

@@ -1,0 +1,456 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/users"
+	"rollcall/persistence/merge"
+	"rollcall/presence"
+)
+
+// Plan describes a restore. Only Cluster and Progress are optional.
+type Plan struct {
+	Dir      string
+	Files    []string
+	Cluster  string
+	Progress func(RestoreProgress)
+	Now      func() time.Time
+	// Open creates a store in an empty directory. It need not sync its commits.
+	Open func(dir string) (Target, error)
+	// Verify checks the files of that store after it was closed.
+	Verify func() error
+}
+
+// Target is the store that a restore fills.
+type Target interface {
+	Node() uint64
+	Merge([]users.Commit, []feed.FeedEntry, func(changed []bool, err error))
+	CommitPolicy(presence.Policy, func(error))
+	CommitRevocation(*messages.Revocation, func(error))
+	Copy(presence.UserID) (users.Commit, bool, error)
+	Policies() ([]presence.Policy, error)
+	Check(context.Context, CheckConfig) (CheckReport, error)
+	Close() error
+}
+
+// RestoreProgress is how far a restore is.
+type RestoreProgress struct {
+	Stage string // what is done now
+	Done  uint64 // records of Total
+	Total uint64
+}
+
+// RestoreReport is what a restore has made.
+type RestoreReport struct {
+	Node     uint64       `json:"node,string"` // the new identity
+	Parts    []BackupHead `json:"parts"`       // what it was made from
+	Users    int          `json:"users"`
+	Policies int          `json:"policies"`
+	Check    CheckReport  `json:"check"` // of the store; it may have ghosts and users from the future, as the backup had
+}
+
+// ErrNotEmpty: the directory holds something, which a restore does not touch.
+var ErrNotEmpty = errors.New("the directory is not empty")
+
+const (
+	// restoreDir is where a store lies in the directory until it is whole.
+	RestoreDir = "restoring"
+	// remedyRestore is for a directory that holds something.
+	remedyRestore = "name an empty or new directory; to go on with what is there, start a node on it, and a backup restored beside it merges when both are members"
+)
+
+// Restore makes a store from backups: all copies of every user merged, under a
+// new identity. It reads every file first, whole, and then again for the second
+// time to see that all of it is in the store. It returns when the store is on
+// the disk, verified; when it fails it leaves the directory as it was.
+func Restore(ctx context.Context, c Plan) (report RestoreReport, err error) {
+	r := &restore{cfg: c, ctx: ctx}
+	_, err = os.Stat(c.Dir)
+	made := errors.Is(err, fs.ErrNotExist)
+	if err = r.examineFiles(); err != nil {
+		return report, err
+	}
+	lock, err := datadir.Lock(c.Dir)
+	if err != nil {
+		return report, err
+	}
+	defer func() {
+		err = errors.Join(err, lock.Close())
+		if err != nil && made {
+			_ = os.Remove(c.Dir) // if it is empty
+		}
+	}()
+	if err := r.prepare(); err != nil {
+		return report, err
+	}
+	if err = r.run(); err == nil {
+		err = r.settle()
+	}
+	if err != nil {
+		return report, errors.Join(err, os.RemoveAll(r.dir()))
+	}
+	return r.report, nil
+}
+
+type restore struct {
+	cfg    Plan
+	ctx    context.Context
+	total  uint64 // records in all files
+	report RestoreReport
+}
+
+func (r *restore) dir() string { return filepath.Join(r.cfg.Dir, RestoreDir) }
+
+func (r *restore) progress(stage string, done, total uint64) {
+	if r.cfg.Progress != nil {
+		r.cfg.Progress(RestoreProgress{stage, done, total})
+	}
+}
+
+// prepare empties the directory of what a restore that was cut off has left, and
+// refuses everything else.
+func (r *restore) prepare() error {
+	names, err := datadir.Entries(r.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	if len(names) == 1 && names[0] == RestoreDir {
+		return os.RemoveAll(r.dir())
+	}
+	if len(names) > 0 {
+		return datadir.Refuse(r.cfg.Dir, ErrNotEmpty, remedyRestore, "it holds %q", names[0])
+	}
+	return nil
+}
+
+// examineFiles reads every file to its end, so that a bad one is known before
+// anything is made.
+func (r *restore) examineFiles() error {
+	if len(r.cfg.Files) == 0 {
+		return errors.New("persistence: no backup is named")
+	}
+	cluster := r.cfg.Cluster
+	for _, name := range r.cfg.Files {
+		err := r.read(name, func(h BackupHead) error {
+			if h.Cluster != "" && cluster != "" && h.Cluster != cluster {
+				return fmt.Errorf("%w: it is of %q, not of %q", ErrBackupCluster, h.Cluster, cluster)
+			}
+			if cluster == "" {
+				cluster = h.Cluster
+			}
+			r.report.Parts = append(r.report.Parts, h)
+			return nil
+		}, func(rec BackupRecord) error {
+			r.total++
+			if r.total%progressEvery == 0 {
+				r.progress("reading", r.total, 0)
+			}
+			return r.validate(rec)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.progress("reading", r.total, r.total)
+	return nil
+}
+
+// progressEvery is how many records pass between two reports.
+const progressEvery = 1000
+
+// validate sees that a record could be stored.
+func (r *restore) validate(rec BackupRecord) error {
+	_, ok, err := rec.User()
+	if !ok && err == nil {
+		_, _, err = rec.Policy()
+	}
+	return err
+}
+
+// read shows a file's parts and their records.
+func (r *restore) read(name string, part func(BackupHead) error, each func(BackupRecord) error) (err error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	defer func() {
+		_ = f.Close() // only read
+		if err != nil {
+			err = fmt.Errorf("%s: %w", name, err)
+		}
+	}()
+	b := NewBackupReader(bufio.NewReaderSize(f, 256<<10))
+	for {
+		h, err := b.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil && part != nil {
+			err = part(h)
+		}
+		if err == nil {
+			err = r.readPart(b, each)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *restore) readPart(b *BackupReader, each func(BackupRecord) error) error {
+	for r.ctx.Err() == nil {
+		rec, err := b.Read()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = each(rec)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.ctx.Err()
+}
+
+// run makes the store.
+func (r *restore) run() error {
+	s, err := r.cfg.Open(r.dir())
+	if err != nil {
+		return err
+	}
+	r.report.Node = s.Node()
+	if err = r.fill(s); err == nil {
+		err = r.compare(s)
+	}
+	if err == nil {
+		r.progress("checking digests", 0, 0)
+		r.report.Check, err = s.Check(r.ctx, CheckConfig{})
+	}
+	if k := &r.report.Check; err == nil && k.Orphans+k.WrongDigests > 0 { // what else there is, the backup had
+		err = k.err()
+	}
+	r.report.Users, r.report.Policies = r.report.Check.Users, r.report.Check.Policies
+	if err = errors.Join(err, s.Close()); err == nil {
+		r.progress("verifying files", 0, 0)
+		err = r.cfg.Verify()
+	}
+	return err
+}
+
+// settle puts the store, which is whole, where it belongs. The identity comes
+// last: without it the directory is no store.
+func (r *restore) settle() error {
+	if err := datadir.SyncAll(r.dir()); err != nil {
+		return err
+	}
+	names, err := datadir.Entries(r.dir())
+	if err != nil {
+		return err
+	}
+	names = append(slices.DeleteFunc(names, func(n string) bool { return n == datadir.IdentityFile }), datadir.IdentityFile)
+	for _, n := range names {
+		if err := r.place(n); err != nil {
+			for _, n := range names {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(r.cfg.Dir, n)))
+			}
+			return fmt.Errorf("restore: %w", err)
+		}
+	}
+	_ = datadir.KeepOwner(r.cfg.Dir) // a start that cannot read them says so
+	return os.Remove(r.dir())
+}
+
+// place moves one file or directory, and what was moved before is on the disk.
+func (r *restore) place(name string) error {
+	if err := os.Rename(filepath.Join(r.dir(), name), filepath.Join(r.cfg.Dir, name)); err != nil {
+		return err
+	}
+	return datadir.SyncDir(r.cfg.Dir)
+}
+
+const (
+	// fillBatch is how many copies are merged at a time, and fillBytes how large they
+	// are together; fillAhead how many batches may be on their way.
+	fillBatch = 64
+	fillBytes = 1 << 20
+	fillAhead = 8
+)
+
+// fill merges every copy of every file into the store.
+func (r *restore) fill(s Target) error {
+	f := &filling{store: s, page: limit.Page{Room: fillBytes}, slots: make(chan struct{}, fillAhead), failed: make(chan error, 1)}
+	return f.end(r.reread("storing", func(rec BackupRecord) error {
+		c, ok, err := rec.User()
+		switch {
+		case err != nil:
+			return err
+		case ok:
+			return f.add(c, len(rec.payload))
+		case rec.hasRevocations():
+			return rec.eachRevocation(f.revocation)
+		}
+		p, _, err := rec.Policy()
+		if err != nil {
+			return err
+		}
+		return f.policy(p)
+	}))
+}
+
+// reread shows the records of all files, which were read before.
+func (r *restore) reread(stage string, each func(BackupRecord) error) error {
+	done := uint64(0)
+	for _, name := range r.cfg.Files {
+		err := r.read(name, nil, func(rec BackupRecord) error {
+			if done++; done%progressEvery == 0 {
+				r.progress(stage, done, r.total)
+			}
+			return each(rec)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.progress(stage, done, r.total)
+	return nil
+}
+
+// filling merges copies, some batches at a time.
+type filling struct {
+	store  Target
+	batch  []users.Commit
+	page   limit.Page // batch
+	slots  chan struct{}
+	failed chan error // the first
+}
+
+func (f *filling) add(c users.Commit, bytes int) error {
+	if len(f.batch) == fillBatch || !f.page.Fits(bytes) {
+		if err := f.flush(); err != nil {
+			return err
+		}
+	}
+	f.page.Take(bytes)
+	f.batch = append(f.batch, c)
+	return nil
+}
+
+func (f *filling) flush() error {
+	batch := f.batch
+	f.batch, f.page.Used = nil, 0
+	return f.write(fmt.Sprintf("%d users from %s on", len(batch), batch[0].User), func(done func(error)) {
+		f.store.Merge(batch, nil, func(_ []bool, err error) { done(err) })
+	})
+}
+
+func (f *filling) policy(p presence.Policy) error {
+	return f.write("the policy of "+p.Tenant.String(), func(done func(error)) { f.store.CommitPolicy(p, done) })
+}
+
+// write waits for a slot; the first failure ends the filling.
+func (f *filling) write(what string, begin func(done func(error))) error {
+	select {
+	case err := <-f.failed:
+		return err
+	case f.slots <- struct{}{}:
+	}
+	begin(func(err error) {
+		if err != nil {
+			select {
+			case f.failed <- fmt.Errorf("restore %s: %w", what, err):
+			default: // not the first
+			}
+		}
+		<-f.slots
+	})
+	return nil
+}
+
+// end waits for the batches on their way.
+func (f *filling) end(err error) error {
+	if err == nil && len(f.batch) > 0 {
+		err = f.flush()
+	}
+	for range fillAhead {
+		f.slots <- struct{}{}
+	}
+	select {
+	case failed := <-f.failed:
+		if err == nil {
+			err = failed
+		}
+	default:
+	}
+	return err
+}
+
+// compare reads the files once more: merged into what the store has they must
+// bring nothing new.
+func (r *restore) compare(s Target) error {
+	stored, err := s.Policies()
+	if err != nil {
+		return err
+	}
+	versions := map[presence.TenantID]presence.Version{}
+	for _, p := range stored {
+		versions[p.Tenant] = p.Version
+	}
+	return r.reread("comparing", func(rec BackupRecord) error {
+		c, ok, err := rec.User()
+		switch {
+		case err != nil:
+			return err
+		case ok:
+			return r.contains(s, c)
+		}
+		p, _, err := rec.Policy()
+		if err == nil && versions[p.Tenant] < p.Version {
+			return lacks(p.Version, "the policy of "+p.Tenant.String())
+		}
+		return err
+	})
+}
+
+func lacks(what any, of string) error {
+	return fmt.Errorf("restore: the store lacks %v of %s, which the backup has: this is a bug, report it", what, of)
+}
+
+// contains says what is missing of a copy. Long expired data is not kept.
+func (r *restore) contains(s Target, c users.Commit) error {
+	stored, _, err := s.Copy(c.User)
+	if err != nil {
+		return err
+	}
+	var have presence.Record
+	for _, e := range stored.Elements {
+		have.Merge(e)
+	}
+	now := r.cfg.Now()
+	for _, e := range c.Elements {
+		if !merge.Spent(e, now) && have.Merge(e) {
+			return lacks(e.Key, c.User.String())
+		}
+	}
+	if stored.Version < c.Version {
+		return lacks("version "+c.Version.String(), c.User.String())
+	}
+	return nil
+}
+
+func (f *filling) revocation(r *messages.Revocation) error {
+	return f.write("a revocation", func(done func(error)) { f.store.CommitRevocation(r, done) })
+}

@@ -1,0 +1,200 @@
+// Package backup writes and reads backups, restores a store from them, and checks a store's consistency.
+//
+// A backup and a check read one snapshot and never block commits. Every record and every part of a backup has a
+// checksum. A restore builds the store in a subdirectory and moves it into place only after verifying it.
+package backup
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/policies"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/users"
+	"rollcall/presence"
+)
+
+// Source is the open store that a backup or a check reads.
+type Source struct {
+	Node     uint64
+	Now      func() time.Time
+	Failure  *datadir.Failure
+	Reader   *reader.Reader
+	Users    *users.Table
+	Feed     *feed.Log
+	Policies policies.Table
+}
+
+// largeCopy is the size beyond which a user is written in several records.
+const largeCopy = 256 << 10
+
+// Backup writes one part of a backup: all users, policies and revocations as they were at one
+// moment, from a single read transaction, in the caller's goroutine. The feed is
+// not in it. h says what the part is of; Node and Taken are set here. Commits go
+// on meanwhile; Close waits for the end, so ctx or an error of w should bring it
+// then. progress, which may be nil, is called after every user.
+func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {
+	h.Node, h.Taken = s.Node, s.Now().UTC()
+	b, err := newPartWriter(w, &h)
+	if err != nil {
+		return BackupCount{}, err
+	}
+	err = s.Reader.View(func(txn *badger.Txn) error {
+		err := s.Users.Walk(ctx, txn, nil, nil, func(u *users.Stored) error {
+			if progress != nil {
+				progress(b.count)
+			}
+			return b.user(u.Commit)
+		})
+		if err != nil {
+			return err
+		}
+		if err := s.backUpRevocations(txn, b); err != nil {
+			return err
+		}
+		return s.Policies.ScanPolicies(txn, func(payload []byte) error {
+			if _, err := policies.Read(payload); err != nil {
+				return err
+			}
+			return b.policy(payload)
+		})
+	})
+	if err != nil {
+		return b.count, err
+	}
+	return b.count, b.end()
+}
+
+// backUpRevocations writes them into policy records, since earlier releases refuse a record of a
+// new kind. Those releases see a default policy of version 0, which replaces none.
+func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
+	all, err := s.Policies.ScanRevocations(txn)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	policy, err := messages.FromPolicy(presence.DefaultPolicy(presence.TenantID(all[0].Tenant)))
+	if err != nil {
+		return err
+	}
+	tail, err := policy.MarshalVT()
+	if err != nil {
+		return err
+	}
+	for _, page := range limit.Pages(largeCopy, all, (*messages.Revocation).SizeVT) {
+		head, err := (&messages.Revocations{Revocations: page}).MarshalVT()
+		if err != nil {
+			return err
+		}
+		b.revocationRecords++
+		if err := b.record(recordPolicy, append(head, tail...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partWriter writes one part.
+type partWriter struct {
+	w     *bufio.Writer
+	sum   hash.Hash
+	count BackupCount
+	frame []byte
+
+	revocationRecords uint64 // which the end counts as policies
+}
+
+// ErrWrite marks what is wrong with the writing of a backup, not with the store.
+var ErrWrite = errors.New("persistence: write the backup")
+
+func newPartWriter(w io.Writer, h *BackupHead) (*partWriter, error) {
+	if err := h.check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	head, err := json.Marshal(h)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	b := &partWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
+	begin := append([]byte(backupMagic), 0, 0, 0, backupFormat)
+	return b, b.write(frameRecord(begin, recordHead, head))
+}
+
+func (b *partWriter) write(raw []byte) error {
+	b.sum.Write(raw)
+	n, err := b.w.Write(raw)
+	b.count.Bytes += int64(n)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	return nil
+}
+
+func (b *partWriter) record(kind byte, payload []byte) error {
+	if len(payload) > maxRecord {
+		return fmt.Errorf("%w: a record of %d bytes, at most %d", ErrWrite, len(payload), maxRecord)
+	}
+	b.frame = frameRecord(b.frame[:0], kind, payload)
+	b.count.Records++
+	return b.write(b.frame)
+}
+
+// user writes a copy in as many records as it needs.
+func (b *partWriter) user(c users.Commit) error {
+	b.count.Users++
+	kind := byte(recordUser)
+	for _, part := range pieces(c.Message()) {
+		payload, err := part.MarshalVT()
+		if err != nil {
+			return fmt.Errorf("%w: encode %s: %w", ErrWrite, c.User, err)
+		}
+		if err := b.record(kind, payload); err != nil {
+			return err
+		}
+		kind = recordMore
+	}
+	return nil
+}
+
+// pieces parts a copy so that each part is small; the first has the state.
+func pieces(m *messages.UserCopy) []*messages.UserCopy {
+	parts := []*messages.UserCopy{m}
+	for i, elements := range limit.Pages(largeCopy, m.Elements, (*messages.Element).SizeVT) {
+		if i == 0 {
+			m.Elements = elements
+			continue
+		}
+		parts = append(parts, &messages.UserCopy{User: m.User, Elements: elements})
+	}
+	return parts
+}
+
+func (b *partWriter) policy(payload []byte) error {
+	b.count.Policies++
+	return b.record(recordPolicy, payload)
+}
+
+// end writes the last record, which says that the part is whole.
+func (b *partWriter) end() error {
+	count := b.count
+	count.Policies += b.revocationRecords
+	frame := frameRecord(nil, recordEnd, endRecord(count, b.sum.Sum(nil)))
+	n, err := b.w.Write(frame)
+	b.count.Bytes += int64(n)
+	if err = errors.Join(err, b.w.Flush()); err != nil {
+		return fmt.Errorf("%w: %w", ErrWrite, err)
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+package badgerdb
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/persistence/internal/datadir"
+)
+
+// Begin starts a write transaction.
+func (d *DB) Begin() *badger.Txn { return d.Badger.NewTransaction(true) }
+
+// Commit commits and syncs txn. It stays invisible to Read until Publish. After an error the state of the disk is
+// unknown.
+func (d *DB) Commit(txn *badger.Txn) error {
+	commit := d.cfg.Commit
+	if commit == nil {
+		commit = (*badger.Txn).Commit
+	}
+	if err := commit(txn); err != nil {
+		return fmt.Errorf("commit a transaction: %w", err)
+	}
+	if err := d.sync(); err != nil {
+		return fmt.Errorf("sync a transaction: %w", err)
+	}
+	return nil
+}
+
+// Set stores and syncs one entry while the store opens, before the writer runs.
+func (d *DB) Set(e *badger.Entry) error {
+	if err := d.Badger.Update(func(txn *badger.Txn) error { return txn.SetEntry(e) }); err != nil {
+		return err
+	}
+	return d.sync()
+}
+
+func (d *DB) sync() error {
+	if d.cfg.NoSync {
+		return nil
+	}
+	return d.wal.sync()
+}
+
+// Publish makes all committed transactions visible to Read. It must not run concurrently with a commit.
+func (d *DB) Publish() { d.snapshots.renew(d.Badger) }
+
+// Read calls read with a snapshot from the last Publish. It never waits for a commit.
+func (d *DB) Read(read func(*badger.Txn) error) error { return d.snapshots.read(read) }
+
+// syncCoversMappings says that the sync of a file covers what was written to a mapping of it, which only Linux
+// promises. There Badger does not sync at all: it would first sync its value log, which is always empty here, and so
+// have the disk flush its cache twice for each commit. Elsewhere Badger calls msync, and the store's sync follows,
+// because on macOS msync does not flush the drive's cache.
+const syncCoversMappings = runtime.GOOS == "linux"
+
+// logSync forces the log that has the last transaction to the disk. One goroutine at a time commits and syncs.
+//
+// Badger numbers its logs consecutively, and begins at most one for a transaction. So the open log has the last
+// transaction unless its successor exists.
+type logSync struct {
+	dir      string
+	file     *os.File // nil before the first sync
+	next     string   // the name of the file's successor
+	syncFile func(*os.File) error
+}
+
+func (l *logSync) sync() error {
+	replaced, err := l.replaced()
+	if replaced {
+		err = l.openNewest()
+	}
+	if err != nil {
+		return err
+	}
+	return l.syncFile(l.file)
+}
+
+// replaced reports whether the last transaction went to another log than the open one. It is an error if the open log
+// was deleted without a successor: a sync of it would succeed and cover nothing.
+func (l *logSync) replaced() (bool, error) {
+	if l.file == nil {
+		return true, nil
+	}
+	if err := datadir.Access(l.next); !errors.Is(err, os.ErrNotExist) {
+		return err == nil, err
+	}
+	if err := datadir.Access(l.file.Name()); err != nil {
+		return false, fmt.Errorf("the log is gone and has no successor: %w", err)
+	}
+	return false, nil
+}
+
+// openNewest also syncs the log's name, which Badger does not.
+func (l *logSync) openNewest() error {
+	l.close()
+	names, err := filesOf(l.dir, ".mem")
+	if err != nil {
+		return err
+	}
+	newest, highest := "", 0
+	for _, name := range names {
+		if n, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(name), ".mem")); err == nil && n > highest {
+			newest, highest = name, n
+		}
+	}
+	if newest == "" {
+		return fmt.Errorf("%s has no log", l.dir)
+	}
+	if newest != l.name(highest) {
+		return fmt.Errorf("%w: its log is named %s", ErrChanged, newest)
+	}
+	if err := datadir.SyncDir(l.dir); err != nil {
+		return err
+	}
+	l.next = l.name(highest + 1)
+	l.file, err = os.OpenFile(newest, os.O_WRONLY, 0)
+	return err
+}
+
+func (l *logSync) name(number int) string {
+	return filepath.Join(l.dir, fmt.Sprintf("%05d.mem", number))
+}
+
+func (l *logSync) close() {
+	if l.file != nil {
+		_ = l.file.Close() // nothing was written through it
+		l.file = nil
+	}
+}
+
+// snapshots show reads the store as the last finished commit has left it. A read
+// transaction that is begun later waits for the commit under way, and so for the
+// disk, which may be slow.
+type snapshots struct {
+	mu     sync.Mutex
+	newest *snapshot
+}
+
+// snapshot is a read transaction of many reads.
+type snapshot struct {
+	txn   *badger.Txn
+	users int // reads, and one for the newest
+}
+
+// renew is called after each commit, before anybody hears of it, and while there
+// is no other; with nil it only gives the newest back.
+func (s *snapshots) renew(db *badger.DB) {
+	var next *snapshot
+	if db != nil {
+		next = &snapshot{txn: db.NewTransaction(false), users: 1}
+	}
+	s.mu.Lock()
+	was := s.newest
+	s.newest = next
+	s.mu.Unlock()
+	if was != nil {
+		s.leave(was)
+	}
+}
+
+func (s *snapshots) read(look func(*badger.Txn) error) error {
+	s.mu.Lock()
+	at := s.newest
+	at.users++
+	s.mu.Unlock()
+	defer s.leave(at)
+	return look(at.txn)
+}
+
+func (s *snapshots) leave(at *snapshot) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if at.users--; at.users == 0 {
+		at.txn.Discard()
+	}
+}

@@ -1,0 +1,252 @@
+// Package badgerdb opens and closes the Badger database of a data directory and makes its transactions durable. It is
+// the only package that depends on Badger's internals: the text of its log lines, the encoding of its manifest, and
+// the names and formats of its files. docs/adr/0010-badger-log-lines.md explains why, and how to upgrade Badger.
+//
+// A transaction becomes visible to readers only after it is synced. A damaged directory is refused before Badger can
+// repair it. The package knows nothing about the stored values, except for the directory's identity.
+package badgerdb
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+
+	"rollcall/panics"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/kv"
+)
+
+// Config configures a DB. All fields except Faults are required by Open; Examine and Verify need only Dir and NoSync.
+type Config struct {
+	Dir     string // the data directory
+	NoSync  bool
+	Log     *slog.Logger
+	Panics  *panics.Log
+	Failure *datadir.Failure
+	Guard   *datadir.Guard
+	Closing context.Context // ends when the store begins to close
+	Faults
+}
+
+// Faults lets tests replace disk operations and shrink sizes. Zero fields keep the real behaviour.
+type Faults struct {
+	MemTable int64 // bytes
+	Commit   func(*badger.Txn) error
+	SyncLog  func(*os.File) error
+	SyncDir  func(dir string) error // called before the manifest names a table
+	Tune     func(*badger.Options)
+	Reclaim  time.Duration // replaces reclaimRest
+}
+
+// MemTableSize returns the size of Badger's memtables. It is part of the format, because each write-ahead log is
+// twice that size.
+func (f *Faults) MemTableSize() int64 { return cmp.Or(f.MemTable, 16<<20) }
+
+// SyncFile forces the data of a file to the disk.
+func (f *Faults) SyncFile(file *os.File) error {
+	if f.SyncLog != nil {
+		return f.SyncLog(file)
+	}
+	return datadir.SyncData(file)
+}
+
+// Options are for many small values: all of them live in the LSM tree,
+// blocks are read from the page cache, and memory stays small.
+func (cfg Config) Options() badger.Options {
+	o := badger.DefaultOptions(filepath.Join(cfg.Dir, datadir.BadgerDir))
+	o.ExternalMagicVersion = datadir.FormatVersion
+	o.MemTableSize = cfg.MemTableSize()
+	o.NumMemtables = 3
+	o.ValueThreshold = kv.MaxValue + 1 // no value goes to the value log
+	o.Compression = options.None       // compression needs the block cache, whose memory has no firm bound
+	o.BlockCacheSize = 0
+	o.IndexCacheSize = 0
+	// Larger tables and a larger first level: half the writes and the CPU of
+	// compactions while a million users are stored.
+	o.BaseTableSize = 8 << 20
+	o.BaseLevelSize = 128 << 20
+	o.ValueLogFileSize = 64 << 20
+	if cfg.MemTable > 0 {
+		o.ValueLogFileSize = 1 << 20
+		o.BaseTableSize = 1 << 20
+	}
+	o.NumCompactors = compactors
+	o.NumVersionsToKeep = 1
+	o.DetectConflicts = false // one writer
+	o.MetricsEnabled = false
+	o.ChecksumVerificationMode = options.OnTableRead
+	return o
+}
+
+// DB is an open database. One goroutine at a time may write; any number may read.
+type DB struct {
+	// Badger gives direct access, which bypasses the sync and the snapshot. Use it only before the first Publish.
+	Badger *badger.DB
+
+	cfg         Config
+	dir         string // Badger's folder in the data directory
+	id          datadir.Identity
+	wal         logSync
+	snapshots   snapshots
+	compactions *compactionGuard
+	tables      atomic.Int64
+}
+
+// Open opens the database in a directory that has passed Examine, and marks the directory as in use. Call Publish
+// before the first Read.
+func Open(cfg Config, id datadir.Identity) (*DB, error) {
+	d := &DB{cfg: cfg, dir: filepath.Join(cfg.Dir, datadir.BadgerDir), id: id}
+	d.wal = logSync{dir: d.dir, syncFile: d.cfg.SyncFile}
+	if err := removeEmptyLogs(d.dir); err != nil {
+		return nil, fmt.Errorf("persistence: %w", err)
+	}
+	ids, err := TableIDs(d.dir)
+	if err != nil {
+		return nil, fmt.Errorf("persistence: %w", err)
+	}
+	d.tables.Store(int64(len(ids)))
+	d.compactions = newCompactionGuard(d, ids)
+	o, log := cfg.Options(), &logger{db: d}
+	o.SyncWrites = !cfg.NoSync && !syncCoversMappings
+	o.Logger = log
+	if cfg.Tune != nil {
+		cfg.Tune(&o)
+	}
+	db, err := badger.Open(o)
+	if err == nil && log.opening.Load() != nil {
+		err = errors.Join(errors.New(*log.opening.Load()), db.Close())
+	}
+	if err != nil {
+		d.compactions.close()
+		return nil, datadir.Refuse(cfg.Dir, datadir.ErrDamaged, datadir.RemedyReset, "badger: %v", err)
+	}
+	log.running.Store(true)
+	d.Badger = db
+	if err := d.claim(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+// claim puts the identity into a store that is being made, and marks the
+// directory as in use.
+func (d *DB) claim() error {
+	if d.id.State == datadir.StateMaking {
+		value := make([]byte, kv.SumSize, kv.SumSize+12)
+		value = binary.BigEndian.AppendUint32(value, datadir.FormatVersion)
+		value = binary.BigEndian.AppendUint64(value, d.id.Node)
+		err := d.Badger.Update(func(txn *badger.Txn) error {
+			return txn.Set(kv.IdentityKey(), kv.Seal(kv.IdentityKey(), value))
+		})
+		if err = errors.Join(err, d.Badger.Sync()); err != nil {
+			return fmt.Errorf("persistence: write the identity inside %s: %w", d.cfg.Dir, err)
+		}
+	}
+	d.id.State = datadir.StateInUse
+	return datadir.WriteIdentity(d.cfg.Dir, d.id)
+}
+
+// Tables returns the number of table files at the last Audit.
+func (d *DB) Tables() int { return int(d.tables.Load()) }
+
+// Audit counts the table files, and fails the store if one has entered the manifest unchecked. Call it periodically.
+func (d *DB) Audit() {
+	if ids, err := TableIDs(d.dir); err == nil {
+		d.tables.Store(int64(len(ids)))
+	}
+	d.compactions.audit()
+}
+
+// Close ends Badger, which moves the log into tables. The directory is
+// marked first: whatever ends the process in between leaves a log or none. If
+// it cannot be marked Badger goes on until the process ends, and the log stays.
+func (d *DB) Close() error {
+	d.snapshots.renew(nil)
+	d.wal.close()
+	if d.id.State == datadir.StateInUse {
+		d.id.State = datadir.StateClosed
+		if err := datadir.WriteIdentity(d.cfg.Dir, d.id); err != nil {
+			return err
+		}
+	}
+	return d.shutDown()
+}
+
+// closeTime is how long a failed store may take to end.
+const closeTime = 3 * time.Second
+
+// shutDown does not wait for a Badger that repeats a failing write for ever: its
+// goroutines end with the process, which has nothing to lose by then.
+func (d *DB) shutDown() error {
+	ended := make(chan error, 1)
+	go func() {
+		err := d.Badger.Close()
+		d.compactions.close()
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-d.cfg.Failure.Done():
+	}
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(closeTime):
+		return fmt.Errorf("the store in %s could not be closed: its disk has failed", d.cfg.Dir)
+	}
+}
+
+// logger passes Badger's warnings to the log. Some failures Badger only
+// logs: a table left out at open, a flush or compaction that it repeats for
+// ever. Those end the store.
+type logger struct {
+	db      *DB
+	running atomic.Bool
+	opening atomic.Pointer[string]
+}
+
+func (l *logger) Errorf(format string, args ...any) {
+	text := l.log(slog.LevelError, format, args)
+	if l.running.Load() {
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error went to Fatal
+		return
+	}
+	l.opening.CompareAndSwap(nil, &text)
+}
+
+func (l *logger) Warningf(format string, args ...any) {
+	l.db.compactions.observe(format, args)
+	text := l.log(slog.LevelWarn, format, args)
+	if strings.Contains(text, "Unable to fill tables") {
+		return // there was nothing to compact
+	}
+	if l.running.Load() && strings.Contains(strings.ToLower(text), "compact") {
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error went to Fatal
+	}
+}
+
+func (l *logger) Infof(format string, _ ...any) {
+	if format == LogFlatten {
+		l.db.mayFlatten()
+	}
+}
+
+func (l *logger) Debugf(format string, args ...any) { l.db.compactions.observe(format, args) }
+
+func (l *logger) log(level slog.Level, format string, args []any) string {
+	text := strings.TrimSpace(fmt.Sprintf(format, args...))
+	l.db.cfg.Log.Log(context.Background(), level, "badger", "text", text)
+	return text
+}

@@ -1,0 +1,268 @@
+package badgerdb
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/pb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/kv"
+)
+
+const ManifestFile = "MANIFEST"
+
+// Examine checks that the database is undamaged and belongs to the identity id. It changes nothing.
+func Examine(cfg Config, id datadir.Identity) error {
+	manifest := filepath.Join(datadir.BadgerDir, ManifestFile)
+	_, err := os.Stat(filepath.Join(cfg.Dir, manifest))
+	switch {
+	case errors.Is(err, os.ErrNotExist) && id.State == datadir.StateMaking:
+		return nil
+	case errors.Is(err, os.ErrNotExist):
+		return datadir.Refuse(cfg.Dir, datadir.ErrDamaged, datadir.RemedyReset, "%s is missing, so the store would open empty", manifest)
+	case err != nil:
+		return datadir.Refuse(cfg.Dir, datadir.ErrAccess, datadir.RemedyDir, "%v", err)
+	}
+	inside, err := verify(cfg, id.State == datadir.StateInUse)
+	if err != nil {
+		return err
+	}
+	return compareIdentities(cfg.Dir, id, inside)
+}
+
+// Verify checks all files of a database that was closed.
+func Verify(cfg Config) error {
+	_, err := verify(cfg, false)
+	return err
+}
+
+// compareIdentities holds the identity inside the store against the file's.
+func compareIdentities(dir string, id datadir.Identity, inside []byte) error {
+	if inside == nil {
+		if id.State != datadir.StateMaking {
+			return datadir.Refuse(dir, datadir.ErrIdentity, datadir.RemedyReset, "the store inside holds no identity")
+		}
+		return nil
+	}
+	payload, err := kv.Unseal(kv.IdentityKey(), inside)
+	if err != nil || len(payload) != 12 {
+		return datadir.Refuse(dir, datadir.ErrDamaged, datadir.RemedyReset, "the identity inside does not match its checksum")
+	}
+	if format := binary.BigEndian.Uint32(payload); format != datadir.FormatVersion {
+		return datadir.Refuse(dir, datadir.ErrFormat, datadir.RemedyFormat, "format %d inside, this version knows %d", format, datadir.FormatVersion)
+	}
+	if node := binary.BigEndian.Uint64(payload[4:]); node != id.Node {
+		return datadir.Refuse(dir, datadir.ErrMismatch, datadir.RemedyReset,
+			"the file says node %016x, the store inside %016x", id.Node, node)
+	}
+	return nil
+}
+
+// verify reads a Badger directory before Badger does, because Badger repairs
+// silently: it leaves out a table with a bad checksum, deletes tables that the
+// manifest does not name, and cuts a log at its first bad record. The remains
+// of an ordinary crash pass; all else is ErrDamaged. It gives the
+// identity inside, nil when there is none. A directory that was in use must have
+// a log.
+func verify(cfg Config, inUse bool) (inside []byte, err error) {
+	v := verifier{dir: filepath.Join(cfg.Dir, datadir.BadgerDir), inUse: inUse, unsynced: cfg.NoSync, logSize: 2 * cfg.MemTableSize(), open: make(map[uint64]*table.Table)}
+	defer v.close()
+	err = v.run()
+	if err == nil {
+		inside, err = v.insideIdentity()
+	}
+	switch {
+	case errors.Is(err, datadir.ErrFormat):
+		return nil, datadir.Refuse(cfg.Dir, datadir.ErrFormat, datadir.RemedyFormat, "%v", err)
+	case err != nil:
+		return nil, datadir.Refuse(cfg.Dir, datadir.ErrDamaged, datadir.RemedyReset, "%v", err)
+	}
+	return inside, nil
+}
+
+type verifier struct {
+	dir      string
+	inUse    bool
+	unsynced bool
+	logSize  int64
+
+	named   map[uint64]badger.TableManifest
+	deleted map[uint64]bool // tables that the manifest once deleted
+
+	mu   sync.Mutex
+	open map[uint64]*table.Table // of named
+}
+
+func (v *verifier) run() error {
+	if err := v.readManifest(); err != nil {
+		return err
+	}
+	if err := v.readRegistry(); err != nil {
+		return err
+	}
+	if err := v.openTables(); err != nil {
+		return err
+	}
+	if err := v.checkLogs(); err != nil {
+		return err
+	}
+	if err := v.checkOrphans(); err != nil {
+		return err
+	}
+	return checkOpenFiles(v.dir) // while the tables are open
+}
+
+func (v *verifier) checkLogs() error {
+	empty, written, err := logFiles(v.dir)
+	if err != nil {
+		return err
+	}
+	if v.inUse && len(written) == 0 {
+		return errors.New("the log with the newest commits is missing")
+	}
+	if len(empty) > 1 {
+		return fmt.Errorf("%s is empty", filepath.Base(empty[0]))
+	}
+	return v.readLogs(func(logRecord) {})
+}
+
+// readLogs verifies every log and shows its records.
+func (v *verifier) readLogs(each func(logRecord)) error {
+	_, logs, err := logFiles(v.dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range logs {
+		if err := verifyLog(name, v.logSize, v.unsynced, each); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *verifier) readManifest() error {
+	name := filepath.Join(v.dir, ManifestFile)
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	if len(text) < 8 || string(text[:4]) != "Bdgr" {
+		return fmt.Errorf("%s is not a manifest", ManifestFile)
+	}
+	if format := binary.BigEndian.Uint16(text[4:]); format != datadir.FormatVersion {
+		return fmt.Errorf("%w: format %d in %s, this version knows %d", datadir.ErrFormat, format, ManifestFile, datadir.FormatVersion)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	m, end, err := badger.ReplayManifestFile(f, datadir.FormatVersion, badger.Options{})
+	if err = errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("%s: %w", ManifestFile, err)
+	}
+	v.named = m.Tables
+	return v.readDeletions(text[8:end])
+}
+
+// readDeletions notes which tables the manifest has deleted: a crash may leave
+// their files behind.
+func (v *verifier) readDeletions(records []byte) error {
+	v.deleted = make(map[uint64]bool)
+	for len(records) >= 8 {
+		n := binary.BigEndian.Uint32(records)
+		var set pb.ManifestChangeSet
+		if err := proto.Unmarshal(records[8:8+n], &set); err != nil {
+			return fmt.Errorf("%s: %w", ManifestFile, err)
+		}
+		for _, c := range set.Changes {
+			if c.Op == pb.ManifestChange_DELETE {
+				v.deleted[c.Id] = true
+			}
+		}
+		records = records[8+n:]
+	}
+	return nil
+}
+
+func (v *verifier) readRegistry() error {
+	_, err := os.Stat(filepath.Join(v.dir, badger.KeyRegistryFileName))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil // it holds nothing without encryption
+	}
+	r, err := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: v.dir, ReadOnly: true})
+	if err != nil {
+		return fmt.Errorf("%s: %w", badger.KeyRegistryFileName, err)
+	}
+	return r.Close()
+}
+
+// openTables opens every table of the manifest, two at a time, and verifies
+// every block in it.
+func (v *verifier) openTables() error {
+	throttle := y.NewThrottle(2)
+	for id := range v.named {
+		if err := throttle.Do(); err != nil {
+			return err
+		}
+		go func() {
+			t, err := openTable(v.dir, id, options.OnTableRead)
+			if err == nil {
+				v.mu.Lock()
+				v.open[id] = t
+				v.mu.Unlock()
+			}
+			throttle.Done(err)
+		}()
+	}
+	return throttle.Finish()
+}
+
+func (v *verifier) close() {
+	for _, t := range v.open {
+		_ = t.Close(-1) // only read
+	}
+}
+
+// insideIdentity reads the identity that the store holds; nil when there is
+// none. Logs are newer than tables.
+func (v *verifier) insideIdentity() ([]byte, error) {
+	key := kv.IdentityKey()
+	value, version := v.newest(key)
+	err := v.readLogs(func(r logRecord) {
+		if string(y.ParseKey(r.key)) == string(key) && y.ParseTs(r.key) > version {
+			value, version = append([]byte(nil), r.value...), y.ParseTs(r.key)
+		}
+	})
+	return value, err
+}
+
+// neededFiles is what Badger opens beside its tables: logs, its manifest, tables
+// in the making.
+const neededFiles = 32
+
+// checkOpenFiles fails if the process cannot open so many files more. Badger ends the
+// process in some places where it cannot.
+func checkOpenFiles(dir string) (err error) {
+	var files []*os.File
+	for range neededFiles {
+		f, failed := os.Open(dir)
+		if err = failed; err != nil {
+			break
+		}
+		files = append(files, f)
+	}
+	for _, f := range files {
+		err = errors.Join(err, f.Close())
+	}
+	return err
+}

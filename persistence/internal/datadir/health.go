@@ -1,0 +1,191 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"rollcall/persistence/internal/kv"
+)
+
+// Failure records the first storage error of a store. The state of the disk is unknown after one, so it is permanent.
+type Failure struct {
+	fatal func(error)
+	err   atomic.Pointer[error]
+	done  chan struct{}
+}
+
+// NewFailure returns a Failure that calls fatal with the first error.
+func NewFailure(fatal func(error)) *Failure { return &Failure{fatal: fatal, done: make(chan struct{})} }
+
+// Set fails the store and returns the error for the callers of the failed operation.
+func (f *Failure) Set(cause error) error {
+	err := fmt.Errorf("%w: %w", kv.ErrFailed, withAdvice(cause))
+	if f.err.CompareAndSwap(nil, &err) {
+		close(f.done)
+		f.fatal(err)
+	}
+	return err
+}
+
+// Err returns the first storage error, or nil.
+func (f *Failure) Err() error {
+	if err := f.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Done returns a channel that is closed when the store fails.
+func (f *Failure) Done() <-chan struct{} { return f.done }
+
+// Badger writes through memory maps: on a full disk the process dies of
+// SIGBUS, so commits stop well before.
+const (
+	lowFree     = 512 << 20 // below: commits are refused
+	lowPercent  = 5
+	backPercent = 110       // of the limit: commits are taken again
+	ScarceFree  = 128 << 20 // below: the ballast is released
+)
+
+func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
+
+// Guard watches the free space of the disk and manages the ballast, a file that is deleted when the disk is nearly
+// full. Its exported fields must be set before the first call.
+type Guard struct {
+	Dir     string
+	Ballast int64 // size of the ballast; 0 or less: no ballast
+	Statfs  func(dir string) (free, total uint64, err error)
+	Log     *slog.Logger
+
+	low   atomic.Bool
+	free  atomic.Uint64
+	limit atomic.Uint64
+	held  bool // the ballast file exists
+}
+
+// Low reports whether commits must be refused for lack of space.
+func (g *Guard) Low() bool { return g.low.Load() }
+
+// Free returns the free bytes at the last check.
+func (g *Guard) Free() uint64 { return g.free.Load() }
+
+// Limit returns the number of free bytes below which commits are refused.
+func (g *Guard) Limit() uint64 { return g.limit.Load() }
+
+func (g *Guard) ballastPath() string { return filepath.Join(g.Dir, BallastFile) }
+
+// roomToCreate refuses a disk on which a new store could not take a commit.
+func (g *Guard) roomToCreate() error {
+	free, total, err := g.Statfs(g.Dir)
+	if err != nil {
+		return Refuse(g.Dir, ErrAccess, RemedyDir, "ask for free space: %v", err)
+	}
+	if need := lowLimit(total) + uint64(max(g.Ballast, 0)); free < need {
+		return Refuse(g.Dir, ErrNoSpace, remedySpace+", or "+RemedyDir,
+			"%d MiB are free, a new store needs %d MiB", free>>20, need>>20)
+	}
+	return nil
+}
+
+// Start makes the first check. It refuses a disk that is too full to open a store.
+func (g *Guard) Start() error {
+	_, err := os.Stat(g.ballastPath())
+	g.held = err == nil
+	g.Check()
+	free, _, err := g.Statfs(g.Dir)
+	if err != nil {
+		return Refuse(g.Dir, ErrAccess, RemedyDir, "ask for free space: %v", err)
+	}
+	if free < ScarceFree {
+		return Refuse(g.Dir, ErrNoSpace, remedySpace, "%d MiB are free, opening needs %d MiB", free>>20, ScarceFree>>20)
+	}
+	return nil
+}
+
+// Check sets whether commits are taken and keeps or gives up the ballast. A
+// disk that does not answer counts as full.
+func (g *Guard) Check() {
+	free, total, err := g.Statfs(g.Dir)
+	if err != nil {
+		g.set(true, "error", err)
+		return
+	}
+	limit := lowLimit(total)
+	g.free.Store(free)
+	g.limit.Store(limit)
+	switch {
+	case free < limit:
+		g.set(true, "free", free, "limit", limit)
+	case free >= limit/100*backPercent:
+		g.set(false, "free", free, "limit", limit)
+	}
+	want := uint64(max(g.Ballast, 0))
+	switch {
+	case free < ScarceFree && g.held:
+		g.release()
+	case want > 0 && !g.held && free >= limit/100*backPercent+want:
+		g.hold(int64(want))
+	}
+}
+
+func (g *Guard) set(low bool, about ...any) {
+	if g.low.Swap(low) == low {
+		return
+	}
+	if low {
+		g.Log.Warn("disk space is low, commits are refused", about...)
+		return
+	}
+	g.Log.Info("disk space is back, commits are taken", about...)
+}
+
+// hold puts the ballast on the disk, with real blocks behind it.
+func (g *Guard) hold(size int64) {
+	err := Allocate(g.ballastPath(), size)
+	if err != nil {
+		err = errors.Join(err, os.Remove(g.ballastPath()))
+		g.Log.Warn("the ballast could not be made, trying again", "error", err)
+		return
+	}
+	g.held = true
+}
+
+func (g *Guard) release() {
+	if err := os.Remove(g.ballastPath()); err != nil {
+		g.Log.Error("the ballast could not be released", "error", err)
+		return
+	}
+	g.held = false
+	g.Log.Warn("disk space is nearly gone, the ballast was released")
+}
+
+func Allocate(name string, size int64) error {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	err = fallocate(f, size)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = writeZeros(f, size)
+	}
+	if err != nil {
+		err = fmt.Errorf("allocate %d bytes: %w", size, err)
+	}
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func writeZeros(f *os.File, size int64) error {
+	zeros := make([]byte, 1<<20)
+	for size > 0 {
+		n, err := f.Write(zeros[:min(size, int64(len(zeros)))])
+		if err != nil {
+			return err
+		}
+		size -= int64(n)
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+)
+
+// Why a data directory was not opened; a RefusedError wraps one of them.
+var (
+	ErrForeign  = errors.New("the directory holds files that are not a Rollcall store")
+	ErrIdentity = errors.New("the identity of the directory is missing or damaged")
+	ErrMismatch = errors.New("the identity file and the store inside belong to different nodes")
+	ErrFormat   = errors.New("the store has a format that this version does not know")
+	ErrLocked   = errors.New("another process uses the directory")
+	ErrAccess   = errors.New("the directory cannot be used")
+	ErrDamaged  = errors.New("the store is damaged")
+	ErrNoSpace  = errors.New("there is too little free space on the disk")
+)
+
+// RefusedError says why a data directory was refused and what to do. Nothing
+// in the directory was changed.
+type RefusedError struct {
+	Dir    string
+	Err    error // one of the reasons above
+	Detail string
+	Remedy string
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("data directory %s: %v: %s; %s", e.Dir, e.Err, e.Detail, e.Remedy)
+}
+
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+const (
+	RemedyReset  = "start once with --reset-data to move it aside and begin empty, or restore it from a copy"
+	RemedyFormat = "use the version of Rollcall that wrote it; or, where other nodes have the data, start once with --reset-data and they fill this one"
+	RemedyDir    = "name another directory with --data"
+	remedyOwner  = "give the directory with all that is in it to the user of this process (chown -R), or " + RemedyDir
+	remedySpace  = "free some space"
+)
+
+// Refuse makes a RefusedError. An error of the system among args is named as
+// that, whatever it has kept from being read.
+func Refuse(dir string, reason error, remedy, format string, args ...any) error {
+	for _, arg := range args {
+		err, ok := arg.(error)
+		if o := osErrorIn(err); ok && o != nil {
+			reason, remedy = o.reason, o.remedy
+		}
+	}
+	detail := strings.TrimPrefix(fmt.Sprintf(format, args...), reason.Error()+": ") // an error among args may wrap it
+	return &RefusedError{Dir: dir, Err: reason, Detail: detail, Remedy: remedy}
+}
+
+// osError is an error of the system that keeps a store from being read or
+// written, and what removes it. It says nothing about the data.
+type osError struct {
+	errno  syscall.Errno
+	reason error
+	remedy string
+}
+
+var osErrors = []osError{
+	{syscall.ENFILE, ErrAccess, "raise the machine's limit of open files (sysctl fs.file-max)"},
+	{syscall.EMFILE, ErrAccess, "raise the limit of open files of this process (LimitNOFILE= of a service, ulimit -n of a shell)"},
+	{syscall.ENOMEM, ErrAccess, "give it more memory, or raise the number of files that it may map (sysctl vm.max_map_count)"},
+	{syscall.EACCES, ErrAccess, remedyOwner},
+	{syscall.EPERM, ErrAccess, remedyOwner},
+	{syscall.EROFS, ErrAccess, "look at the kernel's log, then mount its file system for writing"},
+	{syscall.EIO, ErrAccess, "the disk does not answer as it should: look at the kernel's log and at the disk"},
+	{syscall.ENOSPC, ErrNoSpace, remedySpace},
+	{syscall.EDQUOT, ErrNoSpace, remedySpace},
+}
+
+// osErrorIn finds an error of the system in another error, by its text, since
+// Badger's errors hold no other.
+func osErrorIn(err error) *osError {
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	for i := range osErrors {
+		if strings.Contains(text, osErrors[i].errno.Error()) {
+			return &osErrors[i]
+		}
+	}
+	return nil
+}
+
+// withAdvice adds to a storage error what to do before the next start, where that
+// is known.
+func withAdvice(err error) error {
+	if o := osErrorIn(err); o != nil {
+		return fmt.Errorf("%w; %s, then start again", err, o.remedy)
+	}
+	return err
+}

@@ -1,0 +1,19 @@
+//go:build !linux
+
+package datadir
+
+import (
+	"errors"
+	"os"
+)
+
+func fallocate(*os.File, int64) error { return errors.ErrUnsupported }
+
+// SyncData flushes the drive's cache too: on macOS, Sync uses F_FULLFSYNC.
+func SyncData(f *os.File) error { return f.Sync() }
+
+// Access returns nil if the file exists.
+func Access(name string) error {
+	_, err := os.Stat(name)
+	return err
+}

@@ -1,0 +1,17 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// Lock refuses, and so no store opens: its durability rests on directories that
+// can be locked, synced and renamed while they are open.
+func Lock(dir string) (*os.File, error) {
+	return nil, Refuse(dir, ErrAccess, "run nodes on Linux, or in WSL", "Windows has the client commands and the load tester only")
+}
+
+func Statfs(string) (free, total uint64, err error) { return 0, 0, errors.ErrUnsupported }
+
+func owner(fs.FileInfo) (uid, gid int) { return 0, 0 }

@@ -1,0 +1,427 @@
+package feed
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/persistence/internal/kv"
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+// Change is one visible change of a user's presence.
+type Change struct {
+	User    presence.UserID
+	State   presence.State
+	Version presence.Version
+	At      time.Time // when it was committed, by its origin's clock
+	Token   Token     // the position just after it
+}
+
+// Changes reads up to limit changes of a tenant after a token, in the order in
+// which this node stored them, and the token to go on from. With a token of
+// another node some may come that the reader has seen; later changes of one
+// user may stand before earlier ones that came late. It reads in the caller's
+// goroutine. ErrResync means that something after the token may be missing;
+// ErrToken that the token is not one of this tenant.
+func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, Token, error) {
+	p, err := f.place(t, after)
+	if err != nil || limit <= 0 {
+		return nil, after, err
+	}
+	next := Token{tenant: t, node: f.node, seq: p.end()}
+	if p.last <= p.at {
+		next.marks = f.marks(after, p.mark)
+		return nil, next, nil
+	}
+	token := Token{tenant: t, node: f.node, marks: f.marks(after, p.at)}
+	var changes []Change
+	w := walk{cursor: p, tenant: t, node: f.node, until: p.last}
+	w.each = func(at uint64, e FeedEntry, _ int) bool {
+		if len(changes) == limit {
+			return false
+		}
+		token.seq = at
+		changes = append(changes, Change{User: e.User, State: e.State, Version: e.Version, At: e.At, Token: token})
+		return true
+	}
+	if err := f.follow(&w); err != nil {
+		return nil, after, err
+	}
+	n := len(changes)
+	if n == 0 {
+		return nil, after, ErrResync // removed between the look at the extent and the read
+	}
+	if w.at == p.last {
+		changes[n-1].Token.marks = f.marks(after, p.mark)
+	}
+	return changes, changes[n-1].Token, nil
+}
+
+// cursor is where a reader with some token goes on.
+type cursor struct {
+	extent
+	at          uint64
+	approximate bool // at need not be the position of an entry
+}
+
+// place finds a token's place in the log of this node. The reader may have got its
+// entries from another node.
+func (f *Log) place(t presence.TenantID, after Token) (cursor, error) {
+	p := cursor{extent: f.extent(t)}
+	var known bool
+	switch {
+	case after == (Token{}):
+		p.at, p.approximate, known = p.since, true, p.whole
+	case after.tenant != t:
+		return p, fmt.Errorf("%w: it belongs to another tenant", ErrToken)
+	case after.node == f.node:
+		p.at = after.seq
+		p.approximate = p.at == p.since
+		known = p.at <= p.last || p.approximate
+	default:
+		p.at, known = after.seen(f.node)
+		p.approximate = true
+	}
+	if !known || p.at < p.start() || p.at > p.mark {
+		return p, ErrResync
+	}
+	return p, nil
+}
+
+// End is the position after the newest change of a tenant.
+func (f *Log) End(t presence.TenantID) Token {
+	x := f.extent(t)
+	return Token{tenant: t, node: f.node, seq: x.end(), marks: f.marks(Token{}, x.mark)}
+}
+
+// Start is the position before the oldest change that is still kept.
+func (f *Log) Start(t presence.TenantID) Token {
+	x := f.extent(t)
+	return Token{tenant: t, node: f.node, seq: x.start(), marks: f.marks(Token{}, x.start())}
+}
+
+// FeedFrom says how the position of a FeedQuery is to be taken. Its numbers
+// travel between nodes and stand in tokens.
+type FeedFrom uint8
+
+// The ways to take a position.
+const (
+	FeedAfter  FeedFrom = iota + 1 // At is a position that this store gave
+	FeedSeen                       // up to At another store knew what this one has
+	FeedWhole                      // nothing is known: all, if nothing was ever removed here
+	FeedOldest                     // all that is kept
+	FeedNewest                     // the present end; no changes come
+)
+
+// FeedQuery asks for a tenant's changes in some shards.
+type FeedQuery struct {
+	Tenant presence.TenantID
+	From   FeedFrom
+	At     uint64
+	Until  uint64 // the last position that is wanted; 0: the end
+	Shards shard.Set
+	Limit  int // changes
+	Bytes  int // of them as they are stored; one that is larger comes alone
+}
+
+// FeedPart is one piece of a tenant's changes.
+type FeedPart struct {
+	Changes     []FeedItem
+	Next        uint64     // position up to which the shards were read
+	Approximate bool       // Next is to be taken as FeedSeen, not as FeedAfter
+	More        bool       // there is something after Next, up to Until
+	Marks       []FeedMark // what is known of other stores' logs at Next, for these shards
+}
+
+// FeedItem is one visible change at its position.
+type FeedItem struct {
+	FeedEntry
+	Position uint64
+}
+
+// maxSteps bounds the entries that one read looks at.
+const maxSteps = 8192
+
+// Read reads changes of some shards in the order in which they came here, in
+// the caller's goroutine. ErrResync means that something after the position may
+// be missing.
+func (f *Log) Read(q FeedQuery) (FeedPart, error) {
+	p, err := f.positionOf(&q)
+	if err != nil {
+		return FeedPart{}, err
+	}
+	if q.From == FeedNewest || p.last <= p.at {
+		return FeedPart{Next: p.end(), Marks: f.known(p.mark, &q.Shards)}, nil
+	}
+	w := walk{cursor: p, tenant: q.Tenant, node: f.node, until: p.last, steps: maxSteps}
+	if q.Until != 0 {
+		w.until = min(q.Until, p.last)
+	}
+	part, room := FeedPart{}, limit.Page{Room: q.Bytes}
+	w.each = func(at uint64, e FeedEntry, size int) bool {
+		if !q.Shards.Has(e.User.Shard()) {
+			return true
+		}
+		if len(part.Changes) == q.Limit || !room.Take(size) {
+			return false
+		}
+		part.Changes = append(part.Changes, FeedItem{e, at})
+		return true
+	}
+	if err := f.follow(&w); err != nil {
+		return FeedPart{}, err
+	}
+	if !w.begun && w.until == p.last {
+		return FeedPart{}, ErrResync // removed between the look at the extent and the read
+	}
+	part.Next, part.More = w.at, !w.complete
+	part.Approximate = !w.begun && p.approximate && w.at != p.since
+	at := w.at
+	if at == p.last {
+		at = p.mark
+	}
+	part.Marks = f.known(at, &q.Shards)
+	return part, nil
+}
+
+// positionOf finds where a query begins.
+func (f *Log) positionOf(q *FeedQuery) (cursor, error) {
+	p := cursor{extent: f.extent(q.Tenant), at: q.At, approximate: true}
+	known := true
+	switch q.From {
+	case FeedAfter:
+		p.approximate = p.at == p.since
+		known = p.at <= p.last || p.approximate
+	case FeedSeen:
+	case FeedWhole:
+		p.at, known = p.since, p.whole
+	case FeedOldest:
+		p.at = p.start()
+	case FeedNewest:
+		p.at = p.end()
+	default:
+		return p, fmt.Errorf("%w: it begins nowhere", ErrToken)
+	}
+	if !known || p.at < p.start() || p.at > p.mark && p.at != p.end() {
+		return p, ErrResync
+	}
+	return p, nil
+}
+
+// Wait returns nil as soon as Changes has something to say about after, and
+// ErrResync or ErrToken at once where that is known without reading. It holds
+// up no writer.
+func (f *Log) Wait(ctx context.Context, t presence.TenantID, after Token) error {
+	p, err := f.place(t, after)
+	if err != nil {
+		return err
+	}
+	return f.Arrived(ctx, t, p.at)
+}
+
+// Arrived returns nil as soon as the tenant's log has something after a
+// position. It holds up no writer.
+func (f *Log) Arrived(ctx context.Context, t presence.TenantID, after uint64) error {
+	for {
+		x := f.extent(t)
+		if x.end() > after {
+			return nil
+		}
+		moved, err := f.wait(t, x)
+		if err != nil {
+			return err
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// wait gives the channel that closes when the tenant's log has more than x, or
+// x is void.
+func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed {
+		return nil, kv.ErrClosed
+	}
+	now, ok := f.tenant[t]
+	if !ok {
+		now = &tenantLog{}
+		f.tenant[t] = now
+	}
+	if now.last > x.last || f.since != x.since {
+		passed := make(chan struct{})
+		close(passed)
+		return passed, nil
+	}
+	if now.moved == nil {
+		now.moved = make(chan struct{})
+	}
+	return now.moved, nil
+}
+
+// walk follows one tenant's entries; every entry must name the one before.
+type walk struct {
+	cursor
+	tenant   presence.TenantID
+	node     uint64
+	until    uint64                                              // the last position
+	steps    int                                                 // entries that may be looked at
+	each     func(at uint64, e FeedEntry, size int) (taken bool) // false: the walk ends before this entry
+	begun    bool
+	complete bool // up to until
+}
+
+// follow runs a walk. A part of the log that cannot be read is a gap.
+func (f *Log) follow(w *walk) error {
+	err := f.reader.View(w.run)
+	if kv.AsUnreadable(err) != nil {
+		return errors.Join(ErrResync, f.reader.SkipUnreadable(err))
+	}
+	return err
+}
+
+func (w *walk) run(txn *badger.Txn) error {
+	it := kv.Iterate(txn, logPrefix(w.tenant, w.node))
+	defer it.Close()
+	for it.Seek(kv.FeedKey(w.tenant, w.node, w.at+1)); it.Valid(); it.Next() {
+		more := true
+		err := kv.Open(it.Item(), func(payload []byte) error {
+			return eachInPage(payload, func(seq uint64, entry []byte) (_ bool, err error) {
+				more, err = w.see(seq, entry)
+				return more, err
+			})
+		})
+		if err != nil || !more {
+			return err
+		}
+	}
+	w.complete = true
+	return nil
+}
+
+// see takes one entry of a page, unless it lies outside what is wanted.
+func (w *walk) see(seq uint64, entry []byte) (more bool, err error) {
+	switch {
+	case !w.begun && seq <= w.at:
+		return true, nil
+	case seq > w.until:
+		w.complete = true
+		return false, nil
+	}
+	more, err = w.take(seq, entry)
+	if w.steps--; err != nil || !more || w.steps == 0 {
+		w.complete = w.at == w.until
+		return false, err
+	}
+	return true, nil
+}
+
+func (w *walk) take(seq uint64, payload []byte) (more bool, err error) {
+	e, prev, err := decodeEntry(payload)
+	if err != nil {
+		return false, err
+	}
+	if prev != w.at && (w.begun || !w.approximate || prev > w.at) {
+		if !w.begun {
+			return false, ErrResync
+		}
+		why := fmt.Errorf("%w: feed entry %d follows %d but names %d", kv.ErrCorrupt, seq, w.at, prev)
+		return false, &kv.Unreadable{Key: kv.FeedKey(w.tenant, w.node, seq), Err: why, Gap: prev}
+	}
+	if !w.each(seq, e, len(payload)) {
+		return false, nil
+	}
+	w.at, w.begun = seq, true
+	return true, nil
+}
+
+// eachInPage shows the entries of a page in order, until each returns false. Its
+// arguments are valid until it returns.
+func eachInPage(payload []byte, each func(position uint64, entry []byte) (more bool, err error)) error {
+	for more := true; more && len(payload) > 0; {
+		if len(payload) < pageHead {
+			return fmt.Errorf("%w: a feed page ends with %d bytes", kv.ErrCorrupt, len(payload))
+		}
+		position, n := binary.BigEndian.Uint64(payload), binary.BigEndian.Uint32(payload[8:])
+		payload = payload[pageHead:]
+		if uint64(n) > uint64(len(payload)) {
+			return fmt.Errorf("%w: a feed entry of %d bytes in %d", kv.ErrCorrupt, n, len(payload))
+		}
+		var err error
+		if more, err = each(position, payload[:n]); err != nil {
+			return err
+		}
+		payload = payload[n:]
+	}
+	return nil
+}
+
+// decodeEntry reads an entry, and the position of the one before it.
+func decodeEntry(payload []byte) (e FeedEntry, before uint64, err error) {
+	if len(payload) < entryHeader-kv.SumSize {
+		return e, 0, fmt.Errorf("%w: feed entry of %d bytes", kv.ErrCorrupt, len(payload))
+	}
+	var numbers [(entryHeader - kv.SumSize) / 8]uint64
+	for i := range numbers {
+		numbers[i] = binary.BigEndian.Uint64(payload[8*i:])
+	}
+	var m messages.Change
+	if err := m.UnmarshalVT(payload[entryHeader-kv.SumSize:]); err != nil {
+		return e, 0, fmt.Errorf("%w: feed entry: %w", kv.ErrCorrupt, err)
+	}
+	u, err := messages.ToUser(m.User)
+	if err != nil {
+		return e, 0, fmt.Errorf("%w: feed entry: %w", kv.ErrCorrupt, err)
+	}
+	e = FeedEntry{
+		At: time.UnixMilli(int64(numbers[0])), Origin: numbers[2], Seq: numbers[3], Prev: numbers[4],
+		User: u, State: messages.ToState(m.State), Version: presence.Version(m.Version),
+	}
+	return e, numbers[1], nil
+}
+
+// pageStats gives the entries and the bytes of a page.
+func pageStats(item *badger.Item) (entries int, size int64, err error) {
+	err = kv.Open(item, func(payload []byte) error {
+		size = int64(len(payload))
+		return eachInPage(payload, func(uint64, []byte) (bool, error) {
+			entries++
+			return true, nil
+		})
+	})
+	return entries, pageSize(int(size)+kv.SumSize, entries), err
+}
+
+// CountEntries returns the number of entries in a stored page.
+func CountEntries(item *badger.Item) (int, error) {
+	entries, _, err := pageStats(item)
+	return entries, err
+}
+
+// Validate returns an error if the payload of a page, pack or late entry cannot be decoded.
+func Validate(item *badger.Item, payload []byte) (err error) {
+	switch kv.Kind(item.Key()[0]) {
+	case kv.KindFeed:
+		err = eachInPage(payload, func(_ uint64, entry []byte) (bool, error) {
+			_, _, err := decodeEntry(entry)
+			return true, err
+		})
+	case kv.KindFeedIndex:
+		_, _, err = packIn(item)
+	case kv.KindFeedLate:
+		_, _, err = decodeEntry(payload)
+	}
+	return err
+}

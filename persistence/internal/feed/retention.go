@@ -1,0 +1,361 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/writer"
+	"rollcall/presence"
+)
+
+// trimChunk is roughly the number of entries that one write removes.
+const trimChunk = 1000
+
+// Measure counts the bytes of the entries that were there at the start; the
+// writer counts the rest. It tells whether it came to the end.
+func (f *Log) Measure(ctx context.Context) bool {
+	before := f.lasts()
+	sizes := make(map[presence.TenantID]int64)
+	whole := true
+	err := f.reader.View(func(txn *badger.Txn) error {
+		it := kv.Iterate(txn, []byte{byte(kv.KindFeed)})
+		defer it.Close()
+		for it.Rewind(); it.Valid(); it.Next() {
+			if whole = ctx.Err() == nil; !whole {
+				return nil
+			}
+			item := it.Item()
+			t := presence.TenantID(item.Key()[1 : 1+kv.TenantSize])
+			if kv.FeedSeq(item.Key()) > before[t] {
+				continue
+			}
+			_, size, err := pageStats(item)
+			if err = f.reader.SkipUnreadable(err); err != nil {
+				return err
+			}
+			sizes[t] += size
+		}
+		return nil
+	})
+	f.grow(sizes)
+	return whole && err == nil
+}
+
+// lasts is called before the writer has stored anything.
+func (f *Log) lasts() map[presence.TenantID]uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	out := make(map[presence.TenantID]uint64, len(f.tenant))
+	for t, now := range f.tenant {
+		out[t] = now.loaded
+	}
+	return out
+}
+
+func (f *Log) grow(sizes map[presence.TenantID]int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for t, n := range sizes {
+		f.tenant[t].bytes += n
+	}
+}
+
+// Sizes gives the bytes of all tenants and the tenant that has most.
+func (f *Log) Sizes() (total int64, largest presence.TenantID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var most int64
+	for t, now := range f.tenant {
+		total += now.bytes
+		if now.bytes > most {
+			most, largest = now.bytes, t
+		}
+	}
+	return total, largest
+}
+
+// Retain removes the entries that are older than age. Then, while all logs together exceed maxBytes, it removes the
+// oldest entries of the largest one. It stops early, without an error, when ctx ends.
+func (f *Log) Retain(ctx context.Context, age time.Duration, maxBytes int64) (err error) {
+	oldest := f.now().Add(-age)
+	for t := range f.lasts() {
+		for more := true; more; {
+			more, err = f.Trim(t, func(at time.Time, _ int64) bool { return at.Before(oldest) })
+			if err != nil || ctx.Err() != nil {
+				return err
+			}
+		}
+	}
+	for more := true; more && err == nil && ctx.Err() == nil; {
+		total, largest := f.Sizes()
+		over := total - maxBytes
+		if over <= 0 {
+			break
+		}
+		more, err = f.Trim(largest, func(_ time.Time, freed int64) bool { return freed < over })
+	}
+	return err
+}
+
+// trimWrite is what the sweep has the writer do: remove a tenant's oldest
+// entries, forget ends of chains, look at late entries again.
+type trimWrite struct {
+	log     *Log
+	tenant  presence.TenantID
+	floor   uint64
+	bytes   int64
+	pages   []uint64 // their positions
+	entries []cutEntry
+	chains  map[chainKey]bool // of entries
+	full    bool              // there may be more
+	packs   [][]byte          // keys of packs that hold nothing any more
+	forget  []cutEntry
+	late    []lateEntry
+}
+
+// cutEntry is one entry to remove, or the end of a chain.
+type cutEntry struct {
+	chain chainKey
+	seq   uint64
+	packs [][]byte // keys of all packs of the chain, if it is to be forgotten
+}
+
+// Trim removes up to trimChunk of a tenant's oldest entries while old says so,
+// given the entry's time and the bytes already freed. It returns when the
+// removal is stored, and tells whether the chunk was filled.
+func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool) (more bool, err error) {
+	cut := &trimWrite{log: f, tenant: t, chains: make(map[chainKey]bool)}
+	err = f.reader.View(func(txn *badger.Txn) error {
+		if err := f.collect(txn, cut, old); err != nil {
+			return err
+		}
+		return f.collectPacks(txn, cut)
+	})
+	if err != nil || len(cut.entries) == 0 {
+		return false, err
+	}
+	return cut.full, f.writer.Await(cut)
+}
+
+func (f *Log) collect(txn *badger.Txn, cut *trimWrite, old func(time.Time, int64) bool) error {
+	it := kv.Iterate(txn, logPrefix(cut.tenant, f.node))
+	defer it.Close()
+	floor, rows := f.extent(cut.tenant).floor, f.budget/rowSize
+	for it.Seek(kv.FeedKey(cut.tenant, f.node, floor+1)); it.Valid() && !cut.full; it.Next() {
+		newest, entries, size, err := cutPage(it.Item())
+		if err != nil {
+			return f.reader.SkipUnreadable(err) // the log will begin behind it
+		}
+		if !old(newest, cut.bytes) {
+			return nil
+		}
+		cut.floor, cut.bytes = kv.FeedSeq(it.Item().Key()), cut.bytes+size
+		cut.pages, cut.entries = append(cut.pages, cut.floor), append(cut.entries, entries...)
+		for _, c := range entries {
+			if !cut.chains[c.chain] {
+				cut.chains[c.chain] = true
+				rows -= f.unpacked(c.chain)
+			}
+		}
+		cut.full = len(cut.entries) >= trimChunk || rows <= 0
+	}
+	return nil
+}
+
+// cutPage gives what is removed with a page, and the time of the newest of it.
+func cutPage(item *badger.Item) (newest time.Time, entries []cutEntry, size int64, err error) {
+	err = kv.Open(item, func(payload []byte) error {
+		size = int64(len(payload))
+		return eachInPage(payload, func(_ uint64, entry []byte) (bool, error) {
+			e, _, err := decodeEntry(entry)
+			if e.At.After(newest) {
+				newest = e.At
+			}
+			entries = append(entries, cutEntry{chain: chainKey{e.User.Shard(), e.Origin}, seq: e.Seq})
+			return true, err
+		})
+	})
+	return newest, entries, pageSize(int(size)+kv.SumSize, len(entries)), err
+}
+
+// unpacked tells how many rows of a chain are in no pack.
+func (f *Log) unpacked(k chainKey) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, end := range f.chains[k.shard] {
+		if end.chain == k.chain {
+			return len(end.tail)
+		}
+	}
+	return 0
+}
+
+// collectPacks finds the packs of which nothing is left once the entries are
+// gone, but for the last of each chain.
+func (f *Log) collectPacks(txn *badger.Txn, cut *trimWrite) error {
+	floors := map[presence.TenantID]uint64{cut.tenant: cut.floor}
+	stays := func(r row) bool {
+		floor, ok := floors[r.tenant]
+		if !ok {
+			floor = f.extent(r.tenant).floor
+			floors[r.tenant] = floor
+		}
+		return r.position > floor
+	}
+	for k := range cut.chains {
+		last, err := f.eachPack(txn, k, func(key []byte, rows []row) bool {
+			if slices.ContainsFunc(rows, stays) || len(cut.packs) >= trimChunk {
+				return false
+			}
+			cut.packs = append(cut.packs, key)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+		if last { // the last of them is the last of the chain
+			cut.packs = cut.packs[:len(cut.packs)-1]
+		}
+	}
+	return nil
+}
+
+// eachPack shows the packs of a chain in order. It tells whether there were any
+// and all were wanted.
+func (f *Log) eachPack(txn *badger.Txn, k chainKey, want func(key []byte, rows []row) bool) (all bool, err error) {
+	it := kv.Iterate(txn, indexKey(k.shard, k.chain, 0)[:indexKeySize-8])
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		_, rows, err := packIn(it.Item())
+		if err = f.reader.SkipUnreadable(err); err != nil {
+			return false, err
+		}
+		if all = want(it.Item().KeyCopy(nil), rows); !all {
+			return false, nil
+		}
+	}
+	return all, nil
+}
+
+// size is what a trim writes at most.
+func (t *trimWrite) size() int {
+	size := len(t.pages)*(kv.FeedKeySize+kv.EntryHead) + len(t.packs)*(indexKeySize+kv.EntryHead)
+	for _, c := range t.forget {
+		size += len(c.packs) * (indexKeySize + kv.EntryHead)
+	}
+	for _, l := range t.late {
+		size += l.write.Size() + indexKeySize + kv.EntryHead
+	}
+	return size
+}
+
+func (t *trimWrite) Apply(b *writer.Batch, _ int) (int, error) {
+	if err := b.Reserve(t.size()); err != nil {
+		return 0, err
+	}
+	return 0, t.log.batch.trim(b.Txn, t)
+}
+
+// trim removes entries, and packs. The last pack of a chain stays, so that the
+// end of the chain is found again.
+func (h *pending) trim(txn *badger.Txn, t *trimWrite) error {
+	for _, c := range t.forget {
+		if end := h.end(c.chain); end.seq == c.seq {
+			h.ends[c.chain] = chainEnd{chain: end.chain}
+			t.packs = append(t.packs, c.packs...)
+		}
+	}
+	for _, key := range t.packs {
+		if err := txn.Delete(key); err != nil {
+			return err
+		}
+	}
+	for _, l := range t.late {
+		if err := h.resolveLate(txn, l); err != nil {
+			return err
+		}
+	}
+	if len(t.entries) == 0 {
+		return nil
+	}
+	if err := h.remove(txn, t); err != nil {
+		return err
+	}
+	log := h.log(t.tenant)
+	log.floor = max(log.floor, t.floor)
+	log.bytes -= t.bytes
+	h.trimmed = max(h.trimmed, log.floor)
+	return nil
+}
+
+func (h *pending) remove(txn *badger.Txn, t *trimWrite) error {
+	for _, at := range t.pages {
+		if err := txn.Delete(kv.FeedKey(t.tenant, h.shared.node, at)); err != nil {
+			return err
+		}
+	}
+	for _, c := range t.entries {
+		if h.end(c.chain).seq != c.seq {
+			continue
+		}
+		if err := h.packChain(txn, c.chain); err != nil { // the log does not tell it any more
+			return err
+		}
+	}
+	return nil
+}
+
+// Forget drops the ends of chains that have not grown for chainsFor.
+func (f *Log) Forget() error {
+	for {
+		cut := &trimWrite{log: f, forget: f.stale(Position(f.now().Add(-ChainLifetime)))}
+		if len(cut.forget) == 0 {
+			return nil
+		}
+		if err := f.reader.View(func(txn *badger.Txn) error { return cut.collectForgotten(txn) }); err != nil {
+			return err
+		}
+		if err := f.writer.Await(cut); err != nil {
+			return err
+		}
+	}
+}
+
+func (f *Log) stale(oldest uint64) (cuts []cutEntry) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for shard, chains := range f.chains {
+		for _, end := range chains {
+			if end.seq < oldest && len(cuts) < trimChunk {
+				cuts = append(cuts, cutEntry{chain: chainKey{uint16(shard), end.chain}, seq: end.seq})
+			}
+		}
+	}
+	return cuts
+}
+
+// collectForgotten finds every pack of the chains to forget. Packs that exceed one
+// write are left to the next.
+func (t *trimWrite) collectForgotten(txn *badger.Txn) error {
+	found := 0
+	for i := range t.forget {
+		if found >= trimChunk {
+			t.forget = t.forget[:i]
+			return nil
+		}
+		c := &t.forget[i]
+		_, err := t.log.eachPack(txn, c.chain, func(key []byte, _ []row) bool {
+			c.packs = append(c.packs, key)
+			found++
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+// Package reader runs reads against the last committed snapshot, either in the caller's goroutine or on a small pool
+// with a bounded queue. Reads never wait for a commit. An unreadable value is handed to the quarantine and affects
+// only its own key; any other read error fails the store.
+package reader
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/panics"
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/kv"
+)
+
+const (
+	// Goroutines is the number of goroutines that should call Run.
+	Goroutines = 2
+	// MaxLoads is the capacity of the queue.
+	MaxLoads = 10_000
+)
+
+// Config configures a Reader. All fields are required.
+type Config struct {
+	DB      *badgerdb.DB
+	Failure *datadir.Failure
+	Panics  *panics.Log
+	// Quarantine has a value quarantined and then calls done. It must not block.
+	Quarantine func(bad *kv.Unreadable, done func(error))
+
+	Refused, Loads prometheus.Counter
+}
+
+// Reader serves the reads of one store. It is safe for concurrent use.
+type Reader struct {
+	cfg   Config
+	queue chan load
+
+	mu      sync.RWMutex
+	stopped bool // queue is closed
+
+	viewing sync.RWMutex // held for reading by each View
+	closed  bool
+}
+
+type load struct {
+	read func(*badger.Txn) error
+	done func(error)
+}
+
+// New returns a Reader that queues loads until Run is called.
+func New(cfg Config) *Reader { return &Reader{cfg: cfg, queue: make(chan load, MaxLoads)} }
+
+// Load queues read and calls done exactly once, with read's error or the reason why read did not run. If read meets
+// an unreadable value, done is called with ErrQuarantined after the value was quarantined.
+func (r *Reader) Load(read func(*badger.Txn) error, done func(error)) {
+	if err := r.enqueue(load{read, done}); err != nil {
+		done(err)
+	}
+}
+
+func (r *Reader) enqueue(op load) error {
+	if err := r.cfg.Failure.Err(); err != nil {
+		return err
+	}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.stopped {
+		return kv.ErrClosed
+	}
+	select {
+	case r.queue <- op:
+		return nil
+	default:
+		r.cfg.Refused.Inc()
+		return kv.ErrOverloaded
+	}
+}
+
+// Run serves queued loads until Stop was called and the queue is empty.
+func (r *Reader) Run() {
+	for op := range r.queue {
+		r.cfg.Loads.Inc()
+		r.answer(op.done, r.View(op.read))
+	}
+}
+
+func (r *Reader) answer(done func(error), err error) {
+	defer r.cfg.Panics.One("an answer of the store")
+	if bad := kv.AsUnreadable(err); bad != nil {
+		r.cfg.Quarantine(bad, func(err error) { done(cmp.Or(err, kv.ErrQuarantined)) })
+		return
+	}
+	done(err)
+}
+
+// Stop refuses further loads. Those in the queue are still served.
+func (r *Reader) Stop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stopped = true
+	close(r.queue)
+}
+
+// Close waits for running calls of View and refuses later ones.
+func (r *Reader) Close() {
+	r.viewing.Lock()
+	defer r.viewing.Unlock()
+	r.closed = true
+}
+
+// View runs a read in the caller, unless the store is closed or has failed. A
+// read error of Badger ends the store, a value that cannot be read is quarantined.
+func (r *Reader) View(read func(*badger.Txn) error) error {
+	if err := r.cfg.Failure.Err(); err != nil {
+		return err
+	}
+	r.viewing.RLock()
+	defer r.viewing.RUnlock()
+	if r.closed {
+		return kv.ErrClosed
+	}
+	err := kv.RecoverPanic(func() error { return r.cfg.DB.Read(read) })
+	switch failed := r.cfg.Failure.Err(); {
+	case errors.Is(err, kv.ErrBadger):
+		return r.cfg.Failure.Set(err)
+	case errors.Is(err, kv.ErrPanic) && failed != nil: // Badger without a log cannot be read
+		return failed
+	}
+	return err
+}
+
+// Scan shows every verified value under a prefix, in key order, and goes past
+// those that cannot be read.
+func (r *Reader) Scan(txn *badger.Txn, prefix []byte, each func(key, payload []byte) error) error {
+	it := kv.Iterate(txn, prefix)
+	defer it.Close()
+	for it.Seek(prefix); it.Valid(); it.Next() {
+		item := it.Item()
+		err := kv.Open(item, func(payload []byte) error { return each(item.Key(), payload) })
+		if err = r.SkipUnreadable(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SkipUnreadable lets who reads many values go on after one that cannot be read, and has it
+// quarantined soon. Other errors stay.
+func (r *Reader) SkipUnreadable(err error) error {
+	bad := kv.AsUnreadable(err)
+	if bad == nil {
+		return err
+	}
+	r.cfg.Quarantine(bad, func(error) {})
+	return nil
+}

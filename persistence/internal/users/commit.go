@@ -1,0 +1,535 @@
+// Package users stores each user's presence, blocks and watch lists, and keeps a digest of every shard.
+//
+// A user's presence is one value; each block and each watch list has a key of its own. Every write merges with the
+// stored data (see package merge), so writes may arrive in any order and any number of times. A value is read back
+// before it is stored. The package decides nothing about a user's state.
+package users
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/writer"
+	"rollcall/persistence/merge"
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+// Config configures a Table. All fields except ScanPiece are required.
+type Config struct {
+	Reader    *reader.Reader
+	Writer    *writer.Writer
+	Feed      *feed.Log
+	Failure   *datadir.Failure
+	Now       func() time.Time
+	Log       *slog.Logger
+	Panics    *panics.Log
+	ScanPiece time.Duration // replaces scanPiece in tests
+}
+
+// Table holds the users of one store. It is a writer.Participant, and is otherwise safe for concurrent use.
+type Table struct {
+	Digests *Digests
+
+	reader *reader.Reader
+	writer *writer.Writer
+	feed   *feed.Log
+	now    func() time.Time
+	log    *slog.Logger
+
+	cache   valueCache
+	large   largeUsers
+	written []uint64 // hashes of the users whose presence the current batch has put into cache
+}
+
+// New returns a Table whose digests are all unknown.
+func New(cfg Config) *Table {
+	t := &Table{reader: cfg.Reader, writer: cfg.Writer, feed: cfg.Feed, now: cfg.Now, log: cfg.Log}
+	t.Digests = newDigests(cfg, t.completeSoon)
+	return t
+}
+
+// Begin implements writer.Participant.
+func (t *Table) Begin() { t.written, t.Digests.moves = t.written[:0], t.Digests.moves[:0] }
+
+// Finish implements writer.Participant.
+func (t *Table) Finish(*writer.Batch) error { return nil }
+
+// Publish implements writer.Participant.
+func (t *Table) Publish() { t.Digests.publish() }
+
+// Discard implements writer.Participant.
+func (t *Table) Discard() {
+	for _, user := range t.written {
+		t.cache.remove(user)
+	}
+}
+
+// Commit is what is said of one user at once: elements, and a state of some
+// version. Copy gives all of a user in this form.
+type Commit struct {
+	User     presence.UserID
+	Elements []presence.Element // of every kind, blocks and lists too; not to be changed until done
+	State    presence.State
+	Version  presence.Version // of State; 0: nothing is said of it
+	Wake     time.Time        // when the presence next changes by itself; zero: never
+	Feed     *feed.FeedEntry  // not nil: State is a visible change and enters the feed; filled in by Commit
+	History  []byte           // a history.Record that goes along to other nodes; the store ignores it
+	Spare    bool             // nobody waits for this copy: Merge may hold it for SpareDelay
+}
+
+// Message is the commit as other nodes and backups are given it, without its entry in
+// the feed.
+func (c *Commit) Message() *messages.UserCopy {
+	m := &messages.UserCopy{User: messages.FromUser(c.User), Elements: make([]*messages.Element, len(c.Elements))}
+	for i, e := range c.Elements {
+		m.Elements[i] = messages.FromElement(e)
+	}
+	if c.Version != 0 {
+		m.State, m.Version = messages.FromState(c.State), uint64(c.Version)
+	}
+	if !c.Wake.IsZero() {
+		m.Wake = c.Wake.UnixMilli()
+	}
+	return m
+}
+
+// CommitOf reads what Message makes. Whether the values are allowed is not checked.
+func CommitOf(m *messages.UserCopy) (c Commit, err error) {
+	if c.User, err = messages.ToUser(m.GetUser()); err != nil {
+		return c, err
+	}
+	c.Elements = make([]presence.Element, len(m.Elements))
+	for i, e := range m.Elements {
+		if c.Elements[i], err = messages.ToElement(e); err != nil {
+			return c, err
+		}
+	}
+	if c.Version = presence.Version(m.Version); c.Version != 0 {
+		c.State = messages.ToState(m.State)
+	}
+	if m.Wake != 0 {
+		c.Wake = time.UnixMilli(m.Wake)
+	}
+	return c, nil
+}
+
+// Commit merges what this node says of one user into what is stored: of each
+// element the newer stays, of the states the one of the greater version; Wake
+// replaces the stored one, except by a commit of lists alone. Everything is
+// checked in the caller and queued; a Feed that came without a number has one
+// when Commit returns, unless the commit was refused. done is called exactly once: at
+// once with a refusal, or by the writer when the whole commit is on the disk or
+// has failed. It must not block.
+func (t *Table) Commit(c Commit, done func(error)) {
+	if parts := split(c); len(parts) > 1 {
+		t.commitParts(parts, done)
+		return
+	}
+	step, err := t.newChange(&c, true)
+	if err != nil {
+		done(err)
+		return
+	}
+	t.writer.Add(&writer.Write{Step: step, Done: done})
+}
+
+// commitParts stores a commit that is too large for one transaction. After a
+// crash a part may be there, which merges.
+func (t *Table) commitParts(parts []Commit, done func(error)) {
+	all := &jointCallback{left: len(parts), done: done}
+	ops := make([]*writer.Write, len(parts))
+	for i := range parts {
+		step, err := t.newChange(&parts[i], i == 0) // only the first says something of the state
+		if err != nil {
+			done(err)
+			return
+		}
+		ops[i] = &writer.Write{Step: step, Done: all.finish}
+	}
+	t.writer.Add(ops...)
+}
+
+// jointCallback answers once for several writes, with the first error. It is called
+// by one goroutine at a time.
+type jointCallback struct {
+	left int
+	err  error
+	done func(error)
+}
+
+func (j *jointCallback) finish(err error) {
+	if j.err == nil {
+		j.err = err
+	}
+	if j.left--; j.left == 0 {
+		j.done(j.err)
+	}
+}
+
+// separateBytes is how much of lists and blocks one change has.
+const separateBytes = 128 << 10
+
+// split parts what says very much of lists and blocks, which have keys of their
+// own, so that no part fills a transaction. The first part has all else.
+func split(c Commit) []Commit {
+	var separate, others []presence.Element
+	for _, e := range c.Elements {
+		if IsSeparate(e.Key) {
+			separate = append(separate, e)
+		}
+	}
+	if len(separate) < 2 {
+		return []Commit{c}
+	}
+	pages := limit.Pages(separateBytes, separate, func(e presence.Element) int { return messages.FromElement(e).SizeVT() })
+	if len(pages) == 1 {
+		return []Commit{c}
+	}
+	for _, e := range c.Elements {
+		if !IsSeparate(e.Key) {
+			others = append(others, e)
+		}
+	}
+	parts := []Commit{c}
+	parts[0].Elements = others
+	for _, page := range pages {
+		parts = append(parts, Commit{User: c.User, Elements: page})
+	}
+	return parts
+}
+
+func IsSeparate(key presence.Key) bool {
+	kind, _ := key.Split()
+	return kind == presence.KindBlock || kind == presence.KindWatch
+}
+
+// userWrite is a Commit on its way to the writer, which merges it into what is
+// stored. Blocks and lists lie under keys of their own.
+type userWrite struct {
+	table          *Table
+	user           presence.UserID
+	hash           uint64
+	merge          merge.Change
+	writesPresence bool // the presence value, too
+	blocks         bool
+	separate       []separateElement
+	feed           *feed.Encoded
+	prepared       *mergedValue
+	oldVersion     presence.Version // of the state before the merge
+	changed        bool             // the answer: something newer was brought
+}
+
+// separateElement is a block or a list, encoded by the caller.
+type separateElement struct {
+	key     []byte
+	value   []byte // sealed
+	element presence.Element
+}
+
+func (t *Table) newChange(c *Commit, own bool) (*userWrite, error) {
+	if err := checkUser(c.User); err != nil {
+		return nil, err
+	}
+	op := &userWrite{table: t, user: c.User, hash: c.User.Hash()}
+	op.merge = merge.Change{State: c.State, Version: c.Version, Wake: c.Wake, Own: own}
+	op.writesPresence = c.Version != 0 || !c.Wake.IsZero()
+	if err := op.place(c.Elements); err != nil {
+		return nil, err
+	}
+	t.prepare(op)
+	if c.Feed == nil {
+		return op, nil
+	}
+	c.Feed.User, c.Feed.State, c.Feed.Version = c.User, c.State, c.Version
+	var err error
+	op.feed, err = feed.Encode(c.Feed)
+	return op, err
+}
+
+// place parts the elements that lie in the presence value from the others.
+func (c *userWrite) place(all []presence.Element) error {
+	c.merge.Elements = all
+	for i, e := range all {
+		k, part, err := locate(e.Key)
+		if err != nil {
+			return err
+		}
+		if k == kv.KindPresence {
+			c.writesPresence = true
+			if c.separate != nil {
+				c.merge.Elements = append(c.merge.Elements, e)
+			}
+			continue
+		}
+		if c.separate == nil {
+			c.merge.Elements = append([]presence.Element(nil), all[:i]...)
+		}
+		if err := c.addSeparate(k, part, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *userWrite) addSeparate(k kv.Kind, part string, e presence.Element) error {
+	key := kv.UserKey(k, c.user, part)
+	value, err := elementValue(key, e)
+	if err != nil {
+		return err
+	}
+	c.separate = append(c.separate, separateElement{key: key, value: value, element: e})
+	if k == kv.KindBlock {
+		c.writesPresence, c.blocks = true, true
+	}
+	return nil
+}
+
+// checkUser refuses what would not be one user in a key.
+func checkUser(u presence.UserID) error {
+	if !u.Valid() {
+		return fmt.Errorf("persistence: %q is no user: %w", u.MRI, presence.ErrBadID)
+	}
+	return nil
+}
+
+// locate says where an element lies: its kind of key, and the last part of it.
+func locate(key presence.Key) (kv.Kind, string, error) {
+	name, id := key.Split()
+	switch name {
+	case presence.KindPreferred, presence.KindNote, presence.KindCalendar:
+		if id == "" {
+			return kv.KindPresence, "", nil
+		}
+	case presence.KindSession, presence.KindCall, presence.KindLocation:
+		if id != "" && len(key) <= kv.MaxElementKey {
+			return kv.KindPresence, "", nil
+		}
+	case presence.KindBlock:
+		if id != "" && len(key) <= kv.MaxElementKey {
+			return kv.KindBlock, string(key), nil
+		}
+	case presence.KindWatch:
+		if id != "" && len(key) <= kv.MaxElementKey {
+			return kv.KindWatch, id, nil
+		}
+	}
+	return 0, "", fmt.Errorf("persistence: %.40q is not the key of an element: %w", key, presence.ErrValue)
+}
+
+// Queued implements writer.Sharded. It numbers this node's own feed entries, so that they are in queue order.
+func (c *userWrite) Queued() (largeBytes int) {
+	if c.merge.Own && c.feed != nil {
+		c.table.feed.Number(c.feed)
+	}
+	if !c.writesPresence {
+		return 0
+	}
+	return c.table.large.size(c.hash)
+}
+
+// Shards implements writer.Sharded.
+func (c *userWrite) Shards() []uint16 { return []uint16{uint16(c.hash % shard.Count)} }
+
+// size is what the change writes: the whole presence value, whatever has changed
+// of it.
+func (c *userWrite) size(value *mergedValue) (n int) {
+	if value != nil && value.entry != nil {
+		n += kv.EntrySize(value.entry)
+	}
+	for i := range c.separate {
+		n += len(c.separate[i].key) + len(c.separate[i].value) + kv.EntryHead
+	}
+	if c.feed != nil {
+		n += c.feed.Size()
+	}
+	return n
+}
+
+func (c *userWrite) Apply(b *writer.Batch, _ int) (int, error) { return 0, c.write(b) }
+
+// write merges the change into the batch's transaction, as a whole.
+func (c *userWrite) write(b *writer.Batch) error {
+	c.changed = false
+	value, err := c.mergePresence(b)
+	if err != nil {
+		return err
+	}
+	if err := b.Room(c.size(value)); err != nil {
+		return err
+	}
+	if value != nil {
+		c.oldVersion, c.changed = value.oldVersion, value.changed
+		if value.entry != nil {
+			if err := c.table.put(b, value.entry, value.digestDelta); err != nil {
+				return err
+			}
+		}
+	}
+	for i := range c.separate {
+		if err := c.separate[i].write(b, c); err != nil {
+			return err
+		}
+	}
+	if c.feed == nil {
+		return nil
+	}
+	b.Use(c.feed.Size())
+	if c.merge.Own {
+		return c.table.feed.Append(b, c.feed)
+	}
+	return c.table.feed.AppendRemote(b, c.feed, c.oldVersion)
+}
+
+// mergedValue is what a change makes of a presence value.
+type mergedValue struct {
+	base        []byte        // the value that it was merged into
+	entry       *badger.Entry // the new one; nil: it stays as it is
+	digestDelta uint64        // what the digest changes by
+	oldVersion  presence.Version
+	changed     bool
+}
+
+// prepare merges in the caller's goroutine if the stored value is at hand, so
+// that the writer has less to do if nothing comes in between. Where it fails
+// the writer finds out why.
+func (t *Table) prepare(c *userWrite) {
+	if !c.writesPresence {
+		return
+	}
+	key := kv.UserKey(kv.KindPresence, c.user, "")
+	base := t.cache.get(c.hash)
+	if base == nil {
+		return
+	}
+	payload, err := kv.Unseal(key, base)
+	if err != nil {
+		return // of another user
+	}
+	user, err := readStored(key, payload)
+	if err != nil {
+		return
+	}
+	if m, err := c.mergeInto(user, key, t.now()); err == nil {
+		m.base = base
+		c.prepared = &m
+	}
+}
+
+// mergePresence gives the new presence value; nil when there is nothing to do.
+func (c *userWrite) mergePresence(b *writer.Batch) (*mergedValue, error) {
+	if !c.writesPresence {
+		return nil, nil
+	}
+	if p := c.prepared; p != nil && &p.base[0] == first(c.table.cache.get(c.hash)) {
+		return p, nil
+	}
+	key := kv.UserKey(kv.KindPresence, c.user, "")
+	user, err := c.table.stored(b, key)
+	if err != nil {
+		return nil, err
+	}
+	m, err := c.mergeInto(user, key, b.Now)
+	return &m, err
+}
+
+func first(value []byte) *byte {
+	if len(value) == 0 {
+		return nil
+	}
+	return &value[0]
+}
+
+func (c *userWrite) mergeInto(user storedUser, key []byte, now time.Time) (m mergedValue, err error) {
+	was := user.User
+	before, elements := was.Digest(c.hash), len(was.Record.Elements())
+	m.oldVersion = was.Version
+	m.changed = user.Merge(c.merge, now)
+	m.digestDelta = user.Digest(c.hash) - before
+	same := !m.changed && elements == len(user.Record.Elements()) && (user.blocks || !c.blocks) &&
+		user.State == was.State && user.Version == was.Version && user.Wake.Equal(was.Wake)
+	if same {
+		return m, nil
+	}
+	user.blocks = user.blocks || c.blocks
+	m.entry, err = user.entry(key)
+	return m, err
+}
+
+// write takes a block or a list if it is newer than the stored one.
+func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
+	var (
+		found bool
+		newer = true
+		old   presence.Stamp
+	)
+	err := b.Get(a.key, func(payload []byte) error {
+		h, err := headOf(payload)
+		if err != nil {
+			return err
+		}
+		found, old = true, h.stamp
+		if order := a.element.Stamp.Compare(old); order != 0 {
+			newer = order > 0
+			return nil
+		}
+		newer, err = a.wins(payload)
+		return err
+	})
+	spent := merge.Spent(a.element, b.Now)
+	if err != nil || !newer || spent && !found {
+		return err
+	}
+	c.changed = true
+	var digestDelta uint64
+	if found {
+		digestDelta -= merge.Term(c.hash, a.element.Key, old)
+	}
+	if spent {
+		return c.table.remove(b, a.key, digestDelta)
+	}
+	return c.table.put(b, &badger.Entry{Key: a.key, Value: a.value}, digestDelta+merge.Term(c.hash, a.element.Key, a.element.Stamp))
+}
+
+// wins decides between two elements of one stamp.
+func (a *separateElement) wins(payload []byte) (bool, error) {
+	old, err := decodeElement(payload)
+	if err != nil {
+		return false, err
+	}
+	var r presence.Record
+	r.Merge(old)
+	return r.Merge(a.element), nil
+}
+
+// put writes an entry of a user; the shard's digest changes by so much.
+func (t *Table) put(b *writer.Batch, e *badger.Entry, digestDelta uint64) error {
+	b.Use(kv.EntrySize(e))
+	t.Digests.add(e.Key, digestDelta)
+	if kv.Kind(e.Key[0]) == kv.KindPresence {
+		user := kv.OwnerHash(kv.OwnerIn(e.Key))
+		t.written = append(t.written, user)
+		t.cache.put(user, e.Value)
+		t.large.note(user, len(e.Value))
+	}
+	return b.Txn.SetEntry(e)
+}
+
+func (t *Table) remove(b *writer.Batch, key []byte, digestDelta uint64) error {
+	b.Use(len(key) + kv.EntryHead)
+	t.Digests.add(key, digestDelta)
+	if kv.Kind(key[0]) == kv.KindPresence {
+		t.cache.remove(kv.OwnerHash(kv.OwnerIn(key)))
+	}
+	return b.Txn.Delete(key)
+}

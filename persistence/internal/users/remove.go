@@ -1,0 +1,196 @@
+package users
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/writer"
+	"rollcall/persistence/merge"
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+const DropKeys = 1000 // removed by one transaction
+
+// Drop removes everything of a shard but the log of changes, if its digest is
+// still this one. It works on a nearly full disk too. A large shard goes in
+// several transactions, each of which finds the digest that the one before has
+// left, or the rest stays. A crash in between leaves a part of the shard, which
+// is harmless: it merges like everything else, and whoever drops a shard has
+// seen that others have all of it. done is called exactly once and must not
+// block.
+func (t *Table) Drop(number uint16, root uint64, done func(dropped bool, err error)) {
+	if number >= shard.Count {
+		done(false, fmt.Errorf("persistence: there is no shard %d: %w", number, presence.ErrValue))
+		return
+	}
+	t.dropSome(&dropWrite{table: t, shard: number, root: root}, done)
+}
+
+func (t *Table) dropSome(step *dropWrite, done func(bool, error)) {
+	t.writer.Add(&writer.Write{Step: step, Done: func(err error) {
+		switch {
+		case err != nil || step.changed:
+			done(false, err)
+		case step.more:
+			step.more = false
+			t.dropSome(step, done)
+		default:
+			done(true, nil)
+		}
+	}})
+}
+
+// dropWrite is what is left to remove of a shard.
+type dropWrite struct {
+	table   *Table
+	shard   uint16
+	root    uint64
+	users   uint64 // the part of the root that is left, once begun
+	begun   bool
+	more    bool
+	changed bool // the digest was another one
+}
+
+func (d *dropWrite) Apply(b *writer.Batch, _ int) (int, error) {
+	if err := b.Room(DropKeys * kv.MaxUserKey); err != nil {
+		return 0, err
+	}
+	if d.changed = !d.unchanged(); d.changed {
+		return 0, nil
+	}
+	n := 0
+	for _, k := range kv.UserKinds {
+		if err := d.remove(b, k, &n); err != nil || d.more {
+			return 0, err
+		}
+	}
+	return 0, nil
+}
+
+func (d *dropWrite) remove(b *writer.Batch, k kv.Kind, n *int) error {
+	it := kv.Iterate(b.Txn, kv.ShardPrefix(k, d.shard))
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		if d.more = *n == DropKeys; d.more {
+			return nil
+		}
+		sum, err := digestOf(it.Item())
+		if kv.AsUnreadable(err) != nil { // it goes too; what it adds to the digest is not known
+			b.AfterCommit(func() { d.table.Digests.rescan(d.shard) })
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := d.table.remove(b, it.Item().KeyCopy(nil), -sum); err != nil {
+			return err
+		}
+		d.users -= sum
+		*n++
+	}
+	return nil
+}
+
+// unchanged tells whether the shard has the digest that it should have.
+func (d *dropWrite) unchanged() bool {
+	users, known := d.table.Digests.inBatch(d.shard)
+	if !known || d.begun && users != d.users {
+		return false
+	}
+	root := users
+	if users != 0 {
+		root += d.table.feed.Root(d.shard)
+	}
+	same := d.begun || root == d.root
+	d.begun, d.users = true, users
+	return same
+}
+
+const (
+	maxPruned  = 256       // keys of one write
+	PruneCycle = time.Hour // in which every shard is looked at once
+)
+
+// PruneShard has the writer remove what is spent; a second look finds what was
+// too much for one write.
+func (t *Table) PruneShard(ctx context.Context, shard uint16) {
+	err := t.walk(shard, presence.UserID{}, func(*badger.Txn, *userSummary) (bool, error) { return ctx.Err() == nil, nil })
+	if err != nil {
+		t.log.Warn("a shard could not be swept", "shard", shard, "error", err)
+	}
+}
+
+// Prune removes spent elements under these keys some time. A full queue leaves
+// them to the next look.
+func (t *Table) Prune(keys [][]byte) {
+	if len(keys) > 0 {
+		t.writer.Post(pruneWrite{t, keys})
+	}
+}
+
+// pruneWrite removes the spent elements from the values under its keys.
+type pruneWrite struct {
+	table *Table
+	keys  [][]byte
+}
+
+func (p pruneWrite) Apply(b *writer.Batch, part int) (int, error) {
+	for ; part < len(p.keys); part++ {
+		prune := p.table.pruneList
+		if kv.Kind(p.keys[part][0]) == kv.KindPresence {
+			prune = p.table.prunePresence
+		}
+		if err := prune(b, p.keys[part]); err != nil {
+			return part, err
+		}
+	}
+	return part, nil
+}
+
+func (t *Table) pruneList(b *writer.Batch, key []byte) error {
+	var digestDelta uint64
+	spent := false
+	err := b.Get(key, func(payload []byte) error {
+		g, err := summarize(kv.Kind(key[0]), kv.OwnerHash(kv.OwnerIn(key)), payload, b.Now)
+		digestDelta, spent = -g.digest, g.spent
+		return err
+	})
+	if err != nil || !spent {
+		return err
+	}
+	if err := b.Room(len(key) + kv.EntryHead); err != nil {
+		return err
+	}
+	return t.remove(b, key, digestDelta)
+}
+
+func (t *Table) prunePresence(b *writer.Batch, key []byte) error {
+	user, err := t.stored(b, key)
+	if err != nil {
+		return err
+	}
+	hash := kv.OwnerHash(kv.OwnerIn(key))
+	before := user.Digest(hash)
+	dropped := user.Record.Drop(func(e presence.Element) bool { return merge.Spent(e, b.Now) })
+	if len(dropped) == 0 {
+		return nil
+	}
+	return t.rewrite(b, key, &user, user.Digest(hash)-before)
+}
+
+// rewrite stores a user's presence value, if the batch has room for it.
+func (t *Table) rewrite(b *writer.Batch, key []byte, user *storedUser, digestDelta uint64) error {
+	e, err := user.entry(key)
+	if err == nil {
+		err = b.Room(kv.EntrySize(e))
+	}
+	if err != nil {
+		return err
+	}
+	return t.put(b, e, digestDelta)
+}

@@ -1,0 +1,121 @@
+package users
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/messages"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/writer"
+	"rollcall/persistence/merge"
+	"rollcall/presence"
+)
+
+var (
+	noon   = time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
+	alice  = presence.UserID{Tenant: presence.TenantID{1}, MRI: "8:orgid:00000001-0000-4000-8000-000000000000"}
+	atNoon = presence.Version(noon.UnixMilli()) << 16
+)
+
+func session(id string) presence.Element {
+	return presence.Element{
+		Key: presence.SessionKey(id), Stamp: presence.Stamp{Version: atNoon, Node: 7},
+		Value: presence.Session{Availability: presence.Busy, Activity: presence.ActAvailable, Device: presence.Desktop, Leased: true},
+	}
+}
+
+// withCalendar returns a user with two sessions and a calendar of about 1 KB a day.
+func withCalendar(days int) (u storedUser) {
+	var calendar presence.Calendar
+	for day := range days {
+		start := noon.AddDate(0, 0, day).UnixMilli()
+		calendar.Entries = append(calendar.Entries, presence.Entry{Kind: presence.OutOfOffice, Start: start, End: start + 1, Message: strings.Repeat("x", 1100)})
+	}
+	elements := []presence.Element{session("desk"), session("phone"), {Key: presence.CalendarKey, Stamp: presence.Stamp{Version: atNoon, Node: 7}, Value: calendar}}
+	u.Merge(merge.Change{Elements: elements, State: presence.State{Availability: presence.Busy}, Version: atNoon}, noon)
+	return u
+}
+
+func TestReadingBack(t *testing.T) {
+	t.Parallel()
+	key := kv.UserKey(kv.KindPresence, alice, "")
+	hash := alice.Hash()
+	u := withCalendar(3)
+	e, err := u.entry(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := intact(e.Value[kv.SumSize:], hash, u.Digest(hash)); err != nil {
+		t.Error(err)
+	}
+	shifted := append(make([]byte, kv.SumSize+1), e.Value[kv.SumSize:len(e.Value)-1]...)
+	if err := intact(shifted[kv.SumSize:], hash, u.Digest(hash)); err == nil {
+		t.Error("what is a byte short passes")
+	}
+	u.Record.Merge(session("more"))
+	if err := intact(e.Value[kv.SumSize:], hash, u.Digest(hash)); err == nil {
+		t.Error("what lacks an element passes")
+	}
+	panics := func() ([]byte, error) { panic("index out of range") }
+	if _, err := kv.Encode(key, panics, nil); !errors.Is(err, kv.ErrUnreadable) || !writer.IsRefusal(err) {
+		t.Errorf("an encoder that panics: %v", err)
+	}
+}
+
+// Whatever lies in the store, decoding it ends in a value or an error.
+func FuzzStoredValue(f *testing.F) {
+	e, state := session("desk"), presence.State{Availability: presence.Busy}
+	var r presence.Record
+	r.Merge(e)
+	stored, err := messages.EncodeStored(&messages.StoredUser{Record: r, State: state, Version: 5, Wake: noon})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(stored)
+	f.Add([]byte{})
+	f.Add([]byte{0x0a, 0xff})
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		if u, err := messages.DecodeStored(payload); err == nil {
+			if _, err := messages.EncodeStored(u); err != nil {
+				t.Errorf("decoded, but does not encode: %v", err)
+			}
+		}
+		for _, k := range kv.UserKinds {
+			if _, err := summarize(k, 1, payload, noon); err != nil && !errors.Is(err, kv.ErrCorrupt) {
+				t.Errorf("summarize: %v", err)
+			}
+		}
+		if _, err := decodeElement(payload); err != nil && !errors.Is(err, kv.ErrCorrupt) {
+			t.Errorf("element: %v", err)
+		}
+	})
+}
+
+// BenchmarkReadBack shows what a look at what is about to be stored costs beside
+// the encoding of it.
+func BenchmarkReadBack(b *testing.B) {
+	key := kv.UserKey(kv.KindPresence, alice, "")
+	for name, u := range map[string]storedUser{"usual": withCalendar(0), "60-KB": withCalendar(54)} {
+		hash := kv.OwnerHash(kv.OwnerIn(key))
+		e, err := u.entry(key)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Run(name+"/whole", func(b *testing.B) {
+			for b.Loop() {
+				if _, err := u.entry(key); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+		b.Run(name+"/look", func(b *testing.B) {
+			for b.Loop() {
+				if err := intact(e.Value[kv.SumSize:], hash, u.Digest(hash)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,227 @@
+package writer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/limit"
+	"rollcall/persistence/internal/kv"
+)
+
+// Step is something that the writer does inside its transactions. apply begins
+// with one of its parts and goes on while there is room: after errFull the next
+// transaction begins with next. An error of callers comes before anything of the
+// part is written. After another one, or a panic, the transaction is begun anew
+// without this step; only what Badger cannot read ends the store.
+type Step interface {
+	Apply(b *Batch, part int) (next int, err error)
+}
+
+// Sharded is a Step that writes users. Its order relative to other Sharded steps is kept within each shard.
+type Sharded interface {
+	Step
+	// Queued is called once, with the queue locked, so calls are in queue order. It returns the size of the large
+	// values that the step will rewrite. Such a step may be overtaken by small steps of other shards.
+	Queued() (largeBytes int)
+	// Shards returns the shards that the step writes.
+	Shards() []uint16
+}
+
+// Participant keeps state in memory that must match the committed transactions. Each transaction calls Begin, applies
+// its steps, and calls Finish. It ends with Publish once it is on the disk, or with Discard.
+type Participant interface {
+	Begin()
+	Finish(*Batch) error
+	Publish()
+	Discard()
+}
+
+// IsRefusal tells whether an error is about what one caller wants stored.
+func IsRefusal(err error) bool {
+	return errors.Is(err, kv.ErrTooBig) || errors.Is(err, kv.ErrUnreadable)
+}
+
+// ErrFull says that the transaction has no room for what comes next. Nothing of
+// that was written.
+var ErrFull = errors.New("persistence: the transaction is full")
+
+// Batch is the transaction that the writer is filling. Steps must account for the bytes that they write.
+type Batch struct {
+	Txn *badger.Txn
+	Now time.Time // when the batch began
+
+	page       limit.Page
+	quarantine func(*Batch, *kv.Unreadable) error
+	committed  []func()
+}
+
+// Room is errFull where so many bytes do not fit beside what is there.
+func (b *Batch) Room(bytes int) error {
+	if !b.page.Fits(bytes) {
+		return ErrFull
+	}
+	return nil
+}
+
+// Use accounts for bytes that are written, even if they exceed the room.
+func (b *Batch) Use(bytes int) { b.page.Used = b.page.Used + bytes }
+
+// Reserve accounts for bytes, or returns ErrFull if they do not fit.
+func (b *Batch) Reserve(bytes int) error {
+	if !b.page.Take(bytes) {
+		return ErrFull
+	}
+	return nil
+}
+
+// AfterCommit has f called once the batch is on the disk and published. If the batch is discarded, f is not called.
+func (b *Batch) AfterCommit(f func()) { b.committed = append(b.committed, f) }
+
+// Get reads a value, also one that this transaction has written. One that cannot
+// be read is quarantined; use is shown what stands in its place.
+func (b *Batch) Get(key []byte, use func(payload []byte) error) error {
+	item, found, err := kv.Find(b.Txn, key)
+	if err != nil || !found {
+		return err
+	}
+	err = kv.Open(item, use)
+	bad := kv.AsUnreadable(err)
+	if bad == nil {
+		return err
+	}
+	if err := b.quarantine(b, bad); err != nil {
+		return err
+	}
+	return b.Get(key, use)
+}
+
+// tryCommit is commit. A panic in it, outside of a step, leaves open what is stored and
+// what others see of it: the store ends, and all are told.
+func (w *Writer) tryCommit(ops []*Write) (n int, err error) {
+	over := false
+	defer func() {
+		if !over {
+			n, err = len(ops), w.cfg.Failure.Err()
+		}
+	}()
+	defer w.cfg.Panics.All("a commit")
+	n, err = w.commit(ops)
+	over = true
+	return n, err
+}
+
+// commit stores what fits into one transaction. Any error is a storage error. A
+// transaction that Badger finds too big all the same is begun anew with less.
+func (w *Writer) commit(ops []*Write) (int, error) {
+	for room := w.cfg.MaxBytes; ; room /= 16 {
+		n, err := w.transact(ops, room)
+		switch {
+		case !errors.Is(err, badger.ErrTxnTooBig):
+			return n, err
+		case room == 0: // not even a single part fits
+			ops[0].err = fmt.Errorf("%w: %w", kv.ErrTooBig, err)
+			return 1, nil
+		}
+	}
+}
+
+// transact stores the leading writes that fit into room bytes in one transaction, and returns their number.
+func (w *Writer) transact(ops []*Write, room int) (int, error) {
+	for _, p := range w.hooks.Participants {
+		p.Begin()
+	}
+	b := &Batch{Now: w.cfg.Now(), Txn: w.cfg.DB.Begin(), page: limit.Page{Room: room}, quarantine: w.hooks.Quarantine}
+	n, next, err := b.fill(ops)
+	if err != nil && !errors.Is(err, badger.ErrTxnTooBig) && !errors.Is(err, kv.ErrBadger) {
+		w.discard(b)
+		w.cfg.Log.Error("something could not be stored", "error", err)
+		ops[n].Step, ops[n].err = nil, fmt.Errorf("persistence: not stored: %w", err)
+		return w.transact(ops, room) // retry without the failed step
+	}
+	for _, p := range w.hooks.Participants {
+		if err == nil {
+			err = p.Finish(b)
+		}
+	}
+	if err != nil {
+		w.discard(b)
+		if errors.Is(err, badger.ErrTxnTooBig) {
+			return 0, err
+		}
+		return len(ops), w.cfg.Failure.Set(fmt.Errorf("prepare a transaction: %w", err))
+	}
+	defer b.Txn.Discard()
+	if err := w.cfg.DB.Commit(b.Txn); err != nil {
+		return len(ops), w.cfg.Failure.Set(err)
+	}
+	if n < len(ops) {
+		ops[n].part = next
+	}
+	w.cfg.DB.Publish()
+	for _, p := range w.hooks.Participants {
+		p.Publish()
+	}
+	for _, f := range b.committed {
+		f()
+	}
+	return n, nil
+}
+
+func (w *Writer) discard(b *Batch) {
+	b.Txn.Discard()
+	for _, p := range w.hooks.Participants {
+		p.Discard()
+	}
+}
+
+// fill gives how many operations are over, and with which part the next goes on.
+// An error is that of the next.
+func (b *Batch) fill(ops []*Write) (n, next int, err error) {
+	for ; n < len(ops); n++ {
+		op := ops[n]
+		if op.Step == nil { // it was given up
+			continue
+		}
+		err = kv.RecoverPanic(func() (err error) {
+			next, err = op.Step.Apply(b, op.part)
+			return err
+		})
+		switch op.err = nil; {
+		case errors.Is(err, ErrFull):
+			return n, next, nil
+		case IsRefusal(err):
+			op.err = err
+		case err != nil:
+			return n, 0, err
+		}
+	}
+	return n, 0, nil
+}
+
+// Pad writes more than the given number of bytes of filler and deletes it again. It returns when that is stored.
+func (w *Writer) Pad(bytes int64) error { return w.Await(padWrite(bytes/padSize + 1)) }
+
+const padSize = 256 << 10
+
+// padWrite fills Badger's log, which moves into a table only when it is full, by
+// writing one value again and again, and removes that.
+type padWrite int
+
+func (p padWrite) Apply(b *Batch, part int) (int, error) {
+	if err := b.Room(b.page.Room); err != nil { // each has a transaction of its own
+		return part, err
+	}
+	if part == int(p) {
+		return 0, b.Txn.Delete(kv.PadKey())
+	}
+	b.Use(b.page.Room)
+	value := append(make([]byte, kv.SumSize, kv.SumSize+padSize), bytes.Repeat([]byte{'.'}, padSize)...)
+	if err := b.Txn.Set(kv.PadKey(), kv.Seal(kv.PadKey(), value)); err != nil {
+		return part, err
+	}
+	return part + 1, ErrFull
+}

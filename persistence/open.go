@@ -1,0 +1,298 @@
+package persistence
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/panics"
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/kv"
+	"rollcall/persistence/internal/policies"
+	"rollcall/persistence/internal/quarantine"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/users"
+	"rollcall/persistence/internal/writer"
+	"rollcall/shard"
+)
+
+// Retention bounds the change feed; what is older or beyond it is removed.
+type Retention struct {
+	Age   time.Duration // 0: 72 h
+	Bytes int64         // 0: 1 GiB, over all tenants; the largest tenant gives first
+}
+
+// Config says how a Store runs. Only Dir is needed.
+type Config struct {
+	Dir        string
+	NoSync     bool // true: commits survive a crash of the process, not of the machine
+	ProbeSyncs bool // measure the disk for SyncTime, unless NoSync is set
+	Log        *slog.Logger
+	Now        func() time.Time // stamps feed entries; nil: time.Now
+	Fatal      func(error)      // called once on a storage error; must not call Close; nil: log and exit
+	Retention  Retention
+	Ballast    int64 // bytes held back for a full disk; 0: 256 MiB, negative: none
+	Registerer prometheus.Registerer
+
+	// FirstUser is called once, before the first commit after which the store holds a user is answered.
+	// Commits wait for it, and it must not use the store. It may be nil.
+	FirstUser func()
+
+	faults faults
+}
+
+// faults lets tests replace the disk and shorten intervals. Zero fields keep the real behaviour.
+type faults struct {
+	badgerdb.Faults
+	statfs    func(dir string) (free, total uint64, err error)
+	every     time.Duration // replaces guardPeriod and sweepPeriod
+	batch     int           // bytes of a transaction
+	piece     time.Duration // see users.Config.ScanPiece
+	shards    int           // see feed.Config.PackShards
+	largeWait time.Duration
+}
+
+const (
+	guardPeriod = time.Second // between checks of the free space
+	sweepPeriod = time.Minute // between trims of the change feed
+	// largeWait is the longest acceptable wait for a change of a large user. See Store.Backlogged.
+	largeWait = 2500 * time.Millisecond
+)
+
+func (c *Config) defaults() {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Now == nil {
+		c.Now = time.Now
+	}
+	if c.Fatal == nil {
+		log := c.Log
+		c.Fatal = func(err error) {
+			log.Error("storage failed, the process ends", "error", err)
+			os.Exit(1)
+		}
+	}
+	c.Retention.Age = cmp.Or(c.Retention.Age, 72*time.Hour)
+	c.Retention.Bytes = cmp.Or(c.Retention.Bytes, 1<<30)
+	c.Ballast = cmp.Or(c.Ballast, 256<<20)
+	if c.faults.statfs == nil {
+		c.faults.statfs = datadir.Statfs
+	}
+}
+
+func (c *Config) database() badgerdb.Config {
+	return badgerdb.Config{Dir: c.Dir, NoSync: c.NoSync, Log: c.Log, Faults: c.faults.Faults}
+}
+
+// Open opens the store in cfg.Dir, or creates one if the directory is empty or missing. If it refuses the directory,
+// it returns a RefusedError and leaves the directory unchanged.
+func Open(cfg Config) (*Store, error) {
+	cfg.defaults()
+	s := &Store{cfg: cfg, failure: datadir.NewFailure(cfg.Fatal), metrics: newMetrics(cfg.Registerer), firstUser: cfg.FirstUser}
+	s.closing, s.stop = context.WithCancel(context.Background())
+	s.panics = panics.New(cfg.Log, s.metrics.panics.Inc, func(err error) { _ = s.failure.Set(err) }) // Fatal gets the error
+	if err := s.open(); err != nil {
+		s.stop()
+		return nil, errors.Join(err, s.release())
+	}
+	s.start()
+	return s, nil
+}
+
+// OpenExisting is Open for a directory that has a store: it makes none.
+func OpenExisting(cfg Config) (*Store, error) {
+	names, err := os.ReadDir(cfg.Dir)
+	if err != nil {
+		return nil, datadir.Refuse(cfg.Dir, ErrAccess, datadir.RemedyDir, "%v", err)
+	}
+	if len(names) == 0 {
+		return nil, datadir.Refuse(cfg.Dir, ErrForeign, datadir.RemedyDir, "it is empty")
+	}
+	return Open(cfg)
+}
+
+func (s *Store) open() (err error) {
+	cfg := &s.cfg
+	if s.lock, err = datadir.Lock(cfg.Dir); err != nil {
+		return err
+	}
+	s.guard = &datadir.Guard{Dir: cfg.Dir, Ballast: cfg.Ballast, Statfs: cfg.faults.statfs, Log: cfg.Log}
+	id, err := datadir.Identify(cfg.Dir, cfg.Now(), s.guard)
+	if err != nil {
+		return err
+	}
+	db := cfg.database()
+	db.Panics, db.Failure, db.Guard, db.Closing = s.panics, s.failure, s.guard, s.closing
+	if err := badgerdb.Examine(db, id); err != nil {
+		return err
+	}
+	if err := s.guard.Start(); err != nil {
+		return err
+	}
+	if s.db, err = badgerdb.Open(db, id); err != nil {
+		return err
+	}
+	keepOwner(cfg)
+	s.node = id.Node
+	s.assemble()
+	if err := s.feed.Load(s.db); err != nil {
+		return datadir.Refuse(cfg.Dir, ErrDamaged, datadir.RemedyReset, "%v", err)
+	}
+	s.db.Publish()
+	return s.metrics.publish(s)
+}
+
+// assemble creates the parts of the store on top of the open database.
+func (s *Store) assemble() {
+	cfg, m := &s.cfg, s.metrics
+	batch := cmp.Or(cfg.faults.batch, int(cfg.faults.MemTableSize()/16)) // Badger accepts up to 15 % of a memtable
+	s.writer = writer.New(writer.Config{
+		DB: s.db, Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics,
+		MaxBytes: batch, LargeWait: cmp.Or(cfg.faults.largeWait, largeWait),
+		Refused: m.refused, Commits: m.commits, Failures: m.failures, BatchSizes: m.batches, BatchSeconds: m.seconds,
+	})
+	s.reader = reader.New(reader.Config{
+		DB: s.db, Failure: s.failure, Panics: s.panics, Refused: m.refused, Loads: m.loads,
+		Quarantine: func(bad *kv.Unreadable, done func(error)) { s.quarantine.Add(bad, done) },
+	})
+	s.feed = feed.New(feed.Config{
+		Node: s.node, Now: cfg.Now, Reader: s.reader, Writer: s.writer, BatchBytes: batch, PackShards: cfg.faults.shards,
+	})
+	s.users = users.New(users.Config{
+		Reader: s.reader, Writer: s.writer, Feed: s.feed,
+		Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics, ScanPiece: cfg.faults.piece,
+	})
+	s.policies = policies.Table{Reader: s.reader, Writer: s.writer}
+	s.quarantine = &quarantine.Area{
+		Reader: s.reader, Writer: s.writer, Users: s.users, Feed: s.feed, Now: cfg.Now, Log: cfg.Log, Losses: m.aside,
+	}
+}
+
+// start starts all goroutines of the store. A panic in one of them fails the store.
+func (s *Store) start() {
+	run := func(wg *sync.WaitGroup, work func()) {
+		wg.Go(func() {
+			defer s.panics.All("the store")
+			work()
+		})
+	}
+	run(&s.writing, func() {
+		s.writer.Run(writer.Hooks{
+			Participants: []writer.Participant{s.users, s.feed}, Background: s.users.Digests,
+			Quarantine: s.quarantine.Move, BeforeAnswers: s.reportFirstUser,
+		})
+	})
+	for range reader.Goroutines {
+		run(&s.jobs, s.reader.Run)
+	}
+	cfg, ctx := &s.cfg, s.closing
+	run(&s.jobs, func() {
+		repeat(ctx, cmp.Or(cfg.faults.every, guardPeriod), func() bool {
+			s.guard.Check()
+			s.db.Audit()
+			return true
+		})
+	})
+	run(&s.jobs, func() {
+		if s.feed.Measure(ctx) && s.sweep() {
+			repeat(ctx, cmp.Or(cfg.faults.every, sweepPeriod), s.sweep)
+		}
+	})
+	run(&s.jobs, func() { repeat(ctx, users.ScanPeriod, s.users.Digests.Advance) })
+	run(&s.jobs, func() {
+		var next uint16
+		repeat(ctx, users.PruneCycle/shard.Count, func() bool {
+			s.users.PruneShard(ctx, next)
+			next = (next + 1) % shard.Count
+			return s.failure.Err() == nil
+		})
+	})
+	run(&s.jobs, func() { s.db.Reclaim(s.writer.Pad) })
+	if cfg.ProbeSyncs && !cfg.NoSync {
+		run(&s.jobs, func() { s.probe.Run(ctx, cfg.Dir, cfg.faults.SyncFile, cfg.Log) })
+	}
+}
+
+// repeat calls work once in every period, until work returns false or ctx ends.
+func repeat(ctx context.Context, period time.Duration, work func() (again bool)) {
+	tick := time.NewTicker(period)
+	defer tick.Stop()
+	for again := true; again; again = work() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// sweep trims the change feed and the quarantine. After an error it tries again next time, unless the store has failed.
+func (s *Store) sweep() (again bool) {
+	err := errors.Join(s.feed.Forget(), s.feed.ResolveLate(), s.quarantine.DropOld())
+	if err == nil {
+		err = s.feed.Retain(s.closing, s.cfg.Retention.Age, s.cfg.Retention.Bytes)
+	}
+	if err != nil {
+		s.cfg.Log.Warn("the change feed could not be trimmed", "error", err)
+	}
+	return s.failure.Err() == nil && s.closing.Err() == nil
+}
+
+// Close stores the queued commits, answers all waiting calls, and unlocks the directory. Later calls of other methods
+// get ErrClosed.
+func (s *Store) Close() error {
+	s.closeOnce.Do(func() {
+		s.writer.Close()
+		s.writing.Wait()
+		s.stop()
+		s.reader.Stop()
+		s.jobs.Wait()
+		s.feed.Close()
+		s.reader.Close()
+		s.closeErr = s.release()
+		if err := s.failure.Err(); err != nil {
+			s.closeErr = errors.Join(err, s.closeErr)
+		}
+	})
+	return s.closeErr
+}
+
+// release closes the database and unlocks the directory, as far as Open has acquired them.
+func (s *Store) release() (err error) {
+	if s.db != nil {
+		err = s.db.Close()
+	}
+	s.metrics.unregister()
+	if s.lock == nil {
+		return err
+	}
+	keepOwner(&s.cfg)
+	return errors.Join(err, s.lock.Close())
+}
+
+func keepOwner(cfg *Config) {
+	if err := datadir.KeepOwner(cfg.Dir); err != nil {
+		cfg.Log.Warn("files of the store belong to root, not to the owner of the directory", "error", err)
+	}
+}
+
+// HistoryDir is the name of package history's folder in a data directory. It is not part of the store's format.
+const HistoryDir = datadir.HistoryDir
+
+// CheckDir returns an error if Open would refuse dir because it is not a directory or holds other files than a store.
+// It takes no lock and changes nothing, so a node may be using the directory.
+func CheckDir(dir string) error { return datadir.CheckDir(dir) }
+
+// Reset renames a store to <dir>.broken-<time> and leaves an empty directory, in which Open creates a store with a new
+// identity. It deletes nothing. It refuses a directory that is in use or holds no store, and does nothing if the
+// directory is missing or empty.
+func Reset(dir string) error { return datadir.Reset(dir) }
