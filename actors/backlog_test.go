@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/admission"
+	"rollcall/actors/internal/user"
 	"rollcall/internal/norace"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -60,7 +62,7 @@ func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 // queueLogins keeps more connections waiting at a gateway than it admits, until the returned function is called.
 func (p *peerNode) queueLogins() (stop func()) {
 	ctx, cancel := context.WithCancel(p.t.Context())
-	for range 3 * minLoginRate {
+	for range 3 * admission.MinLoginRate {
 		go func() {
 			for ctx.Err() == nil {
 				_, _ = p.AdmitLogin(ctx) // it never says hello
@@ -85,14 +87,16 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 				d.forget()
 				n.kill("n3")
 				n.members("n1", "n2")
-				nodes[0].listLimiter.active = maxListRequestsWaiting // its disk hangs
+				for range admission.MaxListRequestsWaiting {
+					nodes[0].admission.Lists.Enter(func() {}) // never answered, as if the disk hung
+				}
 				stop := nodes[0].queueLogins()
 				defer stop()
 				defer time.AfterFunc(queuedFor, stop).Stop()
-				kept := min(queuedFor, presence.DefaultPolicy(home).Grace+maxLoginWait)
+				kept := min(queuedFor, presence.DefaultPolicy(home).Grace+user.MaxLoginWait)
 				wait(kept - time.Second)
 				d.neverSaw(presence.Offline)
-				wait(loginQueueMemory + 2*loginWaitStep)
+				wait(user.LoginQueueMemory + 2*user.LoginWaitStep)
 				d.wants(u, presence.Offline, presence.ActOffline)
 			})
 		})
@@ -111,10 +115,10 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 				}
 			}
 		}
-		if first := admitIn(helloPatience * 9 / 10); first > 16+minLoginRate {
+		if first := admitIn(admission.HelloPatience * 9 / 10); first > 16+admission.MinLoginRate {
 			t.Errorf("%d silent connections were admitted within the patience", first)
 		}
-		if later := admitIn(helloPatience); later <= 2*minLoginRate {
+		if later := admitIn(admission.HelloPatience); later <= 2*admission.MinLoginRate {
 			t.Errorf("%d were admitted afterwards", later)
 		}
 	})

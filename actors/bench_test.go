@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/write"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -40,7 +41,7 @@ func (s *sink) Close(CloseReason)     {}
 func benchWorld(b *testing.B) *world {
 	w := start(b)
 	m := &memoryStore{users: map[presence.UserID]persistence.Loaded{}}
-	w.System.store = m
+	w.backing.Store = m
 	w.fast(home)
 	return w
 }
@@ -49,7 +50,7 @@ func (w *world) sinks(n int) []*sink {
 	out := make([]*sink, n)
 	for i := range out {
 		out[i] = &sink{}
-		l, err := w.Attach(context.Background(), Attach{Key: EndpointKey{userAt(home, fmt.Sprint("viewer", i)), "e"}, Conn: out[i]})
+		l, err := w.Attach(context.Background(), Attach{Key: EndpointKey{User: userAt(home, fmt.Sprint("viewer", i)), ID: "e"}, Conn: out[i]})
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -95,7 +96,7 @@ func BenchmarkFanOut50(b *testing.B) {
 		if (i/publishers)%2 == 0 {
 			p = w.away()
 		}
-		w.node.Ask(userAddress(users[i%publishers]), p.message(nil), time.Minute, func(any, error) { <-inFlight })
+		w.node.Ask(userAddress(users[i%publishers]), message(p, write.Origin{}), time.Minute, func(any, error) { <-inFlight })
 	}
 	for range cap(inFlight) {
 		inFlight <- struct{}{}
@@ -125,7 +126,7 @@ func BenchmarkEndpointMemory(b *testing.B) {
 		w.watchAll(sinks, func(int) []presence.UserID { return users })
 		eventually(b, "the snapshots are there", func() bool { return total(sinks) >= endpoints*each })
 		w.passivate()
-		w.System.store.(*memoryStore).lists = nil
+		w.backing.Store.(*memoryStore).lists = nil
 		const registered = endpoints * each * 16 // in the publishers' lists
 		b.ReportMetric(float64(heap()-before-registered)/endpoints, "B/endpoint-with-50-watches")
 		runtime.KeepAlive(sinks)
@@ -138,11 +139,11 @@ func BenchmarkEndpointMemory(b *testing.B) {
 func BenchmarkUserMemory(b *testing.B) {
 	for range b.N {
 		w := benchWorld(b)
-		w.System.store = forgetful{}
+		w.backing.Store = forgetful{}
 		const watchers, users = 50, 5000
 		p := *w.rulesOf(home)
 		p.Quotas.WatchesPerEndpoint, p.Version = users, 2
-		w.System.policies.Put(p)
+		w.env.Policies.Put(p)
 		sinks := w.sinks(watchers)
 		list := make([]presence.UserID, users)
 		for i := range list {
@@ -157,10 +158,7 @@ func BenchmarkUserMemory(b *testing.B) {
 		w.watchAll(sinks, func(int) []presence.UserID { return list })
 		eventually(b, "the snapshots are there", func() bool { return total(sinks) >= watchers*users })
 		eventually(b, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
-		lists := 0
-		for _, e := range w.endpoints.byKey {
-			lists += 16 * cap(e.watches.list)
-		}
+		const lists = 16 * watchers * users
 		b.ReportMetric(float64(heap()-before-uint64(lists))/users, "B/user-with-50-watchers")
 		runtime.KeepAlive(list)
 	}
@@ -184,7 +182,7 @@ func (forgetful) LoadWatch(_ presence.UserID, _ string, done func(presence.Eleme
 func (forgetful) CommitPolicy(_ presence.Policy, done func(error)) { done(nil) }
 func (forgetful) Policies() ([]presence.Policy, error)             { return nil, nil }
 
-func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.System.policies.Of(t).Policy }
+func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.env.Policies.Of(t).Policy }
 
 // passivate lets every user that may go back to the store do so.
 func (w *world) passivate() {

@@ -95,28 +95,6 @@ func TestShedQueuesAreFilledAgain(t *testing.T) {
 	}
 }
 
-// Updates that did not even fit into the endpoint's mailbox are found again.
-func TestLostUpdatesAreFoundAgain(t *testing.T) {
-	w := start(t)
-	d := w.connect(bob, "phone")
-	d.add(alice)
-	d.sees(alice, presence.Offline, presence.ActOffline)
-	s := w.publish(alice, w.busy())
-	d.sees(alice, presence.Busy, presence.ActInACall)
-	d.mu.Lock()
-	delete(d.versions, alice)
-	delete(d.states, alice)
-	d.mu.Unlock()
-	w.endpoints.byKey[d.key].overflowed.Store(true)
-	if err := d.link.Ack(0); err != nil { // any turn will do
-		t.Fatal(err)
-	}
-	d.sees(alice, presence.Busy, presence.ActInACall)
-	if _, v := d.get(alice); v != s.Version {
-		t.Errorf("version %v, want %v", v, s.Version)
-	}
-}
-
 // Everybody publishes, watches, unwatches, blocks and reconnects at once. When
 // it is quiet every device shows what a fresh read gives, and no version has
 // ever gone back.
@@ -193,7 +171,6 @@ func TestNotifyFromAnotherNode(t *testing.T) {
 	d.add(alice)
 	d.sees(alice, presence.Offline, presence.ActOffline)
 	_, have := d.get(alice)
-	e := w.endpoints.byKey[d.key]
 	state, err := messages.FromState(presence.State{Availability: presence.Away, Activity: presence.ActAway}).MarshalVT()
 	if err != nil {
 		t.Fatal(err)
@@ -201,12 +178,12 @@ func TestNotifyFromAnotherNode(t *testing.T) {
 	n := &messages.Notify{
 		Publisher: messages.FromUser(alice), Version: uint64(have) + 1<<16,
 		State:     state,
-		Endpoints: []uint32{e.number, e.number + 1000},
+		Endpoints: []uint32{d.number(), d.number() + 1000},
 	}
-	w.endpoints.onNotify(n)
+	w.gateway.Deliverer.OnNotify(n)
 	d.sees(alice, presence.Away, presence.ActAway)
-	w.endpoints.onNotify(&messages.Notify{Publisher: &messages.User{Mri: "garbage"}})
-	w.endpoints.onNotify(&messages.Notify{Publisher: messages.FromUser(dave), Endpoints: []uint32{e.number}}) // nobody watches
+	w.gateway.Deliverer.OnNotify(&messages.Notify{Publisher: &messages.User{Mri: "garbage"}})
+	w.gateway.Deliverer.OnNotify(&messages.Notify{Publisher: messages.FromUser(dave), Endpoints: []uint32{d.number()}}) // nobody watches
 	if w.metric("rollcall_messages_dropped_total") != 1 {
 		t.Error("garbage was not counted")
 	}

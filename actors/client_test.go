@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"reflect"
 	"sync"
 	"testing"
 	"time"
@@ -41,7 +42,7 @@ type device struct {
 }
 
 func (w *world) device(u presence.UserID, id string) *device {
-	d := &device{t: w.t, w: w, key: EndpointKey{u, id}}
+	d := &device{t: w.t, w: w, key: EndpointKey{User: u, ID: id}}
 	d.states, d.versions = map[presence.UserID]presence.State{}, map[presence.UserID]presence.Version{}
 	d.answers = map[uint64]Answer{}
 	return d
@@ -229,4 +230,9 @@ func (d *device) sees(u presence.UserID, a presence.Availability, act presence.A
 		s, v := d.get(u)
 		return v != 0 && s.Availability == a && s.Activity == act
 	})
+}
+
+// number returns the number by which owners know the device's endpoint. The API does not show it.
+func (d *device) number() uint32 {
+	return uint32(reflect.ValueOf(d.link).Elem().FieldByName("endpoint").Elem().FieldByName("number").Uint())
 }

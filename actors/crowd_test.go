@@ -80,7 +80,7 @@ func TestCrowdsThatMeetAreOne(t *testing.T) {
 	w.read(alice, alice)
 	other := keeping(alice, presence.MaxKept, "door", w.clock.now())
 	w.absorb(other)
-	w.merged(other)
+	w.owner.Merged(other)
 	eventually(t, "as many sessions as there may be", func() bool {
 		live, _ := w.stored(alice)
 		return live == presence.MaxKept

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/user"
 	"rollcall/presence"
 )
 
@@ -30,21 +31,21 @@ func TestDeliveryTimeHasNoDeliberateWaiting(t *testing.T) {
 		flap := func(times int, pause time.Duration) {
 			for i := range times {
 				p := []Publish{w.available(), w.away()}[i%2]
-				p.Received = w.System.now().Add(-time.Second)
+				p.Received = w.clock.now().Add(-time.Second)
 				w.publish(alice, p)
 				wait(pause)
 			}
 		}
 		const name = "rollcall_publish_delivery_seconds"
-		flap(paceBurst+1, time.Millisecond)
+		flap(user.PaceBurst+1, time.Millisecond)
 		wait(10 * time.Second)
-		if sum, acked := w.seconds(name), w.seconds("rollcall_publish_ack_seconds"); sum != paceBurst+1 || acked < sum+2 {
+		if sum, acked := w.seconds(name), w.seconds("rollcall_publish_ack_seconds"); sum != user.PaceBurst+1 || acked < sum+2 {
 			t.Errorf("with pacing: %v s until written, %v s until acknowledged", sum, acked)
 		}
 
 		d.setDeaf(true)
 		w.fast(home)
-		flap(2*w.limits.Window, 10*time.Millisecond)
+		flap(2*w.gateway.Limits.Window, 10*time.Millisecond)
 		d.setDeaf(false)
 		wait(10 * time.Second)
 		d.wants(alice, presence.Away, presence.ActAway)

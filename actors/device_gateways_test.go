@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -29,10 +31,10 @@ func TestLateWordOfAnOldGateway(t *testing.T) {
 		}
 		old := nodes[0].self.Name()
 		tell(&messages.Subscribe{Endpoint: "phone", Gateway: old, Attached: before})
-		end := Publish{Device: "phone", gateway: old, Mutations: []presence.Mutation{{
+		end := Publish{Device: "phone", Mutations: []presence.Mutation{{
 			Op: presence.Lease, Key: presence.SessionKey("phone"), Expires: time.Now().Add(time.Second).UnixMilli(),
 		}}}
-		tell(end.message(nil))
+		tell(message(end, write.Origin{Gateway: old}))
 		wait(3 * time.Second)
 		if now.reason() != 0 {
 			t.Errorf("the present connection was closed for %v", now.reason())
@@ -58,11 +60,8 @@ func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 			}
 		}
 		renew := func(x presence.Mutation) {
-			p := Publish{
-				Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{x},
-				gateway: nodes[1].self.Name(), attached: second,
-			}
-			tell(p.message(nil))
+			p := Publish{Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{x}}
+			tell(message(p, write.Origin{Gateway: nodes[1].self.Name(), Attached: second}))
 		}
 		key := presence.SessionKey("phone")
 		renew(presence.Mutation{
@@ -99,11 +98,11 @@ func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
 	d := w.connect(alice, "phone")
 	d.publishSession(1, presence.Busy, presence.ActInACall)
 	said := func(a presence.Availability, act presence.Activity) {
-		p := Publish{Device: "phone", Received: w.now(), republished: true, Mutations: []presence.Mutation{{
-			Op: presence.Put, Key: presence.SessionKey("phone"), Expires: w.now().Add(LeaseTime).UnixMilli(),
+		p := Publish{Device: "phone", Received: w.clock.now(), Mutations: []presence.Mutation{{
+			Op: presence.Put, Key: presence.SessionKey("phone"), Expires: w.clock.now().Add(LeaseTime).UnixMilli(),
 			Value: presence.Session{Availability: a, Activity: act, Leased: true},
 		}}}
-		got, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message(nil))
+		got, err := env.Ask[*messages.Published](t.Context(), w.env, userAddress(alice), message(p, write.Origin{Again: true}))
 		if err != nil || got.Error.Err() != nil {
 			t.Fatal(err, got.GetError())
 		}
@@ -112,8 +111,8 @@ func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
 	if got := w.read(alice, alice).State.Availability; got != presence.Busy {
 		t.Errorf("it is %v", got)
 	}
-	end := Publish{Device: "phone", Received: w.now(), Mutations: []presence.Mutation{{Op: presence.Clear, Key: presence.SessionKey("phone")}}}
-	if _, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), end.message(nil)); err != nil {
+	end := Publish{Device: "phone", Received: w.clock.now(), Mutations: []presence.Mutation{{Op: presence.Clear, Key: presence.SessionKey("phone")}}}
+	if _, err := env.Ask[*messages.Published](t.Context(), w.env, userAddress(alice), message(end, write.Origin{})); err != nil {
 		t.Fatal(err)
 	}
 	said(presence.BeRightBack, presence.ActBeRightBack)
@@ -178,7 +177,7 @@ func TestStallsDoNotKeepGhosts(t *testing.T) {
 		n.members("n2", "n3")
 		for range 4 {
 			wait(4 * time.Second)
-			nodes[1].stalls.n.Add(1)
+			nodes[1].env.Stalls.Total.Add(1)
 			nodes[1].read(bob, u)
 		}
 		wait(2 * time.Second)
@@ -196,7 +195,8 @@ func TestStallGivesLivingSessionsTime(t *testing.T) {
 		n.losing(func(_, _ string, e *messages.Envelope) bool {
 			renews := slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool {
 				var p messages.Publish
-				return r.Type == "rollcall.v1.Publish" && proto.Unmarshal(r.Body, &p) == nil && onlyLeases(&p)
+				return r.Type == "rollcall.v1.Publish" && proto.Unmarshal(r.Body, &p) == nil &&
+					!slices.ContainsFunc(p.Mutations, func(m *messages.Mutation) bool { return presence.Op(m.Op) != presence.Lease })
 			})
 			if renews {
 				lost++
@@ -204,7 +204,7 @@ func TestStallGivesLivingSessionsTime(t *testing.T) {
 			return renews
 		})
 		wait(LeaseTime - 5*time.Second)
-		nodes[1].stalls.n.Add(1)
+		nodes[1].env.Stalls.Total.Add(1)
 		nodes[1].read(bob, u)
 		wait(PingEvery + 6*time.Second) // the lease of before has ended
 		n.losing(nil)
@@ -237,7 +237,7 @@ func TestLatePublishOfAnOldGateway(t *testing.T) {
 		wait(time.Millisecond)
 		phone.publishSession(1, presence.Away, presence.ActAway)
 		for _, owner := range []string{"the owner", "its successor"} {
-			a, err := ask[*messages.Published](t.Context(), nodes[0].System, userAddress(u), late)
+			a, err := env.Ask[*messages.Published](t.Context(), nodes[0].env, userAddress(u), late)
 			if err != nil || a.GetError().Err() == nil {
 				t.Errorf("%s has taken it: %v, %v", owner, a, err)
 			}
@@ -262,7 +262,7 @@ func TestPublishOnAConnectionThatWasLeft(t *testing.T) {
 		phone := nodes[1].connect(u, "phone")
 		phone.publishSession(1, presence.Away, presence.ActAway)
 		wait(time.Second)
-		a, err := ask[*messages.Published](t.Context(), nodes[0].System, userAddress(u), word(nodes[0], left, presence.Busy))
+		a, err := env.Ask[*messages.Published](t.Context(), nodes[0].env, userAddress(u), word(nodes[0], left, presence.Busy))
 		if err != nil || a.GetError().Err() == nil {
 			t.Errorf("it was taken: %v, %v", a, err)
 		}
@@ -301,15 +301,15 @@ func TestDeviceOutlivesBothCopies(t *testing.T) {
 }
 
 // word is what a device has said at a gateway, on its way to the owner.
-func word(at *peerNode, attached time.Time, a presence.Availability) *messages.Publish {
+func word(at *peerNode, attached time.Time, a presence.Availability) *write.Message {
 	act := map[presence.Availability]presence.Activity{
 		presence.Available: presence.ActAvailable, presence.Busy: presence.ActInACall, presence.Away: presence.ActAway,
 	}
 	said := presence.Session{Availability: a, Activity: act[a], Leased: true}
 	p := put(presence.SessionKey("phone"), said, time.Now().Add(time.Minute))
-	p.Device, p.Received, p.gateway, p.attached = "phone", time.Now(), at.self.Name(), attached.UnixMilli()
-	p.id = uint64(p.Received.UnixMicro())
-	return p.message(fromStamp(at.ownWrite().Stamp)).(*messages.Publish)
+	p.Device, p.Received = "phone", time.Now()
+	out := write.Outgoing{Publish: p, Origin: write.Origin{Gateway: at.self.Name(), Attached: attached.UnixMilli(), ID: uint64(p.Received.UnixMicro())}}
+	return out.Message(write.FromStamp(at.writes.Own().Stamp)).(*write.Message)
 }
 
 func hangs(t *testing.T, asks bool) {
@@ -317,8 +317,8 @@ func hangs(t *testing.T, asks bool) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
 		began := time.Now()
-		say := func(at *peerNode, m *messages.Publish) error {
-			a, err := ask[*messages.Published](t.Context(), at.System, userAddress(u), m)
+		say := func(at *peerNode, m *write.Message) error {
+			a, err := env.Ask[*messages.Published](t.Context(), at.env, userAddress(u), m)
 			if err == nil {
 				err = a.GetError().Err()
 			}
@@ -344,7 +344,7 @@ func hangs(t *testing.T, asks bool) {
 		if asks { // as after a stop
 			n.losing(nil)
 			nodes[1].replicator.MarkAllOutOfSync()
-			nodes[1].stalls.n.Add(1)
+			nodes[1].env.Stalls.Total.Add(1)
 		}
 		if say(nodes[1], second) == nil {
 			t.Error("it was acknowledged")
@@ -363,9 +363,9 @@ func hangs(t *testing.T, asks bool) {
 	})
 }
 
-// The lease that a dead owner has stored can last for most of a minute. A device of the dead node
-// is gone after its grace all the same, also if its user is loaded only after the death.
-func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
+// onlyGhostEnds kills the owner of two users and then calls meanwhile. The ghost, whose device was
+// connected to the dead node, must be offline by then. The other user must never go offline.
+func onlyGhostEnds(t *testing.T, meanwhile func(*network)) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		ghost, living := n.userOn("n1", "ghost"), n.userOn("n1", "living")
@@ -376,7 +376,7 @@ func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
 		wait(time.Second)
 		n.kill("n1")
 		n.members("n2", "n3")
-		wait(18 * time.Second)
+		meanwhile(n)
 		d.wants(ghost, presence.Offline, presence.ActOffline)
 		d.forget()
 		wait(2 * LeaseTime)
@@ -385,27 +385,21 @@ func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
 	})
 }
 
+// The lease that a dead owner has stored can last for most of a minute. A device of the dead node
+// is gone after its grace all the same, also if its user is loaded only after the death.
+func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
+	onlyGhostEnds(t, func(n *network) {
+		wait(18 * time.Second)
+	})
+}
+
 // A node that returns within the grace of its former devices does not start that grace again.
 func TestGhostsEndThoughTheirNodeReturns(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		ghost, living := n.userOn("n1", "ghost"), n.userOn("n1", "living")
-		nodes[0].connect(ghost, "phone").publishSession(1, presence.Busy, presence.ActInACall)
-		nodes[2].connect(living, "phone").publishSession(1, presence.Busy, presence.ActInACall)
-		d := nodes[1].connect(bob, "desk")
-		d.add(ghost, living)
-		wait(time.Second)
-		n.kill("n1")
-		n.members("n2", "n3")
+	onlyGhostEnds(t, func(n *network) {
 		wait(5 * time.Second)
 		n.restart("n1", 0)
 		n.members("n1", "n2", "n3")
 		wait(13 * time.Second)
-		d.wants(ghost, presence.Offline, presence.ActOffline)
-		d.forget()
-		wait(2 * LeaseTime)
-		d.neverSaw(presence.Offline)
-		d.wants(living, presence.Busy, presence.ActInACall)
 	})
 }
 
@@ -429,7 +423,7 @@ func TestGhostsEndWhenTheirSessionArrivesLate(t *testing.T) {
 		for i := range late.Elements {
 			late.Elements[i].Stamp.Version++
 		}
-		nodes[1].merged(late)
+		nodes[1].owner.Merged(late)
 		wait(17 * time.Second)
 		d.wants(ghost, presence.Offline, presence.ActOffline)
 	})

@@ -1,22 +1,30 @@
-// Package actors holds the actors that do Rollcall's work and the typed client
-// through which gateways speak to them.
+// Package actors runs the virtual actors of one node, and is the client for the actors of the whole
+// cluster. System is its only entry point. It connects the packages below internal/ and forwards to them:
 //
-// The user actor owns one user's record, aggregate, version and live list of
-// watching endpoints; the endpoint actor owns what one connected client watches
-// and has not acknowledged; the tenant actor owns a tenant's policy.
+//   - user: the actor that owns one user's presence, watchers and stored watch lists
+//   - endpoint: the actor that serves one client, and the gateway that hosts it
+//   - tenant: the actor that owns a tenant's policy
+//   - write: the stamps that order writes, and the messages of a publish
+//   - interest: the checksums that detect lost registrations
+//   - subscription: subscriptions whose receivers are notified by webhook calls
+//   - handoff: the move of active users to a new owner
+//   - admission: the delay of logins and background work under overload
+//   - env: the services and timing constants that all of them share
+//
+// A node has two roles. It is the owner of the users in its shards, and the gateway of the clients
+// that are connected to it. A registration tells a user's owner that an endpoint watches the user.
 //
 //	Publish -> user actor -> store (group commit) -> answer -> fan-out
 //	                                                   | one Update, shared
-//	Watch -> endpoint actor -> own user actor (durable list)
-//	            ^  \-> each publisher's user actor: who may see what, snapshot
+//	Watch -> endpoint actor -> own user actor (stored list)
+//	            ^  \-> each publisher's user actor: permission check, snapshot
 //	            |                                                  |
 //	            +------------- Update (newest per publisher) <-----+
 //	            v
 //	         trouter.Queue -> batch -> Conn -> client -> ack
 //
-// Promises. A write is stored under the stamp of its gateway, so it never replaces a later one
-// (package order). A state is announced only after it is committed. A publisher's
-// states reach an endpoint in the order of their versions; some may be skipped,
-// the newest never is. Nothing in a turn waits: the store answers by message,
-// sockets take bytes without blocking.
+// A write is stored under the stamp that its gateway gave it, so it never replaces a later one (see
+// package order). A state is announced only after it is committed. A publisher's states reach an
+// endpoint in the order of their versions; some may be skipped, but never the newest. No actor blocks:
+// the store answers by message, and connections buffer their output.
 package actors

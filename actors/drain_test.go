@@ -25,7 +25,7 @@ func elsewhere(u presence.UserID) string { return "https://" + strings.TrimPrefi
 
 // arrived says that a device has connected to another gateway.
 func (w *world) arrived(d *device) {
-	w.endpoints.onSuperseded(&messages.Superseded{User: messages.FromUser(d.key.User), Endpoint: d.key.ID})
+	w.tellSelf(&messages.Superseded{User: messages.FromUser(d.key.User), Endpoint: d.key.ID})
 }
 
 // crowd are devices of as many users.
@@ -168,7 +168,7 @@ func TestLeavingNodeTakesNoEndpoints(t *testing.T) {
 		for name, a := range map[string]Attach{
 			"moved":     {Key: d.key, Conn: d},
 			"in grace":  {Key: gone.key, Conn: gone},
-			"a new one": {Key: EndpointKey{alice, "desk"}, Conn: w.device(alice, "desk")},
+			"a new one": {Key: EndpointKey{User: alice, ID: "desk"}, Conn: w.device(alice, "desk")},
 		} {
 			if _, err := w.Attach(t.Context(), a); !errors.Is(err, messages.ErrClosing) {
 				t.Errorf("%s: %v, want ErrClosing", name, err)

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -36,11 +38,11 @@ func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
 			wait(20 * time.Second)
 			d.setDeaf(false)
 			d.speak()
-			wait(silentCheckEvery + tickSlack)
+			wait(endpoint.SilentCheckEvery + tickSlack)
 			watcher.wants(bob, presence.Busy, presence.ActInACall)
 			wait(5 * time.Minute)
 			d.setDeaf(true)
-			wait(time.Until(d.LastHeard().Add(SilentAfter + silentCheckEvery + tickSlack)))
+			wait(time.Until(d.LastHeard().Add(SilentAfter + endpoint.SilentCheckEvery + tickSlack)))
 			if d.reason() != CloseSilent {
 				t.Errorf("after a minute of silence: reason %v, want silent", d.reason())
 			}
@@ -112,7 +114,7 @@ func TestSleepingDevice(t *testing.T) {
 // An owner of the first release that does not know a device's gateway yet waits 30 s to
 // hear of the device.
 func TestFirstReleaseHearsOfDevicesInTime(t *testing.T) {
-	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, afterFirstRelease: renewEveryLease + time.Second} {
+	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, env.AfterFirstRelease: env.RenewLeaseEvery + time.Second} {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes, _, _ := n.calling()
 			for _, p := range nodes {

@@ -19,7 +19,7 @@ func TestAnErasedUsersEndpointKeepsNoList(t *testing.T) {
 					d.link.Closed()
 				}
 				// Erase itself needs a history, which these nodes do not keep.
-				if err := w.eraseList(t.Context(), w.ownWrite(), bob, presence.WatchKey("h")); err != nil {
+				if err := w.users.EraseList(t.Context(), w.writes.Own(), bob, presence.WatchKey("h")); err != nil {
 					t.Fatal(err)
 				}
 				if err := w.EndErased(t.Context(), bob); err != nil {

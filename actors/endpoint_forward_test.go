@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
 	"rollcall/messages"
@@ -115,7 +116,7 @@ func TestForwardedPublishKeepsItsPlace(t *testing.T) {
 // Only the gateway at which a write arrived knows that its refusal was prompt, and may stamp it again.
 func TestForwardedWritesAreRestampedWhereTheyArrived(t *testing.T) {
 	inForwarding(t, func(s *failover) {
-		ahead := s.live.ownWrite()
+		ahead := s.live.writes.Own()
 		ahead.Stamp.Version += presence.Version(time.Second.Milliseconds() << 16)
 		s.must(nil, s.phone.link.Stamped(ahead).Publish(1, deviceState(presence.Away, presence.ActAway)))
 		s.must(nil, s.phone.link.Stamped(ahead).Watch(2, WatchChange{Add: []presence.UserID{bob}}))
@@ -176,7 +177,7 @@ func TestWelcomeCountsAnInheritedList(t *testing.T) {
 		wait(time.Second)
 		s.kill("n3")
 		began := time.Now()
-		if hello(s.live); time.Since(began) > inheritTimeout {
+		if hello(s.live); time.Since(began) > endpoint.InheritTimeout {
 			t.Errorf("the welcome waited %v for a silent owner", time.Since(began))
 		}
 	})

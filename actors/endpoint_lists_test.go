@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/admission"
+	"rollcall/actors/internal/endpoint"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -16,7 +18,7 @@ func TestListChangesOfAnEndpointFollowEachOther(t *testing.T) {
 	d := w.connect(alice, "phone")
 	before := w.store.count()
 	w.store.hold()
-	const sent = maxListChanges + 11 // one is under way, ten do not fit
+	const sent = endpoint.MaxListChanges + 11 // one is under way, ten do not fit
 	for i := range uint64(sent) {
 		c := WatchChange{Replace: i == 0, Add: []presence.UserID{{Tenant: home, MRI: fmt.Sprintf("8:orgid:%08d-0000-4000-8000-000000000000", i)}}}
 		if err := d.link.Watch(100+i, c); err != nil {
@@ -26,11 +28,11 @@ func TestListChangesOfAnEndpointFollowEachOther(t *testing.T) {
 	eventually(t, "what does not fit is refused", func() bool { _, refused := d.tally(100); return refused == 10 })
 	eventually(t, "the first is being stored", func() bool { return w.store.count() == before+1 })
 	w.store.release()
-	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == maxListChanges+1 })
+	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxListChanges+1 })
 	d.mu.Lock()
-	last := d.answers[100+maxListChanges].Watching
+	last := d.answers[100+endpoint.MaxListChanges].Watching
 	d.mu.Unlock()
-	if last != maxListChanges+1 {
+	if last != endpoint.MaxListChanges+1 {
 		t.Errorf("in the end %d are watched", last)
 	}
 }
@@ -67,7 +69,7 @@ func TestListIsReadAgain(t *testing.T) {
 // their turn.
 func TestListsAreAskedForInTurn(t *testing.T) {
 	w := start(t)
-	const sent = maxListRequests + 50
+	const sent = admission.MaxListRequests + 50
 	clients := make([]*device, sent)
 	for i := range clients {
 		clients[i] = w.connect(presence.UserID{Tenant: home, MRI: fmt.Sprintf("8:orgid:%08d-0000-4000-8000-000000000000", i)}, "desk")
@@ -80,8 +82,8 @@ func TestListsAreAskedForInTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the first are being stored", func() bool { return w.store.count() == before+maxListRequests })
-	eventually(t, "the others wait for their turn", func() bool { return w.Interest().Waiting == sent-maxListRequests })
+	eventually(t, "the first are being stored", func() bool { return w.store.count() == before+admission.MaxListRequests })
+	eventually(t, "the others wait for their turn", func() bool { return w.Interest().Waiting == sent-admission.MaxListRequests })
 	w.store.release()
 	for _, d := range clients {
 		eventually(t, "a list is stored", func() bool { ok, _ := d.tally(100); return ok == 1 })
@@ -91,8 +93,4 @@ func TestListsAreAskedForInTurn(t *testing.T) {
 	}
 }
 
-func underWay(w *world) int {
-	w.listLimiter.mu.Lock()
-	defer w.listLimiter.mu.Unlock()
-	return w.listLimiter.active
-}
+func underWay(w *world) int { return w.admission.Lists.Unanswered() - w.admission.Lists.Waiting() }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
 	"rollcall/presence"
 )
 
@@ -35,13 +36,13 @@ func TestQueuedStatesCollapseToTheNewest(t *testing.T) {
 	if err := d.link.Publish(120, note); err != nil {
 		t.Fatal(err)
 	}
-	d.queueStates(121, maxPublishes-19) // the last one does not fit
+	d.queueStates(121, endpoint.MaxPublishes-19) // the last one does not fit
 	eventually(t, "the queue is full", func() bool { _, refused := d.tally(100); return refused == 1 })
 	if ok, _ := d.tally(100); ok != 0 {
 		t.Errorf("%d publishes were answered before any was stored", ok)
 	}
 	w.store.release()
-	eventually(t, "all are answered", func() bool { ok, _ := d.tally(100); return ok == maxPublishes+1 })
+	eventually(t, "all are answered", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
 	if commits := w.store.count() - before; commits != 4 {
 		t.Errorf("%d commits, want the first state, the newest before the note, the note and the newest state", commits)
 	}
@@ -50,8 +51,7 @@ func TestQueuedStatesCollapseToTheNewest(t *testing.T) {
 	}
 }
 
-// States that were replaced in the queue fail with the newest, and the endpoint goes back to the
-// state before them all.
+// States that were replaced in the queue fail with the newest.
 func TestCollapsedStatesFailTogether(t *testing.T) {
 	w := start(t)
 	w.fast(home)
@@ -76,10 +76,4 @@ func TestCollapsedStatesFailTogether(t *testing.T) {
 	if ok, _ := d.tally(100); ok != 0 {
 		t.Errorf("%d states were acknowledged, and none was stored", ok)
 	}
-	kept := make(chan presence.Availability, 1)
-	eventually(t, "the endpoint keeps the stored state", func() bool {
-		look := func(e *endpoint) { kept <- e.session.last.Value.(presence.Session).Availability }
-		d.link.endpoint.mailbox.PostOwn(&inspection{look, make(chan struct{})})
-		return <-kept == presence.Available
-	})
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -36,7 +39,7 @@ func TestPublishesOfAnEndpointFollowEachOther(t *testing.T) {
 	d.publishSession(1, presence.Available, presence.ActAvailable)
 	before := w.store.count()
 	w.store.hold()
-	const sent = maxPublishes + 11 // one is under way, ten do not fit
+	const sent = endpoint.MaxPublishes + 11 // one is under way, ten do not fit
 	for i := range uint64(sent) {
 		p := put(presence.NoteKey, presence.Note{Content: fmt.Sprint("note ", i)}, time.Time{})
 		if err := d.link.Publish(100+i, p); err != nil {
@@ -49,8 +52,8 @@ func TestPublishesOfAnEndpointFollowEachOther(t *testing.T) {
 		t.Errorf("%d were answered before the first was stored", ok)
 	}
 	w.store.release()
-	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == maxPublishes+1 })
-	if got := w.read(alice, alice).State.Note.Content; got != fmt.Sprint("note ", maxPublishes) {
+	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
+	if got := w.read(alice, alice).State.Note.Content; got != fmt.Sprint("note ", endpoint.MaxPublishes) {
 		t.Errorf("in the end the note is %q", got)
 	}
 }
@@ -63,8 +66,8 @@ func TestRepeatedAndOvertakenPublishes(t *testing.T) {
 	base := uint64(time.Now().UnixMicro())
 	send := func(id uint64, note string) *messages.Published {
 		p := put(presence.NoteKey, presence.Note{Content: note}, time.Time{})
-		p.Device, p.gateway, p.id = "phone", w.node.Name, base+id
-		a, err := ask[*messages.Published](t.Context(), w.System, userAddress(alice), p.message(nil))
+		p.Device = "phone"
+		a, err := env.Ask[*messages.Published](t.Context(), w.env, userAddress(alice), message(p, write.Origin{Gateway: w.node.Name, ID: base + id}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -78,7 +78,7 @@ func TestLongNotesReachASlowClient(t *testing.T) {
 // processor in peace.
 func TestQueueTooSmallForAnything(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
-		w.System.limits.QueueBytes = 10
+		w.gateway.Limits.QueueBytes = 10
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		wait(30 * time.Second)
@@ -100,7 +100,7 @@ func (c *wakeful) LastHeard() time.Time { return c.w.clock.now() }
 func TestConnectedEndpointRenewsItsList(t *testing.T) {
 	w := start(t)
 	conn := &wakeful{w: w}
-	l, err := w.Attach(t.Context(), Attach{Key: EndpointKey{bob, "phone"}, Conn: conn})
+	l, err := w.Attach(t.Context(), Attach{Key: EndpointKey{User: bob, ID: "phone"}, Conn: conn})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,8 +173,8 @@ func TestPanicOfAnEndpointEndsItCleanly(t *testing.T) {
 		if w.metric("rollcall_actor_panics_total") == 0 {
 			t.Fatal("no panic: this test shows nothing")
 		}
-		if d.reason() != CloseGoingAway || len(w.endpoints.byKey) != 0 || w.watchedUsers.find(alice) != nil {
-			t.Errorf("reason %v, %d endpoints, alice interned: %v", d.reason(), len(w.endpoints.byKey), w.watchedUsers.find(alice) != nil)
+		if watched, _ := w.watched(alice); d.reason() != CloseGoingAway || w.Interest().Endpoints != 0 || watched {
+			t.Errorf("reason %v, %d endpoints, alice interned: %v", d.reason(), w.Interest().Endpoints, watched)
 		}
 		for _, gauge := range []string{"connections", "endpoints", "queue_items", "inflight_batches"} {
 			if n := w.metric("rollcall_" + gauge); n != 0 {
@@ -228,26 +228,6 @@ func TestResumeThatClaimsTooMuchIsANewSession(t *testing.T) {
 	})
 }
 
-// The numbers of users that nobody shows any more are used again, so that they
-// do not run out; those in use are never given twice.
-func TestPublisherNumbersAreUsedAgain(t *testing.T) {
-	var p watchedUsers
-	p.init()
-	kept := p.acquire(alice)
-	highest := kept.number
-	for range 10 * watchedUserShards {
-		x := p.acquire(bob)
-		if x.number == kept.number {
-			t.Fatal("two users have one number")
-		}
-		highest = max(highest, x.number)
-		p.release(x)
-	}
-	if highest > 3*watchedUserShards {
-		t.Errorf("number %d for two users", highest)
-	}
-}
-
 // Bye ends the session at once, also of a client that has used up its rate.
 func TestByeIsNotHeldBackByTheRate(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
@@ -271,21 +251,4 @@ func TestByeIsNotHeldBackByTheRate(t *testing.T) {
 		}
 		watcher.wants(bob, presence.Offline, presence.ActOffline)
 	})
-}
-
-// A connection that arrives while the node goes away is told so.
-func TestAttachWhileTheNodeCloses(t *testing.T) {
-	w := start(t)
-	d := w.connect(bob, "phone")
-	e := w.endpoints.byKey[d.key]
-	w.endpoints.closeAll()
-	eventually(t, "the client is told", func() bool { return d.reason() == CloseGoingAway })
-	late := w.device(bob, "phone")
-	done := make(chan attachResult, 1)
-	if err := e.mailbox.Post(&attach{Attach: Attach{Key: late.key, Conn: late}, done: done}); err != nil {
-		t.Fatal(err)
-	}
-	if r := <-done; r.link != nil {
-		t.Error("a node that goes away has taken a connection")
-	}
 }

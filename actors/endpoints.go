@@ -2,282 +2,168 @@ package actors
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
-	"errors"
-	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
-	"rollcall/cluster"
-	"rollcall/messages"
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
 
-// EndpointKey names an endpoint of a user: the id is the client's own, stable
-// over its reconnects.
-type EndpointKey struct {
-	User presence.UserID
-	ID   string
+// This file is the API for the endpoints of this gateway.
+
+const (
+	// EndpointGrace is how long an endpoint waits for its client to reconnect.
+	EndpointGrace = endpoint.EndpointGrace
+	// PingEvery is the longest interval between two messages from the node, as announced to clients.
+	PingEvery = endpoint.PingEvery
+	// AskAfter is how long a connection may be silent before it is pinged.
+	AskAfter = endpoint.AskAfter
+	// SilentAfter is how long a connection may be silent before it is closed.
+	SilentAfter = endpoint.SilentAfter
+	// WatchLease is how long an endpoint's stored watch list outlives its last connection.
+	WatchLease = env.WatchLease
+	// MovesPerSecond is the default for Drain.PerSecond.
+	MovesPerSecond = endpoint.MovesPerSecond
+	// DefaultOrg is the organisation in the endpoint URLs of tenants that have none.
+	DefaultOrg = endpoint.DefaultOrg
+	// ForwardProtocol is the first version of the protocol between nodes that forwards requests for endpoints.
+	ForwardProtocol = env.ForwardProtocol
+)
+
+// The reasons for which an endpoint closes a connection.
+const (
+	CloseSuperseded = endpoint.CloseSuperseded // the same endpoint connected again
+	CloseSlow       = endpoint.CloseSlow       // the client acknowledged nothing for too long
+	CloseSilent     = endpoint.CloseSilent     // the client sent nothing for too long
+	CloseGoingAway  = endpoint.CloseGoingAway  // the node is shutting down
+	CloseProtocol   = endpoint.CloseProtocol   // the client acknowledged a batch that was never sent
+	CloseEnded      = endpoint.CloseEnded      // the client signed out
+)
+
+// The values of DeliveryStatus.
+const (
+	Acknowledged = endpoint.Acknowledged // the device has acknowledged the change or a later one
+	Lagging      = endpoint.Lagging      // the change is still on its way
+	Untold       = endpoint.Untold       // the device will not get the change
+	Uncertain    = endpoint.Uncertain    // the gateway no longer has the data to decide
+)
+
+// The types that front ends and the admin API exchange with endpoints.
+type (
+	EndpointKey    = endpoint.EndpointKey    // identifies an endpoint
+	Conn           = endpoint.Conn           // a client's connection, implemented by each front end
+	CloseReason    = endpoint.CloseReason    // the reason passed to Conn.Close
+	Attach         = endpoint.Attach         // an authenticated hello
+	Attached       = endpoint.Attached       // the answer to a hello
+	Link           = endpoint.Link           // a front end's handle on an endpoint
+	StampedLink    = endpoint.StampedLink    // a Link for one write that is already stamped
+	WatchChange    = endpoint.WatchChange    // a change to a watch list
+	Answer         = endpoint.Answer         // the result of a client's request
+	Update         = endpoint.Update         // a user's state on its way to clients
+	Drain          = endpoint.Drain          // the options of MoveEndpoints
+	Hint           = endpoint.Hint           // where and when a client should reconnect
+	EndpointStatus = endpoint.EndpointStatus // an endpoint's connection and queue
+	WatchStatus    = endpoint.WatchStatus    // the delivery state of one watch
+	Delivery       = endpoint.Delivery       // the Progress of a change towards one endpoint
+	Progress       = endpoint.Progress       // a DeliveryStatus with its reason
+	DeliveryStatus = endpoint.DeliveryStatus // whether a device has received a change
+)
+
+// AdmitLogin delays a new connection while its login would slow down connected clients. It returns the
+// error of ctx, or a function to call once the connection's hello has been handled.
+func (s *System) AdmitLogin(ctx context.Context) (greeted func(), err error) {
+	return s.admission.AdmitLogin(ctx)
 }
 
-// endpoints finds the endpoint actors of this gateway: by the client's id, by
-// the secret in the endpoint's URL, and by the number that registrations carry.
-// Numbers are never used twice, so that no update can reach a later endpoint.
-type endpoints struct {
-	sys     *System
-	next    atomic.Uint32
-	mu      sync.Mutex
-	byKey   map[EndpointKey]*endpoint
-	byURL   map[secret]*endpoint
-	perUser map[presence.UserID][]*endpoint // oldest first, without subscriptions
-	closed  bool
-
-	numbersMu sync.RWMutex // after mu
-	byNumber  map[uint32]*endpoint
-	relays    relays
-}
-
-func (t *endpoints) init(s *System) {
-	t.sys = s
-	t.relays.running = map[*watchedUser]*relay{}
-	t.byKey, t.byURL = map[EndpointKey]*endpoint{}, map[secret]*endpoint{}
-	t.perUser = map[presence.UserID][]*endpoint{}
-	t.byNumber = map[uint32]*endpoint{}
-}
-
-func (t *endpoints) numbered(n uint32) *endpoint {
-	t.numbersMu.RLock()
-	defer t.numbersMu.RUnlock()
-	return t.byNumber[n]
-}
-
-// mailboxes appends those of the endpoints, nil for one that has ended. With no lock between them, the waits
-// for memory overlap.
-func (t *endpoints) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*cluster.Mailbox {
-	t.numbersMu.RLock()
-	defer t.numbersMu.RUnlock()
-	for _, n := range numbers {
-		var m *cluster.Mailbox
-		if e := t.byNumber[n]; e != nil {
-			m = e.mailbox
-		}
-		list = append(list, m)
-	}
-	return list
-}
-
-// open returns the endpoint of a key and makes it if there is none.
-func (t *endpoints) open(k EndpointKey) (*endpoint, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		return nil, messages.ErrClosing
-	}
-	if e := t.byKey[k]; e != nil {
-		return e, nil
-	}
-	if !k.isSubscription() && len(t.perUser[k.User]) >= t.sys.policies.Of(k.User.Tenant).Quotas.Endpoints {
-		return nil, messages.ErrEndpoints
-	}
-	e := newEndpoint(t.sys, k, t.next.Add(1))
-	_, err := t.sys.node.SpawnPlain(func(m *cluster.Mailbox) actor.Actor {
-		e.start(m)
-		return e
-	})
-	if err != nil {
-		return nil, err
-	}
-	t.byKey[k], t.byURL[e.secret] = e, e
-	if !k.isSubscription() {
-		t.perUser[k.User] = append(t.perUser[k.User], e)
-	}
-	t.numbersMu.Lock()
-	t.byNumber[e.number] = e
-	t.numbersMu.Unlock()
-	t.sys.metrics.endpoints.Inc()
-	return e, nil
-}
-
-func (t *endpoints) forget(e *endpoint) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byKey[e.key] != e {
-		return
-	}
-	delete(t.byKey, e.key)
-	delete(t.byURL, e.secret)
-	t.perUser[e.key.User] = slices.DeleteFunc(t.perUser[e.key.User], func(x *endpoint) bool { return x == e })
-	if len(t.perUser[e.key.User]) == 0 {
-		delete(t.perUser, e.key.User)
-	}
-	t.numbersMu.Lock()
-	delete(t.byNumber, e.number)
-	t.numbersMu.Unlock()
-	t.sys.metrics.endpoints.Dec()
-}
-
-// all lists the endpoints.
-func (t *endpoints) all() []*endpoint {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	list := make([]*endpoint, 0, len(t.byKey))
-	for _, e := range t.byKey {
-		list = append(list, e)
-	}
-	return list
-}
-
-// Shed makes every endpoint that holds at least so many bytes for its client
-// drop them. The clients are given the present states instead as soon as they
-// keep up again. It is what a node does when it runs out of memory.
-func (s *System) Shed(bytes int) {
-	for _, e := range s.endpoints.all() {
-		e.mailbox.PostOwn(dropQueue{bytes})
-	}
-}
-
-// closeAll tells every endpoint that the node is going away.
-func (t *endpoints) closeAll() {
-	t.mu.Lock()
-	t.closed = true
-	t.mu.Unlock()
-	for _, e := range t.all() {
-		e.mailbox.PostOwn(connectionMove{})
-	}
-}
-
-// endAll lets go of whoever waits for an endpoint. No actor runs any more.
-func (t *endpoints) endAll() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, e := range t.byKey {
-		e.done() // so that nobody makes another
-		close(*e.doneChan.Load())
-	}
-}
-
-// Attach is a client's hello, already authenticated.
-type Attach struct {
-	Key     EndpointKey
-	Device  presence.Device
-	Session string                               // to resume, or empty
-	Ack     uint64                               // last sequence received in that session
-	Have    map[presence.UserID]presence.Version // of watched users, from elsewhere; not kept
-	Conn    Conn
-
-	LazyAcks  bool // see trouter.LazyWindow
-	CountList bool // Attached.Watching includes a list from another gateway or process, which costs a read
-
-	// Opened is the System.ClusterTime at which the client opened the connection; zero: now. Of two
-	// connections of an endpoint the one that was opened later stays, whenever their hellos arrive.
-	Opened time.Time
-}
-
-// Attached is the answer to a hello.
-type Attached struct {
-	Address  trouter.Address
-	Session  string
-	Resumed  bool // what was not acknowledged follows; the watches are as they were
-	Watching int  // see Attach.CountList
-	LazyAcks bool
-}
-
-// Attach connects a client to its endpoint, which is made if need be. The
-// endpoint calls Conn.Welcome before anything else. An older connection of the
-// same endpoint is closed as superseded.
+// Attach connects a client to its endpoint, creating the endpoint if necessary. The endpoint first calls
+// Conn.Welcome. An older connection of the same endpoint is closed with CloseSuperseded.
 func (s *System) Attach(ctx context.Context, a Attach) (*Link, error) {
-	if a.Opened.IsZero() {
-		a.Opened = s.ClusterTime()
-	}
-	inherited := 0
-	if a.CountList {
-		inherited = s.endpoints.inheritedLength(ctx, a.Key)
-	}
-	for {
-		e, err := s.endpoints.open(a.Key)
-		if err != nil {
-			return nil, err
-		}
-		done := make(chan attachResult, 1)
-		err = e.mailbox.Post(&attach{Attach: a, inherited: inherited, done: done})
-		if errors.Is(err, cluster.ErrClosed) && ctx.Err() == nil {
-			s.endpoints.forget(e) // it ended just now
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case r := <-done:
-			return r.link, r.err
-		case <-e.done():
-			continue
-		case <-ctx.Done():
-			return nil, messages.ErrTimeout
-		}
-	}
+	return s.gateway.Attach(ctx, a)
 }
 
-// Endpoint finds a user's endpoint by its address. ErrBadID if there is none on
-// this gateway, also if it is somebody else's.
+// Endpoint finds an endpoint of u on this gateway by its address. It returns messages.ErrBadID if there
+// is none or if it belongs to another user.
 func (s *System) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) {
-	if e := s.endpoints.secret(a.Endpoint); e != nil && e.key.User == u && e.address() == a {
-		return &Link{endpoint: e}, nil
-	}
-	return nil, errNoEndpoint
+	return s.gateway.Endpoint(u, a)
 }
 
-var errNoEndpoint = messages.ErrBadID.With("no endpoint of this user has that URL, it may have ended")
+// EndpointOf finds an endpoint on this gateway by its key. It returns messages.ErrBadID if there is none.
+func (s *System) EndpointOf(k EndpointKey) (*Link, error) { return s.gateway.EndpointOf(k) }
 
-// secret finds an endpoint by the secret in its URL, nil if there is none.
-func (t *endpoints) secret(text string) *endpoint {
-	var k secret
-	b, err := hex.DecodeString(text)
-	if err != nil || len(b) != len(k) {
-		return nil
-	}
-	copy(k[:], b)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.byURL[k]
+// WatchAt is like Link.WatchWait for the endpoint with the given address, which may be on any gateway.
+func (s *System) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
+	return s.gateway.WatchAt(ctx, u, a, c)
 }
 
-func (t *endpoints) count() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.byKey)
+// AckAt is like Link.Ack for the endpoint with the given address, which may be on any gateway.
+func (s *System) AckAt(ctx context.Context, u presence.UserID, a trouter.Address, seq uint64) error {
+	return s.gateway.AckAt(ctx, u, a, seq)
 }
 
-// EndpointOf finds a user's endpoint by its id. ErrBadID if there is none on this
-// gateway.
-func (s *System) EndpointOf(k EndpointKey) (*Link, error) {
-	e := s.endpoints.keyed(k)
-	if e == nil {
-		return nil, errNotConnected
-	}
-	return &Link{endpoint: e}, nil
+// PublishAt is like Link.PublishWait for an endpoint on any gateway. The ids are alternative spellings
+// of the endpoint's ID, and p refers to its session by the first one.
+func (s *System) PublishAt(ctx context.Context, u presence.UserID, ids []string, p Publish) (Snapshot, error) {
+	return s.gateway.PublishAt(ctx, u, ids, p)
 }
 
-var errNotConnected = messages.ErrBadID.With("no endpoint of this user has that id, connect it first")
+// Evict makes room for another endpoint of u on this gateway by ending a disconnected one, and reports
+// whether there is room. The stored watch list and the device's session remain.
+func (s *System) Evict(ctx context.Context, u presence.UserID) bool { return s.gateway.Evict(ctx, u) }
 
-// keyed returns the endpoint with a key, or nil.
-func (t *endpoints) keyed(k EndpointKey) *endpoint {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.byKey[k]
+// EndErased ends an erased user's endpoints on this gateway, because each has a copy of its watch list.
+// A connected endpoint ends when its connection does, and cannot be resumed.
+func (s *System) EndErased(ctx context.Context, u presence.UserID) error {
+	return s.gateway.EndErased(ctx, u)
 }
 
-// secret is 128 random bits, written as 32 hex digits.
-type secret [16]byte
+// Shed frees memory by dropping every endpoint queue that holds at least the given number of bytes. Those
+// clients get the current states once they catch up.
+func (s *System) Shed(bytes int) { s.gateway.Shed(bytes) }
 
-func newSecret() (s secret) {
-	_, _ = rand.Read(s[:]) // never fails
-	return s
+// MoveEndpoints tells all clients, in waves, to connect to another gateway. From then on Attach returns
+// messages.ErrClosing. The devices' sessions last for the tenant's grace period, so a user whose client
+// reconnects in time stays online. MoveEndpoints returns the number of clients it has told once no
+// connection is left. If ctx ends first, the error states how many are left.
+func (s *System) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
+	return s.gateway.MoveEndpoints(ctx, d)
 }
 
-func (s secret) String() string { return hex.EncodeToString(s[:]) }
+// EndpointStatuses describes the endpoints of this gateway for which wanted returns true.
+func (s *System) EndpointStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
+	return s.gateway.EndpointStatuses(ctx, wanted)
+}
+
+// DeviceStatuses is like EndpointStatuses, but also fills in the Watches field.
+func (s *System) DeviceStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
+	return s.gateway.DeviceStatuses(ctx, wanted)
+}
+
+// Deliveries returns the progress of one change of u towards each endpoint of this gateway that watches
+// u. If viewer is not zero, it covers all endpoints of that viewer instead.
+func (s *System) Deliveries(ctx context.Context, u presence.UserID, version presence.Version, viewer presence.UserID) ([]Delivery, error) {
+	return s.gateway.Deliveries(ctx, u, version, viewer)
+}
+
+// EachWatched calls visit for each user watched at this gateway. It passes the number of watching
+// endpoints and the number of updates for them since the previous call. No lock is held during visit.
+func (s *System) EachWatched(visit func(u presence.UserID, watchers, sent int)) {
+	s.gateway.EachWatched(visit)
+}
+
+// Interest counts the registrations of this gateway.
+type Interest struct {
+	Endpoints     int    `json:"endpoints"`
+	Publishers    int    `json:"publishers"`    // watched users
+	Registrations int    `json:"registrations"` // pairs of endpoint and watched user
+	Waiting       int    `json:"waiting"`       // queued requests for stored watch lists
+	Digests       uint64 `json:"digests"`       // checksum comparisons with owners since the start
+	Differences   uint64 `json:"differences"`   // shards whose registrations were repeated because checksums differed
+}
+
+// Interest returns the current counts.
+func (s *System) Interest() (i Interest) {
+	i.Endpoints, i.Publishers, i.Registrations = s.gateway.Count()
+	i.Digests, i.Differences = s.interest.Counts()
+	i.Waiting = s.admission.Lists.Waiting()
+	return i
+}

@@ -239,7 +239,7 @@ func TestReplaceAndRemove(t *testing.T) {
 			t.Errorf("%s is still seen", u.MRI)
 		}
 	}
-	if w.watchedUsers.find(alice) != nil {
+	if watched, _ := w.watched(alice); watched {
 		t.Error("alice is still interned although nobody watches")
 	}
 }

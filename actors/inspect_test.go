@@ -69,7 +69,7 @@ func TestDeliveriesSayWhoLagsAndWhoIsNotTold(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.delivered(alice, last, slow, Acknowledged, "")
 		devices[bob].link.Closed()
-		_ = w.node.Tell(userAddress(alice), &messages.Unregister{Gateway: w.node.Name, Endpoint: devices[bob].link.endpoint.number})
+		_ = w.node.Tell(userAddress(alice), &messages.Unregister{Gateway: w.node.Name, Endpoint: devices[bob].number()})
 		w.delivered(alice, last, bob, Acknowledged, "") // as after a move of the user
 		w.Shed(1)
 		if list, _ := w.Deliveries(t.Context(), alice, last, gone); len(list) != 1 || list[0].Status != Lagging {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/cluster"
+	"rollcall/actors/internal/interest"
 	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -27,15 +27,16 @@ func TestLostMessagesAreFound(t *testing.T) {
 		wait(time.Second)
 		n.losing(nil)
 		d.wants(u, presence.Offline, presence.ActOffline) // it was lost
-		wait(digestEvery*6/5 + 2*recheckAfter + time.Second)
+		wait(interest.DigestEvery*6/5 + 2*interest.RecheckAfter + time.Second)
 		d.wants(u, presence.Busy, presence.ActInACall)
-		nodes[1].node.Each(cluster.UserKind, gatewaysLost{names: []string{nodes[2].self.Name()}}) // the owner has forgotten
+		owned := nodes[1].Owned()
+		nodes[1].tellSelf(&messages.InterestReset{Gateway: nodes[2].self.Name(), Shards: owned.Bytes()}) // the owner forgets the watchers
 		wait(time.Second)
 		nodes[0].publish(other, nodes[0].busy())
-		wait(digestEvery*6/5 + 2*recheckAfter + time.Second)
+		wait(interest.DigestEvery*6/5 + 2*interest.RecheckAfter + time.Second)
 		d.wants(other, presence.Busy, presence.ActInACall)
 		before := nodes[2].Interest().Differences
-		wait(10 * digestEvery)
+		wait(10 * interest.DigestEvery)
 		if now := nodes[2].Interest().Differences; now != before || before == 0 {
 			t.Errorf("%d shards differed, %d in quiet", before, now-before)
 		}
@@ -55,7 +56,7 @@ func TestWhatIsUnderWayIsNotLost(t *testing.T) {
 		d.add(users...)
 		wait(time.Second)
 		n.Delay("n3", time.Second)
-		for i := range int(3 * digestEvery / time.Second) {
+		for i := range int(3 * interest.DigestEvery / time.Second) {
 			for k, u := range users {
 				if (i+k)%2 == 0 {
 					nodes[1].publish(u, nodes[1].busy())

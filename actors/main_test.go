@@ -10,7 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
+	"google.golang.org/protobuf/proto"
 
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/persistence"
@@ -46,11 +48,12 @@ func self(id string) topology.Member {
 // world is one node under test with its clock and its store.
 type world struct {
 	*System
-	t     testing.TB
-	store *faultyStore
-	wheel *wheel.Wheel
-	reg   *prometheus.Registry
-	clock *clock
+	t       testing.TB
+	store   *faultyStore
+	wheel   *wheel.Wheel
+	reg     *prometheus.Registry
+	clock   *clock
+	backing *swappableStore
 }
 
 // clock is the real one, or one that a test moves.
@@ -89,6 +92,7 @@ func startIn(t testing.TB, dir string) *world {
 	}
 	w := &world{t: t, clock: &clock{}, reg: prometheus.NewRegistry()}
 	w.store = &faultyStore{Store: real}
+	w.backing = &swappableStore{w.store}
 	w.wheel = wheel.New(10*time.Millisecond, 4096)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { // the wheel runs on the test's clock
@@ -104,7 +108,7 @@ func startIn(t testing.TB, dir string) *world {
 		}
 	}()
 	w.System, err = New(Config{
-		Self: self("n1"), Seed: 7, Store: w.store, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
+		Self: self("n1"), Seed: 7, Store: w.backing, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
 		Now: w.clock.now, Registerer: w.reg, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {
@@ -241,7 +245,7 @@ func (w *world) fast(tenants ...presence.TenantID) {
 		p.Quotas.DevicePublish = presence.Rate{PerMinute: 1e9, Burst: 1e6}
 		p.Quotas.UserPublish = p.Quotas.DevicePublish
 		p.Version = 1
-		w.System.policies.Put(p)
+		w.env.Policies.Put(p)
 	}
 }
 
@@ -273,3 +277,31 @@ func (w *world) metric(name string) float64 {
 }
 
 func userAddress(u presence.UserID) cluster.Address { return cluster.User(u) }
+
+// swappableStore lets a test replace the store of a running node.
+type swappableStore struct{ Store }
+
+// message returns a publish without a stamp, as an endpoint with the given origin would send it.
+func message(p Publish, from write.Origin) any {
+	out := write.Outgoing{Publish: p, Origin: from}
+	return out.Message(nil)
+}
+
+// watched reports whether an endpoint of this gateway watches u, and returns the number of updates
+// of u since the last call.
+func (w *world) watched(u presence.UserID) (is bool, updates int) {
+	w.EachWatched(func(id presence.UserID, _, sent int) {
+		if id == u {
+			is, updates = true, sent
+		}
+	})
+	return is, updates
+}
+
+// tellSelf delivers a message to this node as if another member had sent it.
+func (w *world) tellSelf(m proto.Message) {
+	w.t.Helper()
+	if err := w.node.TellNode(w.node.ID, m); err != nil {
+		w.t.Fatal(err)
+	}
+}

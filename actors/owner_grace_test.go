@@ -79,11 +79,11 @@ func TestSlowMeetingDoesNotEndLivingSessions(t *testing.T) {
 		n.members("n1", "n2", "n3")
 		nodes[1].Cluster().Lost("n3") // what was given up in between: the watcher registers at once
 		wait(3 * time.Second)
-		if until := nodes[2].ownerGrace.end(u.Shard()); !time.Now().Before(until) {
+		if until := nodes[2].owner.GraceEnd(u.Shard()); !time.Now().Before(until) {
 			t.Error("n3 does not wait for what n1 has")
 		}
 		wait(17 * time.Second)
-		if until := nodes[2].ownerGrace.end(u.Shard()); time.Now().Before(until) {
+		if until := nodes[2].owner.GraceEnd(u.Shard()); time.Now().Before(until) {
 			t.Error("n3 waits although everything is there")
 		}
 		watcher.wants(u, presence.Busy, presence.ActInACall)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -91,10 +92,13 @@ func TestBlockIsSentBeforeItIsAnswered(t *testing.T) {
 	d.add(alice)
 	w.publish(alice, w.busy())
 	d.sees(alice, presence.Busy, presence.ActInACall)
-	watched, p, atAnswer := w.watchedUsers.find(alice), block(bob, true), make(chan presence.Version, 1)
-	before := w.watchedUsers.newest(watched)
-	w.node.Ask(cluster.User(alice), p.message(nil), RequestTimeout, func(any, error) { atAnswer <- w.watchedUsers.newest(watched) })
-	if <-atAnswer <= before {
+	w.watched(alice) // resets the count
+	atAnswer := make(chan int, 1)
+	w.node.Ask(cluster.User(alice), message(block(bob, true), write.Origin{}), RequestTimeout, func(any, error) {
+		_, updates := w.watched(alice)
+		atAnswer <- updates
+	})
+	if <-atAnswer == 0 {
 		t.Error("the block was answered before the watcher's gateway had it")
 	}
 }
@@ -233,7 +237,7 @@ func TestQuotas(t *testing.T) {
 	t.Run("endpoints", func(t *testing.T) {
 		w.connect(carol, "1")
 		w.connect(carol, "2")
-		_, err := w.Attach(t.Context(), Attach{Key: EndpointKey{carol, "3"}, Conn: w.device(carol, "3")})
+		_, err := w.Attach(t.Context(), Attach{Key: EndpointKey{User: carol, ID: "3"}, Conn: w.device(carol, "3")})
 		if !errors.Is(err, messages.ErrEndpoints) {
 			t.Errorf("a third endpoint: %v", err)
 		}

@@ -32,7 +32,7 @@ func TestNewerVersionDuringACommit(t *testing.T) {
 				go phone.publishSession(3, presence.Busy, presence.ActInACall)
 				wait(time.Second)
 				theirs.Version = new(presence.Clock).Next(time.Now())
-				w.merged(theirs)
+				w.owner.Merged(theirs)
 				synctest.Wait()
 				s.release()
 				wait(10 * time.Second)

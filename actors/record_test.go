@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/user"
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -31,7 +34,7 @@ func TestFailingLoadIsTriedAtAPace(t *testing.T) {
 			t.Errorf("%d loads in half a minute", n)
 		}
 		s.set("load", nil)
-		wait(waveTimeout << maxBackoff)
+		wait(endpoint.WaveTimeout << endpoint.MaxBackoff)
 		d.wants(alice, presence.Offline, presence.ActOffline)
 		w.publish(alice, w.busy())
 		d.wants(alice, presence.Busy, presence.ActInACall)
@@ -168,7 +171,7 @@ func TestNothingOwedIsLostWhileAUserIsReadAgain(t *testing.T) {
 			t.Fatal("a publish that the store refused was answered")
 		}
 		s.set("commit", nil)
-		for range maxWaiting + 10 {
+		for range user.MaxWaiting + 10 {
 			w.node.Ask(userAddress(alice), &messages.Read{Viewer: messages.FromUser(bob)}, time.Minute, func(any, error) {})
 		}
 		synctest.Wait()
@@ -198,7 +201,7 @@ func TestNothingOwedIsLostWhileAUserIsReadAgain(t *testing.T) {
 func TestCrowdWaitsForOneLoad(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
-		const crowd = max(maxWaiting, relaySize) + 50
+		const crowd = max(user.MaxWaiting, endpoint.RelaySize) + 50
 		devices := make([]*device, crowd)
 		for i := range devices {
 			devices[i] = w.connect(userAt(home, fmt.Sprint("viewer", i)), "phone")
@@ -269,14 +272,14 @@ func TestLatencyOfAPublishThatJoinsATimersWrite(t *testing.T) {
 		s.hold("commit")
 		first := w.busy()
 		first.Received = time.Unix(0, 0)
-		w.node.Ask(userAddress(alice), first.message(nil), time.Minute, func(any, error) {})
+		w.node.Ask(userAddress(alice), message(first, write.Origin{}), time.Minute, func(any, error) {})
 		phone.link.Closed()
 		wait(20 * time.Second)
 		if err := w.node.Tell(userAddress(alice), cluster.Idle{}); err != nil { // stores the session's end
 			t.Fatal(err)
 		}
 		second := w.away()
-		w.node.Ask(userAddress(alice), second.message(nil), time.Minute, func(any, error) {})
+		w.node.Ask(userAddress(alice), message(second, write.Origin{}), time.Minute, func(any, error) {})
 		synctest.Wait()
 		s.release()
 		wait(3 * time.Second)
@@ -349,7 +352,7 @@ func TestFirstAnswerAfterAStopIsOfNow(t *testing.T) {
 		w.publish(alice, w.busy())
 		d.wants(alice, presence.Busy, presence.ActInACall)
 		w.clock.moved = 10 * time.Hour // before any timer has fired
-		w.stalls.n.Add(1)
+		w.env.Stalls.Total.Add(1)
 		if s := w.read(carol, alice).State; s.Availability != presence.Offline {
 			t.Errorf("the first read says %v/%v", s.Availability, s.Activity)
 		}

@@ -23,7 +23,7 @@ type refusingStore struct {
 // refusing puts a store that can refuse before the memory of a world.
 func refusing(w *world, m *memoryStore) *refusingStore {
 	s := &refusingStore{memoryStore: m, refuse: map[string]error{}, calls: map[string]int{}, holding: map[string]bool{}, forgiving: 2000}
-	w.System.store = s
+	w.backing.Store = s
 	return s
 }
 

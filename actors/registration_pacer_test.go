@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
 	"rollcall/internal/norace"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -38,14 +39,14 @@ func (n *network) watchedByMany(count int) (nodes []*peerNode, u presence.UserID
 		d.add(u)
 		devices = append(devices, d)
 	}
-	wait(2 * urgentTime)
+	wait(2 * endpoint.UrgentTime)
 	return nodes, u, devices
 }
 
 // After the loss of a node, endpoints register again at once with owners that keep up, and at the
 // least rate with one that is behind.
 func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
-	const endpoints = 4 * minRegistrationRate
+	const endpoints = 4 * endpoint.MinRegistrationRate
 	for name, backlog := range map[string]time.Duration{"idle": 0, "behind": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
@@ -55,7 +56,7 @@ func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
 				n.kill("n3")
 				n.members("n1", "n2")
 				wait(time.Second)
-				if sent := registers.Load(); backlog == 0 && sent != endpoints || backlog > 0 && sent > minRegistrationRate {
+				if sent := registers.Load(); backlog == 0 && sent != endpoints || backlog > 0 && sent > endpoint.MinRegistrationRate {
 					t.Errorf("%d of %d endpoints have registered after a second", sent, endpoints)
 				}
 				wait(5 * time.Second)
@@ -116,11 +117,11 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 	for _, name := range norace.Cases(slices.Sorted(maps.Keys(stories))...) {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
-				nodes, u, devices := n.watchedByMany(9 * minRegistrationRate)
+				nodes, u, devices := n.watchedByMany(9 * endpoint.MinRegistrationRate)
 				n.losing(isBarrier)
 				stories[name](n, nodes, u)
 				wait(3 * time.Second) // a user without a device is announced after the owner's grace
-				if !nodes[0].registrationPacer.busy() {
+				if !nodes[0].gateway.Reregistering() {
 					t.Fatal("all endpoints have had their turns")
 				}
 				for _, d := range devices {
@@ -134,7 +135,7 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 // An endpoint whose lost registrations wait can still watch somebody new.
 func TestNewWatchesDoNotWaitForLostOnes(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
-		nodes, _, devices := n.watchedByMany(4 * minRegistrationRate)
+		nodes, _, devices := n.watchedByMany(4 * endpoint.MinRegistrationRate)
 		other := n.userOn("n1", "other")
 		nodes[0].publish(other, nodes[0].busy())
 		n.Delay("n2", 100*time.Millisecond)

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/actors/internal/user"
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/norace"
@@ -235,10 +237,11 @@ func TestPublishThatComesTwiceWaitsForItsWrite(t *testing.T) {
 		wait(time.Second)
 		n.losing(func(string, string, *messages.Envelope) bool { return true })
 		p := note("said")
-		p.Device, p.gateway, p.attached, p.id = "phone", nodes[0].node.Name, 1, uint64(time.Now().UnixMicro())
+		p.Device = "phone"
+		from := write.Origin{Gateway: nodes[0].node.Name, Attached: 1, ID: uint64(time.Now().UnixMicro())}
 		answers := make(chan error, 2)
 		for range 2 {
-			nodes[0].node.Ask(cluster.User(u), p.message(nil), RequestTimeout, func(a any, err error) {
+			nodes[0].node.Ask(cluster.User(u), message(p, from), RequestTimeout, func(a any, err error) {
 				if m, ok := a.(*messages.Published); ok {
 					err = m.Error.Err()
 				}
@@ -303,7 +306,7 @@ func TestOwnerOfAnAbsentUserDies(t *testing.T) {
 		d.forget()
 		n.kill("n2")
 		n.members("n1", "n3")
-		wait(2 * ownerGraceTime)
+		wait(2 * user.OwnerGraceTime)
 		d.wants(u, presence.Busy, presence.ActInACall)
 		d.neverSaw(presence.Offline)
 		if _, v := d.get(u); v != nodes[0].read(bob, u).Version {
@@ -326,7 +329,7 @@ func TestCommitEndsBehindAFailedRefresh(t *testing.T) {
 		}()
 		synctest.Wait()
 		s.set("load", persistence.ErrOverloaded)
-		w.stalls.n.Add(1) // as after a stop
+		w.env.Stalls.Total.Add(1) // as after a stop
 		if _, err := w.System.Read(t.Context(), bob, alice); err == nil {
 			t.Error("it speaks before it has read anew")
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/endpoint"
 	"rollcall/messages"
 )
 
@@ -13,7 +14,7 @@ func TestManyLossesAreRepairedOnce(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		u := n.userOn("n2", "pub")
-		const devices = relaySize + 10
+		const devices = endpoint.RelaySize + 10
 		for i := range devices {
 			nodes[0].connect(n.userOn("n1", fmt.Sprint("viewer", i, "-")), "desk").add(u)
 		}

@@ -14,7 +14,7 @@ func TestFirstSnapshotAfterAStopWaitsForTheStore(t *testing.T) {
 		w.publish(alice, w.busy())
 		d := w.connect(bob, "phone")
 		synctest.Wait()
-		w.stalls.n.Add(1)
+		w.env.Stalls.Total.Add(1)
 		w.read(bob, bob) // the watcher's own user is read again, and stores the list without a wait
 		s.hold("load")
 		d.add(alice)

@@ -1,17 +1,28 @@
 package actors
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
+	"rollcall/actors/internal/admission"
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/handoff"
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/subscription"
+	"rollcall/actors/internal/tenant"
+	"rollcall/actors/internal/user"
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/backlog"
 	"rollcall/internal/histories"
-	"rollcall/internal/policy"
 	"rollcall/internal/replicated"
 	"rollcall/internal/revocation"
 	"rollcall/messages"
@@ -19,163 +30,239 @@ import (
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication"
+	"rollcall/shard"
 	"rollcall/tracing"
 	"rollcall/trouter"
 	"rollcall/wheel"
 )
 
-// Config of a System. All fields but Joining, Replicator, Revocations, Latest, Tracer and Fatal are required.
+// The minimum rates of background work at one node, per second.
+const (
+	minHandoffRate = 20 // handoffs of shards that have active users
+	minPullRate    = 20 // pages fetched to repair replicas
+)
+
+// Store is the storage that the actors use. *replication.Replicator implements it. A method that takes
+// a done function calls it exactly once, from any goroutine, and done must not block.
+type Store interface {
+	// Commit stores a user's changes on the required number of nodes, and passes done the number of
+	// copies made so far. If announced is true, the state is a visible change and enters the change feed.
+	Commit(c persistence.Commit, announced bool, done func(copies int, err error))
+	// Load reads a user. It asks other nodes first if they may have newer data.
+	Load(u presence.UserID, done func(persistence.Loaded, error))
+	LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error))
+	// Subscriptions reads the webhook subscriptions of u, including those that have ended.
+	Subscriptions(u presence.UserID, done func([]presence.Element, error))
+	CommitPolicy(p presence.Policy, done func(error))
+	Policies() ([]presence.Policy, error)
+}
+
+// Config configures a System. Joining, Replicator, Revocations, Latest, Tracer and Fatal are optional.
 type Config struct {
-	Self        topology.Member // this node: id, incarnation and roles
-	Joining     bool            // serves nothing before the first list of members
-	Seed        uint64          // this node's number in stamps, unique among nodes
+	Self        topology.Member // this node's ID, incarnation and roles
+	Joining     bool            // if true, the node serves nothing until it gets its first member list
+	Seed        uint64          // this node's number in stamps, unique in the cluster
 	Store       Store
-	Replicator  *replication.Replicator // the Store where it has copies on other nodes; nil: it has none
-	Revocations *persistence.Store      // keeps those of tokens; nil: they end with the process
+	Replicator  *replication.Replicator // the same as Store if other nodes keep copies; otherwise nil
+	Revocations *persistence.Store      // stores token revocations; if nil, they are kept only in memory
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
 	Now         func() time.Time
-	Latest      func(now time.Time) time.Time // the time of the member whose clock is ahead; nil: now
+	Latest      func(now time.Time) time.Time // returns the time of the member whose clock is furthest ahead; if nil, now is used
 	Registerer  prometheus.Registerer
 	Tracer      *tracing.Tracer
 	Limits      trouter.Limits
-	Fatal       func(error) // ends the process in order; nil: a panic does it
+	Fatal       func(error) // shuts the process down after an unrecoverable error; if nil, the process panics
 }
 
-// System is the actors of one node and the client for all actors of the
-// cluster. Its methods are safe for concurrent use.
+// System is the facade for the actors of one node and the client for all actors of the cluster. Its
+// methods are safe for concurrent use.
 type System struct {
-	node         *cluster.Node
-	seed         uint64
-	store        Store
-	replicator   *replication.Replicator
-	stalls       stalls
-	pings        pings
-	log          *slog.Logger
-	wheel        *wheel.Wheel
-	now          func() time.Time
-	latest       func(now time.Time) time.Time
-	versions     versionSequence
-	limits       trouter.Limits
-	lazyLimits   trouter.Limits
-	metrics      *metrics
-	tracer       *tracing.Tracer
-	panics       *panics.Log
-	tables       *replicated.Sync
-	policies     *policy.Policies
-	revocations  *revocation.Revocations
-	endpoints    endpoints
-	reregister   reregistration
-	listLimiter  watchListLimiter
-	barriers     barriers
-	logins       logins
-	watchedUsers watchedUsers
-	gateways     gateways
-	interest     interestSync
-	notifier     notifier
-	gained       chan struct{}
-	handoffs     handoffs
-	ownerGrace   ownerGrace
-	histories    *histories.Service
-	closing      sync.Once
-
-	policyCondition sync.Mutex // held by SetPolicyIf while an owner may be of an earlier release
-
-	registrationPacer registrationPacer
+	env           *env.Env
+	node          *cluster.Node
+	writes        *write.Stamper
+	admission     *admission.Control
+	owner         *user.Owner
+	gateway       *endpoint.Gateway
+	interest      *interest.Sync
+	users         user.Client
+	tenants       tenant.Client
+	subscriptions subscription.Service
+	tables        *replicated.Sync
+	revocations   *revocation.Revocations
+	histories     *histories.Service
+	gained        chan struct{}
+	closing       sync.Once
 }
 
-// New loads the tenants' policies and starts the actors' engine.
+// New loads the policies and revocations and starts the node's actor runtime.
 func New(c Config) (*System, error) {
 	if err := c.Limits.Validate(); err != nil {
 		return nil, err
 	}
-	s := &System{
-		seed: c.Seed, store: c.Store, replicator: c.Replicator, log: c.Log, wheel: c.Wheel, now: c.Now, tracer: c.Tracer,
-		limits: c.Limits, lazyLimits: c.Limits.Lazy(), metrics: newMetrics(c.Registerer), gained: make(chan struct{}, 1),
+	e := &env.Env{
+		Seed: c.Seed, Log: c.Log, Wheel: c.Wheel, Now: c.Now, Latest: c.Latest, Tracer: c.Tracer, Metrics: env.NewMetrics(c.Registerer),
 	}
-	if s.latest = c.Latest; s.latest == nil {
-		s.latest = func(now time.Time) time.Time { return now }
+	if e.Latest == nil {
+		e.Latest = func(now time.Time) time.Time { return now }
 	}
-	s.panics = panics.New(c.Log, s.metrics.panics.Inc, c.Fatal)
-	s.endpoints.init(s)
-	s.handoffs.sys, s.ownerGrace.sys, s.reregister.sys = s, s, s
-	s.watchedUsers.init()
-	s.logins.init(s)
-	s.interest.init(s)
-	var replicas cluster.Replication
-	if c.Replicator != nil {
-		replicas = c.Replicator
-	}
-	s.node = cluster.NewNode(cluster.Config{
-		Replicas: replicas,
-		Self:     c.Self, Joining: true, Log: c.Log, Wheel: c.Wheel, Now: c.Now, Registerer: c.Registerer, Fatal: c.Fatal,
-		Spawn: map[cluster.Kind]cluster.Spawn{
-			cluster.UserKind: func(a cluster.Address, m *cluster.Mailbox) actor.Actor {
-				return newUser(s, a.ID, m)
-			},
-			cluster.TenantKind: func(a cluster.Address, m *cluster.Mailbox) actor.Actor {
-				return &tenant{sys: s, id: a.ID.Tenant, mailbox: m}
-			},
-		},
-		Hooks: cluster.Hooks{
-			Notify: s.endpoints.onNotify, Control: s.onUnhandled, Changed: s.changed, Reregister: s.reregister.add, Handoff: s.handoffs.run,
-			PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
-		},
-	})
-	if err := s.loadTables(c.Revocations); err != nil {
+	e.Panics = panics.New(c.Log, e.Metrics.Panics.Inc, c.Fatal)
+	s := &System{env: e, writes: &write.Stamper{Env: e}, gained: make(chan struct{}, 1)}
+	s.admission = admission.New(e, func() { s.owner.NoteLoginsQueued() })
+	s.node = s.newNode(c)
+	e.Node = s.node
+	if err := s.loadTables(c.Store, c.Revocations); err != nil {
 		s.node.Close()
 		return nil, err
 	}
-	s.handleMessages()
-	s.startHistories()
-	s.stalls.start(s)
-	s.pings.start(s)
-	s.registrationPacer.start(s)
-	if s.replicator != nil {
-		s.replicator.PacePulls(s.BackgroundGate(minPullRate).Wait)
-		s.replicator.Register(s.node)
-		s.replicator.Start(s.node.TellNode, s.merged)
+	s.startHistories(c.Replicator)
+	s.startActors(c)
+	if c.Replicator != nil {
+		c.Replicator.PacePulls(s.BackgroundGate(minPullRate).Wait)
+		c.Replicator.Register(s.node)
+		c.Replicator.Start(s.node.TellNode, s.owner.Merged)
 	}
 	if !c.Joining {
 		s.node.SetMembers([]topology.Member{c.Self})
 	}
-	s.interest.start()
+	s.interest.Start()
 	s.tables.Start()
 	return s, nil
 }
 
-// Node is the name of this node, as in endpoint URLs.
-func (s *System) Node() string { return s.node.ID }
-
-// Wake activates a user of this node whose presence changes by itself, so that
-// the change is announced. One that another node owns is left to it.
-func (s *System) Wake(u presence.UserID) error {
-	if owner, ok := s.node.Table().Owner(u.Shard()); !ok || owner.ID != s.node.ID {
-		return nil
+// newNode creates the cluster node. It calls no hook before it has members, so the hooks may use
+// fields that startActors sets later.
+func (s *System) newNode(c Config) *cluster.Node {
+	var replicas cluster.Replication
+	if c.Replicator != nil {
+		replicas = c.Replicator
 	}
-	return s.node.Tell(cluster.User(u), &messages.Recheck{})
+	return cluster.NewNode(cluster.Config{
+		Replicas: replicas,
+		Self:     c.Self, Joining: true, Log: c.Log, Wheel: c.Wheel, Now: c.Now, Registerer: c.Registerer, Fatal: c.Fatal,
+		Spawn: map[cluster.Kind]cluster.Spawn{
+			cluster.UserKind:   func(a cluster.Address, m *cluster.Mailbox) actor.Actor { return s.owner.Spawn(a, m) },
+			cluster.TenantKind: tenant.Spawn(s.env, s.writes, c.Store),
+		},
+		Hooks: cluster.Hooks{
+			Notify:  func(n *messages.Notify) { s.gateway.Deliverer.OnNotify(n) },
+			Control: s.onUnhandled, Changed: s.onMembersChanged, Reregister: s.reregister,
+			Handoff: handoff.Mover{Env: s.env}.Run, PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
+		},
+	})
 }
 
-// Awake says whether a user is in memory here, and has it look at the clock if
-// so.
-func (s *System) Awake(u presence.UserID) bool { return s.node.PostActive(cluster.User(u), tick{}) }
+// startActors connects the node's two roles, gateway and owner, to each other and to the cluster.
+func (s *System) startActors(c Config) {
+	e := s.env
+	s.users = user.Client{Env: e, Writes: s.writes, Histories: s.histories}
+	s.tenants = tenant.Client{Env: e, Writes: s.writes}
+	s.subscriptions = subscription.Service{Env: e, Writes: s.writes}
+	s.gateway = endpoint.NewGateway(endpoint.Config{
+		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
+	})
+	s.owner = user.NewOwner(user.Config{
+		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
+		KeepsHistory: s.histories.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
+	})
+	s.interest = interest.NewSync(e, interest.Gateway{Sums: s.gateway.Sums(), Busy: s.gateway.Reregistering, Reregister: s.reregister})
+	cluster.Handle(s.node, s.onServing)
+	cluster.Handle(s.node, s.admission.OnBarrier)
+	cluster.Handle(s.node, s.subscriptions.OnRelease)
+	e.Stalls.Start(e.Wheel, e.Now(), func() { // other nodes may have changed anything during the stall
+		if c.Replicator != nil {
+			c.Replicator.MarkAllOutOfSync()
+		}
+		s.tables.Restart()
+		e.Metrics.Stalls.Inc()
+	})
+}
 
-// Gained has something in it when this node has come to own shards: stored
-// users of theirs need to be woken.
-func (s *System) Gained() <-chan struct{} { return s.gained }
-
-// Close ends every connection with "going away", then the engine. Acknowledged changes
-// are stored; clients send the others again.
+// Close closes every connection with CloseGoingAway and stops the actors. Acknowledged changes are
+// already stored; clients send the others again.
 func (s *System) Close() {
 	s.closing.Do(func() {
-		s.interest.close()
+		s.interest.Close()
 		s.tables.Close()
-		s.stalls.close()
-		s.pings.close()
-		s.registrationPacer.close()
-		s.endpoints.closeAll()
+		s.env.Stalls.Close()
+		s.gateway.Close()
 		s.node.Close()
-		s.endpoints.endAll()
+		s.gateway.ReleaseWaiters()
 		s.histories.Close()
 	})
+}
+
+func (s *System) onMembersChanged(c cluster.Change) {
+	s.owner.MembersChanged(c)
+	if len(c.Gone) > 0 || len(c.New) > 0 {
+		// Registrations can be lost while the members' shard tables differ.
+		s.interest.CompareAfter(env.RegisterAgainWithin)
+	}
+	s.reregister(c.Lost)
+	s.tables.MembersChanged(c.New)
+	select {
+	case s.gained <- struct{}{}:
+	default: // a signal is already pending
+	}
+}
+
+// onServing handles a member's announcement that it serves shards in place of their owner.
+func (s *System) onServing(_ string, m *messages.Serving, _ func(proto.Message)) {
+	set, err := shard.ParseSet(m.Shards)
+	if err != nil {
+		s.CountDropped()
+		return
+	}
+	s.owner.StartGrace(set)
+	s.reregister(set)
+}
+
+// reregister handles shards whose owner may have lost the registrations of gateways.
+func (s *System) reregister(shards shard.Set) {
+	s.owner.NoteMoved(shards)
+	s.gateway.Reregister(shards)
+}
+
+// onUnhandled receives the messages that have no handler, because their service has not started or
+// does not run on this node. It refuses a request, so that the sender does not wait for a timeout.
+func (s *System) onUnhandled(_ string, _ proto.Message, reply func(proto.Message)) {
+	if reply == nil {
+		s.CountDropped()
+		return
+	}
+	reply(messages.StatusOf(messages.ErrClosing))
+}
+
+// Node returns this node's ID, as it appears in endpoint URLs.
+func (s *System) Node() string { return s.node.ID }
+
+// Cluster returns this node's connection to the other members.
+func (s *System) Cluster() *cluster.Node { return s.node }
+
+// Table returns the current shard table.
+func (s *System) Table() *topology.Table { return s.node.Table() }
+
+// Owned returns the shards that this node owns.
+func (s *System) Owned() shard.Set { return s.node.Owned(s.node.ID) }
+
+// Hosts reports whether messages for the user's actor are currently handled on this node.
+func (s *System) Hosts(u presence.UserID) bool { return s.node.Towards(u.Shard()) == s.node.ID }
+
+// Gained returns a channel that receives a value when this node may have gained shards. The receiver
+// should Wake the stored users of those shards.
+func (s *System) Gained() <-chan struct{} { return s.gained }
+
+// PausedWithin reports whether this process was stopped, or starved of CPU, within the last d.
+func (s *System) PausedWithin(d time.Duration) bool {
+	return s.env.Stalls.EndedAfter(time.Now().Add(-d))
+}
+
+// Backlog waits until the work that is now queued here and at one other owner is done. It returns how
+// long that took, excluding the network's round trip.
+func (s *System) Backlog(ctx context.Context) time.Duration { return s.admission.Backlog(ctx) }
+
+// BackgroundGate returns a gate for work that no client waits for. The gate yields to publishes and
+// logins, but admits minRate callers per second under any backlog.
+func (s *System) BackgroundGate(minRate int) *backlog.Gate {
+	return s.admission.BackgroundGate(minRate)
 }

@@ -30,8 +30,8 @@ func BenchmarkTracing(b *testing.B) {
 	}{{"off", tracing.Config{}}, {"not sampled", tracing.Config{Exporter: nowhere}}, {"on", tracing.Config{Exporter: nowhere, Ratio: 1}}} {
 		b.Run(tt.name, func(b *testing.B) {
 			w := benchWorld(b)
-			w.tracer = tracing.New(tt.config, "n1", "first", "test", time.Now)
-			defer w.tracer.Close()
+			w.env.Tracer = tracing.New(tt.config, "n1", "first", "test", time.Now)
+			defer w.env.Tracer.Close()
 			publishOneByOne(b, w)
 		})
 	}
@@ -39,7 +39,7 @@ func BenchmarkTracing(b *testing.B) {
 
 func publishOneByOne(b *testing.B, w *world) {
 	user, conn := userAt(home, "pub"), &signalling{got: make(chan struct{}, 64)}
-	link, err := w.Attach(b.Context(), Attach{Key: EndpointKey{userAt(home, "viewer"), "e"}, Conn: conn})
+	link, err := w.Attach(b.Context(), Attach{Key: EndpointKey{User: userAt(home, "viewer"), ID: "e"}, Conn: conn})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/subscription"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -54,7 +56,7 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 			t.Fatalf("beside members that would lose it: %v", err)
 		}
 		for _, p := range nodes {
-			p.self.Protocol = afterFirstRelease
+			p.self.Protocol = env.AfterFirstRelease
 		}
 		n.members("n1", "n2", "n3")
 		n.settle()
@@ -111,7 +113,7 @@ func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, p := range nodes {
-			p.self.Protocol = afterFirstRelease
+			p.self.Protocol = env.AfterFirstRelease
 		}
 		n.members("n1", "n2", "n3")
 		n.settle()
@@ -133,7 +135,7 @@ func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 		}
 		nodes[2].HostSubscriptions(SubscriptionHost{Release: func(EndpointKey, func([]presence.Known)) {}})
 		began = time.Now()
-		if known := nodes[0].TakeOverSubscription(t.Context(), key); !slices.Equal(known, told) || time.Since(began) > releaseTime+time.Second {
+		if known := nodes[0].TakeOverSubscription(t.Context(), key); !slices.Equal(known, told) || time.Since(began) > subscription.ReleaseTime+time.Second {
 			t.Errorf("beside a member that does not answer: %v after %s", known, time.Since(began))
 		}
 	})
@@ -144,7 +146,7 @@ func TestEndpointGoesOnFromWhatItsClientHas(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		for _, p := range nodes {
-			p.self.Protocol = afterFirstRelease
+			p.self.Protocol = env.AfterFirstRelease
 		}
 		n.members("n1", "n2")
 		n.settle()

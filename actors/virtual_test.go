@@ -38,9 +38,10 @@ func ticking(t *testing.T, tick time.Duration, f func(t *testing.T, w *world, m 
 func (w *world) boot(m Store) {
 	w.t.Helper()
 	w.reg = prometheus.NewRegistry()
+	w.backing = &swappableStore{m}
 	var err error
 	w.System, err = New(Config{
-		Self: self("n1"), Seed: 7, Store: m, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
+		Self: self("n1"), Seed: 7, Store: w.backing, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
 		Now: w.clock.now, Registerer: w.reg, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {
@@ -160,10 +161,10 @@ func TestEndpointEndsAfterItsGrace(t *testing.T) {
 		d.add(alice)
 		d.link.Closed()
 		wait(EndpointGrace + tickSlack)
-		if n := len(w.endpoints.byKey); n != 0 {
+		if n := w.Interest().Endpoints; n != 0 {
 			t.Errorf("%d endpoints after the grace", n)
 		}
-		if w.watchedUsers.find(alice) != nil {
+		if watched, _ := w.watched(alice); watched {
 			t.Error("its watches are still interned")
 		}
 		d.again()
@@ -183,7 +184,7 @@ func TestFlappingIsPaced(t *testing.T) {
 		p := presence.DefaultPolicy(home)
 		p.Quotas.DevicePublish, p.Quotas.UserPublish = presence.Rate{PerMinute: 1e9, Burst: 1e6}, presence.Rate{PerMinute: 1e9, Burst: 1e6}
 		p.Version = 2
-		w.System.policies.Put(p)
+		w.env.Policies.Put(p)
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		synctest.Wait()

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/user"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -54,7 +56,7 @@ func TestWatchersMoveWithTheirUser(t *testing.T) {
 		near.wants(u, presence.Busy, presence.ActInACall)
 		far.wants(u, presence.Busy, presence.ActInACall)
 		blocked.wants(u, hidden.Availability, hidden.Activity)
-		wait(2 * digestEvery)
+		wait(2 * interest.DigestEvery)
 		if d := old[0].Interest().Differences + old[1].Interest().Differences; d != 0 {
 			t.Errorf("the sums of %d shards differed", d)
 		}
@@ -70,13 +72,13 @@ func TestPacedChangeSurvivesAHandover(t *testing.T) {
 		d := old[1].connect(bob, "desk")
 		d.add(u)
 		wait(5 * time.Second)
-		for i := range paceBurst + 1 {
+		for i := range user.PaceBurst + 1 {
 			old[0].publish(u, put(presence.NoteKey, presence.Note{Content: fmt.Sprint(i)}, time.Time{}))
 		}
 		n.members("n1", "n2", "n3")
 		n.settle()
 		wait(time.Second)
-		if got, _ := d.get(u); got.Note.Content != fmt.Sprint(paceBurst) {
+		if got, _ := d.get(u); got.Note.Content != fmt.Sprint(user.PaceBurst) {
 			t.Errorf("the watcher has the note %q", got.Note.Content)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/actors/internal/user"
 	"rollcall/presence"
 )
 
@@ -52,7 +53,7 @@ func TestManyWatchersSlowTheFanOut(t *testing.T) {
 		w.fast(home)
 		p := *w.rulesOf(home)
 		p.Quotas.CoalesceAt, p.Version = 1, 2
-		w.System.policies.Put(p)
+		w.env.Policies.Put(p)
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		synctest.Wait()
@@ -65,9 +66,9 @@ func TestManyWatchersSlowTheFanOut(t *testing.T) {
 			}
 			wait(500 * time.Millisecond)
 		}
-		wait(slowInterval * 6 / 5)
+		wait(user.SlowInterval * 6 / 5)
 		d.wants(alice, presence.Away, presence.ActAway)
-		if _, n, _ := d.count(); n-before > paceBurst+3 {
+		if _, n, _ := d.count(); n-before > user.PaceBurst+3 {
 			t.Errorf("%d announcements in ten seconds", n-before)
 		}
 	})

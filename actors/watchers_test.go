@@ -18,7 +18,7 @@ func TestWatchersSurviveAPanicOfThePublisher(t *testing.T) {
 		d.add(alice, carol)
 		w.publish(alice, w.busy())
 		d.wants(alice, presence.Busy, presence.ActInACall)
-		if err := w.node.Tell(userAddress(alice), commitDone{}); err != nil { // of no commit
+		if err := w.node.Tell(userAddress(alice), (*messages.Recheck)(nil)); err != nil { // the actor dereferences it
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -53,7 +53,7 @@ func TestLostUnregisterIsFoundOut(t *testing.T) {
 		w.fast(home)
 		d := w.connect(bob, "phone")
 		synctest.Wait()
-		number := w.endpoints.byKey[d.key].number
+		number := d.number()
 		w.register(alice, bob, "n1#1", number)      // does not watch alice
 		w.register(carol, bob, "n1#1", number+1000) // is no more
 		other := w.connect(dave, "phone")
@@ -80,7 +80,7 @@ func TestRefusedWatcherLeavesNothing(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		p := presence.DefaultPolicy(home)
 		p.Quotas.Watchers, p.Version = 1, 1
-		w.System.policies.Put(p)
+		w.env.Policies.Put(p)
 		d := w.connect(bob, "phone")
 		d.add(alice)
 		synctest.Wait()

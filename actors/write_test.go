@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
 	"rollcall/internal/norace"
@@ -54,7 +56,7 @@ func (s *failover) everything() string {
 	s.must(nil, err)
 	subscriptions, err := s.live.Subscriptions(ctx, s.user)
 	s.must(nil, err)
-	list, err := ask[*messages.Subscribed](ctx, s.live.System, cluster.User(s.user), &messages.Subscribe{Endpoint: "phone"})
+	list, err := env.Ask[*messages.Subscribed](ctx, s.live.env, cluster.User(s.user), &messages.Subscribe{Endpoint: "phone"})
 	s.must(nil, err)
 	var expires []int64
 	for _, e := range subscriptions {
@@ -74,7 +76,7 @@ func deviceState(a presence.Availability, act presence.Activity) Publish {
 	return p
 }
 
-func publishing(p Publish) writeRequest { return p.message }
+func publishing(p Publish) write.Request { return (&write.Outgoing{Publish: p}).Message }
 
 func privacy(on bool) presence.Policy {
 	p := presence.DefaultPolicy(home)
@@ -82,7 +84,7 @@ func privacy(on bool) presence.Policy {
 	return p
 }
 
-func settingPolicy(p presence.Policy, ifMatch ...uint64) writeRequest {
+func settingPolicy(p presence.Policy, ifMatch ...uint64) write.Request {
 	wire, _ := messages.FromPolicy(p)
 	return func(at *messages.WriteStamp) any {
 		return &messages.SetPolicy{Policy: wire, IfMatch: ifMatch, Write: at}
@@ -90,19 +92,19 @@ func settingPolicy(p presence.Policy, ifMatch ...uint64) writeRequest {
 }
 
 // staleWrites are pairs of a write that is held up, and the later one that must stay.
-var staleWrites = map[string]func(s *failover) (held writeRequest, later func()){
-	"note": func(s *failover) (writeRequest, func()) {
+var staleWrites = map[string]func(s *failover) (held write.Request, later func()){
+	"note": func(s *failover) (write.Request, func()) {
 		return publishing(note("X")), func() { s.live.publish(s.user, note("Y")) }
 	},
-	"the same note again": func(s *failover) (writeRequest, func()) {
+	"the same note again": func(s *failover) (write.Request, func()) {
 		s.live.publish(s.user, note("Y"))
 		return publishing(note("X")), func() { s.live.publish(s.user, note("Y")) }
 	},
-	"the same device state again": func(s *failover) (writeRequest, func()) {
+	"the same device state again": func(s *failover) (write.Request, func()) {
 		s.phone.publishSession(1, presence.Available, presence.ActAvailable)
 		return publishing(deviceState(presence.Busy, presence.ActInACall)), func() { s.phone.publishSession(2, presence.Available, presence.ActAvailable) }
 	},
-	"the refused clear of a missing session": func(s *failover) (writeRequest, func()) {
+	"the refused clear of a missing session": func(s *failover) (write.Request, func()) {
 		return publishing(s.live.busy()), func() {
 			p := clearOf(presence.SessionKey("s1"))
 			p.Mutations[0].MustExist = true
@@ -111,28 +113,28 @@ var staleWrites = map[string]func(s *failover) (held writeRequest, later func())
 			}
 		}
 	},
-	"block": func(s *failover) (writeRequest, func()) {
+	"block": func(s *failover) (write.Request, func()) {
 		return publishing(clearOf(presence.BlockKey(bob))), func() { s.live.publish(s.user, put(presence.BlockKey(bob), presence.Block{}, time.Time{})) }
 	},
-	"erasure": func(s *failover) (writeRequest, func()) {
+	"erasure": func(s *failover) (write.Request, func()) {
 		s.live.publish(s.user, s.live.busy())
 		return publishing(note("X")), s.erase
 	},
-	"erasure of an unknown user": func(s *failover) (writeRequest, func()) { return publishing(note("X")), s.erase },
-	"erasure and a list":         func(s *failover) (writeRequest, func()) { return watching(bob), s.erase },
-	"note after an erasure": func(s *failover) (writeRequest, func()) {
+	"erasure of an unknown user": func(s *failover) (write.Request, func()) { return publishing(note("X")), s.erase },
+	"erasure and a list":         func(s *failover) (write.Request, func()) { return watching(bob), s.erase },
+	"note after an erasure": func(s *failover) (write.Request, func()) {
 		return func(at *messages.WriteStamp) any { return &messages.Erase{Write: at} }, func() { s.live.publish(s.user, note("Y")) }
 	},
-	"list": func(s *failover) (writeRequest, func()) { return watching(bob), func() { s.phone.add(carol) } },
-	"the same list again": func(s *failover) (writeRequest, func()) {
+	"list": func(s *failover) (write.Request, func()) { return watching(bob), func() { s.phone.add(carol) } },
+	"the same list again": func(s *failover) (write.Request, func()) {
 		s.phone.add(carol)
 		return watching(bob), func() { s.phone.add(carol) }
 	},
-	"bye and a list": func(s *failover) (writeRequest, func()) { return watching(bob), s.bye },
-	"bye without a session": func(s *failover) (writeRequest, func()) {
+	"bye and a list": func(s *failover) (write.Request, func()) { return watching(bob), s.bye },
+	"bye without a session": func(s *failover) (write.Request, func()) {
 		return publishing(deviceState(presence.Busy, presence.ActInACall)), s.bye
 	},
-	"renewal": func(s *failover) (writeRequest, func()) {
+	"renewal": func(s *failover) (write.Request, func()) {
 		s.must(s.live.Subscribe(s.t.Context(), s.user, subscriptionTo("one", bob)))
 		soon := time.Now().Add(10 * time.Minute)
 		return func(at *messages.WriteStamp) any {
@@ -140,7 +142,7 @@ var staleWrites = map[string]func(s *failover) (held writeRequest, later func())
 			},
 			func() { s.must(s.live.Renew(s.t.Context(), s.user, Renewal{ID: "one", Until: soon.Add(time.Minute)})) }
 	},
-	"deleted subscription": func(s *failover) (writeRequest, func()) {
+	"deleted subscription": func(s *failover) (write.Request, func()) {
 		e := subscriptionTo("one", bob)
 		s.must(s.live.Subscribe(s.t.Context(), s.user, e))
 		return func(at *messages.WriteStamp) any {
@@ -148,12 +150,12 @@ var staleWrites = map[string]func(s *failover) (held writeRequest, later func())
 			},
 			func() { s.must(s.live.Renew(s.t.Context(), s.user, Renewal{ID: "one", End: true})) }
 	},
-	"policy": func(s *failover) (writeRequest, func()) {
+	"policy": func(s *failover) (write.Request, func()) {
 		return settingPolicy(privacy(false)), func() { s.must(s.live.SetPolicy(s.t.Context(), privacy(true))) }
 	},
 }
 
-func watching(u presence.UserID) writeRequest {
+func watching(u presence.UserID) write.Request {
 	return func(at *messages.WriteStamp) any {
 		return &messages.Subscribe{Endpoint: "phone", Replace: true, Add: messages.FromUsers([]presence.UserID{u}), Write: at}
 	}
@@ -161,7 +163,7 @@ func watching(u presence.UserID) writeRequest {
 
 // erase leaves out the history, which these nodes do not keep.
 func (s *failover) erase() {
-	s.must(write[writeAnswer](s.t.Context(), s.live.System, cluster.User(s.user), func(at *messages.WriteStamp) any {
+	s.must(write.Send[write.Answer](s.t.Context(), s.live.writes, cluster.User(s.user), func(at *messages.WriteStamp) any {
 		return &messages.Erase{Write: at}
 	}))
 }
@@ -183,7 +185,7 @@ func TestStaleWriteUndoesNothing(t *testing.T) {
 			inFailover(t, func(s *failover) {
 				held, later := pair(s)
 				wait(time.Second)
-				w, to := s.old.ownWrite(), cluster.User(s.user)
+				w, to := s.old.writes.Own(), cluster.User(s.user)
 				if _, ok := held(nil).(*messages.SetPolicy); ok {
 					to = cluster.Tenant(home)
 				}
@@ -192,7 +194,7 @@ func TestStaleWriteUndoesNothing(t *testing.T) {
 				wait(time.Second)
 				want := s.everything()
 				for _, owner := range []string{"the owner", "its successor"} {
-					if _, err := writeStamped[writeAnswer](s.t.Context(), s.old.System, &w, to, held); err == nil {
+					if _, err := write.SendStamped[write.Answer](s.t.Context(), s.old.writes, &w, to, held); err == nil {
 						t.Errorf("%s has acknowledged it", owner)
 					}
 					if got := s.everything(); got != want {
@@ -215,13 +217,13 @@ func TestRepeatedWriteIsAcknowledged(t *testing.T) {
 			inFailover(t, func(s *failover) {
 				request, _ := pair(s)
 				wait(time.Second)
-				at, to := fromStamp(s.old.ownWrite().Stamp), cluster.User(s.user)
+				at, to := write.FromStamp(s.old.writes.Own().Stamp), cluster.User(s.user)
 				if _, ok := request(nil).(*messages.SetPolicy); ok {
 					to, request = cluster.Tenant(home), settingPolicy(privacy(true), 0)
 				}
 				var results []string
 				for range 2 {
-					a, err := ask[writeAnswer](s.t.Context(), s.old.System, to, request(at))
+					a, err := env.Ask[write.Answer](s.t.Context(), s.old.env, to, request(at))
 					s.must(nil, errors.Join(err, a.GetError().Err()))
 					wait(time.Second)
 					results = append(results, s.everything())
@@ -240,7 +242,7 @@ func TestWritesOfGatewaysWithWrongClocks(t *testing.T) {
 		inFailover(t, func(s *failover) {
 			s.live.fast(home)
 			s.nodes["n3"].fast(home)
-			s.live.latest = func(now time.Time) time.Time { return now.Add(off) }
+			s.live.env.Latest = func(now time.Time) time.Time { return now.Add(off) }
 			for i, at := range []*peerNode{s.old, s.live, s.live, s.old, s.live} {
 				text := fmt.Sprint("note ", i)
 				at.publish(s.user, note(text))
@@ -301,14 +303,14 @@ func TestWritesAreRefusedAfterAStall(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		remote := inbound.NewContext(context.Background(), inbound.Request{Remote: true})
 		s.must(s.live.Publish(remote, s.user, note("before")))
-		s.live.stalls.pauses.Beat(time.Since(s.live.stalls.begun) - 2*stallTime)
+		s.live.env.Stalls.Detector.Beat(-time.Hour)
 		if _, err := s.live.Publish(remote, s.user, note("during")); !errors.Is(err, messages.ErrMoved) {
 			t.Errorf("a request that waited: %v", err)
 		}
 		if got := s.live.read(s.user, s.user).State.Note.Content; got != "before" {
 			t.Errorf("the note is %q", got)
 		}
-		wait(blindWakeMargin + time.Millisecond)
+		wait(write.BlindWakeMargin + time.Millisecond)
 		s.must(s.live.Publish(remote, s.user, note("after")))
 	})
 }
@@ -334,12 +336,12 @@ func TestOlderConnectionEndsNothing(t *testing.T) {
 			}
 		},
 		"notice of a connection in between": func(s *failover) {
-			s.live.endpoints.onSuperseded(&messages.Superseded{
+			s.live.tellSelf(&messages.Superseded{
 				User: messages.FromUser(s.user), Endpoint: "phone", Attached: time.Now().Add(-3 * time.Second).UnixMilli(),
 			})
 		},
 		"end of the list": func(s *failover) {
-			s.must(write[writeAnswer](s.t.Context(), s.old.System, cluster.User(s.user), func(at *messages.WriteStamp) any {
+			s.must(write.Send[write.Answer](s.t.Context(), s.old.writes, cluster.User(s.user), func(at *messages.WriteStamp) any {
 				return &messages.Subscribe{Endpoint: "phone", End: true, Gateway: s.old.self.Name(), Attached: 1, Write: at}
 			}))
 		},
@@ -435,8 +437,8 @@ func TestWritesWithTheSameTime(t *testing.T) {
 func TestErasuresWithTheSameTime(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		ctx := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})
-		erase := func() (writeAnswer, error) {
-			return write[writeAnswer](ctx, s.live.System, cluster.User(s.user), func(at *messages.WriteStamp) any { return &messages.Erase{Write: at} })
+		erase := func() (write.Answer, error) {
+			return write.Send[write.Answer](ctx, s.live.writes, cluster.User(s.user), func(at *messages.WriteStamp) any { return &messages.Erase{Write: at} })
 		}
 		s.must(erase())
 		s.must(s.live.Publish(ctx, s.user, note("between")))
@@ -485,14 +487,14 @@ func TestNoRestampAfterTheConnectionHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write, err := w.NewWrite(inbound.Request{Remote: true, Socket: inbound.SocketOf(conn)})
+	stamped, err := w.NewWrite(inbound.Request{Remote: true, Socket: inbound.SocketOf(conn)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	overtaken := &messages.Status{Restamp: uint64(write.Stamp.Version + 1)}
-	_, whileOpen := w.restamp(write, overtaken)
+	overtaken := &messages.Status{Restamp: uint64(stamped.Stamp.Version + 1)}
+	_, whileOpen := w.writes.Restamp(stamped, overtaken)
 	_ = conn.Close()
-	if _, afterwards := w.restamp(write, overtaken); !whileOpen || afterwards {
+	if _, afterwards := w.writes.Restamp(stamped, overtaken); !whileOpen || afterwards {
 		t.Errorf("restamped while the connection is open: %v, after its end: %v", whileOpen, afterwards)
 	}
 }

@@ -1,0 +1,155 @@
+// Package admission keeps a node responsive under overload. It measures how long new work waits in the
+// queues of this node and of the other owners, and delays logins and background work accordingly. It
+// never delays a publish.
+package admission
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/internal/backlog"
+	"rollcall/messages"
+)
+
+// barrierTimeout bounds the wait for another member's queues.
+const barrierTimeout = 500 * time.Millisecond
+
+const (
+	// MinLoginRate is the number of connections per second that a gateway admits under any backlog.
+	MinLoginRate = 10
+	// HelloPatience is how long an admitted connection without a hello holds back others.
+	HelloPatience = time.Second
+	// longLoginWait is the wait for admission from which logins count as queued.
+	longLoginWait = time.Second
+)
+
+// Control admits logins and background work at one node.
+type Control struct {
+	Lists ListLimiter
+
+	env          *env.Env
+	barriers     barriers
+	logins       *backlog.Gate
+	withoutHello atomic.Int64 // admitted connections whose hello is still awaited
+	queuedAt     atomic.Int64 // when a long wait for admission last ended here, in unix ms
+	loginsQueued func()
+}
+
+// New returns a Control. It calls loginsQueued whenever it learns that some gateway keeps logins waiting.
+func New(e *env.Env, loginsQueued func()) *Control {
+	c := &Control{env: e, loginsQueued: loginsQueued}
+	c.logins = backlog.NewGate(backlog.Config{
+		Target: backlog.Foreground, MinRate: MinLoginRate, Delay: c.Backlog,
+		Unfinished: func() int { return int(c.withoutHello.Load()) + c.Lists.Unanswered() },
+	})
+	return c
+}
+
+// AdmitLogin holds a new connection back while its login would slow down those who are connected.
+// It returns the error of ctx, or a function to call when the connection's hello has been handled.
+func (c *Control) AdmitLogin(ctx context.Context) (greeted func(), err error) {
+	began := time.Now()
+	c.env.Metrics.LoginsWaiting.Inc()
+	err = c.logins.Wait(ctx)
+	c.env.Metrics.LoginsWaiting.Dec()
+	if time.Since(began) >= longLoginWait {
+		c.queuedAt.Store(c.env.Now().UnixMilli())
+		c.loginsQueued()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.withoutHello.Add(1)
+	patience := time.AfterFunc(HelloPatience, func() {
+		defer c.env.Panics.One("a connection")
+		c.withoutHello.Add(-1)
+	})
+	return func() {
+		if patience.Stop() {
+			c.withoutHello.Add(-1)
+		}
+	}, nil
+}
+
+// BackgroundGate returns a gate for work that nobody waits for. It yields to publishes and logins,
+// but admits minRate callers a second under any backlog.
+func (c *Control) BackgroundGate(minRate int) *backlog.Gate {
+	return backlog.NewGate(backlog.Config{Target: backlog.Background, MinRate: minRate, Delay: c.Backlog})
+}
+
+// Backlog waits until the work that is queued now is done, here and at one other owner, and returns
+// how long that took beyond the network's round trip. The owners take turns.
+func (c *Control) Backlog(ctx context.Context) time.Duration {
+	began := time.Now()
+	delays := make(chan time.Duration, 2)
+	c.env.Node.GoAfterFlushes(func() { delays <- time.Since(began) })
+	if id, ok := c.barriers.next(c.env.Node); ok {
+		queued := c.env.Now().Sub(time.UnixMilli(c.queuedAt.Load())).Abs() < longLoginWait
+		c.env.Node.AskNode(id, &messages.Barrier{LoginsWait: queued}, barrierTimeout, func(any, error) {
+			delays <- c.barriers.excess(id, time.Since(began))
+		})
+	} else {
+		delays <- 0
+	}
+	var longest time.Duration
+	for range cap(delays) {
+		select {
+		case d := <-delays:
+			longest = max(longest, d)
+		case <-ctx.Done():
+			return time.Since(began)
+		}
+	}
+	return longest
+}
+
+// OnBarrier answers when the work that is queued now is done.
+func (c *Control) OnBarrier(_ string, m *messages.Barrier, reply func(proto.Message)) {
+	if m.LoginsWait {
+		c.loginsQueued()
+	}
+	c.env.Node.GoAfterFlushes(func() { reply(m) })
+}
+
+// barriers measure how long new work waits in the queues of this node and of the other owners.
+type barriers struct {
+	mu    sync.Mutex
+	count int                      // barriers so far; it picks the member for the next one
+	least map[string]time.Duration // the shortest round trip, by member id
+}
+
+// next returns the next other owner that answers barriers.
+func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	members := n.Table().Members
+	for range members {
+		b.count++
+		m := &members[b.count%len(members)]
+		if m.ID != n.ID && m.Roles&topology.Presence != 0 && m.Protocol >= env.ForwardProtocol && !n.Suspected(m.ID) {
+			return m.ID, true
+		}
+	}
+	return "", false
+}
+
+// excess returns by how much a round trip to a member exceeds the shortest one.
+func (b *barriers) excess(id string, took time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if least, ok := b.least[id]; ok && least < took {
+		return took - least
+	}
+	if b.least == nil {
+		b.least = map[string]time.Duration{}
+	}
+	b.least[id] = took
+	return 0
+}

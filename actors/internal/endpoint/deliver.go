@@ -1,0 +1,309 @@
+package endpoint
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/tracing"
+)
+
+// Update is one publisher's state on its way to clients. One is shared by all
+// endpoints that get it; each form of it is kept by the first that needs it.
+type Update struct {
+	Publisher presence.UserID
+	Version   presence.Version
+	State     presence.State
+	received  int64         // when the front end received the publish, in unix ns; 0 if no publish caused the update
+	due       int64         // received, plus the time for which pacing has held it back; 0: not known
+	span      *tracing.Span // of its delivery by this gateway
+	arrived   time.Time     // at this gateway; zero for a snapshot
+	of        *watchedUser
+	renders   [4]render
+}
+
+// render is nil until it is needed.
+type render struct{ b atomic.Pointer[[]byte] }
+
+func (r *render) made() []byte {
+	if b := r.b.Load(); b != nil {
+		return *b
+	}
+	return nil
+}
+
+func (r *render) keep(b []byte) []byte {
+	r.b.Store(&b)
+	return b
+}
+
+// JSON is the update as an item of the JSON subprotocol for a viewer of the
+// given tenant.
+func (u *Update) JSON(viewer presence.TenantID) []byte {
+	home := viewer == u.Publisher.Tenant
+	r := &u.renders[index(home, 0)]
+	if b := r.made(); b != nil {
+		return b
+	}
+	return r.keep(messages.EncodeItemJSON(u.name(home), u.Version, u.State))
+}
+
+// Proto is the update as an encoded messages.PresenceItem for a viewer of the given
+// tenant.
+func (u *Update) Proto(viewer presence.TenantID) []byte {
+	home := viewer == u.Publisher.Tenant
+	r := &u.renders[index(home, 1)]
+	if b := r.made(); b != nil {
+		return b
+	}
+	return r.keep(messages.EncodeItem(u.name(home), u.Version, u.State))
+}
+
+func index(home bool, form int) int {
+	if home {
+		return form
+	}
+	return form + 2
+}
+
+// name is how the publisher is called towards a viewer: by MRI at home, with
+// its tenant elsewhere.
+func (u *Update) name(home bool) string {
+	if home {
+		return u.Publisher.MRI
+	}
+	return u.Publisher.String()
+}
+
+// size is about what the update takes in a batch.
+func (u *Update) size() int {
+	return 140 + len(u.Publisher.MRI) + len(u.State.Note.Content) + len(u.State.OutOfOfficeMessage) + len(u.State.Location.PlaceID)
+}
+
+// Deliverer posts the messages of owners to the mailboxes of this gateway's endpoints. It implements user.LocalGateway.
+type Deliverer struct {
+	env       *env.Env
+	endpoints *numbered
+	watched   *watchedUsers
+	pacer     *registrationPacer
+	relays    relays
+}
+
+// OnNotify takes a publisher's state from another node.
+func (t *Deliverer) OnNotify(n *messages.Notify) {
+	publisher, err := messages.ToUser(n.Publisher)
+	if err != nil {
+		t.env.Metrics.Dropped.Inc()
+		return
+	}
+	if n.Released && len(n.Endpoints) == 0 {
+		t.Alert(publisher)
+		return
+	}
+	if n.Released {
+		t.Release(publisher, n.Endpoints)
+		return
+	}
+	var state messages.State
+	if err := state.UnmarshalVT(n.State); err != nil {
+		t.env.Metrics.Dropped.Inc()
+		return
+	}
+	if len(n.Endpoints) == 1 && n.Received == 0 && n.Trace == "" {
+		t.Snapshot(n.Endpoints[0], publisher, nil, presence.Version(n.Version), messages.ToState(&state))
+		return
+	}
+	t.FanOut(interest.Change{
+		Publisher: publisher, Version: presence.Version(n.Version),
+		State: messages.ToState(&state), Received: n.Received, Due: n.Due, Trace: n.Trace,
+	}, n.Endpoints)
+}
+
+// FanOut posts the update to endpoints of this gateway. One whose mailbox is
+// full is told by a flag that it has to catch up.
+func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
+	u := &Update{Publisher: c.Publisher, Version: c.Version, State: c.State, received: c.Received, due: c.Due}
+	u.of = t.watched.onVersion(u.Publisher, u.Version, len(to))
+	u.arrived = t.env.Now()
+	if c.Trace != "" {
+		u.span = t.env.Tracer.Child(c.Trace, write.SpanDeliver, u.arrived)
+		u.span.SetInt("rollcall.watchers", len(to))
+	}
+	if len(to) > RelaySize && u.of != nil {
+		t.relay(u, to)
+		return
+	}
+	t.post(u, u.Publisher, to)
+}
+
+// Snapshot sends a state that no publish has caused to one endpoint of this gateway. It returns the publisher as the
+// gateway has it, or nil: as known it spares the next call a search.
+func (t *Deliverer) Snapshot(endpoint uint32, publisher presence.UserID, h interest.Handle, v presence.Version, s presence.State) interest.Handle {
+	known, _ := h.(*watchedUser)
+	u := t.watched.onSnapshot(publisher, known, v, s)
+	t.post(u, publisher, []uint32{endpoint})
+	return u.of
+}
+
+// Release makes endpoints register again with a publisher that has dropped its watchers.
+func (t *Deliverer) Release(publisher presence.UserID, to []uint32) {
+	t.post(registrationLost{publisher}, publisher, to)
+}
+
+// Alert makes the endpoints that have lost their registration with a user repeat it now.
+func (t *Deliverer) Alert(publisher presence.UserID) {
+	if u := t.watched.find(publisher); u != nil {
+		t.Release(publisher, t.pacer.changed(u, t.env.Now()))
+	}
+}
+
+// post hands a publisher's message to endpoints. Those that are no more are
+// taken off the publisher's list.
+func (t *Deliverer) post(msg any, publisher presence.UserID, to []uint32) {
+	var room [64]*cluster.Mailbox
+	for part := range slices.Chunk(to, len(room)) {
+		cluster.PostAll(t.endpoints.mailboxes(room[:0], part), msg, func(i int) {
+			if e := t.endpoints.get(part[i]); e == nil {
+				t.unregister(publisher, part[i])
+			} else if !e.overflowed.Swap(true) {
+				e.mailbox.PostOwn(endpointTick{}) // also when no other message comes
+			}
+		})
+	}
+}
+
+// unregister takes an endpoint off a publisher's list.
+func (t *Deliverer) unregister(publisher presence.UserID, endpoint uint32) {
+	msg := &messages.Unregister{Gateway: t.env.Node.Name, Endpoint: endpoint}
+	if t.env.Node.Tell(cluster.User(publisher), msg) != nil {
+		t.env.Metrics.Dropped.Inc() // the next update finds it out
+	}
+}
+
+// numbered finds endpoints by the number that their registrations carry. Numbers are never reused, so
+// an update cannot reach a later endpoint.
+type numbered struct {
+	mu  sync.RWMutex // acquired after endpoints.mu
+	all map[uint32]*endpoint
+}
+
+func (t *numbered) get(n uint32) *endpoint {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.all[n]
+}
+
+// mailboxes appends those of the endpoints, nil for one that has ended. With no lock between them, the waits
+// for memory overlap.
+func (t *numbered) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*cluster.Mailbox {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, n := range numbers {
+		var m *cluster.Mailbox
+		if e := t.all[n]; e != nil {
+			m = e.mailbox
+		}
+		list = append(list, m)
+	}
+	return list
+}
+
+const (
+	// RelaySize is the largest fan-out that is posted at once.
+	RelaySize = 1024
+	// relayPartSize is how many endpoints get a larger one at a time. The next ones follow when those have
+	// been written to, about a millisecond later: another user's change waits for one part at each of its steps.
+	relayPartSize = 64
+	// relayWithin is about how long a round takes on a node that is busy with other things: parts grow then.
+	relayWithin = time.Second
+	// relayCost is more than one delivery takes. A part's own time must not count as a wait: where a round takes
+	// longer than relayWithin, each part would be larger than the one before.
+	relayCost = 40 * time.Microsecond
+)
+
+// relays are the very large fan-outs under way at this gateway, one for a publisher.
+type relays struct {
+	mu      sync.Mutex
+	running map[*watchedUser]*relay
+}
+
+// relay goes round the endpoints with the newest update. A newer one goes on from where the last one was, so that
+// the end of the list is served however often the publisher changes.
+type relay struct {
+	update   *Update
+	to       []uint32 // shared, never changed
+	at, left int
+	lastPart int // its size
+}
+
+// relay begins a very large fan-out, or puts it in the place of the publisher's last one.
+func (t *Deliverer) relay(u *Update, to []uint32) {
+	older, olderTo := t.relays.put(u, to)
+	if older == nil {
+		t.relayPart(u.of, u.arrived)
+	} else {
+		t.post(older, u.Publisher, olderTo)
+	}
+}
+
+// put returns the update that has given way, with the endpoints that the other one is not for.
+func (rs *relays) put(u *Update, to []uint32) (*Update, []uint32) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	r := rs.running[u.of]
+	if r == nil {
+		rs.running[u.of] = &relay{update: u, to: to, left: len(to)}
+		return nil, nil
+	}
+	if u.Version > r.update.Version {
+		r.update, r.to, u, to = u, to, r.update, r.to
+		r.left = len(r.to)
+	}
+	return u, missingFrom(r.to, to)
+}
+
+// missingFrom are the numbers that the list lacks. Unless both are sorted it gives too many.
+func missingFrom(list, numbers []uint32) (missing []uint32) {
+	for _, n := range numbers {
+		for len(list) > 0 && list[0] < n {
+			list = list[1:]
+		}
+		if len(list) == 0 || list[0] != n {
+			missing = append(missing, n)
+		}
+	}
+	return missing
+}
+
+func (t *Deliverer) relayPart(of *watchedUser, last time.Time) {
+	now := t.env.Now()
+	u, part, more := t.relays.next(of, now.Sub(last))
+	if more { // also after a panic: later updates count on it
+		defer t.env.Node.GoAfterFlushes(func() { t.relayPart(of, now) })
+	}
+	t.post(u, u.Publisher, part)
+}
+
+func (rs *relays) next(of *watchedUser, waited time.Duration) (u *Update, part []uint32, more bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	r := rs.running[of]
+	if r.at >= len(r.to) {
+		r.at = 0
+	}
+	waited -= time.Duration(r.lastPart) * relayCost
+	due := int(time.Duration(len(r.to)) * min(waited, relayWithin) / relayWithin)
+	n := min(max(relayPartSize, due), r.left, len(r.to)-r.at)
+	r.lastPart = n
+	if r.at, r.left = r.at+n, r.left-n; r.left == 0 {
+		delete(rs.running, of)
+	}
+	return r.update, r.to[r.at-n : r.at], r.left > 0
+}

@@ -1,0 +1,423 @@
+// Package endpoint implements the endpoint actor and the gateway that hosts it. An endpoint stands for one
+// client: it owns the client's watches, its unacknowledged updates and its device's session, and it
+// outlives a lost connection for EndpointGrace.
+//
+// A publisher's states reach a client in the order of their versions. Some may be skipped, but never the
+// newest. The endpoint stores nothing itself, and no turn blocks.
+package endpoint
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/cluster"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/trouter"
+	"rollcall/wheel"
+)
+
+const (
+	// EndpointGrace is how long an endpoint waits for its client to come back.
+	EndpointGrace = 60 * time.Second
+	// PingEvery is what clients are told: they hear of the node at least as often.
+	PingEvery = 25 * time.Second
+)
+
+// endpoint owns what one client watches and has not acknowledged. It runs on the gateway
+// that holds the connection and outlives the connection by a grace. It keeps the actor's
+// life and the queue of updates; its parts own the rest.
+type endpoint struct {
+	gw      *Gateway
+	key     EndpointKey
+	number  uint32
+	ended   bool
+	leaving bool // the node goes away: no connection is taken any more
+	erased  bool // the user was erased: the endpoint does not outlive its connection
+
+	overflowed   atomic.Bool  // updates did not fit into the mailbox
+	disconnected atomic.Bool  // there is no connection, and none is taken any more
+	signedOut    atomic.Bool  // the bye is on its way to the owner
+	connected    atomic.Bool  // client.conn is set
+	openedAt     atomic.Int64 // a copy of client.openedAt for other goroutines
+
+	mailbox     *cluster.Mailbox
+	doneChan    atomic.Pointer[chan struct{}] // made for who waits, closed when the endpoint has ended
+	viewer      *messages.User                // shared by all registrations
+	secret      secret                        // in its URL
+	resumeToken secret                        // zero: no session can be resumed
+	postedAck   uint64                        // the highest in this session that came to its URL
+
+	bye *bye // waits for earlier requests; nil: the client has not said it
+
+	client  connection
+	session deviceSession
+	watches endpointWatches
+
+	limits  *trouter.Limits
+	queue   trouter.Queue[*Update]
+	counted counted
+	due     int64     // of the first update that the coming write has; 0: none, or it has waited for the client
+	armed   time.Time // for when the timer is; zero: it has fired
+	timer   wheel.Timer
+}
+
+// Messages of an endpoint to itself.
+type (
+	listAnswer struct {
+		watch   *watch // nil: the list as it was when the client connected
+		session secret
+		answer  *messages.Subscribed
+		err     error
+	}
+	publishAnswer struct {
+		epoch  uint32
+		id     uint64
+		touch  bool // of a sign of activity
+		answer *messages.Published
+		err    error
+	}
+	endpointTick struct{}
+
+	// registrationLost says that a publisher has lost its list of endpoints.
+	registrationLost struct{ publisher presence.UserID }
+)
+
+func newEndpoint(g *Gateway, k EndpointKey, number uint32) *endpoint {
+	e := &endpoint{gw: g, key: k, number: number, secret: newSecret()}
+	e.limits = e.limitsFor(false)
+	e.viewer = &messages.User{Tenant: e.key.User.Tenant[:], Mri: k.User.MRI}
+	e.client.endpoint, e.session.endpoint, e.watches.endpoint = e, e, e
+	return e
+}
+
+// address is where the endpoint is reached; its organisation is its tenant's.
+func (e *endpoint) address() trouter.Address {
+	org := e.gw.Policies.Of(e.key.User.Tenant).Org
+	if org == "" {
+		org = DefaultOrg
+	}
+	return trouter.Address{
+		Org: org, Tenant: e.key.User.Tenant.String(), Node: e.gw.Node.ID, Endpoint: e.secret.String(),
+	}
+}
+
+// done is closed when the endpoint is over.
+func (e *endpoint) done() <-chan struct{} {
+	made := make(chan struct{})
+	if e.doneChan.CompareAndSwap(nil, &made) {
+		return made
+	}
+	return *e.doneChan.Load()
+}
+
+// DefaultOrg is the organisation in endpoint URLs of tenants that have none.
+const DefaultOrg = "default"
+
+func (e *endpoint) start(m *cluster.Mailbox) {
+	e.mailbox = m
+	m.SetHooks(e)
+	e.timer.Target = e
+}
+
+// Fire is called by the wheel.
+func (e *endpoint) Fire(*wheel.Timer, time.Time) { e.mailbox.PostOwn(endpointTick{}) }
+
+// Shortcut takes the updates. A burst of them ends in one flush.
+func (e *endpoint) Shortcut(msg any) bool {
+	u, ok := msg.(*Update)
+	if ok && !e.ended {
+		e.onUpdate(u)
+	}
+	return ok
+}
+
+// Receive dispatches the other messages.
+func (e *endpoint) Receive(ctx actor.Context) {
+	if e.ended {
+		return
+	}
+	switch m := ctx.Message().(type) {
+	case ack:
+		e.onAck(m)
+	case *publish:
+		e.session.onPublish(m)
+	case publishAnswer:
+		e.session.onPublishAnswer(m)
+	case publishDone:
+		e.session.onPublishDone(m)
+	case *watch:
+		e.watches.onWatch(m)
+	case listAnswer:
+		e.watches.onList(m)
+	case activity:
+		e.session.onActivity(m)
+	case *attach:
+		e.onAttach(m)
+	case detach:
+		e.client.onDetach(m)
+	case bye:
+		e.onBye(m)
+	case *inspection:
+		m.run(e)
+	case evict:
+		e.onEvict(m)
+	case userErased:
+		e.onErased(m)
+	case endpointTick:
+		e.onTick()
+	case registrationLost:
+		e.watches.onRegistrationLost(m.publisher)
+	case registrationTurn:
+		e.watches.onRegistrationTurn()
+	case *shardsLost:
+		e.watches.onShardsLost(m)
+	case silence:
+		e.client.onSilence(m)
+	case sleep:
+		e.client.onSleep(m)
+	case sessionEnded:
+		e.session.onEnded()
+	case supersededElsewhere:
+		e.onSuperseded(m)
+	case *listRetry:
+		e.watches.onListRetry(m)
+	case dropQueue:
+		e.onShed(m)
+	case connectionMove:
+		e.onGoingAway(m)
+	case *actor.Stopping:
+		e.end() // only after a panic: else it is over already
+	}
+	if e.bye != nil && !e.ended && !e.session.queue.busy && e.watches.changes == nil {
+		e.signOut()
+	}
+}
+
+func (e *endpoint) onUpdate(u *Update) {
+	i, ok := e.watches.find(u.of)
+	if !ok {
+		e.watches.onUnwanted(u.Publisher)
+		return
+	}
+	w := &e.watches.list[i]
+	if w.version() == 0 {
+		e.watches.wave.answered()
+	}
+	if u.Version <= w.version() {
+		e.gw.Metrics.Stale.Inc()
+		return
+	}
+	w.setVersion(u.Version)
+	if e.due == 0 {
+		e.due = u.due
+	}
+	e.queue.Put(trouter.Item[*Update]{
+		Publisher: u.of.number, Version: uint64(u.Version), Size: u.size(), Value: u,
+	}, e.arrival(u), e.limits)
+}
+
+// arrival spares a reading of the clock for each watcher of a change.
+func (e *endpoint) arrival(u *Update) time.Time {
+	if u.arrived.IsZero() {
+		return e.gw.Now()
+	}
+	return u.arrived
+}
+
+func (e *endpoint) onShed(m dropQueue) {
+	if e.queue.Len() > 0 && e.queue.Bytes() >= m.bytes {
+		e.queue.Shed()
+	}
+}
+
+// Drained ends a turn: what the burst has led to is put in order, and written as
+// soon as nothing more urgent is waiting on this processor.
+func (e *endpoint) Drained() {
+	if e.endIfErased(); e.ended {
+		return
+	}
+	if e.overflowed.Load() && e.overflowed.Swap(false) || e.queue.NeedsResync() && e.caughtUp() {
+		e.watches.resync(e.gw.Now())
+	}
+	e.watches.askNext()
+	e.count()
+	if e.client.conn != nil && (e.client.unwritten || e.queue.Len() > 0 && e.queue.InFlight() < e.limits.Window) {
+		e.mailbox.Flush()
+		return
+	}
+	e.due = 0
+	e.arm(e.gw.Now())
+}
+
+// Flushed sends what has collected since the connection was last written to, in
+// one write.
+func (e *endpoint) Flushed() {
+	if e.ended {
+		return
+	}
+	now := e.gw.Now()
+	if e.client.conn != nil {
+		for b, ok := e.queue.Next(now, e.limits); ok; b, ok = e.queue.Next(now, e.limits) {
+			e.gw.Metrics.Batches.Inc()
+			e.gw.Metrics.Deliveries.Add(float64(len(b.Items)))
+			e.send(b)
+			if e.due != 0 {
+				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9) // by two nodes' clocks
+				e.due = 0
+			}
+		}
+		e.client.conn.Flush()
+		e.client.unwritten = false
+	}
+	e.due = 0
+	e.count()
+	e.arm(now)
+}
+
+// counted is this endpoint's share of the gauges.
+type counted struct{ queued, inFlight int32 }
+
+func (e *endpoint) count() {
+	is := counted{int32(e.queue.Len()), int32(e.queue.InFlight())}
+	if d := is.queued - e.counted.queued; d != 0 {
+		e.gw.Metrics.Queued.Add(float64(d))
+	}
+	if d := is.inFlight - e.counted.inFlight; d != 0 {
+		e.gw.Metrics.InFlight.Add(float64(d))
+	}
+	e.counted = is
+}
+
+func (e *endpoint) send(b trouter.Batch[*Update]) {
+	updates := make([]*Update, len(b.Items))
+	for i := range b.Items {
+		updates[i] = b.Items[i].Value
+		updates[i].span.End()
+	}
+	e.client.conn.SendBatch(b.Seq, updates)
+	e.client.unwritten = true
+}
+
+// sendAgain repeats batches without the states that a newer one has overtaken:
+// the newer one may be that the viewer must not see the user any more.
+func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
+	for _, b := range batches {
+		e.gw.Metrics.Resends.Inc()
+		b.Items = slices.DeleteFunc(slices.Clone(b.Items), func(it trouter.Item[*Update]) bool {
+			i, ok := e.watches.find(it.Value.of)
+			return !ok || e.watches.list[i].version() != it.Value.Version
+		})
+		e.send(b)
+	}
+}
+
+// onAck takes an acknowledgement. One that is posted to the endpoint's URL names no session, and may be a late one
+// of the session before: it ends no connection, and a resume checks it.
+func (e *endpoint) onAck(m ack) {
+	if !e.client.isCurrent(m.epoch) {
+		return
+	}
+	now := e.gw.Now()
+	batches, err := e.queue.Ack(m.seq, now)
+	switch posted := m.epoch == 0; {
+	case err != nil && posted:
+		return
+	case err != nil:
+		e.client.disconnect(CloseProtocol)
+		return
+	case posted:
+		e.postedAck = max(e.postedAck, m.seq)
+	}
+	received := make([]int64, 0, 128) // collected first: the waits for memory overlap until a metric is touched
+	for i := range batches {
+		for _, it := range batches[i].Items {
+			received = append(received, it.Value.received)
+		}
+	}
+	e.gw.Metrics.Acks.Add(float64(len(received)))
+	for _, at := range received {
+		if at > 0 {
+			e.gw.Metrics.Acknowledged.Observe(float64(now.UnixNano()-at) / 1e9)
+		}
+	}
+}
+
+// caughtUp reports whether the client has acknowledged all that it would without a wait.
+func (e *endpoint) caughtUp() bool {
+	if e.limits == &e.gw.LazyLimits && e.client.conn != nil {
+		return e.queue.InFlight() < trouter.LazyWindow/2 && e.queue.Bytes() <= waveQueueBytes
+	}
+	return e.queue.InFlight() == 0
+}
+
+// onTick sends batches again, drops expired ones, checks the connection and ends the endpoint
+// after its grace.
+func (e *endpoint) onTick() {
+	e.armed = time.Time{}
+	now := e.gw.Now()
+	if !e.client.lostAt.IsZero() && !now.Before(e.client.lostAt.Add(EndpointGrace)) {
+		e.end()
+		return
+	}
+	switch e.queue.Expire(now, e.limits) {
+	case trouter.Stalled:
+		e.client.disconnect(CloseSlow)
+	case trouter.Resync: // batches are gone for good: only a new session can go on
+		e.gw.Metrics.Resyncs.Inc()
+		e.resumeToken = secret{}
+		e.client.disconnect(CloseSlow)
+	}
+	e.sendAgain(e.queue.Due(now))
+	if e.client.conn != nil && !now.Before(e.client.checkAt) {
+		e.client.check(now)
+	}
+}
+
+// arm sets the timer to the next of these.
+func (e *endpoint) arm(now time.Time) {
+	next := e.client.checkAt
+	if e.client.conn == nil {
+		next = e.client.lostAt.Add(EndpointGrace)
+	}
+	if d, ok := e.queue.Deadline(e.limits); ok && d.Before(next) {
+		next = d
+	}
+	if again := e.watches.wave.deadline; !again.IsZero() && again.Before(next) {
+		next = again
+	}
+	if next.Before(now) {
+		next = now
+	}
+	if !next.Equal(e.armed) {
+		e.armed = next
+		e.gw.Wheel.Schedule(&e.timer, next)
+	}
+}
+
+// endIfErased ends an endpoint of an erased user that has lost its connection.
+func (e *endpoint) endIfErased() {
+	if e.erased && e.bye == nil && !e.client.lostAt.IsZero() {
+		e.end()
+	}
+}
+
+// end is the endpoint's last turn.
+func (e *endpoint) end() {
+	if e.ended {
+		return
+	}
+	e.client.disconnect(CloseGoingAway)
+	e.ended = true
+	e.gw.Wheel.Stop(&e.timer)
+	e.gw.endpoints.forget(e)
+	e.watches.end(e.watches.list)
+	e.watches.list, e.queue = nil, trouter.Queue[*Update]{}
+	e.count()
+	e.done() // so that nobody makes another
+	close(*e.doneChan.Load())
+	e.mailbox.Stop()
+}

@@ -1,0 +1,333 @@
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster/topology"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/trouter"
+)
+
+// A load balancer may send an HTTP request for an endpoint to any gateway. That gateway forwards it to
+// the one that holds the endpoint. A write is stamped where it first arrives, and only that gateway may
+// give it a new stamp.
+
+// findTimeout bounds the wait for gateways that may hold an endpoint.
+const findTimeout = 2 * time.Second
+
+var (
+	// The next attempt may reach the older node itself, so the wait is short.
+	errOlderGateway = messages.ErrOldMember.After(messages.ErrMoved.RetryAfter).With(
+		"the endpoint may be at a node of an earlier release, which takes this request only from the client: send it again")
+	errGatewaySilent = messages.ErrMoved.After(time.Second).With("the node that may hold the endpoint does not answer, send it again")
+)
+
+// WatchAt changes what the endpoint with an address watches, also if another
+// gateway holds it. Errors are those of Endpoint and Link.WatchWait.
+func (s *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
+	if _, remote := s.otherMember(a.Node); !remote {
+		l, err := s.Endpoint(u, a)
+		if err != nil {
+			return Answer{}, err
+		}
+		return l.WatchWait(ctx, c)
+	}
+	w, err := s.Writes.New(inbound.FromContext(ctx))
+	if err != nil {
+		return Answer{}, err
+	}
+	answer, err := forwardWrite[*messages.EndpointWatched](ctx, s, w, a.Node, func(at *messages.WriteStamp) proto.Message {
+		return &messages.EndpointWatch{
+			User: messages.FromUser(u), Endpoint: a.Endpoint, Write: at,
+			Add: messages.FromUsers(c.Add), Remove: messages.FromUsers(c.Remove), Replace: c.Replace,
+		}
+	})
+	return Answer{Watching: int(answer.GetWatching()), Refused: answer.GetRefused()}, err
+}
+
+// AckAt is Link.Ack for the endpoint with an address, at any gateway.
+func (s *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Address, seq uint64) error {
+	m, remote := s.otherMember(a.Node)
+	if !remote {
+		l, err := s.Endpoint(u, a)
+		if err != nil {
+			return err
+		}
+		return l.Ack(seq)
+	}
+	if m.Protocol < env.ForwardProtocol {
+		return errOlderGateway
+	}
+	_, err := forward[*messages.EndpointAcked](ctx, s, a.Node, &messages.EndpointAck{User: messages.FromUser(u), Endpoint: a.Endpoint, Seq: seq})
+	return err
+}
+
+// PublishAt is Link.PublishWait for the endpoint that has one of the ids, at any gateway. The ids are
+// spellings of one id, and p changes the session of the first.
+func (s *Gateway) PublishAt(ctx context.Context, u presence.UserID, ids []string, p write.Publish) (write.Snapshot, error) {
+	w, err := s.Writes.New(inbound.FromContext(ctx)) // before the search, which takes time
+	if err != nil {
+		return write.Snapshot{}, err
+	}
+	at, err := s.locate(ctx, &messages.FindEndpoint{User: messages.FromUser(u), Ids: ids})
+	if err != nil {
+		return write.Snapshot{}, err
+	}
+	p.Device, p.Mutations = at.Id, slices.Clone(p.Mutations)
+	for i := range p.Mutations {
+		if m := &p.Mutations[i]; m.Key == presence.SessionKey(ids[0]) {
+			m.Key = presence.SessionKey(at.Id)
+		}
+	}
+	if at.node == s.Node.ID {
+		l, err := s.EndpointOf(EndpointKey{User: u, ID: at.Id})
+		if err != nil {
+			return write.Snapshot{}, err
+		}
+		return l.publishWait(ctx, w, p)
+	}
+	out := write.Outgoing{Publish: p}
+	out.Trace(ctx, s.Tracer, u)
+	answer, err := forwardWrite[*messages.Published](ctx, s, w, at.node, func(stamp *messages.WriteStamp) proto.Message {
+		wire := out.Message(stamp).(*write.Message).Wire().(*messages.Publish)
+		return &messages.EndpointPublish{User: messages.FromUser(u), Endpoint: at.Endpoint, Publish: wire}
+	})
+	write.EndSpan(out.Span, answer, err)
+	if err != nil {
+		return write.Snapshot{}, err
+	}
+	return write.PublishedAs(u, answer), nil
+}
+
+// endpointLocation is a gateway's answer to FindEndpoint. EndpointFound is nil if there was no answer.
+type endpointLocation struct {
+	node string
+	*messages.EndpointFound
+}
+
+// locate finds the gateway at which an endpoint is connected, or else was connected last. It asks all
+// gateways, because the user's owner forgets an endpoint that has published nothing.
+func (s *Gateway) locate(ctx context.Context, m *messages.FindEndpoint) (endpointLocation, error) {
+	best := endpointLocation{s.Node.ID, s.find(m)}
+	if best.Connected {
+		return best, nil
+	}
+	answers, asked, notFound := s.askGateways(m)
+	for range asked {
+		select {
+		case <-ctx.Done():
+			return best, errGatewaySilent
+		case a := <-answers:
+			switch {
+			case a.EndpointFound == nil:
+				notFound = errGatewaySilent
+			case a.Connected:
+				return a, nil
+			case a.Opened > best.Opened:
+				best = a
+			}
+		}
+	}
+	if best.Endpoint == "" {
+		return best, notFound
+	}
+	return best, nil
+}
+
+// askGateways sends m to the other gateways. notFound is the error to report if none of those that
+// were asked has the endpoint.
+func (s *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLocation, asked int, notFound error) {
+	members := s.Node.Table().Members
+	answers, notFound = make(chan endpointLocation, len(members)), errNotConnected
+	for _, to := range members {
+		switch {
+		case to.ID == s.Node.ID || to.Roles&topology.Gateway == 0:
+		case to.Protocol < env.ForwardProtocol:
+			notFound = errOlderGateway
+		default:
+			asked++
+			s.Node.AskNode(to.ID, m, findTimeout, func(a any, _ error) {
+				found, _ := a.(*messages.EndpointFound)
+				answers <- endpointLocation{to.ID, found}
+			})
+		}
+	}
+	return answers, asked, notFound
+}
+
+// otherMember returns the member with an id, unless that is this node.
+func (s *Gateway) otherMember(id string) (topology.Member, bool) {
+	m, ok := s.Node.Table().Member(id)
+	return m, ok && id != s.Node.ID
+}
+
+// forward sends a request to another gateway and waits for the answer.
+func forward[A any](ctx context.Context, s *Gateway, node string, m proto.Message) (none A, err error) {
+	got, err := s.Node.RequestNode(ctx, node, m)
+	switch answer, ok := got.(A); {
+	case err != nil && ctx.Err() != nil:
+		return none, messages.ErrTimeout
+	case err != nil:
+		return none, err
+	case !ok:
+		return none, messages.ErrInternal
+	default:
+		return answer, nil
+	}
+}
+
+// forwardWrite is writeStamped for a write that goes through an endpoint of another gateway.
+func forwardWrite[A write.Answer](ctx context.Context, s *Gateway, w order.Write, node string, request func(*messages.WriteStamp) proto.Message) (A, error) {
+	for {
+		a, err := forward[A](ctx, s, node, request(write.FromStamp(w.Stamp)))
+		if err != nil {
+			return a, err
+		}
+		next, again := s.Writes.Restamp(w, a.GetError())
+		if !again || ctx.Err() != nil {
+			return a, a.GetError().Err()
+		}
+		w = next
+	}
+}
+
+// onForwarded handles a request for an endpoint. A bare Status is a refusal.
+func (s *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Message)) {
+	var err error
+	switch m := msg.(type) {
+	case *messages.FindEndpoint:
+		reply(s.find(m))
+	case *messages.EndpointAck:
+		err = s.onEndpointAck(m, reply)
+	case *messages.EndpointWatch:
+		err = s.onEndpointWatch(m, reply)
+	case *messages.EndpointPublish:
+		err = s.onEndpointPublish(m, reply)
+	}
+	if err != nil {
+		reply(messages.StatusOf(err))
+	}
+}
+
+// find describes the endpoint with one of the ids, and prefers a connected one.
+func (s *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
+	best := &messages.EndpointFound{}
+	u, err := messages.ToUser(m.User)
+	if err != nil {
+		s.Metrics.Dropped.Inc()
+		return best
+	}
+	for _, id := range m.Ids {
+		e := s.endpoints.keyed(EndpointKey{User: u, ID: id})
+		if e == nil {
+			continue
+		}
+		found := &messages.EndpointFound{Endpoint: e.secret.String(), Id: id, Connected: e.connected.Load(), Opened: e.openedAt.Load()}
+		if found.Connected {
+			return found
+		}
+		if best.Endpoint == "" {
+			best = found
+		}
+	}
+	return best
+}
+
+// owned returns the endpoint with the secret of a URL, if it belongs to the user.
+func (s *Gateway) owned(user *messages.User, secret string) (*endpoint, error) {
+	u, err := messages.ToUser(user)
+	if err != nil {
+		return nil, err
+	}
+	if e := s.endpoints.secret(secret); e != nil && e.key.User == u {
+		return e, nil
+	}
+	return nil, errNoEndpoint
+}
+
+func (s *Gateway) onEndpointAck(m *messages.EndpointAck, reply func(proto.Message)) error {
+	e, err := s.owned(m.User, m.Endpoint)
+	if err != nil {
+		return err
+	}
+	if err := e.mailbox.Post(ack{seq: m.Seq}); err != nil {
+		return err
+	}
+	reply(&messages.EndpointAcked{})
+	return nil
+}
+
+// forwardedWrite returns a write that another gateway has stamped. Only that gateway knows whether
+// the client still waits, so a refused stamp goes back to it: see neverRestamp.
+func forwardedWrite(m *messages.WriteStamp) order.Write {
+	return order.NewWrite(write.ToStamp(m), time.Time{}, false)
+}
+
+// neverRestamp is the waits function of a forwarded write.
+func neverRestamp() bool { return false }
+
+func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {
+	e, err := s.owned(m.User, m.Endpoint)
+	if err != nil {
+		return err
+	}
+	w := &watch{write: forwardedWrite(m.Write), waits: neverRestamp, done: func(a Answer) {
+		reply(&messages.EndpointWatched{Error: write.Status(a.Err), Watching: uint32(a.Watching), Refused: a.Refused})
+	}}
+	if m.Write == nil { // from a gateway of an earlier release
+		w.write, w.waits = s.Writes.Own(), func() bool { return true }
+	}
+	w.Replace = m.Replace
+	if w.Add, err = messages.ToUsers(m.Add); err != nil {
+		return err
+	}
+	if w.Remove, err = messages.ToUsers(m.Remove); err != nil {
+		return err
+	}
+	return e.mailbox.Post(w)
+}
+
+func (s *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(proto.Message)) error {
+	e, err := s.owned(m.User, m.Endpoint)
+	if err != nil {
+		return messages.ErrMoved.With("the endpoint has just ended or moved to another node, send it again")
+	}
+	if m.Publish.GetWrite() == nil {
+		return messages.ErrBadRequest
+	}
+	in, err := write.FromWire(m.Publish)
+	if err != nil {
+		return err
+	}
+	p := write.Outgoing{Publish: write.Publish{Device: e.key.ID, Mutations: in.Mutations, Received: time.Unix(0, in.Received)}}
+	p.Span = s.Tracer.Child(m.Publish.Trace, write.SpanPublish, s.Now())
+	done := func(a *messages.Published, err error) {
+		if a == nil {
+			a = &messages.Published{Error: messages.StatusOf(cmp.Or(err, error(messages.ErrInternal)))}
+		}
+		reply(a)
+	}
+	return e.mailbox.Post(&publish{write: forwardedWrite(m.Publish.Write), forwarded: true, Outgoing: p, waits: neverRestamp, done: done})
+}
+
+// onSuperseded ends an endpoint that has connected to another gateway.
+func (s *Gateway) onSuperseded(_ string, m *messages.Superseded, _ func(proto.Message)) {
+	u, err := messages.ToUser(m.User)
+	if err != nil {
+		s.Metrics.Dropped.Inc()
+		return
+	}
+	if e := s.endpoints.keyed(EndpointKey{User: u, ID: m.Endpoint}); e != nil {
+		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
+	}
+}

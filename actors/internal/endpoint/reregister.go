@@ -1,0 +1,313 @@
+package endpoint
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/internal/backlog"
+	"rollcall/internal/pause"
+	"rollcall/shard"
+)
+
+// shardsLost says that the registrations with users of these shards are gone.
+type shardsLost struct {
+	shards shard.Set
+	users  numberSet     // the watched users of these shards
+	spread time.Duration // over which devices renew their leases
+}
+
+// Each renewal makes the new owner load a user, so a gateway spreads them by its number of
+// endpoints. The longest spread is well within the shortest grace of a lease.
+const (
+	renewalSpacing   = 500 * time.Microsecond
+	maxRenewalSpread = 3 * time.Second
+)
+
+// reregistration tells a gateway's endpoints of lost shards. A round costs a look at every watch, and losses
+// come in bursts when nodes are overloaded, so all losses during one round share the next.
+type reregistration struct {
+	env       *env.Env
+	endpoints *endpoints
+	watched   *watchedUsers
+
+	mu      sync.Mutex
+	waiting shard.Set
+	running bool
+}
+
+// add makes the endpoints register again with the users of some shards.
+func (r *reregistration) add(shards shard.Set) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.waiting.Join(&shards); !r.running && shards.Len() > 0 {
+		r.running = true
+		r.env.Node.Go(r.round)
+	}
+}
+
+func (r *reregistration) round() {
+	if m := r.take(); m != nil {
+		m.users = r.watched.inShards(&m.shards)
+		r.tell(m, r.endpoints.all())
+	}
+}
+
+func (r *reregistration) take() *shardsLost {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running = r.waiting.Len() > 0; !r.running {
+		return nil
+	}
+	spread := time.Duration(r.endpoints.count()) * renewalSpacing
+	m := &shardsLost{shards: r.waiting, spread: min(max(spread, env.RegisterAgainWithin/2), maxRenewalSpread)}
+	r.waiting = shard.Set{}
+	return m
+}
+
+// tell posts to a part of the endpoints. Other work has its turn before the next part.
+func (r *reregistration) tell(m *shardsLost, to []*endpoint) {
+	if len(to) == 0 {
+		r.round()
+		return
+	}
+	n := min(len(to), RelaySize)
+	for _, e := range to[:n] {
+		e.mailbox.PostOwn(m)
+	}
+	r.env.Node.Go(func() { r.tell(m, to[n:]) })
+}
+
+// onShardsLost handles shards whose owner knows of no registrations. It renews the lease of the
+// device's session. The session itself is published again only if the owner does not know it: its
+// record has copies, and the client may have left this endpoint.
+//
+// Users whose state the client still lacks are asked for again soon. The other registrations wait
+// for the registrationPacer.
+func (ws *endpointWatches) onShardsLost(m *shardsLost) {
+	e := ws.endpoint
+	now := e.gw.Now()
+	soon := now.Add(env.RegisterAgainWithin/4 + time.Duration(shard.SplitMix(uint64(e.number))%uint64(m.spread)))
+	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) {
+		e.session.renewAt = time.Time{}
+		if soon.Before(e.client.checkAt) {
+			e.client.checkAt = soon
+		}
+	}
+	lost := make([]uint32, 0, len(ws.list))
+	var unanswered []*watchedUser
+	for i := range ws.list {
+		switch w := &ws.list[i]; {
+		case !m.users.has(w.number):
+		case w.version() == 0:
+			unanswered = append(unanswered, e.gw.watched.at(w.number))
+		case !w.lost():
+			w.high |= lostBit
+			lost = append(lost, w.number)
+		}
+	}
+	ws.wave.askAgain(unanswered, now.Add(env.RegisterAgainWithin/2))
+	if len(lost) == 0 {
+		return
+	}
+	for _, number := range e.gw.pacer.add(e, !ws.awaitsTurn, lost, now) {
+		ws.wave.pending = append(ws.wave.pending, e.gw.watched.at(number))
+	}
+	ws.awaitsTurn = true
+}
+
+const (
+	// UrgentTime is how long a gateway remembers an owner's alert, which may arrive before the gateway
+	// learns that it has lost registrations.
+	UrgentTime = 10 * time.Second
+	// MinRegistrationRate is the number of endpoints per second that register again under any backlog.
+	MinRegistrationRate = 100
+)
+
+// registrationTurn lets an endpoint repeat its lost registrations.
+type registrationTurn struct{}
+
+// registrationPacer lets the endpoints of a gateway register again only as fast as the owners handle
+// it. After the loss of a node all endpoints want to, and publishes would wait behind them.
+type registrationPacer struct {
+	wake    chan struct{}
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	owed    atomic.Int64 // turns that were asked for and not given yet
+
+	mu        sync.Mutex
+	waiting   []*endpoint          // each at most once
+	lost      lostWatches          // of the endpoints that wait
+	lostEarly lostWatches          // of the endpoints that are being given their turns
+	changedAt map[uint32]time.Time // by the number of the watched user
+}
+
+func (p *registrationPacer) start(s *env.Env, gate *backlog.Gate) {
+	ctx, stop := context.WithCancel(context.Background())
+	p.wake, p.stop = make(chan struct{}, 1), stop
+	p.changedAt = map[uint32]time.Time{}
+	p.running.Go(func() {
+		defer s.Panics.All("the pace of registrations")
+		p.run(ctx, s, gate)
+	})
+}
+
+func (p *registrationPacer) close() {
+	p.stop()
+	p.running.Wait()
+}
+
+// add notes that an endpoint has lost its registrations with the users of some numbers, and queues it
+// for a turn if enqueue is set. It returns the users who have just changed: those must not wait.
+func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now time.Time) (urgent []uint32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, u := range lost {
+		if at, changed := p.changedAt[u]; changed && now.Sub(at) < UrgentTime {
+			urgent = append(urgent, u)
+		} else {
+			p.lost.add(u, e.number)
+		}
+	}
+	if enqueue {
+		p.waiting = append(p.waiting, e)
+		p.owed.Add(1)
+		e.gw.Metrics.RegistrationsWaiting.Inc()
+		select {
+		case p.wake <- struct{}{}:
+		default: // it is awake
+		}
+	}
+	return urgent
+}
+
+// changed notes that a user has changed, and returns the endpoints that may have missed it.
+func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changedAt[u.number] = now
+	return p.lost.take(p.lostEarly.take(nil, u.number), u.number)
+}
+
+// busy reports whether endpoints wait for their turn.
+func (p *registrationPacer) busy() bool { return p.owed.Load() > 0 }
+
+// take begins a pass over the endpoints that wait. Those of the last pass have had their turns.
+func (p *registrationPacer) take() (waiting []*endpoint) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	waiting, p.waiting = p.waiting, nil
+	p.lostEarly, p.lost = p.lost, lostWatches{}
+	return waiting
+}
+
+// prune drops the notes that are no longer needed.
+func (p *registrationPacer) prune(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.busy() {
+		p.lostEarly, p.lost = lostWatches{}, lostWatches{}
+	}
+	maps.DeleteFunc(p.changedAt, func(_ uint32, at time.Time) bool { return now.Sub(at) >= UrgentTime })
+}
+
+func (p *registrationPacer) run(ctx context.Context, s *env.Env, gate *backlog.Gate) {
+	prune := time.NewTicker(UrgentTime)
+	defer prune.Stop()
+	for {
+		select {
+		case <-p.wake:
+		case <-prune.C:
+			p.prune(s.Now())
+			continue
+		case <-ctx.Done():
+			return
+		}
+		if pause.For(ctx, env.RegisterAgainWithin/2) != nil { // the other members learn of the loss meanwhile
+			return
+		}
+		for _, e := range p.take() {
+			if gate.Wait(ctx) != nil {
+				return
+			}
+			e.mailbox.PostOwn(registrationTurn{})
+			p.owed.Add(-1)
+			s.Metrics.RegistrationsWaiting.Dec()
+		}
+	}
+}
+
+// onRegistrationTurn repeats the registrations that are still lost.
+func (ws *endpointWatches) onRegistrationTurn() {
+	ws.awaitsTurn = false
+	for i := range ws.list {
+		if w := &ws.list[i]; w.lost() {
+			ws.wave.pending = append(ws.wave.pending, ws.endpoint.gw.watched.at(w.number))
+		}
+	}
+}
+
+// numberSet is a set of numbers of watched users.
+type numberSet []uint64
+
+func (s *numberSet) add(number uint32) {
+	if missing := int(number/64) + 1 - len(*s); missing > 0 {
+		*s = append(*s, make([]uint64, missing)...)
+	}
+	(*s)[number/64] |= 1 << (number % 64)
+}
+
+func (s numberSet) has(number uint32) bool {
+	return int(number/64) < len(s) && s[number/64]&(1<<(number%64)) != 0
+}
+
+// inShards returns the watched users of some shards who can have a presence.
+func (p *watchedUsers) inShards(shards *shard.Set) (set numberSet) {
+	for i := range p.shards {
+		part := &p.shards[i]
+		part.mu.Lock()
+		for _, u := range part.all {
+			if u != nil && shards.Has(u.shard()) && u.id.Tracked() {
+				set.add(u.number)
+			}
+		}
+		part.mu.Unlock()
+	}
+	return set
+}
+
+// lostWatches finds the endpoints that have lost their registration with a user.
+type lostWatches struct {
+	buckets *[lostBuckets][]lostWatch // by the user's number; nil: there is none
+}
+
+const lostBuckets = 1024
+
+type lostWatch struct{ user, endpoint uint32 }
+
+func (l *lostWatches) add(user, endpoint uint32) {
+	if l.buckets == nil {
+		l.buckets = new([lostBuckets][]lostWatch)
+	}
+	b := &l.buckets[user%lostBuckets]
+	*b = append(*b, lostWatch{user, endpoint})
+}
+
+// take removes the watches of a user and appends their endpoints to a list.
+func (l *lostWatches) take(endpoints []uint32, user uint32) []uint32 {
+	if l.buckets == nil {
+		return endpoints
+	}
+	b := &l.buckets[user%lostBuckets]
+	*b = slices.DeleteFunc(*b, func(w lostWatch) bool {
+		if w.user == user {
+			endpoints = append(endpoints, w.endpoint)
+		}
+		return w.user == user
+	})
+	return endpoints
+}

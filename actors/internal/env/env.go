@@ -1,0 +1,167 @@
+// Package env holds the services that all actors of a node share, and the times and protocol versions
+// on which gateways and owners must agree. It keeps no state of any user or endpoint.
+package env
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/cluster/clock"
+	"rollcall/cluster/topology"
+	"rollcall/internal/policy"
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/tracing"
+	"rollcall/wheel"
+)
+
+// RequestTimeout bounds a request whose context has no deadline of its own.
+const RequestTimeout = 5 * time.Second
+
+// LeaseTime is how long a client's session lives after it was last heard of. A
+// connected client renews it well before.
+const LeaseTime = 60 * time.Second
+
+// RenewLeaseEvery is the interval at which a gateway renews the lease of a connected device.
+const RenewLeaseEvery = 40 * time.Second
+
+// WatchLease is how long the durable list of an endpoint outlives its last
+// connection; a connected endpoint renews it.
+const WatchLease = 24 * time.Hour
+
+// RenewListEvery is how often a connected endpoint renews its list.
+const RenewListEvery = 6 * time.Hour
+
+// RegisterAgainWithin is the time in which a gateway's endpoints turn to a new owner, if it has no backlog.
+const RegisterAgainWithin = 500 * time.Millisecond
+
+// ControlTime bounds a request to another node itself.
+const ControlTime = 5 * time.Second
+
+// AfterFirstRelease is the version of the protocol between nodes that came after that of
+// the first release, which keeps no subscriptions and wants to hear of devices more often.
+const AfterFirstRelease = 3
+
+// ForwardProtocol is the first version of the protocol between nodes that forwards
+// acknowledgements, device publishes and tickets. An older member drops them without an answer.
+const ForwardProtocol = 6
+
+// Env is one node's set of shared services. Its fields do not change once the node has started.
+type Env struct {
+	Node     *cluster.Node
+	Seed     uint64 // this node's number in stamps
+	Log      *slog.Logger
+	Wheel    *wheel.Wheel
+	Now      func() time.Time
+	Latest   func(now time.Time) time.Time // returns the time of the member whose clock is furthest ahead
+	Tracer   *tracing.Tracer
+	Panics   *panics.Log
+	Policies *policy.Policies
+	Stalls   Stalls
+	Metrics  Metrics
+}
+
+// IsMember says whether a gateway process is one of the present members.
+func (s *Env) IsMember(name string) bool {
+	if name == s.Node.Name {
+		return true
+	}
+	m, ok := s.Node.Table().Member(topology.NodeOf(name))
+	return ok && m.Name() == name
+}
+
+// HasMemberBefore reports whether another member speaks an older protocol than version.
+func (s *Env) HasMemberBefore(version uint32) bool {
+	return slices.ContainsFunc(s.Node.Table().Members, func(m topology.Member) bool {
+		return m.Protocol < version && m.ID != s.Node.ID
+	})
+}
+
+// retries of requests that are safe to repeat, when the owner has just moved.
+const retries = 3
+
+// Ask sends a request that is safe to repeat and waits for its answer.
+func Ask[A any](ctx context.Context, s *Env, to cluster.Address, msg any) (A, error) {
+	ctx, cancel := WithTimeout(ctx)
+	defer cancel()
+	var none A
+	for try := 1; ; try++ {
+		a, err := s.Node.Request(ctx, to, msg)
+		if errors.Is(err, cluster.ErrMoved) && try < retries {
+			continue
+		}
+		if err != nil && ctx.Err() != nil { // also when the client has hung up
+			return none, messages.ErrTimeout
+		}
+		if err != nil {
+			return none, err
+		}
+		answer, ok := a.(A)
+		if !ok {
+			return none, messages.ErrInternal
+		}
+		return answer, nil
+	}
+}
+
+func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, RequestTimeout)
+}
+
+const (
+	stallBeat = 100 * time.Millisecond
+	// StallTime without a beat means that the process was stopped, or got no
+	// processor: others may have stood in for it.
+	StallTime = time.Second
+)
+
+// Stalls counts how often this process was stopped. The first caller after a
+// stop finds it: nothing is handled in between.
+type Stalls struct {
+	timers   *wheel.Wheel
+	begun    time.Time
+	timer    wheel.Timer
+	Detector clock.PauseDetector
+	Total    atomic.Uint32 // read it through Count
+}
+
+// Start begins to watch for stalls. onStall is called once for each, before Count reports it.
+func (s *Stalls) Start(w *wheel.Wheel, now time.Time, onStall func()) {
+	s.timers, s.begun = w, time.Now()
+	s.Detector.Limit, s.Detector.OnPause = StallTime, func() {
+		onStall()
+		s.Total.Add(1)
+	}
+	s.timer.Target = s
+	w.Schedule(&s.timer, now.Add(stallBeat))
+}
+
+// Fire is called by the wheel.
+func (s *Stalls) Fire(_ *wheel.Timer, now time.Time) {
+	s.timers.Schedule(&s.timer, now.Add(stallBeat))
+	s.Count()
+	s.Detector.Beat(time.Since(s.begun))
+}
+
+// Close stops the timer.
+func (s *Stalls) Close() { s.timers.Stop(&s.timer) }
+
+// Count returns the number of stalls so far, including one that has only just ended.
+func (s *Stalls) Count() uint32 {
+	s.Detector.Check(time.Since(s.begun))
+	return s.Total.Load()
+}
+
+// EndedAfter reports whether the last stall ended after t.
+func (s *Stalls) EndedAfter(t time.Time) bool {
+	s.Count()
+	return s.Detector.EndedAfter(t.Sub(s.begun))
+}

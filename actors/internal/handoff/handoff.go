@@ -1,0 +1,173 @@
+// Package handoff moves the active actors of a shard to its new owner. Each actor finishes its commit,
+// reports its final state and stops. The new owner merges that state, takes over the watchers, stores
+// the changes and answers. Watchers that it does not take over register again. Stored records move by
+// replication, so a crash at any point loses nothing.
+package handoff
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+const (
+	handoffsAtOnce = 16              // users of one shard on their way
+	handoffTimeout = 5 * time.Second // for one answer of the new owner
+)
+
+// Request asks an actor to send its final state and stop.
+type Request struct{ To chan<- State }
+
+// State is the final state of an actor.
+type State struct {
+	Known   *messages.Adopt // nil if the actor knows no more than the store
+	Release func()          // makes the actor's watchers register again; may be nil
+}
+
+// Mover hands shards over.
+type Mover struct{ Env *env.Env }
+
+// Run moves the activations of a shard. It returns when the new owner has stored their final
+// states.
+func (h Mover) Run(ctx context.Context, _ uint16, active []*cluster.Mailbox) (int, error) {
+	known, err := h.drain(ctx, active)
+	registered := make(map[presence.UserID]bool, len(known))
+	defer release(known, registered)
+	if err != nil {
+		return 0, err
+	}
+	work := make(chan presence.UserID)
+	var (
+		wg     sync.WaitGroup
+		mu     sync.Mutex
+		moved  int
+		failed error
+	)
+	for range min(handoffsAtOnce, len(known)) {
+		wg.Go(func() {
+			defer h.Env.Panics.All("the handover of users")
+			for u := range work {
+				answer, err := h.move(ctx, u, known[u].Known)
+				mu.Lock()
+				if err == nil {
+					registered[u] = answer.GetRegistered()
+					moved++
+				} else {
+					failed = err
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	for u, f := range known {
+		mu.Lock()
+		over := failed != nil
+		mu.Unlock()
+		if over || ctx.Err() != nil {
+			break
+		}
+		if f.Known != nil {
+			work <- u
+		}
+	}
+	close(work)
+	wg.Wait()
+	return moved, errors.Join(failed, ctx.Err())
+}
+
+// drain stops the activations and collects their final states.
+func (h Mover) drain(ctx context.Context, active []*cluster.Mailbox) (map[presence.UserID]State, error) {
+	known := make(map[presence.UserID]State, len(active))
+	states := make([]chan State, len(active))
+	for i, m := range active {
+		states[i] = make(chan State, 1)
+		m.PostOwn(Request{states[i]})
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for i, m := range active {
+		for waiting := true; waiting; {
+			select {
+			case a := <-states[i]:
+				known[m.Address().ID] = a
+				waiting = false
+			case <-tick.C:
+				waiting = !m.Closed() // it may have ended by itself
+			case <-ctx.Done():
+				return known, ctx.Err()
+			}
+		}
+	}
+	return known, nil
+}
+
+// release makes the watchers register with the new owner, unless it has taken them over.
+func release(known map[presence.UserID]State, registered map[presence.UserID]bool) {
+	for u, f := range known {
+		if f.Release != nil && !registered[u] {
+			f.Release()
+		}
+	}
+}
+
+// errHandoffPanicked ends the handoff of one user. The stored record moves all the same.
+var errHandoffPanicked = errors.New("actors: handing a user over has panicked")
+
+// move gives the new owner the final state of a user, and returns the answer to its last part.
+func (h Mover) move(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
+	err = errHandoffPanicked
+	defer h.Env.Panics.One("a user who is handed over")
+	return h.send(ctx, u, known)
+}
+
+func (h Mover) send(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
+	for _, p := range split(known) {
+		if answer, err = h.sendPart(ctx, u, p); err != nil {
+			return nil, err
+		}
+	}
+	return answer, nil
+}
+
+// split keeps a message within the size that nodes take: the first part carries
+// all but the elements that do not fit, and the last one the registrations, which must follow all blocks.
+func split(a *messages.Adopt) []*messages.Adopt {
+	parts := []*messages.Adopt{a}
+	for i, elements := range limit.Pages(cluster.PageBytes, a.Elements, (*messages.Element).SizeVT) {
+		if i == 0 {
+			a.Elements = elements
+			continue
+		}
+		parts = append(parts, &messages.Adopt{Elements: elements})
+	}
+	registrations := a.Registrations
+	a.Registrations = nil
+	parts[len(parts)-1].Registrations = registrations
+	return parts
+}
+
+// sendPart gives the new owner one part and waits until it is stored there.
+func (h Mover) sendPart(ctx context.Context, u presence.UserID, part *messages.Adopt) (*messages.Adopted, error) {
+	var adopted *messages.Adopted
+	done := make(chan error, 1)
+	h.Env.Node.HandOver(cluster.User(u), part, handoffTimeout, func(a any, err error) {
+		adopted, _ = a.(*messages.Adopted)
+		if err == nil {
+			err = adopted.GetError().Err()
+		}
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return adopted, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,45 @@
+// Package interest describes the registrations of a gateway's endpoints with the owners of the users
+// they watch, as far as both sides must agree on them. It detects lost registrations by comparing
+// checksums. The registrations themselves are kept by packages user and endpoint.
+package interest
+
+import (
+	"sync/atomic"
+
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+// Change is a user's state on its way from the owner to a gateway.
+type Change struct {
+	Publisher presence.UserID
+	Version   presence.Version
+	State     presence.State
+	Received  int64  // when the front end received the publish, in unix ns; 0 if no publish caused the change
+	Due       int64  // Received plus the delay added by pacing; 0 if unknown
+	Trace     string // W3C traceparent; empty if the change is not traced
+}
+
+// Handle is the local gateway's reference to a watched user. An owner passes it back with the next
+// snapshot of that user, which saves the gateway a lookup. It may be nil or outdated.
+type Handle any
+
+// Sums has, for each shard, a sum over the registrations of a gateway with the shard's users.
+// The gateway and the owners keep one each; where the two differ a registration was lost.
+type Sums [shard.Count]atomic.Uint64
+
+// Change replaces one user's part.
+func (s *Sums) Change(shard uint16, from, to uint64) {
+	if from != to {
+		s[shard].Add(to - from)
+	}
+}
+
+// Share is one user's part: endpoints is the sum of the spread numbers of the
+// endpoints that are registered, version the newest that the gateway was sent.
+func Share(user, endpoints uint64, v presence.Version) uint64 {
+	if endpoints == 0 {
+		return 0
+	}
+	return shard.SplitMix(user ^ shard.SplitMix(endpoints) ^ shard.SplitMix(uint64(v)+1))
+}

@@ -1,0 +1,229 @@
+package interest
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/messages"
+	"rollcall/shard"
+	"rollcall/wheel"
+)
+
+const (
+	DigestEvery  = 60 * time.Second
+	RecheckAfter = 2 * time.Second // after the first, and so on
+	maxRechecks  = 20              // then the next comparison has come
+)
+
+// Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon
+// after a membership change, it asks each owner which Sums differ. Registrations may be in flight, so
+// it asks again, and has the endpoints register again only where neither sum has changed in between.
+type Sync struct {
+	env         *env.Env
+	gateway     Gateway
+	timer       wheel.Timer
+	sent        atomic.Uint64
+	differences atomic.Uint64
+
+	mu       sync.Mutex
+	rechecks map[*recheck]struct{} // scheduled rechecks
+	closed   bool
+}
+
+// Gateway is the part of the local gateway that a Sync uses.
+type Gateway struct {
+	Sums       *Sums
+	Busy       func() bool     // reports whether endpoints are still waiting to register again
+	Reregister func(shard.Set) // makes the endpoints register again with the users of the shards
+}
+
+// NewSync returns a Sync that is idle until Start or CompareAfter is called.
+func NewSync(e *env.Env, g Gateway) *Sync {
+	d := &Sync{env: e, gateway: g, rechecks: map[*recheck]struct{}{}}
+	d.timer.Target = d
+	return d
+}
+
+// Start schedules the first periodic comparison.
+func (d *Sync) Start() { d.schedule(d.env.Now()) }
+
+func (d *Sync) schedule(now time.Time) {
+	d.env.Wheel.Schedule(&d.timer, now.Add(wheel.Jitter(DigestEvery, shard.SplitMix(uint64(now.UnixNano())))))
+}
+
+// Fire implements wheel.Target.
+func (d *Sync) Fire(_ *wheel.Timer, now time.Time) {
+	d.schedule(now)
+	d.env.Node.Go(d.compareInterest)
+}
+
+// Counts returns the number of digests sent and of shards registered again since the start.
+func (d *Sync) Counts() (digests, differences uint64) { return d.sent.Load(), d.differences.Load() }
+
+// CompareAfter sets the time until the next comparison.
+func (d *Sync) CompareAfter(delay time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed {
+		d.env.Wheel.Schedule(&d.timer, d.env.Now().Add(delay))
+	}
+}
+
+// Close stops all timers.
+func (d *Sync) Close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.closed = true
+	d.env.Wheel.Stop(&d.timer)
+	for l := range d.rechecks {
+		d.env.Wheel.Stop(&l.timer)
+	}
+}
+
+// sumDifference are the sums of a shard at a gateway and at its owner.
+type sumDifference struct{ here, there uint64 }
+
+// recheck waits to ask an owner again about shards that differed.
+type recheck struct {
+	sync      *Sync
+	owner     string
+	differ    map[uint16]sumDifference
+	remaining int // looks after this one
+	timer     wheel.Timer
+}
+
+// Fire asks again.
+func (l *recheck) Fire(*wheel.Timer, time.Time) {
+	d := l.sync
+	d.mu.Lock()
+	delete(d.rechecks, l)
+	d.mu.Unlock()
+	var shards shard.Set
+	for shard := range l.differ {
+		shards.Add(shard)
+	}
+	d.env.Node.Go(func() {
+		d.askOwner(l.owner, &shards, func(differ map[uint16]sumDifference) {
+			var lost shard.Set
+			for shard, now := range differ {
+				if now == l.differ[shard] {
+					lost.Add(shard)
+					delete(differ, shard)
+				}
+			}
+			d.reset(l.owner, &lost)
+			d.recheckLater(l.owner, differ, l.remaining-1)
+		})
+	})
+}
+
+func (d *Sync) recheckLater(owner string, differ map[uint16]sumDifference, left int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed || len(differ) == 0 || left < 0 {
+		return
+	}
+	l := &recheck{sync: d, owner: owner, differ: differ, remaining: left}
+	l.timer.Target = l
+	d.rechecks[l] = struct{}{}
+	d.env.Wheel.Schedule(&l.timer, d.env.Now().Add(RecheckAfter))
+}
+
+// compareInterest sends this gateway's sums to every owner.
+func (d *Sync) compareInterest() {
+	t := d.env.Node.Table()
+	shards := map[string]*shard.Set{}
+	for i := range uint16(len(shard.Set{}) * 64) {
+		o, ok := t.Owner(i)
+		if !ok {
+			return
+		}
+		set := shards[o.ID]
+		if set == nil {
+			set = &shard.Set{}
+			shards[o.ID] = set
+		}
+		set.Add(i)
+	}
+	for owner, set := range shards {
+		d.askOwner(owner, set, func(differ map[uint16]sumDifference) { d.recheckLater(owner, differ, maxRechecks) })
+	}
+}
+
+// askOwner calls then with the shards for which an owner's sums are others.
+func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]sumDifference)) {
+	m := &messages.InterestDigest{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
+	m.Sums = make([]uint64, 0, shards.Len())
+	here := new([shard.Count]uint64)
+	for shard := range shards.All() {
+		here[shard] = d.gateway.Sums[shard].Load()
+		m.Sums = append(m.Sums, here[shard])
+	}
+	d.sent.Add(1)
+	d.env.Node.AskNode(owner, m, env.ControlTime, func(a any, err error) {
+		diff, ok := a.(*messages.InterestDiff)
+		if err != nil || !ok {
+			return // the next one finds it
+		}
+		if diff.Unsettled || d.gateway.Busy() { // registrations are known to be missing
+			d.CompareAfter(RecheckAfter)
+			return
+		}
+		set, err := shard.ParseSet(diff.Shards)
+		if err != nil || set.Len() != len(diff.Sums) {
+			return
+		}
+		differ, i := make(map[uint16]sumDifference, len(diff.Sums)), 0
+		for shard := range set.All() {
+			differ[shard] = sumDifference{here[shard], diff.Sums[i]}
+			i++
+		}
+		then(differ)
+	})
+}
+
+// Compare answers a gateway's digest with the shards of this owner whose sums
+// are others.
+func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message {
+	var differ shard.Set
+	set, err := shard.ParseSet(m.Shards)
+	if err != nil || len(m.Sums) != set.Len() {
+		e.Metrics.Dropped.Inc()
+		return &messages.InterestDiff{Shards: differ.Bytes()}
+	}
+	if st := e.Node.Status(); st.Waiting+st.Importing > 0 { // the old owners still have registrations
+		return &messages.InterestDiff{Shards: differ.Bytes(), Unsettled: true}
+	}
+	var sums []uint64
+	t, i := e.Node.Table(), 0
+	for shard := range set.All() {
+		var mine uint64
+		if known != nil {
+			mine = known[shard].Load()
+		}
+		if o, ok := t.Owner(shard); ok && o.ID == e.Node.ID && mine != m.Sums[i] {
+			differ.Add(shard)
+			sums = append(sums, mine)
+		}
+		i++
+	}
+	return &messages.InterestDiff{Shards: differ.Bytes(), Sums: sums}
+}
+
+// reset makes an owner forget what this gateway has registered in some shards,
+// and the endpoints here register anew.
+func (d *Sync) reset(owner string, shards *shard.Set) {
+	if shards.Len() == 0 {
+		return
+	}
+	d.differences.Add(uint64(shards.Len()))
+	m := &messages.InterestReset{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
+	if d.env.Node.TellNode(owner, m) != nil {
+		d.env.Metrics.Dropped.Inc() // it is no member: its shards have another owner
+	}
+	d.gateway.Reregister(*shards)
+}

@@ -1,0 +1,205 @@
+// Package subscription handles the subscriptions whose receivers are notified by webhook calls. It sends
+// changes to the user actor that stores them, and passes stored subscriptions to the host that makes the
+// calls. When a subscription moves to another node, the old host stops before the new one starts, unless
+// it cannot be reached.
+package subscription
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// HostedSubscription is a subscription whose receiver this node has to tell of changes, or has no
+// longer if its element has no value. It connects to the endpoint that Key names, as a
+// client does.
+type HostedSubscription struct {
+	Key   endpoint.EndpointKey
+	ID    string // of the subscription
+	Fresh bool   // it was made just now: what is Known is all that the receiver has seen
+	presence.Element
+}
+
+// ReleaseTime bounds the waiting for another member's last call to a receiver.
+const ReleaseTime = 12 * time.Second
+
+// SubscriptionHost calls the receivers of subscriptions. Its functions must not block.
+type SubscriptionHost struct {
+	// Take is given the subscriptions that this node has to tell of: each at least once, in
+	// any turn, and again when it has changed.
+	Take func(HostedSubscription)
+	// Release ends the calls for one, since another node makes them. It calls done when none
+	// is under way, with what the receiver knows by target; nil if it was not told of here.
+	Release func(k endpoint.EndpointKey, done func([]presence.Known))
+}
+
+// Service is one node's access to subscriptions.
+type Service struct {
+	Env    *env.Env
+	Writes *write.Stamper
+
+	host atomic.Pointer[SubscriptionHost]
+}
+
+// SetHost sets the host that calls the receivers.
+func (s *Service) SetHost(h SubscriptionHost) { s.host.Store(&h) }
+
+// Host passes a stored subscription of u to the host. fresh marks one that was just created.
+func (s *Service) Host(u presence.UserID, e presence.Element, fresh bool) {
+	to := s.host.Load()
+	id, ok := e.Key.SubscriptionID()
+	if to == nil || !ok {
+		return
+	}
+	_, name := e.Key.Split()
+	to.Take(HostedSubscription{Key: endpoint.EndpointKey{User: u, ID: name}, ID: id, Fresh: fresh, Element: e})
+}
+
+// OnRelease is another member's TakeOver.
+func (s *Service) OnRelease(_ string, m *messages.ReleaseSubscription, reply func(proto.Message)) {
+	u, err := messages.ToUser(m.User)
+	to := s.host.Load()
+	if err != nil || to == nil {
+		reply(&messages.Subscription{})
+		return
+	}
+	to.Release(endpoint.EndpointKey{User: u, ID: m.Endpoint}, func(known []presence.Known) { reply(messages.FromKnown(known)) })
+}
+
+// TakeOver ends the calls that other members make for a subscription, so that
+// its receiver is told of states in their order. It returns what the receiver knows by
+// target, nil if no other member has called it. A member that is not reached, or does not
+// answer within ReleaseTime, is not waited for.
+func (s *Service) TakeOver(ctx context.Context, k endpoint.EndpointKey) (known []presence.Known) {
+	ctx, cancel := context.WithTimeout(ctx, ReleaseTime)
+	defer cancel()
+	m := &messages.ReleaseSubscription{User: messages.FromUser(k.User), Endpoint: k.ID}
+	members := s.Env.Node.Table().Members
+	asked, answers := 0, make(chan []presence.Known, len(members))
+	for _, to := range members {
+		if to.ID == s.Env.Node.ID || to.Roles&topology.Presence == 0 || to.Protocol < env.AfterFirstRelease || s.Env.Node.Suspected(to.ID) {
+			continue
+		}
+		asked++
+		s.Env.Node.AskNode(to.ID, m, ReleaseTime, func(a any, _ error) {
+			theirs, _ := a.(*messages.Subscription)
+			answers <- messages.ToKnown(theirs)
+		})
+	}
+	for range asked {
+		select {
+		case a := <-answers:
+			known = newestKnown(known, a)
+		case <-ctx.Done():
+			return known
+		}
+	}
+	return known
+}
+
+// newestKnown is what a receiver knows of each target, where two members have told it.
+func newestKnown(a, b []presence.Known) []presence.Known {
+	if len(a) != len(b) { // one has told nothing
+		return slices.Concat(a, b)
+	}
+	for i := range a {
+		if b[i].Version > a[i].Version {
+			a[i] = b[i]
+		}
+	}
+	return a
+}
+
+// List are those of a user or an application that live, without targets. Its owner
+// sees to it that their receivers are told.
+func (s *Service) List(ctx context.Context, u presence.UserID) (all []presence.Element, err error) {
+	ctx, cancel := env.WithTimeout(ctx)
+	defer cancel()
+	for m := (&messages.ListSubscriptions{}); ; {
+		page, more, err := toSubscriptions(env.Ask[*messages.Subscriptions](ctx, s.Env, cluster.User(u), m))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+		if !more || len(page) == 0 {
+			return all, nil
+		}
+		m = &messages.ListSubscriptions{After: string(page[len(page)-1].Key)}
+	}
+}
+
+func toSubscriptions(a *messages.Subscriptions, err error) ([]presence.Element, bool, error) {
+	if err == nil {
+		err = a.Error.Err()
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	all := make([]presence.Element, len(a.Elements))
+	for i, m := range a.Elements {
+		if all[i], err = messages.ToElement(m); err != nil {
+			return nil, false, err
+		}
+	}
+	return all, a.More, nil
+}
+
+// Subscribe stores a subscription of u. While a member of the cluster is of a release that
+// would lose it there are none.
+func (s *Service) Subscribe(ctx context.Context, u presence.UserID, e presence.Element) (presence.Element, error) {
+	if s.Env.HasMemberBefore(env.AfterFirstRelease) {
+		return e, messages.ErrOldMember
+	}
+	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {
+		return &messages.KeepSubscription{Element: messages.FromElement(e), Write: at}
+	})
+}
+
+// Renewal changes a subscription.
+type Renewal struct {
+	ID            string
+	Application   string    // that has made it, empty: whichever has
+	Until         time.Time // zero: as it was
+	Certificate   string    // with its id; empty: as it was
+	CertificateID string
+	URL           string // of the receiver; empty: as it was
+	End           bool
+}
+
+// Renew changes a subscription of u that lives; else it is messages.ErrNotSubscribed.
+func (s *Service) Renew(ctx context.Context, u presence.UserID, r Renewal) (presence.Element, error) {
+	if r.URL != "" && s.Env.HasMemberBefore(cluster.StampedWrites) { // such an owner would answer and keep the old URL
+		return presence.Element{}, messages.ErrOldMember.With("a node of the cluster is of a release that cannot change notificationUrl: upgrade all nodes first")
+	}
+	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {
+		m := &messages.RenewSubscription{
+			Id: r.ID, Application: r.Application, Certificate: []byte(r.Certificate), CertificateId: r.CertificateID, End: r.End, Url: r.URL, Write: at,
+		}
+		if !r.Until.IsZero() {
+			m.Expires = r.Until.UnixMilli()
+		}
+		return m
+	})
+}
+
+func (s *Service) changeSubscription(ctx context.Context, u presence.UserID, request write.Request) (presence.Element, error) {
+	all, _, err := toSubscriptions(write.Send[*messages.Subscriptions](ctx, s.Writes, cluster.User(u), request))
+	if err == nil && len(all) != 1 {
+		err = messages.ErrInternal
+	}
+	if err != nil {
+		return presence.Element{}, err
+	}
+	return all[0], nil
+}

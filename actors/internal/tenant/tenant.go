@@ -1,0 +1,218 @@
+// Package tenant implements the tenant actor, the only writer of a tenant's policy, and the calls to it.
+// Changes are applied one at a time. Each is stored, then put in force on this node, and answered once a
+// second node has stored it, if the cluster has one.
+package tenant
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/handoff"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// maxQueued bounds the queued changes of one tenant.
+const maxQueued = 1000
+
+// Store stores policies. It calls done exactly once, from any goroutine.
+type Store interface {
+	CommitPolicy(p presence.Policy, done func(error))
+}
+
+type tenant struct {
+	env      *env.Env
+	writes   *write.Stamper
+	policies Store
+	id       presence.TenantID
+	mailbox  *cluster.Mailbox
+	waiting  []request            // the first one is being stored
+	handoff  chan<- handoff.State // set while the shard moves
+}
+
+type request struct {
+	msg    *messages.SetPolicy
+	sender *actor.PID
+}
+
+// Spawn returns the function that creates tenant actors.
+func Spawn(e *env.Env, writes *write.Stamper, store Store) cluster.Spawn {
+	return func(a cluster.Address, m *cluster.Mailbox) actor.Actor {
+		return &tenant{env: e, writes: writes, policies: store, id: a.ID.Tenant, mailbox: m}
+	}
+}
+
+type (
+	// policiesKnown says that this node has the policies of the others, or has waited long enough.
+	policiesKnown struct{}
+	policyStored  struct {
+		policy presence.Policy
+		err    error
+	}
+	policySafe struct {
+		policy *messages.Policy
+		err    error
+	}
+)
+
+// Receive dispatches.
+func (t *tenant) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *messages.SetPolicy:
+		if len(t.waiting) >= maxQueued {
+			t.reply(ctx, ctx.Sender(), &messages.PolicySet{Error: messages.StatusOf(messages.ErrOverloaded)})
+			return
+		}
+		t.waiting = append(t.waiting, request{m, ctx.Sender()})
+		if len(t.waiting) == 1 {
+			t.env.Stalls.Count() // after a stall, another node may have a newer policy
+			t.env.Policies.WhenSynced(func() { t.mailbox.PostOwn(policiesKnown{}) })
+		}
+	case policiesKnown:
+		t.store(ctx)
+	case policyStored:
+		t.onStored(ctx, m)
+	case policySafe:
+		t.finish(ctx, &messages.PolicySet{Policy: m.policy, Error: messages.StatusOf(m.err)})
+		t.store(ctx)
+	case handoff.Request:
+		t.handoff = m.To
+		t.tryHandoff()
+	case cluster.Idle:
+		if len(t.waiting) == 0 && t.handoff == nil {
+			t.mailbox.CloseIfEmpty()
+		}
+	}
+}
+
+func (t *tenant) tryHandoff() {
+	if t.handoff != nil && len(t.waiting) == 0 {
+		t.handoff <- handoff.State{}
+		t.handoff = nil
+		t.mailbox.Leave(nil)
+	}
+}
+
+// store begins with the oldest waiting change; bad ones are refused on the way.
+func (t *tenant) store(ctx actor.Context) {
+	for len(t.waiting) > 0 {
+		p, err := t.accept(t.waiting[0].msg)
+		if err == nil {
+			t.policies.CommitPolicy(p, func(err error) { t.mailbox.PostOwn(policyStored{p, err}) })
+			return
+		}
+		t.finish(ctx, &messages.PolicySet{Error: write.Status(err)})
+	}
+	t.tryHandoff()
+}
+
+func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
+	p, err := messages.ToPolicy(m.Policy)
+	if err != nil {
+		return p, err
+	}
+	p.Tenant = t.id
+	if err := p.Check(); err != nil {
+		return p, messages.ErrBadRequest.With(err.Error())
+	}
+	old := t.env.Policies.Of(t.id).Policy
+	p.Version = presence.Version(m.Write.GetVersion())
+	at, repeated, err := t.writes.Check(m.Write, write.Stored{
+		Stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a policy is stored without a node
+		HoldsWrite: func() bool { return reflect.DeepEqual(p, old) },
+	})
+	if !repeated && len(m.IfMatch) > 0 && !slices.Contains(m.IfMatch, uint64(old.Version)) {
+		return p, ErrPolicyVersion
+	}
+	p.Version = at.Version
+	return p, err
+}
+
+func (t *tenant) onStored(ctx actor.Context, m policyStored) {
+	if m.err != nil {
+		t.finish(ctx, &messages.PolicySet{Error: messages.StatusOf(persistence.ClientError(m.err))})
+		t.store(ctx)
+		return
+	}
+	t.env.Policies.Put(m.policy)
+	wire, err := messages.FromPolicy(m.policy)
+	if err != nil {
+		t.mailbox.PostOwn(policySafe{wire, err})
+		return
+	}
+	t.env.Policies.Push(wire, func(err error) { t.mailbox.PostOwn(policySafe{wire, err}) })
+}
+
+func (t *tenant) finish(ctx actor.Context, a *messages.PolicySet) {
+	t.reply(ctx, t.waiting[0].sender, a)
+	t.waiting = t.waiting[1:]
+}
+
+func (t *tenant) reply(ctx actor.Context, to *actor.PID, a *messages.PolicySet) {
+	if to != nil {
+		ctx.Send(to, a)
+	}
+}
+
+// ErrPolicyVersion is returned by SetPolicyIf when the stored policy has another version.
+var ErrPolicyVersion = &messages.Error{Code: "version_conflict", Text: "the stored version is another one: read it and try again"}
+
+// Client sends policy changes to tenant actors.
+type Client struct {
+	Env    *env.Env
+	Writes *write.Stamper
+
+	condition sync.Mutex // held by SetPolicyIf while an owner may run an earlier release
+}
+
+// SetPolicy stores a tenant's policy and puts it in force: running watches
+// follow within moments. It returns the policy with its version.
+func (c *Client) SetPolicy(ctx context.Context, p presence.Policy) (presence.Policy, error) {
+	return c.setPolicy(ctx, p, nil)
+}
+
+// SetPolicyIf is SetPolicy on the condition that the stored policy has one of the versions. The
+// policy's owner checks the condition.
+func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []presence.Version) (presence.Policy, error) {
+	if len(versions) == 0 {
+		return p, ErrPolicyVersion
+	}
+	if c.Env.HasMemberBefore(cluster.StampedWrites) { // such an owner ignores the condition, so it is checked here too
+		c.condition.Lock()
+		defer c.condition.Unlock()
+		known, err := c.Env.Policies.Known(p.Tenant)
+		if err != nil {
+			return p, err
+		}
+		if !slices.Contains(versions, known.Version) {
+			return p, ErrPolicyVersion
+		}
+	}
+	ifMatch := make([]uint64, len(versions))
+	for i, v := range versions {
+		ifMatch[i] = uint64(v)
+	}
+	return c.setPolicy(ctx, p, ifMatch)
+}
+
+func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uint64) (presence.Policy, error) {
+	wire, err := messages.FromPolicy(p)
+	if err != nil {
+		return p, err
+	}
+	a, err := write.Send[*messages.PolicySet](ctx, c.Writes, cluster.Tenant(p.Tenant), func(at *messages.WriteStamp) any {
+		return &messages.SetPolicy{Policy: wire, IfMatch: ifMatch, Write: at}
+	})
+	if err != nil {
+		return p, err
+	}
+	return messages.ToPolicy(a.Policy)
+}

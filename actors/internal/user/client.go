@@ -1,0 +1,169 @@
+package user
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/internal/histories"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Client sends requests to user actors, wherever they live.
+type Client struct {
+	Env       *env.Env
+	Writes    *write.Stamper
+	Histories *histories.Service
+}
+
+// Publish sends a stamped publish and waits until it is stored.
+func (s *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, p write.Publish) (write.Snapshot, error) {
+	out := write.Outgoing{Publish: p}
+	out.Trace(ctx, s.Env.Tracer, u)
+	a, err := write.SendStamped[*messages.Published](ctx, s.Writes, &w, cluster.User(u), out.Message)
+	write.EndSpan(out.Span, a, err)
+	if err != nil {
+		return write.Snapshot{}, err
+	}
+	return write.PublishedAs(u, a), nil
+}
+
+// Read returns what viewer may see of u: all for the user itself, Offline for
+// one that u has blocked, PresenceUnknown without trust. It is never refused.
+func (s *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Snapshot, error) {
+	a, err := env.Ask[*messages.Presence](ctx, s.Env, cluster.User(u), &messages.Read{Viewer: messages.FromUser(viewer)})
+	if err == nil {
+		err = a.Error.Err()
+	}
+	if err != nil {
+		return write.Snapshot{}, err
+	}
+	return write.Snapshot{User: u, Version: presence.Version(a.Version), State: messages.ToState(a.State)}, nil
+}
+
+// ReadMany reads users side by side and returns their snapshots in the order
+// asked. A user whose owner does not answer in time is PresenceUnknown; only
+// when nobody answers is there an error.
+func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
+	ctx, cancel := env.WithTimeout(ctx)
+	defer cancel()
+	out := make([]write.Snapshot, len(users))
+	errs := make([]error, len(users))
+	msg := &messages.Read{Viewer: messages.FromUser(viewer)}
+	deadline, _ := ctx.Deadline()
+	var wg sync.WaitGroup
+	for i, u := range users {
+		out[i].User = u
+		wg.Add(1)
+		s.Env.Node.Ask(cluster.User(u), msg, time.Until(deadline), func(a any, err error) {
+			defer wg.Done()
+			p, ok := a.(*messages.Presence)
+			if err != nil || !ok {
+				errs[i] = err
+				return
+			}
+			out[i].Version, out[i].State = presence.Version(p.Version), messages.ToState(p.State)
+		})
+	}
+	wg.Wait()
+	for _, err := range errs {
+		if err == nil {
+			return out, nil
+		}
+	}
+	return out, errors.Join(errs...)
+}
+
+// Blocks lists whom a user has blocked. Publish with presence.BlockKey changes
+// the list.
+func (s *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
+	all, err := s.blocks(ctx, u)
+	return slices.DeleteFunc(all, hidesLastSeen), err
+}
+
+// ShowsLastSeen says whether others are shown when a user was there last, as far as it is
+// up to the user. Publish with presence.LastSeenKey changes it.
+func (s *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {
+	all, err := s.blocks(ctx, u)
+	return !slices.ContainsFunc(all, hidesLastSeen), err
+}
+
+func hidesLastSeen(u presence.UserID) bool { return presence.BlockKey(u) == presence.LastSeenKey }
+
+func (s *Client) blocks(ctx context.Context, u presence.UserID) (all []presence.UserID, err error) {
+	ctx, cancel := env.WithTimeout(ctx)
+	defer cancel()
+	for m := (&messages.ListBlocks{Pages: true}); ; {
+		a, err := env.Ask[*messages.Blocks](ctx, s.Env, cluster.User(u), m)
+		if err == nil {
+			err = a.Error.Err()
+		}
+		if err != nil {
+			return nil, err
+		}
+		page, err := messages.ToUsers(a.Users)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+		if !a.More || len(page) == 0 {
+			return all, nil
+		}
+		m = &messages.ListBlocks{Pages: true, After: string(presence.BlockKey(page[len(page)-1]))}
+	}
+}
+
+// Erasure is the outcome of Erase.
+type Erasure struct {
+	Found  bool     // something was stored of the user
+	Silent []string // ids of members that have not confirmed that the history is gone
+}
+
+// Erase deletes a user's sources, blocks, settings, watch lists, subscriptions and history.
+// Cleared elements stay in their place, so that no older copy brings them back. After an error
+// it is to be called again.
+func (s *Client) Erase(ctx context.Context, u presence.UserID) (Erasure, error) {
+	if owner, ok := s.Env.Node.Table().Owner(u.Shard()); ok && !s.Histories.SupportedBy(owner) {
+		return Erasure{}, messages.ErrOldMember.With("the user's node is of a release that cannot erase: upgrade all nodes first")
+	}
+	w, err := s.Writes.New(inbound.FromContext(ctx))
+	if err != nil {
+		return Erasure{}, err
+	}
+	a, err := write.SendStamped[*messages.Published](ctx, s.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+		return &messages.Erase{Write: at}
+	})
+	if err != nil {
+		return Erasure{}, err
+	}
+	lists, silent, err := s.Histories.Erase(u, presence.Version(a.Stamp))
+	if err != nil {
+		return Erasure{}, err
+	}
+	for _, key := range lists {
+		if err := s.EraseList(ctx, w.Next(), u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
+			return Erasure{}, err
+		}
+	}
+	return Erasure{Found: a.Stamp != 0 || len(lists) > 0, Silent: silent}, nil
+}
+
+// EraseList ends the stored watch list or subscription of u that has the given key.
+func (s *Client) EraseList(ctx context.Context, w order.Write, u presence.UserID, key presence.Key) error {
+	_, err := write.SendStamped[write.Answer](ctx, s.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+		if id, ok := key.SubscriptionID(); ok {
+			return &messages.RenewSubscription{Id: id, End: true, Write: at}
+		}
+		_, endpoint := key.Split()
+		return &messages.Subscribe{Endpoint: endpoint, End: true, Write: at}
+	})
+	return err
+}

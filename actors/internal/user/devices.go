@@ -1,0 +1,476 @@
+package user
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster/topology"
+	"rollcall/internal/order"
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// devices are a user's devices, as their owner knows them: soft state.
+type devices struct {
+	record   *record
+	gateways *gateways
+	grace    *grace
+
+	connected []deviceGateway // in the order in which they came
+	ended     *[]endedSession // in the order in which they ended; nil: there was none
+	overdueAt int64           // unix ms at which a lease was first kept for a queued login; 0: none is
+	rates     *rates          // nil until the user publishes
+}
+
+// deviceGateway is the gateway process that holds a device's connection. It is soft state:
+// with it a session ends soon after its gateway has died.
+type deviceGateway struct {
+	endpoint   string
+	gateway    *gateway
+	attachedAt int64 // unix ms of its connection there, as far as it is known
+	leaving    bool  // the gateway has shortened the lease: the device is gone or silent
+}
+
+// maxDevices bounds what is kept of a user's devices. The oldest one makes room.
+const maxDevices = 32
+
+func (d *devices) find(endpoint string) *deviceGateway {
+	for i := range d.connected {
+		if d.connected[i].endpoint == endpoint {
+			return &d.connected[i]
+		}
+	}
+	return nil
+}
+
+// movedOn reports whether a device has a newer connection than the one at gateway, which began at
+// attached (unix ms).
+func (d *devices) movedOn(endpoint, gateway string, attached int64) bool {
+	h := d.find(endpoint)
+	return h != nil && gateway != "" && h.gateway.name != gateway && attached < h.attachedAt
+}
+
+// outdatedUpkeep reports whether a publish must be answered without a change. This concerns only what
+// an endpoint sends by itself to keep its session: a renewal, or the session again.
+func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
+	if !m.Again && !onlyLeases(m) {
+		return false
+	}
+	if d.movedOn(m.Device, m.Gateway, m.Attached) {
+		return true
+	}
+	e, _ := d.record.Get(presence.SessionKey(m.Device))
+	known := m.Known
+	if !m.Again || known.Version != 0 && e.Stamp.Compare(known) < 0 {
+		return false
+	}
+	endedByClient := e.Value == nil && e.Expires != 0 && !leaseEnded(e)
+	return d.alive(m.Device, now) || endedByClient && known.Version != 0
+}
+
+// note keeps the gateway that an applied publish came from. A new session shows where the device is
+// even if its connection looks older, as it may at a gateway with a slow clock.
+func (d *devices) note(m *write.Message) {
+	if m.Gateway == "" || !d.record.env.IsMember(m.Gateway) {
+		return
+	}
+	putsSession := func(x presence.Mutation) bool {
+		return x.Op == presence.Put && x.Key == presence.SessionKey(m.Device)
+	}
+	if !d.movedOn(m.Device, m.Gateway, m.Attached) || slices.ContainsFunc(m.Mutations, putsSession) {
+		h := d.put(m.Device, m.Gateway)
+		h.attachedAt = max(h.attachedAt, m.Attached)
+		h.leaving = slices.ContainsFunc(m.Mutations, func(x presence.Mutation) bool {
+			return x.Op == presence.Lease && x.Expires < receivedAt(m).Add(env.LeaseTime).UnixMilli()
+		})
+	}
+}
+
+func (d *devices) put(endpoint, name string) *deviceGateway {
+	h := d.find(endpoint)
+	if h == nil {
+		if len(d.connected) == maxDevices {
+			d.connected = slices.Delete(d.connected, 0, 1)
+		}
+		d.connected = append(d.connected, deviceGateway{endpoint: strings.Clone(endpoint)})
+		h = &d.connected[len(d.connected)-1]
+	}
+	if h.gateway == nil || h.gateway.name != name {
+		h.gateway, h.attachedAt = d.gateways.of(name), 0
+	}
+	return h
+}
+
+// onAttached follows an endpoint to another gateway and tells the one before, which may not
+// know yet that the client has left.
+func (d *devices) onAttached(m *messages.Subscribe) {
+	h := d.find(m.Endpoint)
+	switch {
+	case d.movedOn(m.Endpoint, m.Gateway, m.Attached):
+		return
+	case m.End:
+		d.connected = slices.DeleteFunc(d.connected, func(h deviceGateway) bool { return h.endpoint == m.Endpoint })
+		return
+	case m.Gateway == "":
+		return
+	case h != nil && h.gateway.name != m.Gateway && d.record.env.IsMember(h.gateway.name):
+		over := &messages.Superseded{User: messages.FromUser(d.record.id), Endpoint: m.Endpoint, Attached: m.Attached}
+		if d.record.env.Node.TellNode(topology.NodeOf(h.gateway.name), over) != nil {
+			d.record.env.Metrics.Dropped.Inc() // it finds out when the connection is silent
+		}
+	}
+	h = d.put(m.Endpoint, m.Gateway)
+	if m.Attached > h.attachedAt {
+		h.attachedAt, d.overdueAt = m.Attached, 0
+	}
+}
+
+// onGatewaysLost drops the registrations of dead gateways and gives their devices the tenant's
+// grace to connect to another. Where the owner has died too, the gateway of a device is not
+// known; live gateways renew the leases of their devices at once.
+func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
+	until := now.Add(d.record.policy().Grace).UnixMilli()
+	d.connected = slices.DeleteFunc(d.connected, func(h deviceGateway) bool {
+		gone := slices.Contains(m.names, h.gateway.name)
+		if gone {
+			d.shortenLease(h.endpoint, now, until)
+			found = true
+		}
+		return gone
+	})
+	if m.lost.Has(d.record.id.Shard()) {
+		d.shortenUnknownLeases(now, max(until, d.leaseGrace(now)))
+		found = true
+	}
+	return found
+}
+
+// shortenUnknownLeases ends the sessions whose gateway is not known at until (unix ms) at the latest.
+func (d *devices) shortenUnknownLeases(now time.Time, until int64) {
+	for _, e := range slices.Clone(d.record.Kind(presence.KindSession)) {
+		if _, endpoint := e.Key.Split(); d.find(endpoint) == nil {
+			d.shortenLease(endpoint, now, until)
+		}
+	}
+}
+
+// endedSession is a session that ended with its lease. A client that does not say when its
+// device was used publishes the same session again when it comes back.
+type endedSession struct {
+	endpoint string
+	presence.Session
+}
+
+// complete adds to mutations what only the owner knows.
+func (d *devices) complete(m *write.Message, ms []presence.Mutation) {
+	for i := range ms {
+		x := &ms[i]
+		x.IdleAfter = d.record.policy().Rules.IdleAfter
+		s, ok := x.Value.(presence.Session)
+		if !ok {
+			continue
+		}
+		e, _ := d.record.Get(x.Key)
+		known, there := e.Value.(presence.Session)
+		switch {
+		case x.Op == presence.Lease && there && known.LastActive > receivedAt(m).UnixMilli():
+			x.Value = nil // it was used since
+		case x.Repeat && !there && s.LastActive == 0:
+			s.LastActive = d.lastUsed(m.Device, s)
+			x.Value = s
+		}
+	}
+}
+
+// lastUsed is when a device was used last whose session ended in the same state; 0: unknown.
+func (d *devices) lastUsed(endpoint string, s presence.Session) int64 {
+	if d.ended == nil {
+		return 0
+	}
+	for _, l := range *d.ended {
+		if l.endpoint == endpoint && l.Availability == s.Availability && l.Activity == s.Activity {
+			return l.LastActive
+		}
+	}
+	return 0
+}
+
+// remember keeps a session whose lease has run out. The oldest one makes room.
+func (d *devices) remember(k presence.Key, s presence.Session) {
+	_, endpoint := k.Split()
+	if d.ended == nil {
+		d.ended = &[]endedSession{}
+	}
+	ended := slices.DeleteFunc(*d.ended, func(l endedSession) bool { return l.endpoint == endpoint })
+	if len(ended) == maxDevices {
+		ended = slices.Delete(ended, 0, 1)
+	}
+	*d.ended = append(ended, endedSession{strings.Clone(endpoint), s})
+}
+
+// aliveSessions are the sessions, of this owner and of another, whose gateways live. An owner
+// that was cut off from a gateway has ended its sessions by mistake, and under newer stamps
+// than the devices' own.
+func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []presence.Element) {
+	add := func(e presence.Element, gateway string) {
+		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) && d.record.env.IsMember(gateway) {
+			alive = append(alive, e)
+		}
+	}
+	for _, h := range d.connected {
+		e, _ := d.record.Get(presence.SessionKey(h.endpoint))
+		add(e, h.gateway.name)
+	}
+	for _, e := range theirs {
+		i := slices.IndexFunc(hosts, func(h *messages.Host) bool { return presence.SessionKey(h.Endpoint) == e.Key })
+		if i >= 0 {
+			add(e, hosts[i].Gateway)
+		}
+	}
+	return alive
+}
+
+// leaseEnded reports whether an owner has cleared a session because its lease ran out.
+func leaseEnded(e presence.Element) bool {
+	return e.Value == nil && e.Expires != 0 && e.Stamp.Version.Millis() >= e.Expires
+}
+
+// restoreSessions brings back sessions of connected devices that another owner has ended, or has
+// let fade from older knowledge. It never replaces what the client itself has written.
+func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (restored []presence.Element) {
+	idleAfter := d.record.policy().Rules.IdleAfter
+	for _, s := range alive {
+		is, _ := d.record.Get(s.Key)
+		faded := is.Said(idleAfter) != is.Stamp.Version.Millis()
+		lastWord := max(s.Said(idleAfter), s.Value.(presence.Session).LastActive)
+		if is.Stamp == s.Stamp || !leaseEnded(is) && (!faded || is.Said(idleAfter) >= lastWord) {
+			continue
+		}
+		s.Stamp = order.Successor(is.Stamp)
+		d.record.merge(s, now)
+		restored = append(restored, s)
+	}
+	return restored
+}
+
+func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
+	for _, h := range hosts {
+		switch {
+		case d.find(h.Endpoint) != nil: // it has come here already
+		case d.record.env.IsMember(h.Gateway):
+			d.put(h.Endpoint, h.Gateway).attachedAt = h.Attached
+		default: // it is gone, or not known here yet: then it renews the session
+			d.shortenLease(h.Endpoint, now, now.Add(max(d.record.policy().Grace, env.RenewLeaseEvery+5*time.Second)).UnixMilli())
+		}
+	}
+}
+
+// adoptLeases keeps the old owner's leases for devices whose gateway neither owner knows. Loading
+// the user has given them a whole new lease, although their gateway may have died long ago.
+func (d *devices) adoptLeases(theirs []presence.Element, now time.Time) {
+	for _, e := range theirs {
+		s, ok := e.Value.(presence.Session)
+		if _, endpoint := e.Key.Split(); ok && s.Leased && d.find(endpoint) == nil && d.record.stampOf(endpoint) == e.Stamp {
+			d.shortenLease(endpoint, now, max(e.Expires, now.Add(2*OwnerGraceTime).UnixMilli()))
+		}
+	}
+}
+
+// leaseGrace is until when (unix ms) a session lives that another owner has stored. Where that
+// owner has died, gateways renew the leases of their devices at once, and devices that were
+// connected to the dead node get the tenant's grace.
+func (d *devices) leaseGrace(now time.Time) int64 {
+	if !d.ownerDied(now) {
+		return now.Add(env.LeaseTime).UnixMilli()
+	}
+	return now.Add(max(d.record.policy().Grace, 2*OwnerGraceTime)).UnixMilli()
+}
+
+// ownerDied reports whether the user's previous owner has died within the time of a lease.
+func (d *devices) ownerDied(now time.Time) bool {
+	since := now.Sub(time.UnixMilli(d.grace.lostAt[d.record.id.Shard()].Load()))
+	return since >= 0 && since <= env.LeaseTime
+}
+
+// withGrace extends the lease of another owner's session until its gateway has renewed it
+// here. Renewals are not stored.
+func (d *devices) withGrace(e presence.Element, now time.Time) presence.Element {
+	if was, known := d.record.Get(e.Key); known && was.Stamp == e.Stamp {
+		return was // what is known of its lease here is newer, also that it ends sooner
+	}
+	until := d.leaseGrace(now)
+	if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Expires != 0 && e.Expires < until {
+		e.Expires = until
+	}
+	return e
+}
+
+// alive reports whether an endpoint has a session with a running lease.
+func (d *devices) alive(endpoint string, now time.Time) bool {
+	e, _ := d.record.Get(presence.SessionKey(endpoint))
+	s, ok := e.Value.(presence.Session)
+	return ok && s.Leased && e.Live(now)
+}
+
+// anyAlive reports whether any endpoint has one.
+func (d *devices) anyAlive(now time.Time) bool {
+	for _, e := range d.record.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) {
+			return true
+		}
+	}
+	return false
+}
+
+// extendLeases extends the leases of devices whose gateway this node cannot reach: their
+// renewals go to another node. A gateway that has died is soon no member, and its devices get
+// the tenant's grace.
+func (d *devices) extendLeases(now time.Time) {
+	var keys []presence.Key
+	for _, e := range d.record.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) && d.renewedElsewhere(e) {
+			keys = append(keys, e.Key)
+		}
+	}
+	for _, key := range keys {
+		d.record.GraceLease(key, now.Add(env.LeaseTime).UnixMilli())
+	}
+}
+
+// renewedElsewhere reports whether the renewals of a session may go to another node: its gateway is
+// suspected, or the gateway or the user's owner flaps. Nodes end their hold-downs at different
+// times. Of a session that another owner has stored, only the stamp names the gateway.
+func (d *devices) renewedElsewhere(session presence.Element) bool {
+	node := d.record.env.Node
+	_, endpoint := session.Key.Split()
+	gateways := []string{topology.IDOf(session.Stamp.Node)}
+	h := d.find(endpoint)
+	if h != nil {
+		gateways = append(gateways, topology.NodeOf(h.gateway.name))
+	}
+	gateways = slices.DeleteFunc(gateways, func(id string) bool {
+		_, member := node.Table().Member(id)
+		return !member // a dead gateway renews nothing
+	})
+	if slices.ContainsFunc(gateways, node.Suspected) {
+		return true
+	}
+	owner, _ := node.Table().Owner(d.record.id.Shard())
+	return (h == nil || !h.leaving) && slices.ContainsFunc(append(gateways, owner.ID), node.Flaps)
+}
+
+const (
+	// LoginWaitStep is the time by which a lease is extended while logins are queued.
+	LoginWaitStep = 2 * time.Second
+	// MaxLoginWait bounds the sum of these extensions.
+	MaxLoginWait = time.Minute
+	// LoginQueueMemory is how long an owner assumes that logins are still queued. A refused client
+	// comes back within that time.
+	LoginQueueMemory = 10 * time.Second
+)
+
+// awaitLogins extends the leases that have run out while gateways keep logins waiting. The device
+// may be among them, and its Offline and return would add two fan-outs to the overload.
+func (d *devices) awaitLogins(now time.Time) {
+	if now.Sub(time.UnixMilli(d.grace.loginsQueuedAt.Load())).Abs() >= LoginQueueMemory {
+		d.overdueAt = 0
+		return
+	}
+	for _, e := range d.record.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); !ok || !s.Leased || e.Live(now) {
+			continue
+		}
+		if d.overdueAt == 0 {
+			d.overdueAt = now.UnixMilli()
+		}
+		if now.Sub(time.UnixMilli(d.overdueAt)) >= MaxLoginWait {
+			d.overdueAt = 0
+			return
+		}
+		d.record.GraceLease(e.Key, now.Add(LoginWaitStep).UnixMilli())
+	}
+}
+
+// shortenLease ends the lease of a session whose gateway is gone at until (unix ms) at the
+// latest.
+func (d *devices) shortenLease(endpoint string, now time.Time, until int64) {
+	key := presence.SessionKey(endpoint)
+	if e, _ := d.record.Get(key); !d.alive(endpoint, now) || e.Expires <= until {
+		return
+	}
+	stamp := presence.Stamp{Version: d.record.clock.Next(now), Node: d.record.env.Seed}
+	_, err := d.record.Apply([]presence.Mutation{{Op: presence.Lease, Key: key, Expires: until}}, stamp, now)
+	if err != nil {
+		d.record.env.Log.Error("a lease could not be shortened", "error", err)
+	}
+}
+
+// rates are a user's publish limiters: one for all, one for each device or
+// application, of which a user has few.
+type rates struct {
+	all     limit.Bucket
+	devices []deviceRate
+}
+
+type deviceRate struct {
+	name   string
+	bucket limit.Bucket
+}
+
+// maxRateLimited bounds the limiters kept per user; the one that came first goes.
+const maxRateLimited = 32
+
+// admit applies the publish rates of the tenant. A publish that keeps a session alive or
+// ends it is not counted: its own timer, or its beginning, bounds it.
+func (d *devices) admit(ms []presence.Mutation, device string, now time.Time) error {
+	counts := false
+	for i := range ms {
+		counts = counts || !d.free(&ms[i], device)
+	}
+	if !counts {
+		return nil
+	}
+	if d.rates == nil {
+		d.rates = &rates{}
+	}
+	q := &d.record.policy().Quotas
+	if ok, wait := d.rates.of(device).Take(now, perMinute(q.DevicePublish)); !ok {
+		return messages.ErrPublishRate.After(wait)
+	}
+	if ok, wait := d.rates.all.Take(now, perMinute(q.UserPublish)); !ok {
+		return messages.ErrPublishRate.After(wait)
+	}
+	return nil
+}
+
+func (d *devices) free(m *presence.Mutation, device string) bool {
+	switch m.Op {
+	case presence.Lease, presence.Touch:
+		return true
+	case presence.Clear:
+		e, _ := d.record.Get(m.Key)
+		return m.Key == presence.SessionKey(device) && e.Value != nil
+	}
+	return false
+}
+
+func perMinute(r presence.Rate) limit.Rate {
+	return limit.Rate{Count: r.PerMinute, Per: time.Minute, Burst: r.Burst}
+}
+
+func (r *rates) of(device string) *limit.Bucket {
+	for i := range r.devices {
+		if r.devices[i].name == device {
+			return &r.devices[i].bucket
+		}
+	}
+	if len(r.devices) == maxRateLimited {
+		r.devices = slices.Delete(r.devices, 0, 1)
+	}
+	r.devices = append(r.devices, deviceRate{name: device})
+	return &r.devices[len(r.devices)-1].bucket
+}

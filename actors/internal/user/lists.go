@@ -1,0 +1,398 @@
+package user
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/internal/order"
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// renewWatch is the rest of a lease at which reading a list renews it.
+const renewWatch = env.WatchLease - env.RenewListEvery
+
+// watchLists reads and changes the stored watch lists and subscriptions of a user. Only the requests in
+// progress are kept in memory.
+type watchLists struct {
+	record  *record
+	devices *devices
+	mailbox *cluster.Mailbox
+	disk    Store
+	host    func(u presence.UserID, subscription presence.Element, fresh bool)
+	changes listQueue
+}
+
+// listQueue are the changes of a user's lists that are under way.
+type listQueue []listChange
+
+// listChange is one change of an endpoint's list on its way through the
+// store. Changes of one endpoint follow one another.
+type listChange struct {
+	endpoint string
+	req      *messages.Subscribe
+	change   any              // instead: what is asked of allSubscriptions
+	changed  presence.Element // of these
+	sender   *actor.PID
+	answer   *messages.Subscribed
+}
+
+type (
+	listLoaded struct {
+		endpoint string
+		element  presence.Element
+		found    bool
+		err      error
+	}
+	listStored struct {
+		endpoint string
+		err      error
+	}
+)
+
+func (l *watchLists) handle(ctx actor.Context, msg any, sender *actor.PID) {
+	switch m := msg.(type) {
+	case listLoaded:
+		l.onLoaded(ctx, m)
+	case listStored:
+		l.onStored(ctx, m)
+	case subscriptionsLoaded:
+		l.onSubscriptionsLoaded(ctx, m)
+	default:
+		l.onRequest(ctx, msg, sender)
+	}
+}
+
+// onRequest queues a request for an endpoint's list or for the subscriptions.
+func (l *watchLists) onRequest(ctx actor.Context, msg any, sender *actor.PID) {
+	if len(l.changes) >= MaxWaiting {
+		request{msg, sender}.refuse(ctx, l.record.env, messages.ErrOverloaded)
+		return
+	}
+	c := listChange{endpoint: allSubscriptions, change: msg, sender: sender}
+	if m, ok := msg.(*messages.Subscribe); ok {
+		l.devices.onAttached(m)
+		c = listChange{endpoint: m.Endpoint, req: m, sender: sender}
+	}
+	busy := l.changes.of(c.endpoint) >= 0
+	l.changes = append(l.changes, c)
+	if !busy {
+		l.load(c.endpoint)
+	}
+}
+
+func (l *watchLists) load(endpoint string) {
+	if endpoint == allSubscriptions {
+		l.loadSubscriptions()
+		return
+	}
+	l.disk.LoadWatch(l.record.id, endpoint, func(e presence.Element, found bool, err error) {
+		l.mailbox.PostOwn(listLoaded{endpoint, e, found, err})
+	})
+}
+
+// of is the index of the oldest change of an endpoint, -1 if none.
+func (s listQueue) of(endpoint string) int {
+	return slices.IndexFunc(s, func(s listChange) bool { return s.endpoint == endpoint })
+}
+
+func (l *watchLists) onLoaded(ctx actor.Context, m listLoaded) {
+	s := &l.changes[l.changes.of(m.endpoint)]
+	if m.err != nil {
+		l.answer(ctx, m.endpoint, &messages.Subscribed{Error: messages.StatusOf(persistence.ClientError(m.err))})
+		return
+	}
+	now := l.record.env.Now()
+	var old []presence.UserID
+	if w, ok := m.element.Value.(presence.Watch); ok && m.found && m.element.Live(now) {
+		old = w.Targets
+	}
+	if _, ok := presence.WatchKey(m.endpoint).SubscriptionID(); ok { // an endpoint does not change it
+		l.answer(ctx, m.endpoint, &messages.Subscribed{Targets: messages.FromUsers(old)})
+		return
+	}
+	e, err := l.changedList(s, m.element, old, now)
+	switch {
+	case err != nil:
+		l.answer(ctx, m.endpoint, &messages.Subscribed{Error: write.Status(err)})
+	case e.Key == "":
+		l.answer(ctx, m.endpoint, s.answer)
+	default:
+		l.store(m.endpoint, e)
+	}
+}
+
+// changedList sets the answer to a request and returns the element to store, which has no key if
+// there is none. A request that only reads the list renews it under the next stamp.
+func (l *watchLists) changedList(s *listChange, stored presence.Element, old []presence.UserID, now time.Time) (e presence.Element, err error) {
+	m := s.req
+	targets, refused, err := change(old, m, l.record.policy().Quotas.WatchesPerEndpoint)
+	if err != nil {
+		return e, err
+	}
+	s.answer = &messages.Subscribed{
+		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.devices.alive(m.Endpoint, now),
+	}
+	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {
+	case m.End && l.devices.movedOn(m.Endpoint, m.Gateway, m.Attached):
+		return e, nil // the list belongs to the newer connection
+	case m.Replace || m.End || len(m.Add)+len(m.Remove) > 0:
+		holdsWrite := func() bool { return slices.Equal(old, targets) && (!m.End || len(old) == 0) }
+		if e.Stamp, _, err = l.record.checkWrite(m.Write, write.Stored{Stamp: stored.Stamp, HoldsWrite: holdsWrite}); err != nil {
+			return e, err
+		}
+	case stored.Key == "" || (len(targets) == 0 || fresh) && !l.record.listsMaybeLost:
+		return e, nil
+	default:
+		e.Stamp = order.Successor(stored.Stamp)
+	}
+	e.Key, e.Expires = presence.WatchKey(m.Endpoint), now.Add(env.WatchLease).UnixMilli()
+	if !m.End && len(targets) > 0 {
+		e.Value = presence.Watch{Targets: targets}
+	}
+	return e, nil
+}
+
+func (l *watchLists) store(endpoint string, e presence.Element) {
+	c := persistence.Commit{User: l.record.id, Elements: []presence.Element{e}}
+	l.disk.Commit(c, false, func(_ int, err error) { l.mailbox.PostOwn(listStored{endpoint, err}) })
+}
+
+func (l *watchLists) onStored(ctx actor.Context, m listStored) {
+	if m.endpoint == allSubscriptions {
+		l.onSubscriptionStored(ctx, m.err)
+		return
+	}
+	s := &l.changes[l.changes.of(m.endpoint)]
+	a := s.answer
+	if m.err != nil {
+		l.record.listsMaybeLost = l.record.listsMaybeLost || errors.Is(m.err, messages.ErrUnconfirmed)
+		a = &messages.Subscribed{Error: messages.StatusOf(persistence.ClientError(m.err))}
+	}
+	l.answer(ctx, m.endpoint, a)
+}
+
+// answer ends the oldest change of an endpoint and starts the next.
+func (l *watchLists) answer(ctx actor.Context, endpoint string, a *messages.Subscribed) {
+	reply(ctx, l.changes[l.changes.of(endpoint)].sender, a)
+	l.next(endpoint)
+}
+
+// next takes the oldest change of an endpoint off the queue.
+func (l *watchLists) next(endpoint string) {
+	i := l.changes.of(endpoint)
+	l.changes = slices.Delete(l.changes, i, i+1)
+	if l.changes.of(endpoint) >= 0 {
+		l.load(endpoint)
+	}
+}
+
+// change applies a request to a sorted list. Users beyond the limit are
+// refused, in the order asked; the rest is accepted.
+func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, refused []presence.UserID, err error) {
+	add, err := messages.ToUsers(req.Add)
+	if err != nil {
+		return nil, nil, err
+	}
+	remove, err := messages.ToUsers(req.Remove)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !req.Replace {
+		list = slices.Clone(old)
+	}
+	for _, t := range remove {
+		if i, ok := slices.BinarySearchFunc(list, t, presence.UserID.Compare); ok {
+			list = slices.Delete(list, i, i+1)
+		}
+	}
+	if len(list) == 0 && len(add) <= limit { // as at a login
+		slices.SortFunc(add, presence.UserID.Compare)
+		return slices.Compact(add), nil, nil
+	}
+	for _, t := range add {
+		i, ok := slices.BinarySearchFunc(list, t, presence.UserID.Compare)
+		if ok {
+			continue
+		}
+		if len(list) >= limit {
+			refused = append(refused, t)
+			continue
+		}
+		list = slices.Insert(list, i, t)
+	}
+	return list, refused, nil
+}
+
+// MaxSubscriptions is how many a user or an application may have whose changes are
+// told by calls.
+const MaxSubscriptions = 100
+
+// allSubscriptions is the list in whose place the changes of all subscriptions of a user
+// wait: they are counted, so they follow one another. No endpoint has that name.
+const allSubscriptions = "@"
+
+// subscriptionsLoaded is the store's answer.
+type subscriptionsLoaded struct {
+	all []presence.Element
+	err error
+}
+
+func (l *watchLists) loadSubscriptions() {
+	l.disk.Subscriptions(l.record.id, func(all []presence.Element, err error) {
+		l.mailbox.PostOwn(subscriptionsLoaded{all, err})
+	})
+}
+
+// onSubscriptionsLoaded answers who asks for the list, and stores what is to change.
+func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptionsLoaded) {
+	if loaded.err != nil {
+		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: messages.StatusOf(persistence.ClientError(loaded.err))})
+		return
+	}
+	s, now := &l.changes[l.changes.of(allSubscriptions)], l.record.env.Now()
+	var live []presence.Element
+	for _, e := range loaded.all {
+		if w, ok := e.Value.(presence.Watch); ok && w.Subscription != nil && e.Live(now) {
+			live = append(live, e)
+		}
+	}
+	var changed presence.Element
+	var err error
+	switch m := s.change.(type) {
+	case *messages.ListSubscriptions:
+		for _, e := range live {
+			l.host(l.record.id, e, false)
+		}
+		l.answerSubscriptions(ctx, subscriptionsAfter(live, m.After))
+		return
+	case *messages.KeepSubscription:
+		changed, err = l.stamped(loaded.all, presence.Key(m.Element.GetKey()), m.Write, false, func() (presence.Element, error) { return newSubscription(live, m) })
+	case *messages.RenewSubscription:
+		changed, err = l.stamped(loaded.all, presence.SubscriptionKey(m.Id), m.Write, m.End, func() (presence.Element, error) { return renewed(live, m) })
+	}
+	if err != nil {
+		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: write.Status(err)})
+		return
+	}
+	s.changed = changed
+	l.store(allSubscriptions, changed)
+}
+
+// stamped returns the subscription that change makes, under the stamp of its write. A write that
+// has been applied before gets the stored element, also if it ends the subscription and finds none.
+func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, ends bool, change func() (presence.Element, error)) (presence.Element, error) {
+	var stored presence.Element
+	if i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == key }); i >= 0 {
+		stored = all[i]
+	}
+	e, err := change()
+	at, repeated, refused := l.record.checkWrite(w, write.Stored{Stamp: stored.Stamp, HoldsWrite: func() bool {
+		return err == nil && sameContent(e, stored) || ends && stored.Value == nil
+	}})
+	if repeated {
+		return stored, nil
+	}
+	e.Stamp = at
+	return e, cmp.Or(err, refused)
+}
+
+// subscriptionsAfter are as many as go into a message to another node.
+func subscriptionsAfter(live []presence.Element, after string) *messages.Subscriptions {
+	a, page := &messages.Subscriptions{}, limit.Page{Room: cluster.PageBytes / 2}
+	for _, e := range live {
+		if string(e.Key) <= after {
+			continue
+		}
+		m := shortly(e)
+		if a.More = !page.Take(m.SizeVT()); a.More {
+			break
+		}
+		a.Elements = append(a.Elements, m)
+	}
+	return a
+}
+
+// shortly is a subscription without what only its host needs.
+func shortly(e presence.Element) *messages.Element {
+	if w, ok := e.Value.(presence.Watch); ok {
+		s := *w.Subscription
+		s.Known = nil
+		e.Value = presence.Watch{Subscription: &s}
+	}
+	return messages.FromElement(e)
+}
+
+func newSubscription(live []presence.Element, m *messages.KeepSubscription) (presence.Element, error) {
+	e, err := messages.ToElement(m.Element)
+	if err == nil {
+		err = e.Check()
+	}
+	w, _ := e.Value.(presence.Watch)
+	if _, ok := e.Key.SubscriptionID(); err == nil && (!ok || w.Subscription == nil || e.Expires == 0) {
+		err = messages.ErrBadRequest
+	}
+	known := slices.ContainsFunc(live, func(l presence.Element) bool { return l.Key == e.Key }) // it is asked again
+	if err == nil && len(live) >= MaxSubscriptions && !known {
+		err = messages.ErrSubscriptions
+	}
+	return e, err
+}
+
+func renewed(live []presence.Element, m *messages.RenewSubscription) (presence.Element, error) {
+	i := slices.IndexFunc(live, func(e presence.Element) bool { return e.Key == presence.SubscriptionKey(m.Id) })
+	if i < 0 {
+		return presence.Element{}, messages.ErrNotSubscribed
+	}
+	e := live[i]
+	w := e.Value.(presence.Watch)
+	s := *w.Subscription
+	if m.Application != "" && m.Application != s.Application {
+		return e, messages.ErrNotSubscribed
+	}
+	if m.End {
+		e.Value = nil
+		return e, nil
+	}
+	if m.Expires != 0 {
+		e.Expires = m.Expires
+	}
+	if len(m.Certificate) > 0 {
+		s.Certificate, s.CertificateID = string(m.Certificate), m.CertificateId
+	}
+	s.URL = cmp.Or(m.Url, s.URL)
+	w.Subscription = &s
+	e.Value = w
+	return e, e.Check()
+}
+
+// onSubscriptionStored answers, and lets the host know.
+func (l *watchLists) onSubscriptionStored(ctx actor.Context, err error) {
+	s := &l.changes[l.changes.of(allSubscriptions)]
+	a := &messages.Subscriptions{}
+	if err != nil {
+		l.record.listsMaybeLost = l.record.listsMaybeLost || errors.Is(err, messages.ErrUnconfirmed)
+		a.Error = messages.StatusOf(persistence.ClientError(err))
+	} else {
+		a.Elements = []*messages.Element{shortly(s.changed)}
+	}
+	if err == nil || errors.Is(err, messages.ErrUnconfirmed) {
+		_, fresh := s.change.(*messages.KeepSubscription)
+		l.host(l.record.id, s.changed, fresh)
+	}
+	l.answerSubscriptions(ctx, a)
+}
+
+func (l *watchLists) answerSubscriptions(ctx actor.Context, a *messages.Subscriptions) {
+	reply(ctx, l.changes[l.changes.of(allSubscriptions)].sender, a)
+	l.next(allSubscriptions)
+}

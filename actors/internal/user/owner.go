@@ -1,0 +1,309 @@
+package user
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+	"rollcall/shard"
+)
+
+// Store reads and writes users. Each method calls done exactly once, from any goroutine.
+type Store interface {
+	Commit(c persistence.Commit, announced bool, done func(copies int, err error))
+	Load(u presence.UserID, done func(persistence.Loaded, error))
+	LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error))
+	Subscriptions(u presence.UserID, done func([]presence.Element, error))
+}
+
+// LocalGateway delivers to the endpoints of this node, which are identified by number. No method may block.
+type LocalGateway interface {
+	// FanOut delivers a change. The gateway may keep the slice.
+	FanOut(c interest.Change, to []uint32)
+	// Snapshot delivers the current state to one endpoint. It returns the handle to pass next time.
+	Snapshot(to uint32, publisher presence.UserID, h interest.Handle, v presence.Version, s presence.State) interest.Handle
+	// Release makes the endpoints register with the publisher again.
+	Release(publisher presence.UserID, to []uint32)
+	// Alert reports the publisher's first change after its shard has moved.
+	Alert(publisher presence.UserID)
+}
+
+// Config lists the dependencies of an Owner.
+type Config struct {
+	*env.Env
+	Writes       *write.Stamper
+	Store        Store
+	Local        LocalGateway
+	KeepsHistory bool
+	Strict       func() bool // reports whether a change needs more than one copy to be acknowledged
+	// HostSubscription passes a stored subscription to the host that calls its receiver.
+	HostSubscription func(u presence.UserID, subscription presence.Element, fresh bool)
+}
+
+// Owner is this node in its role as the owner of users. It creates their actors and holds the state they share.
+type Owner struct {
+	Config
+	gateways gateways
+	grace    grace
+}
+
+// NewOwner returns an Owner and registers its handlers with the node.
+func NewOwner(c Config) *Owner {
+	o := &Owner{Config: c, gateways: gateways{env: c.Env, local: c.Local}}
+	cluster.Handle(c.Node, o.onRegisters)
+	cluster.Handle(c.Node, o.onInterestDigest)
+	cluster.Handle(c.Node, o.onInterestReset)
+	return o
+}
+
+// load reads a user for its activation.
+func (o *Owner) load(u presence.UserID, done func(persistence.Loaded, error)) {
+	o.Store.Load(u, func(l persistence.Loaded, err error) {
+		o.Policies.WhenSynced(func() { done(l, err) })
+	})
+}
+
+// Wake activates a user of this node whose presence changes by itself, so that
+// the change is announced. One that another node owns is left to it.
+func (o *Owner) Wake(u presence.UserID) error {
+	if owner, ok := o.Node.Table().Owner(u.Shard()); !ok || owner.ID != o.Node.ID {
+		return nil
+	}
+	return o.Node.Tell(cluster.User(u), &messages.Recheck{})
+}
+
+// Awake says whether a user is in memory here, and has it look at the clock if
+// so.
+func (o *Owner) Awake(u presence.UserID) bool { return o.Node.PostActive(cluster.User(u), tick{}) }
+
+// Merged hands a commit of another node to the user's activation, if there is one. Replication
+// calls it; it does not block.
+func (o *Owner) Merged(c persistence.Commit) {
+	o.Node.PostActive(cluster.User(c.User), replicatedCommit{c})
+}
+
+// onRegisters hands the registrations of one endpoint to the users that it wants to show. The
+// endpoint repeats those that get no answer.
+func (o *Owner) onRegisters(_ string, m *messages.Registers, _ func(proto.Message)) {
+	each := make([]messages.Register, len(m.Wanted))
+	var msg any = &messages.Unregister{Gateway: m.Gateway, Endpoint: m.Endpoint}
+	for i, w := range m.Wanted {
+		if r := &each[i]; !m.Over {
+			r.Viewer, r.Gateway, r.Endpoint, r.Have, r.Newest = m.Viewer, m.Gateway, m.Endpoint, w.Have, w.Newest
+			msg = r
+		}
+		u, err := messages.ToUser(w.User)
+		if err != nil || o.Node.Tell(cluster.User(u), msg) != nil {
+			o.Metrics.Dropped.Inc()
+		}
+	}
+}
+
+func (o *Owner) onInterestDigest(_ string, m *messages.InterestDigest, reply func(proto.Message)) {
+	var sums *interest.Sums
+	if g := o.gateways.known(m.Gateway); g != nil {
+		sums = &g.sums
+	}
+	reply(interest.Compare(o.Env, m, sums))
+}
+
+func (o *Owner) onInterestReset(_ string, m *messages.InterestReset, _ func(proto.Message)) {
+	set, err := shard.ParseSet(m.Shards)
+	if err != nil {
+		o.Metrics.Dropped.Inc()
+		return
+	}
+	o.Node.Each(cluster.UserKind, &forgetGateway{m.Gateway, set})
+}
+
+// Messages to all actors of a kind about members.
+type (
+	// gatewaysLost names dead gateway processes, and the shards that they owned.
+	gatewaysLost struct {
+		names []string
+		lost  shard.Set
+	}
+	// forgetGateway drops what a gateway has registered in some shards.
+	forgetGateway struct {
+		name   string
+		shards shard.Set
+	}
+)
+
+// MembersChanged drops the registrations of dead gateways, and starts the grace period of the shards
+// that another node may have served.
+func (o *Owner) MembersChanged(c cluster.Change) {
+	o.grace.lostAt.set(c.Lost, o.Now())
+	if len(c.Gone) > 0 {
+		o.gateways.forget(c.Gone)
+		o.Node.Each(cluster.UserKind, gatewaysLost{c.Gone, c.Lost})
+	}
+	owned := o.Node.Owned(o.Node.ID)
+	o.NoteMoved(owned) // gateways may still have registrations to repeat from an earlier failure
+	o.StartGrace(c.Lost)
+	if len(c.New) > 0 && !slices.Contains(c.New, o.Node.ID) {
+		o.StartGrace(owned) // the new members may have newer data, especially after a partition
+	}
+}
+
+// shardTimes holds one time per shard, in unix ms.
+type shardTimes [shard.Count]atomic.Int64
+
+func (t *shardTimes) set(shards shard.Set, at time.Time) {
+	for s := range shards.All() {
+		t[s].Store(at.UnixMilli())
+	}
+}
+
+// grace records the reasons for which an owner waits for a user's devices before it announces Offline.
+type grace struct {
+	until          shardTimes   // the end of each shard's grace period
+	lostAt         shardTimes   // when each shard's previous owner died
+	loginsQueuedAt atomic.Int64 // when a gateway last reported waiting logins, in unix ms
+}
+
+// OwnerGraceTime is that time after the death of the old owner, of which gateways learn within
+// a second of each other, and after nodes have met that were apart.
+const (
+	OwnerGraceTime = 2 * time.Second
+	// ownerGraceMax is the same while another member still hands the shard over.
+	ownerGraceMax   = 10 * time.Second
+	ownerGraceCheck = 250 * time.Millisecond
+)
+
+// StartGrace starts the grace period of the shards, in which their users' devices and other nodes can report.
+func (o *Owner) StartGrace(shards shard.Set) { o.grace.until.set(shards, o.Now().Add(OwnerGraceTime)) }
+
+// GraceEnd returns the end of a shard's grace period.
+func (o *Owner) GraceEnd(shard uint16) time.Time {
+	until, now := time.UnixMilli(o.grace.until[shard].Load()), o.Now()
+	if most := until.Add(ownerGraceMax - OwnerGraceTime); !now.Before(until) && now.Before(most) && o.Node.HeldElsewhere(shard) {
+		return now.Add(ownerGraceCheck)
+	}
+	return until
+}
+
+// NoteMoved records that gateways may just have lost their registrations in the shards.
+func (o *Owner) NoteMoved(shards shard.Set) { o.gateways.movedAt.set(shards, o.Now()) }
+
+// NoteLoginsQueued records that some gateway keeps logins waiting.
+func (o *Owner) NoteLoginsQueued() { o.grace.loginsQueuedAt.Store(o.Now().UnixMilli()) }
+
+// gateways interns them by name. The one that is asked for exists; one whose
+// process is no more is forgotten with its member.
+type gateways struct {
+	env     *env.Env
+	local   LocalGateway
+	movedAt shardTimes // when gateways may last have lost their registrations in each shard
+
+	mu     sync.RWMutex
+	byName map[string]*gateway
+}
+
+func (g *gateways) of(name string) *gateway {
+	g.mu.RLock()
+	x := g.byName[name]
+	g.mu.RUnlock()
+	if x != nil {
+		return x
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if x = g.byName[name]; x != nil {
+		return x
+	}
+	if g.byName == nil {
+		g.byName = map[string]*gateway{}
+	}
+	x = &gateway{name: name}
+	g.byName[name] = x
+	return x
+}
+
+func (g *gateways) known(name string) *gateway {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.byName[name]
+}
+
+func (g *gateways) forget(names []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, n := range names {
+		delete(g.byName, n)
+	}
+}
+
+// release tells endpoints of one gateway process that the publisher's list of
+// them is gone.
+func (g *gateways) release(gateway string, publisher presence.UserID, to []uint32) {
+	if gateway == g.env.Node.Name {
+		g.local.Release(publisher, to)
+		return
+	}
+	g.env.Node.Notify(gateway, &messages.Notify{Publisher: messages.FromUser(publisher), Endpoints: to, Released: true})
+}
+
+// gateway is one gateway process as the owners on this node know it, shared by
+// all its registrations.
+type gateway struct {
+	name    string
+	sums    interest.Sums
+	viewers viewers
+}
+
+const viewerShards = 64
+
+// viewers are the users of a gateway's endpoints that are registered on this node.
+// Registrations name them by the endpoint's number and hold no pointer, which the
+// garbage collector would follow: there are millions of them.
+type viewers [viewerShards]struct {
+	mu sync.Mutex
+	of map[uint32]viewer // by endpoint
+}
+
+type viewer struct {
+	id            presence.UserID
+	registrations int
+}
+
+// add counts one more registration of an endpoint.
+func (v *viewers) add(endpoint uint32, id presence.UserID) {
+	s := &v[endpoint%viewerShards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil {
+		s.of = map[uint32]viewer{}
+	}
+	s.of[endpoint] = viewer{id, s.of[endpoint].registrations + 1}
+}
+
+func (v *viewers) remove(endpoint uint32) {
+	s := &v[endpoint%viewerShards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.of[endpoint]
+	if x.registrations--; x.registrations <= 0 {
+		delete(s.of, endpoint)
+		return
+	}
+	s.of[endpoint] = x
+}
+
+// at is the user of an endpoint that is registered.
+func (v *viewers) at(endpoint uint32) presence.UserID {
+	s := &v[endpoint%viewerShards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.of[endpoint].id
+}

@@ -1,0 +1,280 @@
+package user
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/write"
+	"rollcall/internal/order"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// onRemotePublish handles a publish from another node.
+func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish, sender *actor.PID) {
+	m, err := write.FromWire(wire)
+	if err != nil {
+		reply(ctx, sender, &messages.Published{Error: write.Status(err)})
+		return
+	}
+	u.onPublish(ctx, m, sender)
+}
+
+// onPublish merges what a source says. The answer comes when it is stored.
+func (u *user) onPublish(ctx actor.Context, m *write.Message, sender *actor.PID) {
+	now := u.owner.Now()
+	w := waiter{sender: sender, span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
+	if u.devices.outdatedUpkeep(m, now) {
+		u.unchanged(ctx, m, w)
+		return
+	}
+	f, err := u.publish(m, now)
+	if err != nil && f == nil {
+		w.reply(ctx, &messages.Published{Error: write.Status(err)})
+		return
+	}
+	u.devices.note(m)
+	w.received, w.refusal = m.Received, write.Status(err)
+	if m.Gateway != "" {
+		w.stamp = u.record.stampOf(m.Device)
+	}
+	if len(f.elements) > 0 {
+		f.elements = append(f.elements, u.record.endSurplus(now)...)
+		f.waiters, f.blocks = []waiter{w}, blocksOf(f.elements)
+		f.cause = cause{received: m.Received, trace: cmp.Or(w.span.ID(), m.Trace)}
+		u.commit(f)
+	} else {
+		u.unchanged(ctx, m, w)
+	}
+	u.settle(now)
+}
+
+// publish applies a publish to the record and returns the commit that it needs. It returns both a
+// commit and an error for a Clear that requires an element and finds none: that refusal tells the
+// client that the element is gone, so an older write must not bring it back.
+func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) {
+	r := &u.record
+	if u.devices.movedOn(m.Device, m.Gateway, m.Attached+presence.MaxAhead.Milliseconds()) {
+		return nil, write.ErrNewerConnection // by any clock, so the publish was held up before it was stamped
+	}
+	ms := r.Resolve(slices.Clone(m.Mutations), now)
+	at, repeated, err := r.publishStamp(m, ms, now)
+	if err != nil {
+		return nil, err
+	}
+	if repeated {
+		return &pendingCommit{elements: r.leaveStamp(ms, at, nil), replaced: r.blocks(ms)}, nil
+	}
+	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now)); err != nil {
+		return nil, err
+	}
+	u.devices.complete(m, ms)
+	r.noteUse()
+	f := &pendingCommit{replaced: r.blocks(ms)}
+	f.elements, err = r.Apply(ms, at, now)
+	if err != nil && (!errors.Is(err, presence.ErrNoSession) || len(ms) != 1 || ms[0].Op != presence.Clear) {
+		return nil, err
+	}
+	f.elements = r.leaveStamp(ms, at, f.elements)
+	return f, err
+}
+
+// publishStamp returns the stamp of the elements that a publish changes, and reports whether the
+// publish has been applied before.
+func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time.Time) (at presence.Stamp, repeated bool, err error) {
+	var stored presence.Stamp
+	var floor presence.Version
+	for i := range ms {
+		if e, _ := r.Get(ms[i].Key); e.Stamp.Compare(stored) > 0 {
+			stored = e.Stamp
+		}
+		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
+			floor = r.clock.Last() // the stamp of a block is the version of the state that its viewer sees
+		}
+	}
+	known := m.Known
+	ownerIsBehind := known.Version != 0 && stored.Compare(known) < 0 // all nodes that stored the session may have died
+	switch {
+	case ownerIsBehind && m.Again:
+		r.advance(known.Version, now)
+		return known, false, nil
+	case ownerIsBehind:
+		return at, false, presence.ErrNoSession // the endpoint publishes the session again
+	case onlyLeases(m):
+		return order.Successor(stored), false, nil
+	}
+	return r.checkWrite(writeStampOf(m, stored, r.env.Seed), write.Stored{Stamp: stored, Floor: floor, HoldsWrite: func() bool {
+		return r.holds(ms, order.Successor(stored), now)
+	}})
+}
+
+// checkWrite is System.checkWrite for an element of a user. No write from before the user's erasure
+// is accepted.
+func (r *record) checkWrite(m *messages.WriteStamp, e write.Stored) (at presence.Stamp, repeated bool, err error) {
+	e.Floor = max(e.Floor, r.Erased())
+	at, repeated, err = r.writes.Check(m, e)
+	if err == nil {
+		r.clock.Observe(at.Version)
+	}
+	return at, repeated, err
+}
+
+// holds reports whether mutations would leave every value as it is. The time at which a session was
+// used does not count, since the owner fills it in.
+func (r *record) holds(ms []presence.Mutation, at presence.Stamp, now time.Time) bool {
+	trial := r.Clone()
+	changed, err := trial.Apply(ms, at, now)
+	if err != nil {
+		return ms[0].Op == presence.Clear && errors.Is(err, presence.ErrNoSession)
+	}
+	return !slices.ContainsFunc(changed, func(e presence.Element) bool {
+		old, _ := r.Get(e.Key)
+		s, isSession := e.Value.(presence.Session)
+		if o, wasSession := old.Value.(presence.Session); isSession && wasSession {
+			s.LastActive, s.Known = o.LastActive, o.Known
+			e.Value = s
+		}
+		return !sameContent(e, old)
+	})
+}
+
+// sameContent reports whether two elements differ at most in their stamps.
+func sameContent(a, b presence.Element) bool {
+	a.Stamp = b.Stamp
+	return proto.Equal(messages.FromElement(a), messages.FromElement(b))
+}
+
+// writeStampOf returns the stamp of a publish. A gateway of an earlier release sends only the time of
+// arrival, which orders its publishes as well.
+func writeStampOf(m *write.Message, stored presence.Stamp, seed uint64) *messages.WriteStamp {
+	if m.Write != nil || m.Received <= 0 {
+		return m.Write
+	}
+	at := presence.Stamp{Version: order.VersionAt(receivedAt(m)), Node: seed}
+	if at.Version == stored.Version { // another owner has applied it
+		at = stored
+	}
+	return write.FromStamp(at)
+}
+
+// leaveStamp adds to changed the elements that a Put or Clear has left as they were, under the
+// write's stamp. Otherwise an older write that is still on its way would replace them.
+func (r *record) leaveStamp(ms []presence.Mutation, at presence.Stamp, changed []presence.Element) []presence.Element {
+	for i := range ms {
+		m := &ms[i]
+		if m.Op != presence.Put && m.Op != presence.Clear || slices.ContainsFunc(changed, func(e presence.Element) bool { return e.Key == m.Key }) {
+			continue
+		}
+		e, _ := r.Get(m.Key)
+		if e.Key, e.Stamp = m.Key, at; e.Check() == nil {
+			r.Merge(e)
+			changed = append(changed, e)
+		}
+	}
+	return changed
+}
+
+// receivedAt returns the time at which a publish reached its gateway. The ids of an endpoint are times too.
+func receivedAt(m *write.Message) time.Time {
+	if m.ID != 0 {
+		return time.UnixMicro(int64(m.ID))
+	}
+	return time.Unix(0, m.Received)
+}
+
+func onlyLeases(m *write.Message) bool {
+	return !slices.ContainsFunc(m.Mutations, func(x presence.Mutation) bool { return x.Op != presence.Lease })
+}
+
+const (
+	// maxBlocks bounds the people whom a user has blocked.
+	maxBlocks = 1000
+	// maxBlockKeys bounds them with those unblocked of late, which the record
+	// remembers for keepCleared.
+	maxBlockKeys = 2 * maxBlocks
+)
+
+// admitBlocks refuses to block more people than one may. A list that is longer from
+// before stays as it is, and can shrink.
+func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
+	more, keys := 0, 0
+	for i := range ms {
+		if kind, _ := ms[i].Key.Split(); kind != presence.KindBlock || ms[i].Key == presence.LastSeenKey {
+			continue
+		}
+		e, known := r.Get(ms[i].Key)
+		if !known {
+			keys++
+		}
+		if ms[i].Op == presence.Put && !e.Live(now) {
+			more++
+		}
+	}
+	if more+keys == 0 {
+		return nil
+	}
+	blocks, live := r.Kind(presence.KindBlock), 0
+	for i := range blocks {
+		if blocks[i].Live(now) {
+			live++
+		}
+	}
+	switch {
+	case more > 0 && live+more > maxBlocks:
+		return messages.ErrBlocks
+	case keys > 0 && len(blocks)+keys > maxBlockKeys:
+		return messages.ErrBlocks.With("the user has blocked and unblocked too many people within a day")
+	}
+	return nil
+}
+
+// blocks is what the record has now under the blocks that mutations name.
+func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
+	for i := range ms {
+		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
+			e, _ := r.Get(ms[i].Key)
+			e.Key = ms[i].Key
+			blocks = append(blocks, e)
+		}
+	}
+	return blocks
+}
+
+func blocksOf(changed []presence.Element) (blocks []presence.Element) {
+	for _, e := range changed {
+		if kind, _ := e.Key.Split(); kind == presence.KindBlock {
+			blocks = append(blocks, e)
+		}
+	}
+	return blocks
+}
+
+// onErase clears the record. Of an unknown user it stores only the marker, which refuses older
+// writes that are still on their way.
+func (u *user) onErase(ctx actor.Context, m *messages.Erase, sender *actor.PID) {
+	r := &u.record
+	marker, erasedBefore := r.Get(presence.ErasedKey)
+	at, _, err := r.checkWrite(m.Write, write.Stored{Stamp: marker.Stamp, Floor: max(r.clock.Last(), r.Newest()), HoldsWrite: func() bool {
+		return r.Newest() == marker.Stamp.Version
+	}})
+	if err != nil {
+		reply(ctx, sender, &messages.Published{Error: write.Status(err)})
+		return
+	}
+	elements := len(r.Elements())
+	known := r.version != 0 || elements > 1 || elements == 1 && !erasedBefore || u.watchers.blocksUnknown
+	f := &pendingCommit{waiters: []waiter{{sender: sender}}, replaced: slices.Clone(r.Kind(presence.KindBlock))}
+	if known {
+		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
+	}
+	f.elements = r.Erase(at)
+	f.blocks = blocksOf(f.elements)
+	u.devices.ended = nil
+	u.commit(f)
+	u.settle(u.owner.Now())
+}

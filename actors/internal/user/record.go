@@ -1,0 +1,460 @@
+package user
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/internal/histories"
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/persistence/history"
+	"rollcall/presence"
+	"rollcall/tracing"
+)
+
+// keepCleared is how long an ended element stays in the record so that no older
+// copy of it can come back.
+const keepCleared = 24 * time.Hour
+
+// record is what is known of a user as publisher: the elements that its state follows from,
+// the state that was announced last, and the commits under way.
+type record struct {
+	presence.Record // with what is being committed
+	env             *env.Env
+	writes          *write.Stamper
+	id              presence.UserID
+	state           presence.State // as committed last
+	version         presence.Version
+	clock           presence.Clock
+	// maybeLost says that too few disks may have the record for it to count as stored when a
+	// device says the same again: a commit has ended unconfirmed, or the record was read where
+	// nothing may ever be acknowledged that one node alone has.
+	maybeLost      bool
+	listsMaybeLost bool           // the same for the user's watch lists
+	pending        *pendingCommit // nil: none is under way
+	queued         *pendingCommit // follows when pending has ended
+}
+
+func (r *record) policy() *presence.Policy { return &r.env.Policies.Of(r.id.Tenant).Policy }
+
+// aggregate is what the record says at a moment, and when that changes by itself.
+func (r *record) aggregate(now time.Time) (presence.State, time.Time) {
+	return presence.AggregateAfter(&r.Record, now, r.policy().Rules, r.state)
+}
+
+// catchUp shows a change that came by time alone before it is stored. Otherwise the first
+// reader would see a call that has ended.
+func (r *record) catchUp() {
+	if f := r.pending; f != nil && f.byTime {
+		r.state, r.version = f.state, f.version
+	}
+}
+
+// noteUse keeps when the user was active last before a session ends, the only place that has
+// it: activity is not stored while it goes on.
+func (r *record) noteUse() {
+	if s := &r.state; s.Availability != presence.Offline && s.LastActive != 0 {
+		s.LastActive = max(s.LastActive, r.LastUsed())
+	}
+}
+
+// stampOf is the stamp of an endpoint's session.
+func (r *record) stampOf(endpoint string) presence.Stamp {
+	e, _ := r.Get(presence.SessionKey(endpoint))
+	return e.Stamp
+}
+
+// block is what is stored about blocking a viewer: a change that is still being
+// committed does not count.
+func (r *record) block(viewer presence.UserID) presence.Element {
+	if len(r.Kind(presence.KindBlock)) == 0 {
+		return presence.Element{} // as with most, who need no key
+	}
+	key := presence.BlockKey(viewer)
+	for _, f := range [...]*pendingCommit{r.pending, r.queued} {
+		if f == nil {
+			continue
+		}
+		for _, e := range f.replaced {
+			if e.Key == key {
+				return e
+			}
+		}
+	}
+	e, _ := r.Get(key)
+	return e
+}
+
+// endSurplus ends sessions of applications beyond their number.
+func (r *record) endSurplus(now time.Time) []presence.Element {
+	surplus := r.Surplus(now)
+	if len(surplus) == 0 {
+		return nil
+	}
+	ended, err := r.Apply(surplus, presence.Stamp{Version: r.clock.Next(now), Node: r.env.Seed}, now)
+	if err != nil {
+		r.env.Log.Error("sessions of applications could not be ended", "user", r.id, "error", err)
+	}
+	return ended
+}
+
+// settle brings the announced state up to the record and the clock: it commits
+// a visible change that came by itself and arms the timer for the next one.
+func (u *user) settle(now time.Time) {
+	r := &u.record
+	u.keepErased()
+	u.endLeases(now)
+	if ended := r.endSurplus(now); len(ended) > 0 { // what came from elsewhere was too much
+		u.commit(&pendingCommit{elements: ended})
+	}
+	u.endActivity(now)
+	state, next := r.aggregate(now)
+	if fade := r.NextFade(now, r.policy().Rules.IdleAfter); !fade.IsZero() && (next.IsZero() || fade.Before(next)) {
+		next = fade
+	}
+	if r.pending == nil && state.Visible(r.state) && (r.version != 0 || len(r.Elements()) > 0) {
+		u.commit(&pendingCommit{byTime: true})
+	}
+	if u.watchers.deferred != 0 {
+		until := u.owner.GraceEnd(r.id.Shard())
+		if !now.Before(until) {
+			u.announceAbove(u.watchers.deferred)
+		} else if next.IsZero() || until.Before(next) {
+			next = until
+		}
+	}
+	if next.IsZero() {
+		u.owner.Wheel.Stop(&u.timer)
+		return
+	}
+	u.owner.Wheel.Schedule(&u.timer, next)
+}
+
+// keepErased clears what another node has brought from before an erasure.
+func (u *user) keepErased() {
+	r := &u.record
+	if cleared := r.ClearErased(); len(cleared) > 0 {
+		u.commit(&pendingCommit{elements: cleared, blocks: blocksOf(cleared), erases: true, announceAlways: true, byTime: true})
+	}
+}
+
+// endLeases stores the end of sessions whose lease has run out: a restart would give them
+// another grace.
+func (u *user) endLeases(now time.Time) {
+	r := &u.record
+	if u.devices.ownerDied(now) { // a lease that was loaded, repaired or handed over may be longer
+		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
+	}
+	u.devices.extendLeases(now)
+	u.devices.awaitLogins(now)
+	over := false
+	for _, e := range r.Kind(presence.KindSession) {
+		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) {
+			u.devices.remember(e.Key, s)
+			over = true
+		}
+	}
+	if over {
+		r.noteUse()
+		ended := r.EndLeases(presence.Stamp{Version: r.clock.Next(now), Node: u.owner.Seed}, now)
+		u.commit(&pendingCommit{elements: ended, byTime: true})
+	}
+}
+
+// endActivity stores that devices are not used any more: a restart would show them as used.
+func (u *user) endActivity(now time.Time) {
+	r := &u.record
+	if faded := r.EndActivity(u.owner.Seed, now, r.policy().Rules.IdleAfter); len(faded) > 0 {
+		u.commit(&pendingCommit{elements: faded, byTime: true})
+	}
+}
+
+// announceAbove announces the state under a version above one that another owner has given out.
+func (u *user) announceAbove(have presence.Version) {
+	r := &u.record
+	u.watchers.deferred = 0
+	for _, f := range [...]*pendingCommit{r.pending, r.queued} {
+		if f != nil && f.announceAlways && (f == r.queued || f.version > have) {
+			return
+		}
+	}
+	u.commit(&pendingCommit{announceAlways: true})
+}
+
+// pendingCommit is one commit and everybody who waits for it. While one is under way
+// the next collects: a burst of publishes of one user is one write.
+type pendingCommit struct {
+	waiters        []waiter
+	adopted        []*adoption
+	elements       []presence.Element // to be stored; of one key the last is the newest
+	blocks         []presence.Element
+	replaced       []presence.Element // what blocks replaces, the oldest of a key first
+	state          presence.State
+	version        presence.Version
+	announced      bool
+	announceAlways bool  // announced even if it looks the same
+	erases         bool  // the state forgets when the user was there last
+	wholeRecord    bool  // elements has all of the record
+	byTime         bool  // it stores what time has changed, nothing that somebody has said
+	cause          cause // the oldest publish in it
+}
+
+type waiter struct {
+	sender   *actor.PID
+	received int64
+	span     *tracing.Span
+	stamp    presence.Stamp   // of the device's session, if an endpoint waits
+	refusal  *messages.Status // the answer, if the commit stores only the stamp of a refused publish
+}
+
+// cause is the publish behind a change; zero for a change that time has made.
+type cause struct {
+	received int64  // unix ns at the front end
+	trace    string // traceparent; empty: it is not traced
+}
+
+// answer is the answer to a publish.
+func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messages.Published {
+	if w.refusal != nil {
+		return &messages.Published{Error: w.refusal}
+	}
+	return &messages.Published{
+		Version: uint64(v), State: messages.FromState(s), Copies: uint32(copies),
+		Stamp: uint64(w.stamp.Version), StampNode: w.stamp.Node,
+	}
+}
+
+func (w *waiter) reply(ctx actor.Context, a *messages.Published) {
+	write.EndSpan(w.span, a, nil)
+	reply(ctx, w.sender, a)
+}
+
+// unchanged answers a publish that changes nothing, as soon as the record is stored.
+func (u *user) unchanged(ctx actor.Context, m *write.Message, w waiter) {
+	r := &u.record
+	switch {
+	case r.maybeLost && !onlyLeases(m):
+		u.commit(&pendingCommit{waiters: []waiter{w}})
+	case r.queued != nil:
+		r.queued.waiters = append(r.queued.waiters, w)
+	case r.pending != nil:
+		r.pending.waiters = append(r.pending.waiters, w)
+	default:
+		w.reply(ctx, w.answer(r.version, r.state, 0))
+	}
+}
+
+// commit stores what has changed and the state that follows from it, or joins the
+// write that comes after the one under way.
+func (u *user) commit(f *pendingCommit) {
+	r := &u.record
+	if r.pending != nil {
+		if r.queued == nil {
+			r.queued = f
+			return
+		}
+		r.queued.waiters = append(r.queued.waiters, f.waiters...)
+		r.queued.elements = append(r.queued.elements, f.elements...)
+		r.queued.blocks = append(r.queued.blocks, f.blocks...)
+		r.queued.replaced = append(r.queued.replaced, f.replaced...)
+		r.queued.adopted = append(r.queued.adopted, f.adopted...)
+		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
+		r.queued.erases = r.queued.erases || f.erases
+		r.queued.byTime = r.queued.byTime && f.byTime
+		if r.queued.cause.received == 0 {
+			r.queued.cause = f.cause
+		}
+		return
+	}
+	now := u.owner.Now()
+	r.Compact(now, keepCleared)
+	changed := f.elements
+	if r.maybeLost { // what comes from now on is not in it, what was forgotten is in f alone
+		f.elements, f.wholeRecord, r.maybeLost = slices.Concat(f.elements, r.Elements()), true, false
+	}
+	state, next := r.aggregate(now)
+	if f.erases {
+		state, next = presence.Aggregate(&r.Record, now, r.policy().Rules)
+	}
+	f.state, f.version = state, r.version
+	f.announced = f.announceAlways || state.Visible(r.state)
+	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would show them to everybody
+	// Nor does a user become known by clearing what was never there.
+	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
+	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
+		f.version = r.clock.Next(u.owner.Latest(now)) // not below the stamp of a policy, which viewers get as a version
+	}
+	r.pending = f
+	u.owner.Store.Commit(persistence.Commit{
+		User: r.id, Elements: f.elements, State: state, Version: f.version, Wake: next, History: u.historyOf(f, changed, now),
+	}, f.announced, func(copies int, err error) { u.mailbox.PostOwn(commitDone{copies, err}) })
+}
+
+// onCommitted answers, then fans out, then starts the write that waited.
+func (u *user) onCommitted(ctx actor.Context, m commitDone) {
+	r := &u.record
+	f := r.pending
+	r.pending = nil
+	if m.err != nil {
+		u.undo(ctx, f, m.err)
+		return
+	}
+	r.state, r.version = f.state, f.version
+	if len(f.blocks) > 0 {
+		u.watchers.recheck() // a block holds by its answer, and for the changes that were stored with it
+	}
+	u.acknowledge(ctx, f, m.copies)
+	if f.announced {
+		u.owner.Metrics.Visible.Inc()
+		u.watchers.announce(f.cause)
+	}
+	if next := r.queued; next != nil {
+		r.queued = nil
+		u.commit(next)
+	}
+	for _, a := range f.adopted {
+		u.adopted(ctx, a, nil)
+	}
+	u.settle(u.owner.Now())
+	u.tryHandoff()
+}
+
+func (u *user) acknowledge(ctx actor.Context, f *pendingCommit, copies int) {
+	now := u.owner.Now()
+	for _, w := range f.waiters {
+		u.owner.Metrics.Publishes.Inc()
+		if w.received > 0 {
+			u.owner.Metrics.Committed.Observe(now.Sub(time.Unix(0, w.received)).Seconds())
+		}
+		w.reply(ctx, w.answer(f.version, f.state, copies))
+	}
+}
+
+// undo refuses the changes of a failed commit, and of the queued one, and reads the record
+// from the store again.
+func (u *user) undo(ctx actor.Context, f *pendingCommit, err error) {
+	r := &u.record
+	u.owner.Metrics.StoreErrors.Inc()
+	r.maybeLost = r.maybeLost || f.wholeRecord || errors.Is(err, messages.ErrUnconfirmed)
+	waiters, adopted := f.waiters, f.adopted
+	if r.queued != nil {
+		waiters, adopted = append(waiters, r.queued.waiters...), append(adopted, r.queued.adopted...)
+		r.queued = nil
+	}
+	for _, a := range adopted {
+		u.adopted(ctx, a, err)
+	}
+	refusal := &messages.Published{Error: messages.StatusOf(persistence.ClientError(err))}
+	for _, w := range waiters {
+		w.reply(ctx, refusal)
+	}
+	u.owner.Wheel.Stop(&u.timer)
+	u.load(loading{afterFailure: true})
+}
+
+// maxCauses bounds the changed elements that an entry of the history names as such.
+const maxCauses = 32
+
+// historyOf is a commit's entry in the history. It has all live sources, so that it explains
+// its moment without the entries before it, and none of the user's texts.
+func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.Time) history.Record {
+	r := &u.record
+	id := f.version
+	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && len(changed) == 0 {
+		return nil
+	}
+	if id == r.version {
+		id = r.clock.Next(now)
+	}
+	if f.erases {
+		marker, _ := r.Get(presence.ErasedKey)
+		changed = []presence.Element{marker}
+	}
+	changed = changed[max(len(changed)-maxCauses, 0):]
+	state := f.state
+	state.Note, state.OutOfOfficeMessage = presence.Note{}, ""
+	m := histories.NewSources(u.owner.Node.ID, r.policy().Rules, state, f.version, now)
+	m.Previous, m.Changed = uint64(r.version), uint32(len(changed))
+	hidden, _ := r.Get(presence.LastSeenKey)
+	m.Unseen = m.Unseen || hidden.Value != nil
+	for _, e := range changed {
+		u.addSource(m, withoutTexts(e, now))
+	}
+	for _, e := range r.Elements()[len(r.Kind(presence.KindBlock)):] { // blocks sort first
+		if e.Live(now) && !slices.ContainsFunc(changed, func(c presence.Element) bool { return c.Key == e.Key && c.Stamp == e.Stamp }) {
+			u.addSource(m, withoutTexts(e, now))
+		}
+	}
+	return history.NewRecord(r.id, id, m)
+}
+
+func withoutTexts(e presence.Element, now time.Time) presence.Element {
+	switch v := e.Value.(type) {
+	case presence.Note:
+		e.Value = presence.Note{Expiry: v.Expiry}
+	case presence.Calendar:
+		v = v.Around(now)
+		for i := range v.Entries {
+			v.Entries[i].Message = ""
+		}
+		e.Value = v
+	}
+	return e
+}
+
+func (u *user) addSource(m *messages.Sources, e presence.Element) {
+	if kind, endpoint := e.Key.Split(); kind == presence.KindSession {
+		if h := u.devices.find(endpoint); h != nil {
+			m.Gateways = append(m.Gateways, make([]string, len(m.Elements)-len(m.Gateways))...)
+			m.Gateways = append(m.Gateways, topology.NodeOf(h.gateway.name))
+		}
+	}
+	m.Elements = append(m.Elements, messages.FromElement(e))
+}
+
+// sources answers ReadSources.
+func (u *user) sources(q *messages.ReadSources) *messages.Sources {
+	r := &u.record
+	m := histories.NewSources(u.owner.Node.ID, r.policy().Rules, r.state, r.version, u.owner.Now())
+	m.Incomplete = u.watchers.blocksUnknown
+	for _, e := range r.Elements() {
+		if histories.Wanted(q, e.Key) {
+			u.addSource(m, e)
+		}
+	}
+	return m
+}
+
+// listBlocks answers with as many as go into a message to another node. One of an
+// older release asks for all at once.
+func (r *record) listBlocks(m *messages.ListBlocks) *messages.Blocks {
+	now := r.env.Now()
+	page := limit.Page{Room: cluster.PageBytes}
+	if !m.Pages {
+		page.Room = math.MaxInt
+	}
+	a := &messages.Blocks{}
+	var users []presence.UserID
+	for _, e := range r.Kind(presence.KindBlock) {
+		_, rest := e.Key.Split()
+		blocked, err := presence.ParseTarget(rest, r.id.Tenant)
+		if err != nil || !e.Live(now) || string(e.Key) <= m.After {
+			continue
+		}
+		if a.More = !page.Take(len(e.Key)); a.More {
+			break
+		}
+		users = append(users, blocked)
+	}
+	a.Users = messages.FromUsers(users)
+	return a
+}

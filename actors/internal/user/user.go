@@ -1,0 +1,405 @@
+// Package user implements the user actor, the only writer of one user's presence and watch lists.
+//
+// The actor coordinates four parts. The record holds the sources, the committed state and the pending
+// commits, and knows no other part. The devices track the gateway and lease of each session. The watchers
+// are the endpoints that receive the user's changes. The watch lists are the stored lists of the user's
+// own endpoints.
+//
+// A state is announced only after it is committed, and versions never decrease. No turn blocks: the store
+// answers by message.
+package user
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/handoff"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+	"rollcall/wheel"
+)
+
+// MaxWaiting bounds what waits for a user to be loaded.
+const MaxWaiting = 1000
+
+// user is the actor. It owns the lifecycle and all steps that involve the store or several parts.
+type user struct {
+	owner   *Owner
+	mailbox *cluster.Mailbox
+
+	record   record
+	devices  devices
+	watchers watchers
+	lists    *watchLists // nil while no list request is in progress
+
+	loading *loading // nil when loaded
+	timer   wheel.Timer
+	handoff chan<- handoff.State // receives the final state; nil unless the shard is moving
+	stalls  uint32               // the process's stall count when the user was last read
+}
+
+// loading holds what waits for a user to be loaded.
+type loading struct {
+	waiting      []request
+	afterFailure bool // a commit has failed: the next one waits a little
+	refresh      bool // it was loaded before: what is read is merged
+	failed       bool // the timer begins the next attempt
+}
+
+// retryAfter is the time between two attempts at what the store refuses.
+const retryAfter = time.Second
+
+// request is a message that waits, and its sender.
+type request struct {
+	msg    any
+	sender *actor.PID
+}
+
+// Messages of an activation to itself.
+type (
+	loadDone struct {
+		user persistence.Loaded
+		err  error
+	}
+	commitDone struct {
+		copies int // nodes that have it
+		err    error
+	}
+	tick     struct{}
+	paceTick struct{}
+)
+
+// Spawn creates the actor of a user.
+func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
+	u := &user{owner: o, mailbox: m, stalls: o.Stalls.Count()}
+	u.record = record{env: o.Env, writes: o.Writes, id: a.ID}
+	u.devices = devices{record: &u.record, gateways: &o.gateways, grace: &o.grace}
+	u.watchers = watchers{record: &u.record, processes: &o.gateways, mailbox: m, hash: a.ID.Hash()}
+	u.timer.Target = u
+	m.SetHooks(u)
+	return u
+}
+
+// Shortcut takes the registrations of a loaded user: a login brings one for each contact.
+func (u *user) Shortcut(msg any) bool {
+	m, ok := msg.(*messages.Register)
+	if !ok {
+		return false
+	}
+	if u.refresh(); u.loading != nil {
+		return false
+	}
+	u.onRegister(m)
+	return true
+}
+
+// Drained and Flushed have nothing to do for a user.
+func (*user) Drained() {}
+
+func (*user) Flushed() {}
+
+// Fire is called by the wheel: presence changes by itself now.
+func (u *user) Fire(*wheel.Timer, time.Time) { u.mailbox.PostOwn(tick{}) }
+
+// Receive dispatches. Until the record is loaded everything but the answer of
+// the store waits.
+func (u *user) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		u.load(loading{})
+	case *actor.Stopping:
+		u.stopTimers()
+		u.watchers.releaseAll()
+	case loadDone:
+		u.onLoaded(ctx, m)
+	case handoff.Request:
+		u.handoff = m.To
+		u.tryHandoff()
+	case *actor.Stopped, *actor.Restarting:
+	default:
+		if awaitsRefresh(ctx.Message()) {
+			u.refresh()
+		}
+		if u.loading == nil || !u.waits(ctx) {
+			u.handle(ctx, ctx.Message(), ctx.Sender())
+		}
+	}
+}
+
+func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
+	switch m := msg.(type) {
+	case *write.Message:
+		u.onPublish(ctx, m, sender)
+	case *messages.Publish:
+		u.onRemotePublish(ctx, m, sender)
+	case commitDone:
+		u.onCommitted(ctx, m)
+	case *messages.Register:
+		u.onRegister(m)
+	case *messages.Unregister:
+		u.watchers.onUnregister(m)
+	case *messages.Read:
+		reply(ctx, sender, u.watchers.read(m))
+	case *messages.ListWatchers:
+		reply(ctx, sender, u.watchers.list(m.Gateway))
+	case *messages.Subscribe, listLoaded, listStored,
+		*messages.KeepSubscription, *messages.RenewSubscription, *messages.ListSubscriptions, subscriptionsLoaded:
+		u.handleList(ctx, msg, sender)
+	case *messages.ListBlocks:
+		reply(ctx, sender, u.record.listBlocks(m))
+	case *messages.ReadSources:
+		reply(ctx, sender, u.sources(m))
+	case *messages.Erase:
+		u.onErase(ctx, m, sender)
+	case *messages.Recheck:
+		u.onRecheck(m)
+	case *messages.Adopt:
+		u.onAdopt(ctx, m, sender)
+	case replicatedCommit:
+		u.onReplicated(m.commit)
+	case askOthers:
+		u.askOthers()
+	case othersAnswered:
+		u.onOthersAnswered(m)
+	case gatewaysLost:
+		u.watchers.drop(func(g *gateway) bool { return slices.Contains(m.names, g.name) })
+		if now := u.owner.Now(); u.devices.onGatewaysLost(&m, now) {
+			u.settle(now)
+		}
+	case *forgetGateway:
+		if m.shards.Has(u.record.id.Shard()) {
+			u.watchers.drop(func(g *gateway) bool { return g.name == m.name })
+		}
+	case tick:
+		u.settle(u.owner.Now())
+	case paceTick:
+		u.watchers.onPaceTick()
+	case cluster.Idle:
+		u.onIdle()
+	}
+}
+
+// handleList passes a message to the watch lists, which exist only while a request is in progress.
+func (u *user) handleList(ctx actor.Context, msg any, sender *actor.PID) {
+	if u.lists == nil {
+		u.lists = &watchLists{record: &u.record, devices: &u.devices, mailbox: u.mailbox, disk: u.owner.Store, host: u.owner.HostSubscription}
+	}
+	u.lists.handle(ctx, msg, sender)
+	if len(u.lists.changes) == 0 {
+		u.lists = nil
+	}
+	u.tryHandoff()
+}
+
+// onRegister adds a watcher and brings it up to date. If the watcher has a newer version than this
+// owner, the clock is advanced past it, so that no client sees a version go back.
+func (u *user) onRegister(m *messages.Register) {
+	w := &u.watchers
+	g, view, version := w.register(m)
+	if g == nil {
+		return
+	}
+	have, now := presence.Version(m.Have), u.owner.Now()
+	if have > version && u.record.clock.Accept(have, now) != nil {
+		u.owner.Metrics.ClockAhead.Inc()
+	}
+	switch {
+	case view == presence.Full && u.awaitDevices(now):
+		w.deferred = max(w.deferred, have)
+		u.settle(now)
+		return
+	case view == presence.Full && have > version:
+		u.announceAbove(have)
+		return
+	case have > version:
+		version = u.record.clock.Next(now)
+		w.announced = max(w.announced, version)
+	}
+	w.send(g, m.Endpoint, version, w.seen(view))
+}
+
+// awaitDevices reports whether the user may be online although this owner knows of no device:
+// during the owner's grace devices and other owners are waited for before a watcher is sent
+// that the user is offline.
+func (u *user) awaitDevices(now time.Time) bool {
+	return now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (!u.devices.anyAlive(now) || u.record.pending != nil)
+}
+
+// onRecheck follows a changed policy: its times may move the state, its trust
+// may show or hide it. Without a tenant it only settles what time has changed.
+func (u *user) onRecheck(m *messages.Recheck) {
+	if len(m.Tenant) > 0 {
+		u.watchers.recheck()
+	}
+	u.settle(u.owner.Now())
+}
+
+func (u *user) load(l loading) {
+	u.loading = &l
+	u.owner.load(u.record.id, func(l persistence.Loaded, err error) {
+		u.mailbox.PostOwn(loadDone{l, err})
+	})
+}
+
+// waits keeps a message for the time when the user is loaded. It is false for
+// what needs no record: the store's answers about lists, the pace.
+func (u *user) waits(ctx actor.Context) bool {
+	switch ctx.Message().(type) {
+	case listLoaded, listStored, subscriptionsLoaded, paceTick:
+		return false
+	case commitDone: // of before a refresh: there is one at most
+		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
+	case cluster.Idle, *messages.Recheck: // what has changed is looked at anyway
+	case tick:
+		if u.loading.failed {
+			u.load(loading{waiting: u.loading.waiting, afterFailure: u.loading.afterFailure, refresh: u.loading.refresh})
+		}
+	default:
+		a := request{ctx.Message(), ctx.Sender()}
+		if len(u.loading.waiting) >= MaxWaiting {
+			a.refuse(ctx, u.owner.Env, cluster.ErrOverloaded)
+			break
+		}
+		u.loading.waiting = append(u.loading.waiting, a)
+	}
+	return true
+}
+
+func (u *user) onLoaded(ctx actor.Context, m loadDone) {
+	now := u.owner.Now()
+	if m.err != nil {
+		u.loadFailed(ctx, m.err, now)
+		return
+	}
+	l := u.loading
+	u.loading = nil
+	if l.refresh {
+		u.refreshed(m.user, now)
+	} else {
+		if m.user.Incomplete && !l.afterFailure {
+			u.askOthersLater()
+		}
+		u.become(m.user, now)
+	}
+	if l.afterFailure {
+		u.retry(now)
+	} else {
+		u.settle(now)
+		u.record.catchUp()
+	}
+	for _, a := range l.waiting {
+		u.handle(ctx, a.msg, a.sender)
+	}
+	u.tryHandoff()
+}
+
+// become replaces the record by the stored one. That may hold a commit whose outcome was not
+// known; its state is announced.
+func (u *user) become(l persistence.Loaded, now time.Time) {
+	r := &u.record
+	before := r.version
+	r.Record, r.state, r.version = l.Record, l.State, l.Version
+	if r.version == 0 { // nothing was ever stored
+		r.state = presence.State{Availability: presence.Offline, Activity: presence.ActOffline}
+	}
+	r.maybeLost = r.maybeLost || u.owner.Strict()
+	until := u.devices.leaseGrace(now)
+	r.GraceLeases(until)
+	r.GraceActivity(r.state, now, until, r.policy().Rules.IdleAfter)
+	r.clock.Observe(max(r.Newest(), r.version))
+	u.watchers.recheck()
+	if r.version > before {
+		u.watchers.announce(cause{})
+	}
+}
+
+// loadFailed refuses the messages that wait, but for the end of a commit. Loading is tried
+// again where an endpoint or a commit still needs the user.
+func (u *user) loadFailed(ctx actor.Context, err error, now time.Time) {
+	var ended []request
+	for _, a := range u.loading.waiting {
+		if _, ok := a.msg.(commitDone); ok {
+			ended = append(ended, a)
+		} else {
+			a.refuse(ctx, u.owner.Env, err)
+		}
+	}
+	u.loading.waiting = ended
+	if u.record.pending == nil && u.handoff != nil {
+		u.leave(nil)
+		return
+	}
+	if u.record.pending == nil && len(u.watchers.gateways) == 0 && u.lists == nil && u.mailbox.CloseIfEmpty() {
+		return
+	}
+	u.loading.failed = true
+	u.retry(now)
+}
+
+// retry sets the timer for another attempt at the store.
+func (u *user) retry(now time.Time) {
+	u.owner.Wheel.Schedule(&u.timer, now.Add(wheel.Jitter(retryAfter, uint64(now.UnixNano()))))
+}
+
+// refresh begins to read the user again, if the process has been stopped since it
+// was read last.
+func (u *user) refresh() {
+	stalls := u.owner.Stalls.Count()
+	if u.stalls == stalls {
+		return
+	}
+	u.stalls = stalls
+	if u.loading == nil {
+		u.load(loading{refresh: true})
+	}
+}
+
+// awaitsRefresh is false for messages that end a step under way.
+func awaitsRefresh(msg any) bool {
+	switch msg.(type) {
+	case commitDone, replicatedCommit, listLoaded, listStored, cluster.Idle, *messages.Unregister:
+		return false
+	}
+	return true
+}
+
+// onIdle goes back to the store if nobody watches and nothing will change by
+// itself.
+func (u *user) onIdle() {
+	u.endLeases(u.owner.Now())
+	_, next := u.record.aggregate(u.owner.Now())
+	if len(u.watchers.gateways) > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil {
+		return
+	}
+	if u.mailbox.CloseIfEmpty() {
+		u.stopTimers()
+	}
+}
+
+func (u *user) stopTimers() {
+	u.owner.Wheel.Stop(&u.timer)
+	if u.watchers.pace != nil {
+		u.owner.Wheel.Stop(&u.watchers.pace.timer)
+	}
+}
+
+func reply(ctx actor.Context, to *actor.PID, msg any) {
+	if to != nil {
+		ctx.Send(to, msg)
+	}
+}
+
+// refuse answers a request with an error. A message without a sender is counted as dropped.
+func (a request) refuse(ctx actor.Context, e *env.Env, err error) {
+	if a.sender == nil {
+		e.Metrics.Dropped.Inc()
+		return
+	}
+	ctx.Send(a.sender, messages.StatusOf(persistence.ClientError(err)))
+}

@@ -1,0 +1,536 @@
+package user
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/shard"
+	"rollcall/wheel"
+)
+
+// watchers are the live endpoints that show a user, and the versions that they were sent.
+type watchers struct {
+	record    *record
+	processes *gateways
+	mailbox   *cluster.Mailbox // receives paceTick
+	hash      uint64           // the hash of the user's ID
+	local     interest.Handle
+
+	gateways  []gatewayWatchers
+	announced presence.Version // the newest that was sent to watchers without being stored
+	deferred  presence.Version // a watcher has this newer one; a still newer one is announced at the end of the owner's grace
+	// blocksUnknown says that other nodes may know of blocks that are not known here. Nobody
+	// but the user is shown anything new meanwhile.
+	blocksUnknown bool
+	alertedFor    int64 // the move of the shard (unix ms) after which the gateways were alerted
+	pace          *pacing
+}
+
+// gatewayWatchers are the endpoints of one gateway that show the user, sorted by number. They
+// are soft state: gateways register again when they are lost.
+type gatewayWatchers struct {
+	gateway   *gateway
+	watchers  []watcher
+	endpoints uint64           // sum of the watchers' spread numbers
+	sent      presence.Version // the newest that the gateway was sent
+}
+
+// watcher is kept small, since a user may have thousands. Its user is in the gateway's viewers.
+type watcher struct {
+	endpoint uint32
+	view     presence.View
+}
+
+func (w *watchers) of(name string) *gatewayWatchers {
+	for i := range w.gateways {
+		if w.gateways[i].gateway.name == name {
+			return &w.gateways[i]
+		}
+	}
+	w.gateways = append(w.gateways, gatewayWatchers{gateway: w.processes.of(name)})
+	return &w.gateways[len(w.gateways)-1]
+}
+
+// find looks at the end first: a new endpoint has the highest number.
+func (g *gatewayWatchers) find(endpoint uint32) (int, bool) {
+	if n := len(g.watchers); n == 0 || g.watchers[n-1].endpoint < endpoint {
+		return n, false
+	}
+	return slices.BinarySearchFunc(g.watchers, endpoint, func(w watcher, e uint32) int {
+		return int(int64(w.endpoint) - int64(e))
+	})
+}
+
+// insert makes room for one more; lists grow by an eighth, since there is one
+// for every user that is watched.
+func (g *gatewayWatchers) insert(i int) {
+	if len(g.watchers) == cap(g.watchers) {
+		grown := make([]watcher, len(g.watchers), len(g.watchers)+len(g.watchers)/8+2)
+		copy(grown, g.watchers)
+		g.watchers = grown
+	}
+	g.watchers = slices.Insert(g.watchers, i, watcher{})
+}
+
+func (g *gatewayWatchers) numbers() []uint32 {
+	to := make([]uint32, len(g.watchers))
+	for i := range g.watchers {
+		to[i] = g.watchers[i].endpoint
+	}
+	return to
+}
+
+func (w *watchers) count() (n int) {
+	for i := range w.gateways {
+		n += len(w.gateways[i].watchers)
+	}
+	return n
+}
+
+// register adds a watcher, decides what it may see, and sends it a first state if it has none. If the
+// watcher has some other version, register returns its gateway, its view and the version that it should
+// have. Otherwise g is nil.
+func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view presence.View, version presence.Version) {
+	r := w.record
+	if !r.env.IsMember(m.Gateway) {
+		r.env.Metrics.Dropped.Inc()
+		return nil, 0, 0
+	}
+	viewer := viewerID(m.Viewer)
+	g = w.of(m.Gateway)
+	i, known := g.find(m.Endpoint)
+	if !known {
+		if w.count() >= r.policy().Quotas.Watchers {
+			r.env.Metrics.PublisherFull.Inc()
+			w.processes.deliver(m.Gateway, &update{Change: interest.Change{Publisher: r.id, Version: 1}}, []uint32{m.Endpoint})
+			w.gateways = slices.DeleteFunc(w.gateways, func(g gatewayWatchers) bool { return len(g.watchers) == 0 })
+			return nil, 0, 0
+		}
+		g.insert(i)
+		g.gateway.viewers.add(m.Endpoint, viewer)
+		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
+	}
+	view = w.decide(viewer)
+	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view}
+	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
+	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
+	if have == version || w.blocksUnknown && have != 0 && viewer != r.id {
+		return nil, 0, 0
+	}
+	if have == 0 {
+		w.send(g, m.Endpoint, version, w.seen(view))
+		return nil, 0, 0
+	}
+	return g, view, version
+}
+
+func (w *watchers) onUnregister(m *messages.Unregister) {
+	for i := range w.gateways {
+		g := &w.gateways[i]
+		if g.gateway.name != m.Gateway {
+			continue
+		}
+		if at, ok := g.find(m.Endpoint); ok {
+			g.watchers = slices.Delete(g.watchers, at, at+1)
+			g.gateway.viewers.remove(m.Endpoint)
+			w.alter(g, g.endpoints-shard.SplitMix(uint64(m.Endpoint)), g.sent)
+		}
+		if len(g.watchers) == 0 {
+			w.gateways = slices.Delete(w.gateways, i, i+1)
+		}
+		return
+	}
+}
+
+// alter keeps the sums of the gateway's registrations.
+func (w *watchers) alter(g *gatewayWatchers, endpoints uint64, sent presence.Version) {
+	if endpoints == g.endpoints && sent == g.sent {
+		return
+	}
+	from := interest.Share(w.hash, g.endpoints, g.sent)
+	g.endpoints, g.sent = endpoints, sent
+	g.gateway.sums.Change(uint16(w.hash%shard.Count), from, interest.Share(w.hash, endpoints, sent))
+}
+
+// forget takes a gateway's registrations with this user out of the gateway's sums and viewers.
+func (w *watchers) forget(g *gatewayWatchers) {
+	w.alter(g, 0, 0)
+	for i := range g.watchers {
+		g.gateway.viewers.remove(g.watchers[i].endpoint)
+	}
+}
+
+// drop forgets the registrations of gateways.
+func (w *watchers) drop(which func(*gateway) bool) {
+	w.gateways = slices.DeleteFunc(w.gateways, func(g gatewayWatchers) bool {
+		if !which(g.gateway) {
+			return false
+		}
+		w.forget(&g)
+		return true
+	})
+}
+
+// detach drops all registrations. It returns a function that makes their endpoints register again, and
+// that may be called from any goroutine.
+func (w *watchers) detach() (release func()) {
+	processes, id, watching := w.processes, w.record.id, slices.Clone(w.gateways)
+	w.drop(func(*gateway) bool { return true })
+	return func() {
+		for i := range watching {
+			processes.release(watching[i].gateway.name, id, watching[i].numbers())
+		}
+	}
+}
+
+// releaseAll makes all watching endpoints register again.
+func (w *watchers) releaseAll() {
+	for i := range w.gateways {
+		g := &w.gateways[i]
+		w.forget(g)
+		w.processes.release(g.gateway.name, w.record.id, g.numbers())
+	}
+	w.gateways = nil
+}
+
+// maxHandedWatchers bounds the registrations that move with a user, so that they fit into one message.
+const maxHandedWatchers = 2000
+
+// registrations returns what the watchers would send to register with another owner. It returns nil
+// if they must do that themselves: there are too many, or some have not been sent the current state.
+func (w *watchers) registrations() []*messages.Register {
+	count := w.count()
+	if count > maxHandedWatchers || w.blocksUnknown || w.deferred != 0 || w.pace != nil && w.pace.waiting {
+		return nil
+	}
+	list := make([]*messages.Register, 0, count)
+	for i := range w.gateways {
+		g := &w.gateways[i]
+		for _, one := range g.watchers {
+			viewer := g.gateway.viewers.at(one.endpoint)
+			list = append(list, &messages.Register{
+				Viewer: messages.FromUser(viewer), Gateway: g.gateway.name, Endpoint: one.endpoint,
+				Have: uint64(min(w.shownVersion(viewer, one.view), g.sent)), Newest: uint64(g.sent),
+			})
+		}
+	}
+	return list
+}
+
+func (w *watchers) list(gateway string) *messages.Watchers {
+	a := &messages.Watchers{
+		Version: uint64(w.record.version), Paced: w.pace != nil && w.pace.waiting, Unsure: w.blocksUnknown || w.deferred != 0,
+	}
+	for i := range w.gateways {
+		if g := &w.gateways[i]; g.gateway.name == gateway {
+			a.Endpoints = g.numbers()
+			for _, one := range g.watchers {
+				a.Views = append(a.Views, byte(one.view))
+			}
+		}
+	}
+	return a
+}
+
+// decide applies the tenants' policies and this user's blocks.
+func (w *watchers) decide(v presence.UserID) presence.View {
+	if v == w.record.id {
+		return presence.Full
+	}
+	if w.blocksUnknown {
+		return presence.Unknown
+	}
+	block := w.record.block(v)
+	blocked := block.Value != nil && block.Live(w.record.env.Now()) // the clock is the dearest part
+	return presence.Decide(v, w.record.id, w.record.env.Policies.Trust(v.Tenant), w.record.env.Policies.Trust(w.record.id.Tenant), blocked)
+}
+
+// viewerID reads a viewer that the front end has made from a token.
+func viewerID(m *messages.User) (id presence.UserID) {
+	copy(id.Tenant[:], m.GetTenant())
+	id.MRI = m.GetMri()
+	return id
+}
+
+// seen is the committed state as a viewer may see it. A user without a record is offline.
+func (w *watchers) seen(v presence.View) presence.State {
+	return w.record.state.Public().Seen(v)
+}
+
+// shownVersion is the version of the state that a viewer sees. A change of permission has a
+// version too, that of the block or the policy. All of them are stored, so that a client never
+// sees a version go back, whichever owner answers. A viewer without trust must not learn when
+// a block was made.
+func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
+	p := w.record.env.Policies
+	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version)
+	if view != presence.Unknown {
+		version = max(version, w.record.block(v).Stamp.Version)
+	}
+	if view == presence.Full {
+		return max(version, w.record.version)
+	}
+	return max(version, w.announced)
+}
+
+// recheck decides again what every watcher may see, and sends a state to those for whom that
+// has changed.
+func (w *watchers) recheck() {
+	if w.blocksUnknown {
+		return // nobody is shown anything
+	}
+	for i := range w.gateways {
+		g := &w.gateways[i]
+		sent := g.sent
+		for j := range g.watchers {
+			one := &g.watchers[j]
+			viewer := g.gateway.viewers.at(one.endpoint)
+			view := w.decide(viewer)
+			if view == one.view {
+				continue
+			}
+			one.view = view
+			version := w.shownVersion(viewer, view)
+			if version <= max(sent, w.announced) { // a policy that looks older than what was sent
+				w.record.clock.Observe(sent)
+				version = w.record.clock.Next(w.record.env.Now())
+				w.announced = version
+			}
+			w.send(g, one.endpoint, version, w.seen(view))
+		}
+	}
+}
+
+func (w *watchers) read(m *messages.Read) *messages.Presence {
+	a := &messages.Presence{User: messages.FromUser(w.record.id), Version: uint64(w.record.version)}
+	view := w.decide(viewerID(m.Viewer))
+	state := w.seen(view)
+	if viewerID(m.Viewer) == w.record.id && w.record.version != 0 {
+		state, _ = w.record.aggregate(w.record.env.Now())
+		if state.Visible(w.record.state) {
+			state = w.record.state
+		}
+	}
+	if view != presence.Full {
+		a.Version = 0 // a version would tell when somebody hidden changed
+	}
+	a.State = messages.FromState(state)
+	return a
+}
+
+// send gives one endpoint one state.
+func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
+	w.alter(g, g.endpoints, max(g.sent, v))
+	if g.gateway.name != w.record.env.Node.Name {
+		w.processes.deliver(g.gateway.name, &update{Change: interest.Change{Publisher: w.record.id, Version: v, State: s}}, []uint32{endpoint})
+		return
+	}
+	w.local = w.processes.local.Snapshot(endpoint, w.record.id, w.local, v, s)
+}
+
+// fanOut sends the committed state to everybody who may see it: one update per
+// gateway, whatever the number of its endpoints. held is how long pacing has kept it.
+func (w *watchers) fanOut(c cause, held time.Duration) {
+	if w.record.version > w.deferred {
+		w.deferred = 0
+	}
+	up := &update{Change: interest.Change{
+		Publisher: w.record.id, Version: w.record.version, State: w.record.state.Public(), Received: c.received, Trace: c.trace,
+	}}
+	if c.received > 0 {
+		up.Due = c.received + int64(held)
+	}
+	if c.trace != "" {
+		span := w.record.env.Tracer.Child(c.trace, write.SpanFanOut, w.record.env.Now().Add(-held))
+		defer span.End()
+		span.SetInt("rollcall.held_ms", int(held.Milliseconds()))
+		up.Trace = cmp.Or(span.ID(), c.trace)
+	}
+	for i := range w.gateways {
+		g := &w.gateways[i]
+		to := make([]uint32, 0, len(g.watchers))
+		for j := range g.watchers {
+			if g.watchers[j].view == presence.Full {
+				to = append(to, g.watchers[j].endpoint)
+			}
+		}
+		if len(to) > 0 {
+			w.alter(g, g.endpoints, max(g.sent, w.record.version))
+			w.processes.deliver(g.gateway.name, up, to)
+		}
+	}
+}
+
+// update is a change with its wire encoding, which is made at most once for all gateways.
+type update struct {
+	interest.Change
+	state []byte
+}
+
+// deliver sends a change to endpoints of one gateway.
+func (g *gateways) deliver(name string, u *update, to []uint32) {
+	if name == g.env.Node.Name {
+		g.local.FanOut(u.Change, to)
+		return
+	}
+	if u.state == nil {
+		state, err := messages.FromState(u.State).MarshalVT()
+		if err != nil {
+			g.env.Metrics.Dropped.Inc()
+			g.env.Log.Error("a state could not be encoded for another node", "user", u.Publisher, "err", err)
+			return
+		}
+		u.state = state
+	}
+	g.env.Node.Notify(name, &messages.Notify{
+		Publisher: messages.FromUser(u.Publisher), Version: uint64(u.Version),
+		State: u.state, Endpoints: to, Received: u.Received, Due: u.Due, Trace: u.Trace,
+	})
+}
+
+// pacing holds back the announcements of a user that changes all the time.
+type pacing struct {
+	paceTimer
+	tokens  paceBucket
+	waiting bool
+	urgent  bool  // an urgent state went out ahead of its turn, and no other has had one since
+	cause   cause // of the oldest change that waits
+	since   int64 // unix ns, from when it does
+}
+
+// announce fans out at once unless the user has changed too often; then the
+// newest state goes out when its turn comes. A call or do-not-disturb that
+// comes up in the meantime does not wait.
+func (w *watchers) announce(c cause) {
+	w.alertGateways()
+	if len(w.gateways) == 0 {
+		return
+	}
+	every := w.interval()
+	if every == 0 {
+		w.fanOut(c, 0)
+		return
+	}
+	if w.pace == nil {
+		w.pace = newPacing(w.mailbox)
+	}
+	p := w.pace
+	ok, wait := p.tokens.take(w.record.env.Now(), every)
+	ahead := !ok && !p.urgent && urgent(w.record.state)
+	if ok || ahead {
+		p.urgent = ahead
+		p.release(w.record.env.Wheel)
+		w.fanOut(c, 0)
+		return
+	}
+	if !p.waiting {
+		p.waiting, p.cause, p.since = true, c, w.record.env.Now().UnixNano()
+		w.record.env.Wheel.Schedule(&p.timer, w.record.env.Now().Add(wait))
+	}
+}
+
+// release drops a state that was held back, since a newer one goes out.
+func (p *pacing) release(w *wheel.Wheel) {
+	if p.waiting {
+		p.waiting = false
+		w.Stop(&p.timer)
+	}
+}
+
+func (w *watchers) onPaceTick() {
+	p := w.pace
+	if !p.waiting {
+		return // something newer was quicker
+	}
+	if ok, wait := p.tokens.take(w.record.env.Now(), w.interval()); !ok {
+		w.record.env.Wheel.Schedule(&p.timer, w.record.env.Now().Add(wait))
+		return
+	}
+	p.waiting, p.urgent = false, false
+	w.fanOut(p.cause, time.Duration(w.record.env.Now().UnixNano()-p.since))
+}
+
+// SlowInterval is the least time between two fan-outs of a user with very many
+// watchers.
+const SlowInterval = 5 * time.Second
+
+func (w *watchers) interval() time.Duration {
+	p := w.record.policy()
+	if w.count() >= p.Quotas.CoalesceAt {
+		return max(p.ChangeInterval, SlowInterval)
+	}
+	return p.ChangeInterval
+}
+
+func urgent(s presence.State) bool {
+	switch s.Activity {
+	case presence.ActInACall, presence.ActInAConferenceCall, presence.ActPresenting:
+		return true
+	}
+	return s.Availability == presence.DoNotDisturb
+}
+
+// PaceBurst is how many announcements may follow each other at once; then they
+// come a little slower than one per interval, so that ten changes a second for
+// a minute stay within the 32 announcements that one per two seconds would give.
+const PaceBurst = 3
+
+type paceBucket struct{ bucket limit.Bucket }
+
+func (b *paceBucket) take(now time.Time, every time.Duration) (bool, time.Duration) {
+	slower := max(every+every/10, time.Millisecond)
+	return b.bucket.Take(now, limit.Rate{Count: 1, Per: slower, Burst: PaceBurst})
+}
+
+// paceTimer posts a paceTick when the next announcement may go out.
+type paceTimer struct {
+	mailbox *cluster.Mailbox
+	timer   wheel.Timer
+}
+
+func newPacing(m *cluster.Mailbox) *pacing {
+	p := &pacing{paceTimer: paceTimer{mailbox: m}}
+	p.timer.Target = &p.paceTimer
+	return p
+}
+
+// Fire is called by the wheel.
+func (p *paceTimer) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
+
+// After a node fails, every endpoint has registrations to repeat, but only those with users who change
+// are urgent. A new owner therefore alerts all gateways to a user's first change. They repeat that
+// user's registrations at once, and the others in the background.
+const (
+	// alertTime is how long after a shard has moved its users still cause alerts. At the minimum rate
+	// of registrations, this covers 30,000 endpoints of one gateway.
+	alertTime = 5 * time.Minute
+	// undeliveredTime is how long before the move the old owner may have stored a change without delivering it.
+	undeliveredTime = 5 * time.Second
+)
+
+// alertGateways tells every gateway of the user's first change since the shard changed hands.
+func (w *watchers) alertGateways() {
+	moved := w.processes.movedAt[w.record.id.Shard()].Load()
+	after := time.Duration(w.record.version.Millis()-moved) * time.Millisecond
+	if moved == w.alertedFor || after < -undeliveredTime || after > alertTime {
+		return
+	}
+	w.alertedFor = moved
+	members := w.record.env.Node.Table().Members
+	for i := range members {
+		switch m := &members[i]; {
+		case m.ID == w.record.env.Node.ID:
+			w.processes.local.Alert(w.record.id)
+		case m.Roles&topology.Gateway != 0:
+			w.record.env.Node.Notify(m.Name(), &messages.Notify{Publisher: messages.FromUser(w.record.id), Released: true})
+		}
+	}
+}

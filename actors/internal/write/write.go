@@ -1,0 +1,384 @@
+// Package write carries a write from the gateway at which it arrives to the actor that owns its target,
+// and implements both halves of the ordering rule of package order. The gateway stamps each write with
+// its time of arrival. The owner stores the write under that stamp or refuses it, so a write never
+// replaces a later one.
+package write
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/internal/inbound"
+	"rollcall/internal/order"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+	"rollcall/tracing"
+)
+
+const (
+	// wakeMargin is the period after a stall in which arriving requests are still refused. The
+	// kernel reports only the newest data of a socket, and a large request arrives only as it is read.
+	wakeMargin = 250 * time.Millisecond
+	// BlindWakeMargin replaces wakeMargin where the system does not report when data arrived.
+	BlindWakeMargin = time.Second
+)
+
+// ErrStalled is returned for a write that waited in its socket while the process was paused.
+var ErrStalled = messages.ErrMoved.With("the node was paused while this request waited, send it again")
+
+var errTooOld = messages.ErrMoved.With("the time at which this request was sent is too long ago, send it again")
+
+var errOvertaken = messages.ErrMoved.With("a newer write has overtaken this one, send it again if it is still wanted")
+
+// ErrNewerConnection refuses a hello or a publish from a connection that the device has replaced.
+var ErrNewerConnection = messages.ErrMoved.With("the endpoint has a newer connection")
+
+// Stamper stamps the writes that arrive at this node, and checks the stamps of those that its actors receive.
+type Stamper struct {
+	Env      *env.Env
+	versions versionSequence
+}
+
+// ClusterTime returns the time by which writes are stamped: that of the member whose clock is ahead.
+func (s *Stamper) ClusterTime() time.Time { return s.Env.Latest(s.Env.Now()) }
+
+// New stamps a write with the time of its request. It refuses a request that waited in its
+// socket while the process was paused, because the client may have sent newer ones to other nodes.
+func (s *Stamper) New(r inbound.Request) (order.Write, error) {
+	now, made := s.ClusterTime(), time.Now()
+	age, known := r.Socket.Age()
+	if age > 0 {
+		age = max(age-time.Since(made), 0) // a pause within Age must not date the request before its arrival
+	}
+	margin := wakeMargin
+	if !known {
+		margin = BlindWakeMargin
+	}
+	if r.Remote && s.Env.Stalls.EndedAfter(made.Add(-age-margin)) {
+		s.Env.Metrics.StalledWrites.Inc()
+		return order.Write{}, ErrStalled
+	}
+	if !r.SentAt.IsZero() {
+		if age = max(age, now.Sub(r.SentAt)); age > order.MaxAge {
+			return order.Write{}, errTooOld
+		}
+	}
+	version := order.VersionAt(now.Add(-age))
+	if age == 0 {
+		version = s.versions.unique(version)
+	}
+	w := order.NewWrite(presence.Stamp{Version: version, Node: s.Env.Seed}, made.Add(-age), !r.SentAt.IsZero())
+	if r.Remote {
+		w.Client = r.Socket
+	}
+	return w, nil
+}
+
+// Own stamps a write that this process makes now.
+func (s *Stamper) Own() order.Write {
+	w, _ := s.New(inbound.Request{}) // only requests from the network are refused
+	return w
+}
+
+// versionSequence keeps the versions of writes apart that arrive within one tick of the clock.
+type versionSequence struct{ last atomic.Uint64 }
+
+// unique returns v, or the version after the last one if that is as high. It follows a clock that
+// has gone back by more than a millisecond.
+func (q *versionSequence) unique(v presence.Version) presence.Version {
+	for {
+		last, next := presence.Version(q.last.Load()), v
+		if v <= last && last.Millis()-v.Millis() <= 1 {
+			next = last + 1
+		}
+		if q.last.CompareAndSwap(uint64(last), uint64(next)) {
+			return next
+		}
+	}
+}
+
+// Restamp returns the write to send again after an owner's status. It is false if the status is final.
+func (s *Stamper) Restamp(w order.Write, status *messages.Status) (order.Write, bool) {
+	if status.GetRestamp() == 0 {
+		return w, false
+	}
+	fresh := s.Own().Stamp.Version // taken first: a pause from here on makes the refusal late
+	return w.Restamp(presence.Version(status.Restamp), fresh, time.Now())
+}
+
+// Answer is an actor's answer to a write.
+type Answer interface{ GetError() *messages.Status }
+
+// Request builds the message of a write. It is called again for each new stamp, in any goroutine.
+type Request func(*messages.WriteStamp) any
+
+// write stamps a write by the request in ctx, sends it and waits for the answer.
+func Send[A Answer](ctx context.Context, s *Stamper, to cluster.Address, request Request) (A, error) {
+	w, err := s.New(inbound.FromContext(ctx))
+	if err != nil {
+		var none A
+		return none, err
+	}
+	return SendStamped[A](ctx, s, &w, to, request)
+}
+
+// writeStamped is write for a write that has its stamp. It leaves the final stamp in w.
+func SendStamped[A Answer](ctx context.Context, s *Stamper, w *order.Write, to cluster.Address, request Request) (A, error) {
+	for {
+		a, err := env.Ask[A](ctx, s.Env, to, request(FromStamp(w.Stamp)))
+		if err != nil {
+			return a, err
+		}
+		next, again := s.Restamp(*w, a.GetError())
+		if !again || ctx.Err() != nil {
+			return a, a.GetError().Err()
+		}
+		*w = next
+	}
+}
+
+// SendAsync is write for an actor, which must not wait. wanted reports whether the client still
+// waits for the answer. Both wanted and done may run in any goroutine, and must not block.
+func (s *Stamper) SendAsync(w order.Write, to cluster.Address, request Request, wanted func() bool, done func(any, error)) {
+	s.Env.Node.Ask(to, request(FromStamp(w.Stamp)), env.RequestTimeout, func(a any, err error) {
+		if answer, ok := a.(Answer); ok {
+			if next, again := s.Restamp(w, answer.GetError()); again && wanted() {
+				s.SendAsync(next, to, request, wanted, done)
+				return
+			}
+		}
+		done(a, err)
+	})
+}
+
+// RefusedStamp is the error of a write that was refused for its stamp.
+type RefusedStamp struct{ Offered presence.Version }
+
+func (RefusedStamp) Error() string { return errOvertaken.Error() }
+
+func (RefusedStamp) Unwrap() error { return errOvertaken }
+
+// Stored describes the element that a write would replace.
+type Stored struct {
+	Stamp presence.Stamp
+	Floor presence.Version // which the write's version must exceed too
+	// holdsWrite reports whether the element already is as the write would leave it.
+	HoldsWrite func() bool
+}
+
+// Check returns the stamp under which a write replaces an element, and reports whether the write
+// has been applied before. A write without a stamp comes from a gateway of an earlier release, and
+// counts as made now.
+func (s *Stamper) Check(m *messages.WriteStamp, e Stored) (at presence.Stamp, repeated bool, err error) {
+	if m == nil {
+		at = s.Own().Stamp
+		at.Version = max(at.Version, e.Stamp.Version+1, e.Floor+1)
+		return at, false, nil
+	}
+	at = ToStamp(m)
+	verdict, offered := order.Check(at, e.Stamp, e.Floor, e.HoldsWrite, s.Env.Now())
+	if verdict == order.Refuse {
+		s.Env.Metrics.OvertakenWrites.Inc()
+		return at, false, RefusedStamp{Offered: offered}
+	}
+	return at, verdict == order.Repeat, nil
+}
+
+// Status returns the status with which an error is answered, or nil for nil.
+func Status(err error) *messages.Status {
+	if refused, ok := errors.AsType[RefusedStamp](err); ok {
+		status := messages.StatusOf(errOvertaken)
+		status.Restamp = uint64(refused.Offered)
+		return status
+	}
+	if err == nil {
+		return nil
+	}
+	return messages.StatusOf(persistence.ClientError(err))
+}
+
+// Err is the reverse of Status: it keeps the version that an owner offers with a refusal.
+func Err(status *messages.Status) error {
+	if status.GetRestamp() != 0 {
+		return RefusedStamp{Offered: presence.Version(status.Restamp)}
+	}
+	return status.Err()
+}
+
+// FromStamp returns the wire form of a stamp.
+func FromStamp(s presence.Stamp) *messages.WriteStamp {
+	return &messages.WriteStamp{Version: uint64(s.Version), Node: s.Node}
+}
+
+// ToStamp is the inverse of FromStamp.
+func ToStamp(m *messages.WriteStamp) presence.Stamp {
+	return presence.Stamp{Version: presence.Version(m.GetVersion()), Node: m.GetNode()}
+}
+
+// LocalVersion stamps a write for which this node is both gateway and owner. prepare validates the
+// write and returns the version that it replaces.
+func (s *Stamper) LocalVersion(ctx context.Context, prepare func() (presence.Version, error)) (presence.Version, error) {
+	w, err := s.New(inbound.FromContext(ctx))
+	if err != nil {
+		return 0, err
+	}
+	old, err := prepare()
+	if err != nil {
+		return 0, err
+	}
+	stored := Stored{
+		Stamp:      presence.Stamp{Version: old, Node: w.Stamp.Node}, // the version is stored without a node
+		HoldsWrite: func() bool { return false },                     // a local write is never sent twice
+	}
+	for {
+		_, _, err := s.Check(FromStamp(w.Stamp), stored)
+		next, again := s.Restamp(w, Status(err))
+		if !again {
+			return w.Stamp.Version, err
+		}
+		w = next
+	}
+}
+
+// Publish is what one source says about a user.
+type Publish struct {
+	Device    string // endpoint or application id
+	Mutations []presence.Mutation
+	Received  time.Time
+}
+
+// Outgoing is a Publish with the details that the gateway adds.
+type Outgoing struct {
+	Publish
+	Origin
+	Span *tracing.Span
+}
+
+// Origin describes the endpoint that sends a publish. It is zero for a publish that does not come from an endpoint.
+type Origin struct {
+	Gateway  string         // the process that holds the device's connection
+	Attached int64          // when that connection was opened, in unix ms
+	ID       uint64         // increases per device and gateway; owners of earlier releases order publishes by it
+	Again    bool           // a repeated session, which applies only if the owner has no session or one older than Known
+	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
+}
+
+// Message returns the *Message for the user's actor. It is a Request.
+func (p *Outgoing) Message(at *messages.WriteStamp) any {
+	m := &Message{Mutations: make([]presence.Mutation, len(p.Mutations)), Device: p.Device, Received: p.Received.UnixNano(), Origin: p.Origin, Trace: p.Span.ID(), Write: at}
+	for i := range p.Mutations {
+		m.Mutations[i] = normalize(p.Mutations[i])
+	}
+	return m
+}
+
+// normalize returns m as it would arrive at another node, so that the result of a publish does not
+// depend on where its user lives. The copy shares no mutable memory with the caller's calendar.
+func normalize(m presence.Mutation) presence.Mutation {
+	m.IdleAfter = 0
+	switch v := m.Value.(type) {
+	case presence.Session:
+		if v.Known != 0 {
+			v.Known = 0
+			m.Value = v
+		}
+	case presence.Note:
+		v.Content = presence.ReadNote(presence.WrittenNote(v.Content))
+		m.Value = v
+	case presence.Calendar:
+		m.Value = messages.ToCalendar(messages.FromCalendar(v))
+	case presence.Location:
+		if v == (presence.Location{}) {
+			m.Value = nil
+		}
+	}
+	return m
+}
+
+// Message is a publish as the user's actor receives it. The cluster calls Wire if the message has to
+// leave this node, which may also happen after it was queued here. Receivers must not modify it.
+type Message struct {
+	Mutations []presence.Mutation
+	Device    string
+	Received  int64 // when the front end received the publish, in unix ns
+	Origin
+	Trace string               // W3C traceparent; empty if the publish is not traced
+	Write *messages.WriteStamp // nil for a lease renewal, and from a gateway of an earlier release
+}
+
+// Wire returns the message as a *messages.Publish.
+func (m *Message) Wire() proto.Message {
+	wire := &messages.Publish{
+		Device: m.Device, Received: m.Received, Gateway: m.Gateway, Attached: m.Attached, Id: m.ID, Again: m.Again,
+		Trace: m.Trace, Write: m.Write, Stamp: uint64(m.Known.Version), StampNode: m.Known.Node,
+	}
+	for _, x := range m.Mutations {
+		wire.Mutations = append(wire.Mutations, messages.FromMutation(x))
+	}
+	return wire
+}
+
+// FromWire converts a publish from another node.
+func FromWire(wire *messages.Publish) (m *Message, err error) {
+	m = &Message{
+		Mutations: make([]presence.Mutation, len(wire.Mutations)), Device: wire.Device, Received: wire.Received, Trace: wire.Trace, Write: wire.Write,
+		Origin: Origin{wire.Gateway, wire.Attached, wire.Id, wire.Again, presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode}},
+	}
+	for i, x := range wire.Mutations {
+		if m.Mutations[i], err = messages.ToMutation(x); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}
+
+// Snapshot is one user's presence as a viewer may see it. Version is 0 where
+// the viewer may not see it or nothing was ever published.
+type Snapshot struct {
+	User    presence.UserID
+	Version presence.Version
+	State   presence.State
+	Copies  int // of a publish: nodes that had stored it when it was answered, 0 if nothing had to be stored
+}
+
+// PublishedAs converts the answer to a publish of user u.
+func PublishedAs(u presence.UserID, a *messages.Published) Snapshot {
+	return Snapshot{u, presence.Version(a.GetVersion()), messages.ToState(a.GetState()), int(a.GetCopies())}
+}
+
+// The spans of a publish, each the parent of the next.
+const (
+	SpanPublish = "publish" // at the publisher's gateway, until the answer is there
+	SpanCommit  = "commit"  // at the user's owner, until enough nodes have stored it
+	SpanFanOut  = "fan out" // at the owner, with the time for which pacing has held it back
+	SpanDeliver = "deliver" // at each gateway with watchers, until it is sent to the first of them
+)
+
+// Trace starts the trace of a client's publish for user u. Lease renewals are not traced.
+func (p *Outgoing) Trace(ctx context.Context, tracer *tracing.Tracer, u presence.UserID) {
+	if p.Span = tracer.Begin(ctx, SpanPublish, p.Received); p.Span != nil {
+		p.Span.SetString("rollcall.tenant", u.Tenant.String())
+		p.Span.SetString("rollcall.user", u.MRI)
+	}
+}
+
+// EndSpan ends a span with the outcome of a publish.
+func EndSpan(span *tracing.Span, answer *messages.Published, err error) {
+	switch {
+	case span == nil:
+	case err != nil:
+		span.Fail(messages.StatusOf(err).GetCode())
+	case answer.GetError() != nil:
+		span.Fail(answer.GetError().GetCode())
+	default:
+		span.SetInt("rollcall.copies", int(answer.GetCopies()))
+		span.End()
+	}
+}
