@@ -7,7 +7,7 @@
 //	auth      token verification
 //
 // The package has no logic of its own. It makes the node (internal/node) and the reports of the admin API
-// (internal/admin) available to programs outside this module.
+// (internal/admin) available under a public import path.
 package gateway
 
 import (

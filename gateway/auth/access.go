@@ -10,15 +10,15 @@ import (
 	"unicode"
 )
 
-// Access adapts an issuer whose tokens lack the permissions, or have them in another form. The texts
-// are written as the values of the flags. Unlike a Mapping, it never changes the id of a user.
+// Access configures an issuer whose tokens lack Rollcall's permissions or carry them in another form. The strings have
+// the syntax of the corresponding flags. Unlike a Mapping, an Access never changes the id of a user.
 type Access struct {
 	UserPermissions []string // names of permissions that every user has
 	Grants          []string // "PERMISSION... if CLAIM=VALUE"
-	ServiceAccounts []string // "CLAIM=VALUE", or "none": only such tokens are applications'
-	ScopePrefix     string   // is removed from scopes
-	AudienceClaim   string   // empty: aud
-	Aliases         []string // other values of iss, for the same keys and tenant
+	ServiceAccounts []string // "CLAIM=VALUE" or "none"; if set, only matching tokens belong to applications
+	ScopePrefix     string   // prefix to strip from the token's scopes
+	AudienceClaim   string   // the claim that holds the audience; default aud
+	Aliases         []string // other values of iss that share this issuer's keys and tenant
 }
 
 // access is a parsed Access.
@@ -29,7 +29,7 @@ type access struct {
 	scopePrefix     string
 	audienceClaim   string
 
-	namesApplications bool // no token but those of serviceAccounts is an application's
+	namesApplications bool // only tokens that match serviceAccounts belong to applications
 }
 
 type grant struct {
@@ -37,7 +37,7 @@ type grant struct {
 	permissions Scope
 }
 
-// condition holds if a claim is the value, or contains it.
+// condition is met if the claim equals value or is a list that contains it.
 type condition struct{ claim, value string }
 
 func (c condition) holds(in claims) bool {
@@ -99,7 +99,8 @@ func (a Access) parse(m Mapping) (parsed access, mistakes []error) {
 
 var grantSyntax = regexp.MustCompile(`(?is)^(.*?)\s+if\s+(.*)$`)
 
-// parseGrant wants a condition. A list that was split at a comma by mistake must not give its first part to everybody.
+// parseGrant parses "PERMISSION... if CLAIM=VALUE". The condition is mandatory, so that a grant that was split at a
+// comma by mistake does not give its first permissions to everybody.
 func parseGrant(text string) (g grant, err error) {
 	parts := grantSyntax.FindStringSubmatch(text)
 	if parts == nil {
@@ -114,11 +115,12 @@ func parseGrant(text string) (g grant, err error) {
 	return g, cmp.Or(err, conditionErr)
 }
 
-// secondCondition finds another CLAIM=VALUE in a value. A distinguished name has equals signs too, but
-// no blank before its first, and a comma before the others.
+// secondCondition matches a value that contains another CLAIM=VALUE. It does not match an LDAP distinguished name,
+// which has no space before its first equals sign and a comma before each further one.
 var secondCondition = regexp.MustCompile(`(?i)^[^=]*\s[^=]*=.*[^=]|(\s(and|or|if|unless)\s|&&|\|\|)\s*(not\s+)?[^\s=,]+\s*!?=`)
 
-// parseCondition refuses the operators of other languages: read as a part of the claim or the value, they would never match.
+// parseCondition parses CLAIM=VALUE. It refuses operators such as != or ==, which would otherwise be read as part of
+// the claim or the value and never match.
 func parseCondition(text string) (condition, error) {
 	claim, value, _ := strings.Cut(text, "=")
 	c := condition{strings.TrimSpace(claim), strings.TrimSpace(value)}
@@ -135,7 +137,7 @@ func parseCondition(text string) (condition, error) {
 	return c, nil
 }
 
-// parsePermissions reads names as an operator types them: in any case, with blanks or commas between them.
+// parsePermissions parses permission names that are separated by spaces or commas, ignoring letter case.
 func parsePermissions(text string) (all Scope, err error) {
 	for _, name := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
 		i := slices.IndexFunc(scopeNames[:], func(known string) bool { return strings.EqualFold(known, name) })
@@ -154,7 +156,7 @@ func parsePermissions(text string) (all Scope, err error) {
 var (
 	// issuerClaims are the same for many people, whichever client they use.
 	issuerClaims = []string{"iss", "tid", "hd", "org_id", "idp", "typ", "ver", "token_use", "acr", "amr", "email_verified"}
-	// requestClaims hold what a client has asked for.
+	// requestClaims hold values that the client requested.
 	requestClaims = []string{"aud", "scope", "scp"}
 	// changingClaims have a new value with each token or each sign-in.
 	changingClaims = []string{"jti", "uti", "iat", "nbf", "exp", "auth_time", "nonce", "at_hash", "c_hash", "sid", "session_state"}

@@ -59,7 +59,7 @@ func TestPeopleAreNotTakenForApplications(t *testing.T) {
 	}
 }
 
-func TestTheSuffixOfAuth0NeedsAMarkOfAuth0(t *testing.T) {
+func TestClientsSuffixCountsOnlyInAuth0Tokens(t *testing.T) {
 	const generated = "A1b2C3d4E5f6G7h8I9j0K1l2M3n4O5p6"
 	for _, c := range []struct {
 		iss, client string
@@ -81,7 +81,7 @@ func TestTheSuffixOfAuth0NeedsAMarkOfAuth0(t *testing.T) {
 	}
 }
 
-func TestPeopleBesideServiceAccounts(t *testing.T) {
+func TestServiceAccountSettingDoesNotMatchPeople(t *testing.T) {
 	mapping := issuers{"a": {Tenant: "one", UserClaim: "login"}}
 	if id := newMapped(t, mapping).accept(fields{"sub": "page", "login": "alice"}); id.UserName != "alice" {
 		t.Errorf("sub is the client, beside the user claim: %+v", id)
@@ -156,7 +156,7 @@ func TestSettingsHoldForOneIssuer(t *testing.T) {
 	m.refuse(fields{"iss": "b", "aud": nil, "resource": audience}, auth.ReasonAudience, "aud is missing")
 }
 
-func TestMistakesInAccess(t *testing.T) {
+func TestInvalidAccessSettingsAreRefused(t *testing.T) {
 	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
 	for want, access := range map[string]auth.Access{
 		"only applications can have Presence.ReadWrite.All": {UserPermissions: []string{"Presence.ReadWrite.All"}},

@@ -55,7 +55,7 @@ func TestScopeNamesAreThoseOfTokens(t *testing.T) {
 	}
 }
 
-func TestFingerprintIsWhatRefusalsName(t *testing.T) {
+func TestRefusalHasTheTokensFingerprint(t *testing.T) {
 	p := newProvider(t)
 	_, err := newVerifier(t, p, &clock{at: start}).Verify(context.Background(), "abc")
 	if err == nil || !strings.Contains(err.Error(), "ba7816bf") { // SHA-256 of abc: FIPS 180-2, appendix B.1

@@ -10,18 +10,17 @@ const (
 	cacheShards = 16
 	// cacheEntries bounds the memory: an entry is about 400 bytes, so 40 MB when full.
 	cacheEntries = 100_000
-	// cacheLife is the longest time a verdict is trusted without another look at the issuer's keys.
+	// cacheLife is the longest time that a verified token is accepted without checking its signature again.
 	cacheLife = time.Hour
-	// turnEvery is how old a generation gets.
+	// turnEvery is the age at which the young generation of a cache shard becomes the old one.
 	turnEvery = 5 * time.Minute
 )
 
 type tokenHash = [sha256.Size]byte
 
-// cache remembers verified tokens by hash. Each shard has two generations:
-// when the young one is half the shard's share, or five minutes old, it becomes the
-// old one and the old one is forgotten. A token that is used again moves back to the
-// young one, so that tokens which were replaced do not stay.
+// cache holds verified tokens by their hash. Each shard has a young and an old generation. When the young one is full
+// or five minutes old, it replaces the old one. A lookup moves a token back to the young generation, so only tokens
+// that are no longer used are dropped.
 type cache struct {
 	shards [cacheShards]cacheShard
 }
@@ -30,7 +29,7 @@ type cacheShard struct {
 	mu    sync.Mutex
 	young map[tokenHash]verdict
 	old   map[tokenHash]verdict
-	begun time.Time // the young one
+	begun time.Time // when the young generation was created
 }
 
 type verdict struct {
@@ -46,7 +45,7 @@ func (c *cache) get(h tokenHash, now time.Time) (Identity, bool) {
 	defer s.mu.Unlock()
 	v, young := s.young[h]
 	if !young {
-		v = s.old[h] // an unknown token's until is zero, which is past
+		v = s.old[h] // a missing entry has a zero until, so it counts as expired
 	}
 	if !now.Before(v.until) {
 		return Identity{}, false
@@ -68,7 +67,7 @@ func (c *cache) put(h tokenHash, id Identity, now time.Time) {
 	s.put(h, verdict{id, until}, now)
 }
 
-// put is called with the lock held.
+// put adds a token to the young generation. s.mu must be held.
 func (s *cacheShard) put(h tokenHash, v verdict, now time.Time) {
 	if len(s.young) >= generation || now.Sub(s.begun) >= turnEvery {
 		s.old, s.young, s.begun = s.young, make(map[tokenHash]verdict), now

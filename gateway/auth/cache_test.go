@@ -82,7 +82,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-func TestCacheKeepsWhatIsUsed(t *testing.T) {
+func TestCacheKeepsTokensInUse(t *testing.T) {
 	var c auth.Cache
 	id := auth.Identity{Expires: start.Add(time.Hour)}
 	used := hashOf(0)
@@ -96,7 +96,7 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 }
 
 // Clients that get a new token every three minutes leave no more than those of ten.
-func TestCacheForgetsWhatWasReplaced(t *testing.T) {
+func TestCacheDropsReplacedTokens(t *testing.T) {
 	const clients, life = 1000, 3 * time.Minute
 	var c auth.Cache
 	most := 0

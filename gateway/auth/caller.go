@@ -14,7 +14,7 @@ import (
 // maxName bounds the display name and the application id, in bytes.
 const maxName = 128
 
-// entraApp is the client as Entra names it, in v1.0 and in v2.0.
+// entraApp returns the client id from Entra's claims: appid in v1.0 tokens and azp in v2.0 tokens.
 func (t *token) entraApp() string { return cmp.Or(t.claims.text("appid"), t.claims.text("azp")) }
 
 func (t *token) checkApplication() error {
@@ -34,7 +34,7 @@ func (t *token) scopeClaim() string {
 	return "scope"
 }
 
-// scopes are the permissions among the token's scopes, of users and of applications.
+// scopes returns the permissions named in the token's scope claim, whether delegated or not.
 func (t *token) scopes() Scope {
 	names := t.claims.words(t.scopeClaim())
 	for i, name := range names {
@@ -43,8 +43,9 @@ func (t *token) scopes() Scope {
 	return scopesOf(names)
 }
 
-// checkPermissions decides whether a user or an application calls, and with which permissions. A user's
-// roles give nothing without a grant: they are roles within the client, not permissions of the client.
+// checkPermissions determines whether the caller is a user or an application, and its permissions. A user's roles grant
+// nothing without a --grant, because they are the user's roles within the client application, not the client's
+// permissions.
 func (t *token) checkPermissions() (err error) {
 	c := t.claims
 	if c.has("scp") && c.text("idtyp") == "app" {
@@ -69,20 +70,20 @@ func (t *token) checkPermissions() (err error) {
 	return nil
 }
 
-// applicationPermissions are those that the issuer has given to an application.
+// applicationPermissions returns the permissions that the issuer has given to an application.
 func (t *token) applicationPermissions() Scope {
 	c := t.claims
 	roles := scopesOf(c.words("roles")) & applicationScopes
 	switch {
-	case roles != 0 && !c.has("scp") && (!t.from.mapped() || !c.has("scope") && c.id("sub") == c.id("oid")): // Entra's form
+	case roles != 0 && !c.has("scp") && (!t.from.mapped() || !c.has("scope") && c.id("sub") == c.id("oid")): // an Entra application token
 		return roles
-	case t.keycloakServiceAccount(): // its scopes are those that the client has for its users
+	case t.keycloakServiceAccount(): // the scopes in such a token are meant for the client's users
 		return t.roles()
 	}
 	return t.roles() | t.scopes()
 }
 
-// roles are an application's, wherever issuers put them.
+// roles returns an application's permissions from all claims in which issuers put roles.
 func (t *token) roles() Scope {
 	c := t.claims
 	names := slices.Concat(c.words("roles"), c.words("permissions"), c.words("realm_access.roles"))
@@ -124,8 +125,9 @@ func (t *token) checkUser() error {
 	return nil
 }
 
-// userGUID is false for a value that is a name. Outside oid a GUID of the derived kind
-// counts as one: else a user could take another's GUID for a name and become that user.
+// userGUID returns the GUID in a user claim, or false if the value must be treated as a name. Except in oid, a
+// name-derived GUID is treated as a name. Otherwise a user could choose another user's GUID as their name and become
+// that user.
 func userGUID(claim, value string) (string, bool) {
 	if claim == "oid" {
 		return presence.GUIDText(value)
@@ -134,15 +136,16 @@ func userGUID(claim, value string) (string, bool) {
 	return guid.String(), ok && !presence.IsNameGUID(guid)
 }
 
-// clientClaims name the client that asked for a token. Users' tokens have them too.
+// clientClaims identify the client that requested a token. Users' tokens have them too.
 var clientClaims = []string{"appid", "azp", "client_id", "cid"}
 
-// personClaims describe a person. Okta has uid in users' tokens alone, Cognito username.
+// personClaims describe a person. Okta puts uid, and Cognito puts username, only into users' tokens.
 var personClaims = []string{"uid", "user_id", "username", "user_name", "preferred_username", "unique_name", "upn", "email"}
 
-// isApplication reports whether an application acts for itself. The form of a token cannot always tell
-// (RFC 9068 section 5), so an issuer with a --service-account has only the applications that these name.
-// Another token of an application's form is refused: as a user's it would get the permissions of every user.
+// isApplication reports whether the token belongs to an application that acts without a user. The claims are not always
+// conclusive (RFC 9068 section 5), so if the issuer has --service-account settings, only the applications that they
+// name count. Any other token that looks like an application's is refused, because as a user's token it would get the
+// --user-permissions.
 func (t *token) isApplication() (bool, error) {
 	form, access := t.hasApplicationForm(), &t.from.access
 	switch {
@@ -157,13 +160,13 @@ func (t *token) isApplication() (bool, error) {
 	return false, nil
 }
 
-// hasApplicationForm decides by the claims alone. An application may act for every user of
-// its tenant, so in doubt a token is a user's: each case outweighs those below it.
+// hasApplicationForm reports whether the claims alone mark the token as an application's. An application may act for
+// every user of its tenant, so a doubtful token counts as a user's. Each case takes precedence over the later ones.
 func (t *token) hasApplicationForm() bool {
 	switch {
 	case t.statesUser() || t.isIDToken():
 		return false
-	case t.keycloakServiceAccount(): // may have a session of its own
+	case t.keycloakServiceAccount(): // checked first, because these accounts may have a session
 		return true
 	case t.hasSession():
 		return false
@@ -175,26 +178,27 @@ func (t *token) hasApplicationForm() bool {
 	return t.subjectIsClient() || t.auth0Application() || t.hasClientOnly() || t.entraApplication()
 }
 
-// statesUser recognizes Entra's marks of a user's token.
+// statesUser reports whether the token has the claims by which Entra marks a user's token.
 func (t *token) statesUser() bool {
 	_, scpIsText := asText(t.claims.find("scp"))
 	kind := t.claims.text("idtyp")
 	return kind != "" && kind != "app" || scpIsText && t.claims.has("oid")
 }
 
-// isIDToken recognizes the claims of OpenID Connect Core sections 2 and 3, and the marks of Keycloak and Cognito.
+// isIDToken reports whether the token is an ID token, judging by the claims of OpenID Connect Core sections 2 and 3 and
+// by the markers of Keycloak and Cognito.
 func (t *token) isIDToken() bool {
 	c := t.claims
 	return c.hasAny("nonce", "at_hash", "c_hash") || c.text("typ") == "ID" || c.text("token_use") == "id"
 }
 
-// hasSession reports whether somebody has signed in to get the token.
+// hasSession reports whether the token results from an interactive sign-in.
 func (t *token) hasSession() bool {
 	return t.claims.has("sid") || len(t.claims.list("amr")) > 0
 }
 
-// describesPerson finds claims that only some issuers give to applications too. Cognito, which is
-// known by token_use, has auth_time in every token.
+// describesPerson reports whether the token has claims that usually belong to a person. auth_time does not count for
+// Cognito, recognized by token_use, which puts it into every token.
 func (t *token) describesPerson() bool {
 	c := t.claims
 	if claim := t.from.UserClaim; claim != "" && claim != "sub" && claim != "oid" && c.has(claim) {
@@ -203,8 +207,9 @@ func (t *token) describesPerson() bool {
 	return c.hasAny(personClaims...) || c.has("auth_time") && !c.has("token_use")
 }
 
-// keycloakServiceAccount recognizes Keycloak's form. A user can choose such a name, and other
-// issuers have client_id in users' tokens, so it takes a claim that is Keycloak's own too.
+// keycloakServiceAccount reports whether the token belongs to a Keycloak service account. The name prefix and client_id
+// are not enough, because a user can choose such a name and other issuers put client_id into users' tokens. A claim
+// specific to Keycloak is required too.
 func (t *token) keycloakServiceAccount() bool {
 	c := t.claims
 	name, ok := strings.CutPrefix(c.text("preferred_username"), "service-account-")
@@ -215,8 +220,9 @@ func (t *token) keycloakServiceAccount() bool {
 	return client != "" && strings.EqualFold(name, client) && c.text("typ") == "Bearer" && !c.hasAny("auth_time", "amr")
 }
 
-// isServiceAccount applies one --service-account. A condition on the client, the audience or a scope holds
-// for that client's users too, so it counts only in a token that names no user or has an application's form.
+// isServiceAccount reports whether the token matches one --service-account. A condition on the client, the audience or
+// a scope also holds for that client's users, so it counts only if the token names no user or looks like an
+// application's.
 func (t *token) isServiceAccount(account condition) bool {
 	switch {
 	case !account.holds(t.claims):
@@ -234,14 +240,16 @@ func (t *token) namesUser() bool {
 	return t.claims.hasAny("sub", "oid", t.userClaim()) || t.claims.hasAny(personClaims...)
 }
 
-// subjectIsClient recognizes the form of RFC 9068 section 2.2, Okta and Cognito.
+// subjectIsClient reports whether sub is the client id, as in the application tokens of RFC 9068 section 2.2, Okta and
+// Cognito.
 func (t *token) subjectIsClient() bool { return t.id.App != "" && t.claims.text("sub") == t.id.App }
 
-// auth0ClientID is the form of the ids that Auth0 generates.
+// auth0ClientID matches the client ids that Auth0 generates.
 var auth0ClientID = regexp.MustCompile(`^[A-Za-z0-9]{32}$`)
 
-// auth0Application recognizes the subject CLIENT@clients. At other issuers a person may have such a name, so it
-// takes a mark of Auth0 too. Its RFC 9068 profile has no gty, and a custom domain leaves only the shape of iss and client.
+// auth0Application reports whether the token is an Auth0 application token, whose subject is CLIENT@clients. At other
+// issuers a person could have such a name, so another sign of Auth0 is required: the gty claim or, in Auth0's RFC 9068
+// profile, which lacks gty, the shape of iss and of the client id.
 func (t *token) auth0Application() bool {
 	c := t.claims
 	if t.id.App == "" || c.text("sub") != t.id.App+"@clients" {
@@ -254,11 +262,12 @@ func (t *token) auth0Application() bool {
 	return strings.HasSuffix(hostOf(iss), ".auth0.com") || iss == "https://"+hostOf(iss)+"/" && auth0ClientID.MatchString(t.id.App)
 }
 
-// hasClientOnly recognizes the form of Duende IdentityServer and of older Authelia: a client and no subject.
+// hasClientOnly reports whether the token has a client but no subject, like the application tokens of Duende
+// IdentityServer and older versions of Authelia.
 func (t *token) hasClientOnly() bool { return t.claims.has("client_id") && !t.namesUser() }
 
-// entraApplication recognizes Entra's form: no scopes, and a sub that repeats oid. Issuers that imitate
-// Entra leave sub out, and then it takes roles.
+// entraApplication reports whether the token looks like an Entra application token: it has no scopes, and sub equals
+// oid. Issuers that imitate Entra omit sub; their tokens must have roles.
 func (t *token) entraApplication() bool {
 	c := t.claims
 	roles, _ := as[[]string](c.find("roles"))

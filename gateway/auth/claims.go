@@ -11,10 +11,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/go-jose/go-jose/v4/json" // unlike encoding/json: no name twice
+	"github.com/go-jose/go-jose/v4/json" // unlike encoding/json, it refuses duplicate names
 )
 
-// claims are a token's payload, its header, or an object inside.
+// claims is a JSON object: a token's payload, its header, or an object nested in one of them.
 type claims map[string]json.RawMessage
 
 func decode(part string) (c claims, err error) {
@@ -25,8 +25,9 @@ func decode(part string) (c claims, err error) {
 	return c, err
 }
 
-// find takes the name as it is, since Auth0's are URLs, and else as a path with dots. The outer
-// name of a path may have dots of its own. A claim that is null is missing.
+// find returns the raw value of a claim, or nil if it is missing or null. It first tries name literally, because
+// Auth0's claim names are URLs with dots. Then it tries name as a dotted path into nested objects, whose outer names
+// may contain dots too.
 func (c claims) find(name string) json.RawMessage {
 	if raw := c[name]; len(raw) > 0 && string(raw) != "null" {
 		return raw
@@ -54,7 +55,8 @@ func (c claims) first(names ...string) string {
 	return ""
 }
 
-// values reads the texts of a list, the names of an object's members, or one text, number or boolean.
+// values returns a claim as strings: the elements of a list, the member names of an object, or a single string, number
+// or boolean.
 func (c claims) values(name string) []string {
 	raw := c.find(name)
 	switch {
@@ -82,20 +84,21 @@ func (c claims) unverified(name string) bool {
 	return !strings.EqualFold(verdict, "true") && verdict != "1"
 }
 
-// as reads a claim; false when it is missing or of another type.
+// as decodes a claim into a T. It reports false if the claim is missing or has another type.
 func as[T any](raw json.RawMessage) (T, bool) {
 	var zero T
 	if raw == nil {
 		return zero, false
 	}
-	var v T // on the heap
+	var v T // escapes to the heap, so it is declared after the early return
 	if json.Unmarshal(raw, &v) != nil {
 		return zero, false
 	}
 	return v, true
 }
 
-// asText is as for a string. Most have no escape, and the decoder has checked them with their object.
+// asText is a faster as[string]. A string without escapes needs no decoding, because it was validated with its
+// enclosing object.
 func asText(raw json.RawMessage) (string, bool) {
 	switch {
 	case len(raw) < 2 || raw[0] != '"':
@@ -116,7 +119,7 @@ func (c claims) text(name string) string {
 	return s
 }
 
-// list reads a list of texts, or one text.
+// list returns a claim that is a list of strings or a single string.
 func (c claims) list(name string) []string {
 	if s, ok := asText(c.find(name)); ok {
 		return []string{s}
@@ -125,7 +128,7 @@ func (c claims) list(name string) []string {
 	return list
 }
 
-// words reads a list of texts, or one with blanks between them.
+// words returns a claim that is a list of strings or one space-separated string.
 func (c claims) words(name string) []string {
 	if s, ok := asText(c.find(name)); ok {
 		return strings.Fields(s)
@@ -133,7 +136,7 @@ func (c claims) words(name string) []string {
 	return c.list(name)
 }
 
-// id reads a text, a list of one text, or a whole number.
+// id returns a claim that is a string, a list of one string, or an unsigned integer. Otherwise it returns "".
 func (c claims) id(name string) string {
 	if list := c.list(name); len(list) == 1 {
 		return list[0]
@@ -144,7 +147,7 @@ func (c claims) id(name string) string {
 	return ""
 }
 
-// date reads seconds since 1970 (RFC 7519 section 2), up to the year 5138.
+// date returns a claim that holds seconds since 1970 (RFC 7519 section 2), up to the year 5138.
 func (c claims) date(name string) (time.Time, bool) {
 	sec, ok := as[float64](c.find(name))
 	if !ok || sec < 0 || sec >= 1e11 {
@@ -154,7 +157,7 @@ func (c claims) date(name string) (time.Time, bool) {
 	return time.Unix(whole, int64((sec-float64(whole))*1e9)), true
 }
 
-// show words a claim for a log or a terminal.
+// show formats a claim for a log or a terminal, truncated and without control characters.
 func (c claims) show(name string) string {
 	const most = 160
 	value := string(c.find(name))

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestATextIsReadAsTheDecoderReadsIt(t *testing.T) {
+func TestAsTextAgreesWithTheJSONDecoder(t *testing.T) {
 	for _, value := range []string{
 		`""`, `"a"`, ` "a b" `, `"Zoë 世界"`, `"a\"b"`, `"\u0041\/"`, `"\\"`, `"\ud800"`, "\"a\xffb\"", `1`, `true`, `["a"]`, `{"a":"b"}`, `null`,
 	} {

@@ -13,36 +13,36 @@ import (
 	"rollcall/presence"
 )
 
-// Config says whose tokens are believed.
+// Config lists the token issuers that a Verifier trusts.
 type Config struct {
-	// Issuers are OpenID Connect issuers by URL, exactly as in iss. New asks
-	// each for its discovery document. https, or http on a loopback address.
+	// Issuers are the URLs of OpenID Connect issuers, exactly as in the iss claim. Each must be https, or http on a
+	// loopback address. New fetches their discovery documents.
 	Issuers []string
-	// Keys are issuers whose public keys are at hand, by the exact iss: ECDSA,
-	// Ed25519 or RSA of at least 2,048 bits. Nothing is fetched for them.
+	// Keys holds the public keys of further issuers, by iss claim. Nothing is fetched for these issuers. A key is
+	// ECDSA, Ed25519, or RSA with at least 2,048 bits.
 	Keys map[string][]crypto.PublicKey
-	// Audience, or one of Audiences, has to be in aud.
+	// A token's aud claim must contain Audience or one of Audiences.
 	Audience  string
 	Audiences []string
 	// Mappings are for the issuers whose tokens do not have GUIDs in tid and oid.
 	Mappings map[string]Mapping
 	// Access is for the issuers whose tokens lack the permissions, or have them in another form.
 	Access map[string]Access
-	// KeyFile keeps the issuers' last keys: New reads it and Refresh writes it.
-	// With it, an issuer that is away is no error.
+	// KeyFile caches the issuers' keys across restarts: New reads it and Refresh writes it. If it is set, New succeeds
+	// even if an issuer is unreachable.
 	KeyFile string
-	// Client fetches documents; its Transport and a Timeout below 10 s are
-	// used, redirects are never followed. Nil is a client of the package's own.
+	// Client is optional, and supplies the Transport and a Timeout below 10 s for requests to issuers. Redirects are
+	// never followed.
 	Client *http.Client
-	// Now is the clock; nil is time.Now.
+	// Now defaults to time.Now.
 	Now func() time.Time
 }
 
-// Mapping says where an issuer's tokens have tenant and user.
+// Mapping specifies how to find the tenant and the user in an issuer's tokens.
 type Mapping struct {
-	Tenant      string // of all its tokens: a GUID or a name
-	TenantClaim string // empty: tid
-	UserClaim   string // empty: oid, else sub
+	Tenant      string // a fixed tenant for all of the issuer's tokens: a GUID or a name
+	TenantClaim string // the claim that holds the tenant; default tid
+	UserClaim   string // the claim that holds the user; default oid, or sub if there is no oid
 }
 
 type issuer struct {
@@ -50,18 +50,18 @@ type issuer struct {
 	url    string
 	access access
 	keys   keySource
-	pinned presence.TenantID // the only tenant that it may name by GUID; zero for any
+	pinned presence.TenantID // the only tenant GUID that the issuer's tokens may carry; zero allows any
 }
 
 func (i *issuer) mapped() bool { return i.Mapping != Mapping{} }
 
-// Check finds the mistakes that show without asking an issuer.
+// Check returns the configuration errors that can be found without contacting an issuer.
 func (c *Config) Check() error {
 	_, err := c.trusted()
 	return err
 }
 
-// clone returns a copy in which settings can be replaced, and lists replaced by longer ones.
+// clone returns a copy of c with its own Mappings and Access maps. Slices are shared, so clip them before appending.
 func (c *Config) clone() Config {
 	d := *c
 	d.Mappings, d.Access = make(map[string]Mapping), make(map[string]Access)
@@ -70,7 +70,8 @@ func (c *Config) clone() Config {
 	return d
 }
 
-// trusted leaves the keys of c.Issuers to its caller. Its error joins the mistakes of all issuers.
+// trusted validates c and converts it for verification. It does not fetch the keys of c.Issuers. The error joins the
+// problems of all issuers.
 func (c *Config) trusted() (*trusted, error) {
 	t := &trusted{
 		issuers: make(map[string]*issuer), aliases: make(map[string]*issuer), remote: make(map[string]*remoteKeys), keyFile: c.KeyFile,

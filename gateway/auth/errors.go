@@ -5,17 +5,15 @@ import (
 	"strings"
 )
 
-// Error is one way in which a token is refused. Code is its name on the wire
-// and Text may be shown to the caller; both are constant, so that an answer
-// tells an attacker nothing about the check that failed. The reason, meant for
-// the log alone, is in the error that wraps it.
+// Error is one kind of token refusal. Code and Text may be sent to the client. Both are constant, so that a response
+// does not tell an attacker which check failed. The detailed reason is in the wrapping error, and is only for the log.
 type Error struct {
 	Code string
 	Text string
 }
 
-// The kinds of refusal. All but ErrUnavailable are the caller's fault and are
-// answered with 401; ErrUnavailable is ours and is answered with 503.
+// The kinds of refusal. ErrUnavailable is a failure of the server and gives status 503. The others are the client's
+// fault and give 401.
 var (
 	ErrMissing       = &Error{"token_missing", "A bearer token is required."}
 	ErrTokenTooLarge = &Error{"token_too_large", "The token is larger than 16 KiB."}
@@ -24,13 +22,13 @@ var (
 	ErrUnavailable   = &Error{"issuer_unavailable", "The token cannot be checked at the moment."}
 )
 
-// Error gives the code, to which the wrapping error adds the reason.
+// Error returns the code. The wrapping error adds the reason.
 func (e *Error) Error() string { return "auth: " + e.Code }
 
 // Reason is the check that a token has failed, for the log and the metrics.
 type Reason string
 
-// The reasons.
+// The values of Reason.
 const (
 	ReasonMissing     Reason = "missing"
 	ReasonSize        Reason = "size"
@@ -49,7 +47,7 @@ const (
 	ReasonRevoked     Reason = "revoked"
 )
 
-// Reasons lists all that ReasonOf returns.
+// Reasons returns every value that ReasonOf can return.
 func Reasons() []Reason {
 	all := []Reason{ReasonMissing, ReasonSize, ReasonUnavailable, ReasonExpired, ReasonRevoked}
 	for _, c := range checks {
@@ -76,17 +74,17 @@ func ReasonOf(err error) Reason {
 	return ReasonFormat
 }
 
-// maxDetail bounds what a refused token can add to a log line, in bytes.
+// maxDetail is the maximum number of bytes that a refused token can add to a log line.
 const maxDetail = 440
 
 // refusal is a failed check.
 type refusal struct {
 	kind   *Error
 	reason Reason
-	detail string // what came and what is wanted
+	detail string // the value found in the token and the value expected
 }
 
-// refuse makes a check's error a refusal: ErrInvalid, unless it wraps another kind.
+// refuse wraps the error of a check in a refusal. Its kind is ErrInvalid, unless err wraps another *Error.
 func refuse(reason Reason, err error) *refusal {
 	r := &refusal{kind: ErrInvalid, reason: reason}
 	errors.As(err, &r.kind)

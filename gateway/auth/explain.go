@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// Explanation is what a Verifier makes of a token. It tells of the configuration,
-// so it is for operators and never for clients.
+// Explanation is the detailed result of verifying a token. It reveals the node's configuration, so it must be shown
+// only to operators.
 type Explanation struct {
 	Accepted bool      `json:"accepted"`
 	Findings []Finding `json:"findings"`
-	// Proposals are changes with all of which the token would be accepted and have permissions, or none.
+	// Proposals are configuration changes that together would make the node accept the token and give it permissions.
+	// It may be empty.
 	Proposals []Proposal `json:"proposals,omitempty"`
 }
 
@@ -23,8 +24,8 @@ type Finding struct {
 	Text  string `json:"text"`
 }
 
-// Explain runs the checks of Verify, and goes on after a failure as far as it can.
-// It neither reads nor fills the memory of checked tokens.
+// Explain runs the checks of Verify and continues after a failed check where possible. It does not use the cache of
+// verified tokens.
 func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
 	t := &token{ctx: ctx, trusted: v.trusted.Load(), now: v.now(), raw: raw}
 	e := Explanation{Accepted: true}
@@ -52,7 +53,7 @@ func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
 	return e
 }
 
-// describe words a check that has passed.
+// describe returns the text for a check that has passed.
 func (t *token) describe(check Reason) string {
 	switch check {
 	case ReasonFormat:

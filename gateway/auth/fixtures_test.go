@@ -62,7 +62,7 @@ func TestProviders(t *testing.T) {
 }
 
 // An issuer with a --service-account has the applications that it names, and no others.
-func TestOnlyNamedApplications(t *testing.T) {
+func TestServiceAccountSettingExcludesOtherApplications(t *testing.T) {
 	eachFixture(t, func(t *testing.T, f fixture) {
 		if len(f.Access.ServiceAccounts) > 0 {
 			return // TestProviders has these
@@ -83,7 +83,7 @@ func TestOnlyNamedApplications(t *testing.T) {
 }
 
 // No provider's token is an application's once it has a mark of an ID token or of a user.
-func TestMarksOfUsersOutweighEveryFormOfApplication(t *testing.T) {
+func TestTokenWithUserClaimsIsNeverAnApplications(t *testing.T) {
 	eachFixture(t, func(t *testing.T, f fixture) {
 		m := f.verifier(t)
 		marks := fields{"nonce": "n", "at_hash": "h", "c_hash": "h", "typ": "ID", "token_use": "id", "idtyp": "user"}
@@ -151,7 +151,7 @@ func (s *proposed) apply(t *testing.T, p auth.Proposal) {
 	}
 }
 
-func TestProposalsOpenNoMoreThanNeeded(t *testing.T) {
+func TestProposalsGrantNoMoreThanNeeded(t *testing.T) {
 	const google, entra = "https://accounts.google.com", "https://login.microsoftonline.com/" + tenantID + "/v2.0"
 	m := newMapped(t, issuers{google: {Tenant: "one"}, entra: {}})
 	otherTenant := strings.Replace(entra, tenantID, appID, 1)

@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// keyLife is the age at which a token has the keys fetched anew, so that a withdrawn key stops working.
+	// keyLife is the age of an issuer's keys at which verifying a token triggers a new fetch, so that a withdrawn key
+	// stops working.
 	keyLife = time.Hour
-	// keyInterval is the shortest time between two fetches for tokens: those signed
-	// with unknown keys must not become a flood of requests to the issuer.
+	// keyInterval is the minimum time between two fetches that tokens trigger. It keeps tokens with unknown keys from
+	// flooding the issuer with requests.
 	keyInterval = 5 * time.Second
 )
 
@@ -31,7 +32,7 @@ type keySource interface {
 	verify(ctx context.Context, token *jose.JSONWebSignature) error
 }
 
-// keySet are public keys at hand.
+// keySet is a fixed list of public keys.
 type keySet []jose.JSONWebKey
 
 func (s keySet) verify(_ context.Context, token *jose.JSONWebSignature) error {
@@ -65,7 +66,7 @@ func checkKeyAlgorithm(published, used string) error {
 	return fmt.Errorf("it is published for %.32q, and the token is signed with %s", published, used)
 }
 
-// checkStrength applies to configured and to fetched keys (RFC 7518 section 3.3).
+// checkStrength returns an error if key is too weak or of an unsupported type (RFC 7518 section 3.3).
 func checkStrength(key crypto.PublicKey) error {
 	switch k := key.(type) {
 	case ed25519.PublicKey:
@@ -96,7 +97,8 @@ func staticKeys(keys []crypto.PublicKey) (set keySet, err error) {
 	return set, nil
 }
 
-// UnmarshalJSON leaves out keys of unknown types (RFC 7517 section 5) and those for encryption.
+// UnmarshalJSON decodes a list of JSON Web Keys. It skips encryption keys and keys of unknown types (RFC 7517 section
+// 5).
 func (s *keySet) UnmarshalJSON(data []byte) error {
 	var list []json.RawMessage
 	if err := json.Unmarshal(data, &list); err != nil {
@@ -112,24 +114,25 @@ func (s *keySet) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// remoteKeys are an issuer's rotating keys. The last ones stay while the issuer is away.
+// remoteKeys fetches and caches an issuer's rotating keys. The last fetched keys stay in use while the issuer is
+// unreachable.
 type remoteKeys struct {
 	issuer string
 	client *http.Client
 	now    func() time.Time
 
 	flight singleflight.Group
-	asked  time.Time // when a token last caused a fetch; used inside flight
+	asked  time.Time // when a token last triggered a fetch; accessed only inside flight
 
 	mu    sync.Mutex
 	state keyState
 }
 
 type keyState struct {
-	url   string // of the keys; empty: discovery comes first
+	url   string // URL of the key set; if empty, the next fetch runs discovery first
 	keys  keySet
 	since time.Time
-	err   error // of the last attempt
+	err   error // error of the last fetch
 }
 
 func (k *remoteKeys) current() keyState {
@@ -138,7 +141,8 @@ func (k *remoteKeys) current() keyState {
 	return k.state
 }
 
-// verify waits for the issuer only if no key at hand fits the token. Old keys are replaced in the background.
+// verify checks the token's signature. It waits for a fetch only if no cached key matches. Keys that are merely old are
+// refreshed in the background.
 func (k *remoteKeys) verify(ctx context.Context, token *jose.JSONWebSignature) error {
 	if s := k.current(); s.keys.verify(ctx, token) == nil {
 		if k.now().Sub(s.since) >= keyLife {
@@ -154,8 +158,9 @@ func (k *remoteKeys) verify(ctx context.Context, token *jose.JSONWebSignature) e
 	return k.current().keys.verify(ctx, token)
 }
 
-// startFetch fetches the keys, or within keyInterval repeats the last outcome. The fetch
-// outlives its caller, since others may wait for it too. The result need not be read.
+// startFetch starts a fetch of the keys. Within keyInterval of the previous fetch it only repeats that fetch's result.
+// The fetch is not cancelled with ctx, because other callers may be waiting for it. The returned channel need not be
+// read.
 func (k *remoteKeys) startFetch(ctx context.Context) <-chan singleflight.Result {
 	return k.flight.DoChan("", func() (any, error) {
 		if now := k.now(); now.Sub(k.asked).Abs() >= keyInterval {
@@ -182,7 +187,7 @@ func (k *remoteKeys) fetch(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err != nil {
-		k.state.url, k.state.err = "", err // the keys may have moved
+		k.state.url, k.state.err = "", err // the URL may have changed, so repeat discovery next time
 		return
 	}
 	k.state = keyState{url: url, keys: keys, since: k.now()}

@@ -84,7 +84,7 @@ func TestUnknownKeysCannotFloodTheIssuer(t *testing.T) {
 	}
 }
 
-func TestIssuerAway(t *testing.T) {
+func TestCachedKeysWorkWhileTheIssuerFails(t *testing.T) {
 	// Each would pass for a document without keys if it were not refused.
 	none := []byte(`{"keys":[]}`)
 	big := append(none[:len(none):len(none)], strings.Repeat(" ", auth.MaxDocument)...)

@@ -108,7 +108,7 @@ func TestNoIssuerReachesAnothersTenant(t *testing.T) {
 	}
 }
 
-func TestIssuersThatWouldShareATenant(t *testing.T) {
+func TestIssuersMustNotShareATenant(t *testing.T) {
 	const v1, v2 = "https://sts.windows.net/" + tenantID + "/", "https://login.microsoftonline.com/" + tenantID + "/v2.0"
 	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
 	for pair, share := range map[[2]string]bool{
@@ -134,7 +134,7 @@ func TestIssuersThatWouldShareATenant(t *testing.T) {
 }
 
 // An issuer with only a user claim takes any tid, and none of its tokens is accepted beside another such issuer.
-func TestIssuerThatNoTokenCouldPass(t *testing.T) {
+func TestIssuerThatCouldAcceptNoTokenIsRefused(t *testing.T) {
 	key := []crypto.PublicKey{es256(t, "ec").key.Public()}
 	for other, refused := range map[auth.Mapping]bool{{}: true, {UserClaim: "sub"}: true, {TenantClaim: "org"}: true, {Tenant: "one"}: false} {
 		c := auth.Config{Audience: audience, Keys: map[string][]crypto.PublicKey{"a": key, "b": key}, Mappings: issuers{"a": {UserClaim: "sub"}, "b": other}}
@@ -168,7 +168,7 @@ func TestBoundTokensAreRefused(t *testing.T) {
 	}
 }
 
-func TestNoNameReachesAnotherUser(t *testing.T) {
+func TestChosenNameCannotImpersonateAnotherUser(t *testing.T) {
 	m := newMapped(t, issuers{"a": {Tenant: "one"}})
 	alice := m.accept(nil).User
 	guid, _ := alice.GUID()
@@ -195,7 +195,7 @@ func TestNoUserBecomesAnApplication(t *testing.T) {
 	m.refuse(fields{"scope": nil, "roles": wide, "azp": "page"}, auth.ReasonPermissions, "ID token")
 }
 
-func TestClaimsOfOthersChangeNoTokenOfEntrasForm(t *testing.T) {
+func TestOtherProvidersClaimsDoNotAffectEntraTokens(t *testing.T) {
 	m := newMapped(t, issuers{"a": {}})
 	more := fields{
 		"sub": appID, "client_id": appID, "cid": 7, "scope": "Presence.Read.All Presence.ReadWrite.All", "clientHost": "h",
@@ -221,7 +221,7 @@ func TestFormsOfANamedClaim(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayWhatCameAndWhatIsWanted(t *testing.T) {
+func TestRefusalsStateTheActualAndTheExpectedValue(t *testing.T) {
 	m := newMapped(t, issuers{"a": {Tenant: "one"}, "open": {}, "mail": {Tenant: "two", UserClaim: "email"}})
 	m.refuse(fields{"iss": "b"}, auth.ReasonIssuer, `iss is "b", want an --issuer: ["a" "mail" "open"]`)
 	m.refuse(fields{"iss": "a/"}, auth.ReasonIssuer, `iss is "a/", want exactly the --issuer "a": they differ only in a trailing slash`)

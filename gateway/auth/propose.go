@@ -13,17 +13,18 @@ import (
 // usualPermissions let a user see others and be seen.
 const usualPermissions = PresenceReadAll | PresenceReadWrite
 
-// maxSteps is more than the settings that one token can lack.
+// maxSteps limits the rounds of propose. It exceeds the number of settings that one token can need.
 const maxSteps = 10
 
-// newIDs ends the note of a setting that decides users' ids.
+// newIDs is appended to the note of a proposal that affects how user ids are derived.
 const newIDs = " A node that already has users of this issuer asks for --accept-user-ids."
 
 // publicHosts are issuers at which anybody can get an account.
 var publicHosts = []string{"accounts.google.com", "gitlab.com"}
 
-// propose changes a copy of the configuration until that accepts the token and gives it permissions. It proposes
-// nothing if no valid configuration is found, or if a known issuer has not signed the token.
+// propose returns settings under which the token would be accepted and have permissions. It finds them by changing a
+// copy of the configuration step by step. It returns nil if it finds no valid configuration, or if the token names a
+// known issuer but has a bad signature.
 func (t *token) propose(findings []Finding) []Proposal {
 	if slices.ContainsFunc(findings, func(f Finding) bool {
 		return !f.OK && (f.Check == ReasonFormat || f.Check == ReasonAlgorithm || f.Check == ReasonSignature)
@@ -50,8 +51,8 @@ func (t *token) propose(findings []Finding) []Proposal {
 	return nil
 }
 
-// proposeNext adds a setting for the check that has failed, or for permissions if none has. Like
-// the functions that it calls, it is false if there is no such setting.
+// proposeNext adds a setting that fixes the failed check, or that grants permissions if no check failed. Like the other
+// propose functions, it reports whether it found a setting.
 func (t *token) proposeNext(d *draft, failed Reason) bool {
 	switch failed {
 	case ReasonAudience:
@@ -67,7 +68,8 @@ func (t *token) proposeNext(d *draft, failed Reason) bool {
 	}
 }
 
-// proposeIssuer proposes an alias only within one host and tenant: Entra signs for all its tenants with the same keys.
+// proposeIssuer proposes the token's iss as an alias of a known issuer or as a new issuer. An alias must have the same
+// host and tenant, because Entra signs the tokens of all its tenants with the same keys.
 func (t *token) proposeIssuer(d *draft) bool {
 	iss := t.claims.text("iss")
 	signed, err := jose.ParseSignedCompact(t.raw, algorithms)
@@ -99,7 +101,8 @@ func (t *token) proposeTenant(d *draft) bool {
 	return t.setTenant(d)
 }
 
-// setTenant gives the draft's issuer the token's tenant, or one that no other issuer has.
+// setTenant proposes a tenant for the draft's issuer: the token's tid if it has one, or else a name that no other
+// issuer uses.
 func (t *token) setTenant(d *draft) bool {
 	tid := t.claims.id("tid")
 	if _, isGUID := exactGUID(tid); isGUID {
@@ -147,7 +150,8 @@ func (t *token) proposeUserClaim(d *draft) bool {
 	return false
 }
 
-// proposeServiceAccount is for a token that names no person. A token that may be a person's is never proposed as an application's.
+// proposeServiceAccount proposes to treat the token's client as an application. It never does so for a token that may
+// belong to a person.
 func (t *token) proposeServiceAccount(d *draft) bool {
 	claim := t.claims.first(clientClaims...)
 	account := condition{claim, t.claims.id(claim)}
@@ -178,7 +182,7 @@ func (t *token) proposePermissions(d *draft) bool {
 	return d.set("user-permissions", usualPermissions.String(), "For everybody who can sign in at the issuer. --grant is for a group."+other)
 }
 
-// proposeGrant takes the first value of the claim that can be written as a condition.
+// proposeGrant proposes a --grant whose condition is the first value of the claim that can be written as one.
 func (t *token) proposeGrant(d *draft, permissions Scope, claim, note string) bool {
 	for _, value := range t.claims.values(claim) {
 		text := condition{claim, value}.String()
@@ -189,7 +193,7 @@ func (t *token) proposeGrant(d *draft, permissions Scope, claim, note string) bo
 	return false
 }
 
-// scopePrefix returns what one of the token's scopes has before the name of a permission.
+// scopePrefix returns the text that precedes a permission name in one of the token's scopes, or "".
 func (t *token) scopePrefix() string {
 	for _, scope := range t.claims.words(t.scopeClaim()) {
 		for _, name := range scopeNames {
@@ -205,19 +209,19 @@ func (t *token) scopePrefix() string {
 type Proposal struct {
 	Flag     string `json:"flag"`
 	Value    string `json:"value"`
-	Replaces string `json:"replaces,omitempty"` // the value of the flag that must go; empty: Value is added
-	Note     string `json:"note"`               // what else the setting would let in or change
+	Replaces string `json:"replaces,omitempty"` // the existing value of the flag that Value replaces; empty if Value is an addition
+	Note     string `json:"note"`               // the side effects of the setting
 }
 
-// draft is a copy of the configuration with the proposals so far, which are for the issuer of one token.
+// draft is a copy of the configuration with the proposals made so far. All proposals concern the issuer of one token.
 type draft struct {
 	config    Config
 	issuer    string
 	proposals []Proposal
 }
 
-// try checks a token under the draft, and returns the first check that fails, or "". It fetches nothing, so it
-// leaves out the signature. An expired token passes, because the next one will have the same claims.
+// try verifies a token against the draft and returns the first failed check, or "". It skips the signature check,
+// because it fetches no keys. An expired token passes, because its successor will have the same claims.
 func (d *draft) try(of *token) (t *token, failed Reason, err error) {
 	t = &token{ctx: of.ctx, now: of.now, raw: of.raw}
 	if t.trusted, err = d.config.trusted(); err != nil {
@@ -234,7 +238,7 @@ func (d *draft) try(of *token) (t *token, failed Reason, err error) {
 	return t, "", nil
 }
 
-// issuerFlag is where a flag of one issuer has its one value, or its list.
+// issuerFlag points to the field that stores a per-issuer flag. Either one or list is set.
 type issuerFlag struct {
 	name string
 	one  *string
@@ -249,8 +253,8 @@ func issuerFlags(m *Mapping, a *Access) []issuerFlag {
 	}
 }
 
-// writable reports whether a value from a token reaches the node unchanged as that of a flag.
-// Most flags split at commas, and the settings refuse what looks like a template's variable.
+// writable reports whether a value from a token can be passed unchanged as the value of the flag. Most flags split
+// their value at commas, and the settings loader refuses text that looks like a template variable.
 func writable(flag, value string) bool {
 	whole := flag == "audience" || flag == "grant" || flag == "service-account"
 	return value != "" && value == strings.TrimSpace(value) && (whole || !strings.ContainsAny(value, ",=")) &&
@@ -258,7 +262,7 @@ func writable(flag, value string) bool {
 		!strings.Contains(value, "${") && !strings.Contains(value, "{{") && !strings.ContainsAny(value[:1], `"'$`)
 }
 
-// set proposes a value for a flag of the draft's issuer. It is false if the value cannot be written.
+// set proposes a value for a flag of the draft's issuer. It returns false if the value is not writable.
 func (d *draft) set(flag, value, note string) bool {
 	if !writable(flag, value) {
 		return false
@@ -286,11 +290,12 @@ func (d *draft) addAudience(audience, note string) {
 	d.proposals = append(d.proposals, Proposal{Flag: "audience", Value: audience, Note: note})
 }
 
-// addIssuer makes iss the draft's issuer. It never replaces another, whose users it would take over.
+// addIssuer proposes iss as an additional issuer and makes it the draft's issuer. It never replaces an existing issuer,
+// because the new one would take over that issuer's users.
 func (d *draft) addIssuer(iss string) {
 	note := "Only if you know this issuer: the token's signature has not been checked."
 	switch len(d.config.Issuers) {
-	case 0: // development mode, whose issuer and audience end with the first --issuer
+	case 0: // development mode; the first --issuer disables its issuer and audience
 		d.config = (&Config{Audience: "\x00"}).clone()
 		note += " It ends development mode: remove --dev, and use a new --data."
 	case 1:
@@ -303,7 +308,8 @@ func (d *draft) addIssuer(iss string) {
 	d.proposals = append(d.proposals, Proposal{Flag: "issuer", Value: iss, Note: note})
 }
 
-// nameIssuer proposes ISSUER= before each value of an issuer that has been the only one.
+// nameIssuer proposes to prefix each existing setting of iss with "ISSUER=", which is required once a node has several
+// issuers.
 func (d *draft) nameIssuer(iss string) {
 	m, a := d.config.Mappings[iss], d.config.Access[iss]
 	for _, f := range issuerFlags(&m, &a) {

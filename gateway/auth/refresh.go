@@ -19,11 +19,11 @@ import (
 	"rollcall/cluster/ratelog"
 )
 
-// startTimeout is how long a start waits for an issuer that it can do without.
+// startTimeout is how long connect waits for an issuer when the node can start without it.
 const startTimeout = 3 * time.Second
 
-// connect makes the first contact with an issuer. Saved keys show that its URL was right
-// once, so with them a wrong answer counts as an outage too: a proxy's 404, say.
+// connect makes the first contact with an issuer. If keys were saved earlier, the issuer's URL was once correct, so
+// even a wrong response, such as a proxy's 404, is treated as a temporary outage.
 func connect(ctx context.Context, iss string, c *Config) (*remoteKeys, error) {
 	k := &remoteKeys{issuer: iss, client: newClient(c.Client), now: c.Now}
 	s := &k.state
@@ -36,18 +36,18 @@ func connect(ctx context.Context, iss string, c *Config) (*remoteKeys, error) {
 	s.keys = readKeys(c.KeyFile)[iss]
 	if s.url, s.err = discover(brief, k.client, iss); s.err == nil {
 		if len(s.keys) > 0 {
-			k.fetch(brief) // a saved key may have been withdrawn, and no token waits to find that out
+			k.fetch(brief) // a saved key may have been withdrawn, and tokens that match it would not trigger a fetch
 		}
 		return k, nil
 	}
 	if len(s.keys) == 0 && !errors.Is(s.err, errAway) {
 		return nil, s.err
 	}
-	s.since = c.Now() // Refresh retries, so tokens need not
+	s.since = c.Now() // the saved keys count as fresh: Refresh retries the issuer, so tokens need not
 	return k, ctx.Err()
 }
 
-// Ready is an error while no issuer answers and none has keys at hand.
+// Ready returns an error while no issuer has been reached and no keys are available.
 func (v *Verifier) Ready() error {
 	for _, from := range v.trusted.Load().issuers {
 		k, remote := from.keys.(*remoteKeys)
@@ -61,8 +61,8 @@ func (v *Verifier) Ready() error {
 	return errors.New("no issuer of tokens was reached yet: see the log for the reason")
 }
 
-// Refresh fetches keys before they age, retries issuers that are away and writes
-// Config.KeyFile, until ctx ends.
+// Refresh fetches keys before they reach keyLife, retries unreachable issuers and writes Config.KeyFile. It returns
+// when ctx is done.
 func (v *Verifier) Refresh(ctx context.Context, log *slog.Logger) {
 	r := refresher{log: log, warnings: ratelog.New(log, v.now)}
 	tick := time.NewTicker(keyInterval)
@@ -72,7 +72,7 @@ func (v *Verifier) Refresh(ctx context.Context, log *slog.Logger) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			r.save(v.trusted.Load()) // a token may have brought new keys
+			r.save(v.trusted.Load()) // a token may have triggered a fetch since the last round
 			return
 		}
 	}
@@ -81,7 +81,7 @@ func (v *Verifier) Refresh(ctx context.Context, log *slog.Logger) {
 type refresher struct {
 	log      *slog.Logger
 	warnings *ratelog.Log
-	away     map[string]bool // issuers, in the last round
+	away     map[string]bool // the issuers that were unreachable in the last round
 	written  []byte
 }
 
@@ -96,7 +96,7 @@ func (r *refresher) round(ctx context.Context, t *trusted) {
 			return
 		case s.err != nil:
 			away[iss] = true
-			r.warnings.Warn(iss, "an issuer's keys cannot be fetched: the node goes on with those it has and tries again",
+			r.warnings.Warn(iss, "an issuer's keys cannot be fetched: the node keeps its cached keys and retries",
 				"keys", len(s.keys), "error", s.err)
 		case r.away[iss]:
 			r.log.Info("an issuer answers again", "issuer", iss, "keys", len(s.keys))
@@ -125,7 +125,8 @@ func (r *refresher) save(t *trusted) {
 	r.written = data
 }
 
-// readKeys takes a missing or damaged file for an empty one: it only holds copies.
+// readKeys returns the saved keys by issuer. A missing or damaged file gives no keys and no error, because the file is
+// only a cache.
 func readKeys(file string) (all map[string]keySet) {
 	data, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(data, &all) != nil {
@@ -134,7 +135,7 @@ func readKeys(file string) (all map[string]keySet) {
 	return all
 }
 
-// replaceFile leaves the old content or the new one after a power cut.
+// replaceFile writes file atomically: after a power cut it has either the old or the new content.
 func replaceFile(file string, data []byte) error {
 	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -147,21 +148,21 @@ func replaceFile(file string, data []byte) error {
 	return os.Rename(f.Name(), file)
 }
 
-// fetchTimeout and maxDocument bound one answer of an issuer.
+// Limits on the duration and the size of one response from an issuer.
 const (
 	fetchTimeout = 10 * time.Second
 	maxDocument  = 256 << 10
 )
 
-// errAway marks failures that pass by themselves, as opposed to wrong answers.
+// errAway marks temporary failures to reach an issuer, as opposed to wrong responses.
 var errAway = errors.New("the issuer is away")
 
-// newClient follows no redirect: the configured issuer itself has to answer.
+// newClient returns an HTTP client that follows no redirects, because the configured issuer itself must respond.
 func newClient(base *http.Client) *http.Client {
 	c := &http.Client{
 		Timeout:       fetchTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		// A few requests an hour are not worth a kept connection.
+		// There are only a few requests per hour, so connections are not kept alive.
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 	}
 	if base != nil && base.Transport != nil {
@@ -202,12 +203,12 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	req.Header.Set("Cache-Control", "no-cache")
 	res, err := client.Do(req)
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-		return fmt.Errorf("%w (SSL_CERT_FILE names another authority)", err)
+		return fmt.Errorf("%w (set SSL_CERT_FILE to trust another certificate authority)", err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errAway, err)
 	}
-	defer func() { _ = res.Body.Close() }() // read only: nothing can be lost
+	defer func() { _ = res.Body.Close() }()
 	switch code := res.StatusCode; {
 	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == http.StatusRequestTimeout:
 		return fmt.Errorf("%w: %s answers %s", errAway, req.URL.Redacted(), res.Status)
@@ -224,8 +225,8 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	return nil
 }
 
-// secure refuses a URL over which keys could be swapped on their way.
-// plain allows http to a loopback address.
+// secure returns an error for a URL that is not https, because an attacker could replace the keys in transit. If plain
+// is set, it also allows http to a loopback address.
 func secure(address string, plain bool) error {
 	u, err := url.Parse(address)
 	if err != nil {

@@ -56,7 +56,7 @@ func refreshFor(t *testing.T, v *auth.Verifier, d time.Duration) {
 	v.Refresh(ctx, slog.New(slog.DiscardHandler))
 }
 
-func TestStartWhileTheIssuerIsAway(t *testing.T) {
+func TestStartWhileTheIssuerIsUnreachable(t *testing.T) {
 	key, next := es256(t, "one"), es256(t, "two")
 	for _, fault := range []int64{hangs, unreachable, http.StatusBadGateway} {
 		r := &route{to: newProvider(t, key.public())}
@@ -91,7 +91,7 @@ func TestStartWhileTheIssuerIsAway(t *testing.T) {
 	}
 }
 
-func TestAWrongIssuerEndsTheFirstStart(t *testing.T) {
+func TestWrongIssuerFailsTheFirstStart(t *testing.T) {
 	r := &route{to: newProvider(t)}
 	r.status.Store(http.StatusNotFound)
 	if _, err := auth.New(t.Context(), r.config(t)); err == nil {

@@ -8,19 +8,19 @@ import (
 // Scope is a set of permissions.
 type Scope uint16
 
-// The permissions; the names in comments are those in tokens.
+// The permissions. Each comment gives the name in tokens, the meaning, and the kind of token that can have it.
 const (
-	PresenceRead         Scope = 1 << iota // Presence.Read: one's own, delegated
-	PresenceReadAll                        // Presence.Read.All: everybody's, delegated or application
-	PresenceReadWrite                      // Presence.ReadWrite: one's own, delegated
-	PresenceReadWriteAll                   // Presence.ReadWrite.All: everybody's, application
-	SourcesWriteAll                        // Presence.Sources.ReadWrite.All: calendar, call and location for users, application
-	ChangesRead                            // Presence.Changes.Read.All: the tenant's change feed, application
-	PolicyWrite                            // Presence.Policy.ReadWrite.All: the tenant's policy, application
+	PresenceRead         Scope = 1 << iota // Presence.Read: read one's own presence; delegated
+	PresenceReadAll                        // Presence.Read.All: read everybody's presence; delegated or application
+	PresenceReadWrite                      // Presence.ReadWrite: write one's own presence; delegated
+	PresenceReadWriteAll                   // Presence.ReadWrite.All: write everybody's presence; application
+	SourcesWriteAll                        // Presence.Sources.ReadWrite.All: write users' calendars, calls and locations; application
+	ChangesRead                            // Presence.Changes.Read.All: read the tenant's change feed; application
+	PolicyWrite                            // Presence.Policy.ReadWrite.All: read and write the tenant's policy; application
 )
 
-// Consent to a delegated permission holds for every user of the consenting
-// tenant, hence no permission of administration is delegated.
+// Consent to a delegated permission applies to every user of the tenant, so no administrative permission can be
+// delegated.
 const (
 	delegatedScopes   = PresenceRead | PresenceReadAll | PresenceReadWrite
 	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite
@@ -36,19 +36,16 @@ var scopeNames = [...]string{
 	"Presence.Policy.ReadWrite.All",
 }
 
-// Has is true when every permission of want is in the set; the empty want
-// always is.
+// Has reports whether s contains every permission in want.
 func (s Scope) Has(want Scope) bool { return s&want == want }
 
-// Any is true when at least one permission of want is in the set.
+// Any reports whether s contains at least one permission in want.
 func (s Scope) Any(want Scope) bool { return s&want != 0 }
 
-// String gives the names as a scp claim has them: separated by one space, in
-// the order of the constants.
+// String returns the permission names separated by spaces, as in a scp claim.
 func (s Scope) String() string { return strings.Join(s.Names(), " ") }
 
-// Names gives the names as a roles claim has them, in the order of the
-// constants.
+// Names returns the permission names in the order of the constants, as in a roles claim.
 func (s Scope) Names() []string {
 	names := make([]string, 0, len(scopeNames))
 	for i, name := range scopeNames {
@@ -59,8 +56,8 @@ func (s Scope) Names() []string {
 	return names
 }
 
-// Missing says, for the caller, why an identity that has none of the wanted permissions is refused. A token may
-// carry the name of a permission without effect, so the text has the kind of the token and what is in effect.
+// Missing returns the error text for a client that has none of the permissions in want. A token can list a permission
+// that has no effect for its kind, so the text states the kind of token and its effective permissions.
 func (id *Identity) Missing(want Scope) string {
 	kind, other, possible := "a user's", "an application's", delegatedScopes
 	if id.Application {
@@ -73,8 +70,8 @@ func (id *Identity) Missing(want Scope) string {
 		"; in effect it has " + cmp.Or(id.Scopes.String(), "none") + " (an operator sees why with rollcall token explain)"
 }
 
-// scopesOf reads permission names. Case counts, as it does for OAuth scopes
-// (RFC 6749 section 3.3); an unknown name gives nothing.
+// scopesOf returns the permissions with the given names, ignoring unknown names. Like OAuth scopes, the names are
+// case-sensitive (RFC 6749 section 3.3).
 func scopesOf(names []string) Scope {
 	var s Scope
 	for _, name := range names {

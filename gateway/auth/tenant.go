@@ -12,10 +12,11 @@ import (
 
 var noTenant presence.TenantID
 
-// urlNamespace is that of RFC 9562 section 6.6.
+// urlNamespace is the UUID namespace for URLs (RFC 9562 section 6.6).
 var urlNamespace = [16]byte{0x6b, 0xa7, 0xb8, 0x11, 0x9d, 0xad, 0x11, 0xd1, 0x80, 0xb4, 0x00, 0xc0, 0x4f, 0xd4, 0x30, 0xc8}
 
-// pin is the fixed tenant, or else the one in the issuer's URL.
+// pin returns the tenant to which the issuer is restricted: the configured one, or else the one in its URL. It returns
+// the zero id if there is neither.
 func (i *issuer) pin() (presence.TenantID, error) {
 	if i.Tenant == "" {
 		return tenantOf(i.url), nil
@@ -26,8 +27,8 @@ func (i *issuer) pin() (presence.TenantID, error) {
 	return presence.NameGUID(urlNamespace, "urn:rollcall:tenant:"+strings.ToLower(i.Tenant)), nil
 }
 
-// tenantOf finds the tenant in an issuer's URL, as in
-// https://login.microsoftonline.com/<tenant>/v2.0; zero when there is none.
+// tenantOf returns the tenant in an issuer's URL, as in https://login.microsoftonline.com/<tenant>/v2.0, or the zero
+// id.
 func tenantOf(iss string) presence.TenantID {
 	for part := range strings.SplitSeq(iss, "/") {
 		if t, err := presence.ParseTenant(part); err == nil {
@@ -37,22 +38,22 @@ func tenantOf(iss string) presence.TenantID {
 	return noTenant
 }
 
-// excludes reports whether the issuer must not stand beside the other, because it takes any GUID in tid and
-// nothing limits the other either. An issuer without flags may stand beside one with a tenant claim, which then
-// has only the tenants that are derived from names.
+// excludes reports whether i must not be configured together with other, because i accepts any GUID in tid and other is
+// not restricted to a tenant either. The exception is an issuer without a Mapping next to one with a Mapping: the
+// latter then gets only tenants that are derived from names.
 func (i *issuer) excludes(other *issuer) bool {
 	return i.pinned == noTenant && i.TenantClaim == "" && other.pinned == noTenant && (i.mapped() || !other.mapped())
 }
 
-// apartFrom reports whether two issuers must not share a tenant. Two with the same tenant in their
-// URLs are one directory if one party runs both, as with Entra's v1.0 and v2.0. The tenant alone
-// proves nothing: a partner can put any GUID into the path of its own server.
+// apartFrom reports whether two issuers must not share a tenant. They may share one only if both URLs contain that
+// tenant and one provider runs both, as with Entra's v1.0 and v2.0 endpoints. The tenant in the URL alone proves
+// nothing, because a partner can put any GUID into the path of its own server.
 func (i *issuer) apartFrom(other *issuer) bool {
 	own := tenantOf(i.url)
 	return i != other && (own == noTenant || own != tenantOf(other.url) || providerOf(i.url) != providerOf(other.url))
 }
 
-// entraDomains are those of Entra's issuers, in all of its clouds.
+// entraDomains lists the domains of Microsoft Entra's issuers, in all of its clouds.
 var entraDomains = []string{
 	"sts.windows.net", "login.microsoftonline.com", "login.microsoftonline.us", "ciamlogin.com", "b2clogin.com",
 	"sts.chinacloudapi.cn", "login.chinacloudapi.cn", "login.partner.microsoftonline.cn",
@@ -78,7 +79,8 @@ func hostOf(iss string) string {
 	return iss
 }
 
-// exactGUID reads a GUID as issuers write it; people have many more forms.
+// exactGUID parses a GUID in the canonical form that issuers use. It refuses the looser forms that ParseTenant accepts
+// from people.
 func exactGUID(s string) (presence.TenantID, bool) {
 	id, err := presence.ParseTenant(s)
 	return id, err == nil && strings.EqualFold(id.String(), s)
@@ -109,7 +111,8 @@ func (t *token) checkTenant() error {
 	return nil
 }
 
-// checkOwner keeps an issuer out of the tenants of others; chosen says that it could have named any.
+// checkOwner returns an error if the token's tenant may belong to another issuer. chosen is true if the token's issuer
+// was free to name any tenant.
 func (t *token) checkOwner(chosen bool) error {
 	tenant := t.id.Tenant
 	for _, other := range t.trusted.issuers {
@@ -126,8 +129,8 @@ func (t *token) checkOwner(chosen bool) error {
 	return nil
 }
 
-// FindTenant reads a tenant as an operator names it: by GUID, by the name in a Mapping or in a
-// tenant claim, or not at all where the issuers have only one. It is false unless exactly one fits.
+// FindTenant resolves a tenant's GUID, or its name in a Mapping or in a tenant claim. An empty name selects the only
+// tenant, if the issuers have just one. It reports false unless exactly one tenant matches.
 func (v *Verifier) FindTenant(name string) (presence.TenantID, bool) {
 	if id, err := presence.ParseTenant(name); err == nil {
 		return id, true

@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	// leeway covers clocks that differ, both ways.
+	// leeway is the tolerated difference between the issuer's clock and the node's, in either direction.
 	leeway = 60 * time.Second
-	// maxLife is the longest exp - iat, which limits the use of a stolen token. Tokens for a day
-	// need a margin: Entra dates iat five minutes back, so a managed identity's has 24 h 5 min.
+	// maxLife is the longest allowed lifetime of a token (exp - iat), which limits the damage of a stolen one. It
+	// exceeds a day because Entra backdates iat by five minutes, so a managed identity's token lasts 24 h 5 min.
 	maxLife = 25 * time.Hour
 )
 
-// algorithms lack "none" and the HMAC family: with them a public key becomes a password.
+// algorithms lists the accepted signature algorithms. It excludes "none" and HMAC, with which anybody who knows the
+// public key could forge a token.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// token is one token on its way through the checks, which fill in the second group of fields.
+// token holds the state of one verification. The checks fill in the second group of fields.
 type token struct {
 	ctx     context.Context
 	trusted *trusted
@@ -39,7 +40,7 @@ type token struct {
 	id             Identity
 }
 
-// checks are in the order in which they run. The error of each says what came and what is wanted.
+// checks lists the verification steps in order. The error of each step states the value found and the value expected.
 var checks = []struct {
 	reason Reason
 	run    func(*token) error
@@ -113,7 +114,7 @@ func (t *token) checkIssuer() error {
 	return nil
 }
 
-// similarIssuer returns the issuer whose name a person would take for iss, or "".
+// similarIssuer returns the configured issuer that differs from iss only in letter case or trailing slashes, or "".
 func (t *trusted) similarIssuer(iss string) string {
 	for _, url := range slices.Sorted(maps.Keys(t.issuers)) {
 		if strings.EqualFold(strings.TrimRight(url, "/"), strings.TrimRight(iss, "/")) {
@@ -132,13 +133,13 @@ func (t *token) checkSignature() error {
 }
 
 func (t *token) audienceClaim() string {
-	if t.from == nil { // Explain goes on without an issuer
+	if t.from == nil { // Explain continues even if the issuer is unknown
 		return "aud"
 	}
 	return cmp.Or(t.from.access.audienceClaim, "aud")
 }
 
-// audiences are the token's that are configured.
+// audiences returns the token's audiences that are also configured on this node.
 func (t *token) audiences() []string {
 	return slices.DeleteFunc(t.claims.list(t.audienceClaim()), func(a string) bool { return !slices.Contains(t.trusted.audiences, a) })
 }
@@ -174,11 +175,9 @@ func (t *token) checkTime() error {
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// Bearer takes the token from the request's Authorization header
-// (RFC 6750 section 2.1). It reads no query parameter and no form field: URLs
-// end up in logs. The errors are ErrMissing, also for another scheme,
-// ErrTokenTooLarge, and ErrInvalid when there are two headers or the token has
-// bytes that no token has.
+// Bearer returns the token in the request's Authorization header (RFC 6750 section 2.1). It ignores query parameters
+// and form fields, because URLs end up in logs. It returns ErrMissing if there is no Bearer header, ErrTokenTooLarge
+// for an oversized token, and ErrInvalid for several headers or invalid characters.
 func Bearer(r *http.Request) (string, error) {
 	values := r.Header.Values("Authorization")
 	if len(values) == 0 {
@@ -203,8 +202,8 @@ func Bearer(r *http.Request) (string, error) {
 
 var errAlphabet = errors.New("the token has characters that no JWT has")
 
-// tokenBytes is true when s has only base64url digits and dots, which is all
-// that a compact JWS is made of (RFC 7515 section 7.1).
+// tokenBytes reports whether s consists only of base64url characters and dots, like a compact JWS (RFC 7515 section
+// 7.1).
 func tokenBytes(s string) bool {
 	for i := range len(s) {
 		c := s[i]

@@ -12,10 +12,10 @@ import (
 	"rollcall/presence"
 )
 
-// MaxToken is the size of the largest token looked at, in bytes.
+// MaxToken is the maximum size of a token, in bytes.
 const MaxToken = 16 << 10
 
-// Identity is what a verified token says about its caller.
+// Identity describes the caller of a verified token.
 type Identity struct {
 	User        presence.UserID // zero for an application
 	Tenant      presence.TenantID
@@ -23,10 +23,10 @@ type Identity struct {
 	Application bool   // the application acts for itself, with no user
 	Scopes      Scope
 	Name        string    // display name, at most 128 bytes; may be empty
-	Expires     time.Time // from this moment on the token is refused: exp and 60 s of leeway
-	UserName    string    // the name from which User's GUID is derived; empty where the issuer gave a GUID
-	ByName      bool      // the issuer has a Mapping, so the caller may call users by name
-	IssuedMS    int64     // iat in unix ms, if the Verifier uses revocations
+	Expires     time.Time // the token is refused from this time on; it is exp plus 60 s of leeway
+	UserName    string    // the name from which User's GUID is derived; empty if the token has a GUID
+	ByName      bool      // the issuer has a Mapping, so the caller may refer to users by name
+	IssuedMS    int64     // the iat claim in Unix milliseconds; set only after UseRevocations
 }
 
 // Verifier checks tokens. It is safe for concurrent use.
@@ -37,19 +37,19 @@ type Verifier struct {
 	revocations atomic.Pointer[Revocations]
 }
 
-// trusted is one configuration, with the tokens that were accepted under it.
+// trusted is one validated configuration, with the cache of the tokens accepted under it.
 type trusted struct {
 	issuers   map[string]*issuer
-	aliases   map[string]*issuer     // by other values of iss
-	remote    map[string]*remoteKeys // of the issuers whose keys are fetched
+	aliases   map[string]*issuer     // keyed by the alternative values of iss
+	remote    map[string]*remoteKeys // keyed by iss; only for issuers whose keys are fetched
 	audiences []string
 	keyFile   string
-	config    Config // for Explain, which tries changes on a copy
+	config    Config // the original configuration; Explain tries changes on a copy
 	cache     cache
 }
 
-// New learns the configured issuers. It fails when there is none, when one is
-// misconfigured, and without Config.KeyFile when one cannot be reached.
+// New returns a Verifier and contacts the configured issuers. It fails if there is no issuer or one is misconfigured.
+// Without Config.KeyFile, it also fails if an issuer is unreachable.
 func New(ctx context.Context, c Config) (*Verifier, error) {
 	v := &Verifier{now: c.Now}
 	if v.now == nil {
@@ -62,8 +62,8 @@ func New(ctx context.Context, c Config) (*Verifier, error) {
 	return v, nil
 }
 
-// Reload replaces the configuration, all but Now and KeyFile. Issuers that stay keep their
-// keys, and every token is checked anew. After an error nothing has changed.
+// Reload replaces the configuration, except for Now and KeyFile. Issuers that remain keep their keys, and the token
+// cache is emptied. If Reload fails, nothing has changed.
 func (v *Verifier) Reload(ctx context.Context, c Config) error {
 	c.Now, c.KeyFile = v.now, v.trusted.Load().keyFile
 	next, err := c.trusted()
@@ -83,10 +83,9 @@ func (v *Verifier) Reload(ctx context.Context, c Config) error {
 	return nil
 }
 
-// Verify checks a token and says who it speaks for. A token checked before is
-// answered from memory without looking at its signature again, until it
-// expires. Errors match one of the package's kinds; their text has the reason
-// and the token's fingerprint, for the log.
+// Verify checks a token and returns the caller's identity. The signature of a cached token is not checked again. An
+// error wraps one of the package's Err values; its text has the reason and the token's fingerprint, and is meant for
+// the log.
 func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 	if raw == "" {
 		return Identity{}, ErrMissing
@@ -114,17 +113,18 @@ func tooLarge(raw string) error {
 	return fmt.Errorf("%w: %d bytes, want at most %d: have the issuer leave out groups", ErrTokenTooLarge, len(raw), MaxToken)
 }
 
-// ErrRevoked has the code of ErrInvalid, which all clients know.
+// ErrRevoked is returned for a revoked token. It reuses the code of ErrInvalid, because all clients know that code.
 var ErrRevoked = &Error{ErrInvalid.Code, "An operator has revoked the token."}
 
-// Revocations finds the revocation that refuses a token now, or nil. An application's token has no MRI.
+// Revocations returns the revocation that currently applies to a token, or nil. For an application's token, u has no
+// MRI.
 type Revocations func(u presence.UserID, application string, issued time.Time) *messages.Revocation
 
-// UseRevocations is called before the first token is verified.
+// UseRevocations makes the Verifier refuse the tokens that find matches. Call it before the first token is verified.
 func (v *Verifier) UseRevocations(find Revocations) { v.revocations.Store(&find) }
 
-// Revoked is ErrRevoked if the token of an identity is refused by now. Verify asks it every time;
-// a caller that keeps an identity must ask again.
+// Revoked returns an error that wraps ErrRevoked if the token of id has been revoked. Verify calls it for every token;
+// a caller that keeps an Identity must call it again later.
 func (v *Verifier) Revoked(id *Identity) error {
 	find := v.revocations.Load()
 	if find == nil {
@@ -144,7 +144,7 @@ func (v *Verifier) Revoked(id *Identity) error {
 		ErrRevoked, r.Mri+r.Application, stamp(time.UnixMilli(r.From)), r.Reason))
 }
 
-// noteIssued keeps iat where revocations need it.
+// noteIssued copies the iat claim into the identity if revocations are in use.
 func (v *Verifier) noteIssued(t *token) {
 	if v.revocations.Load() != nil {
 		iat, _ := t.claims.date("iat")

@@ -203,7 +203,7 @@ func TestIssuerURLPinsTenant(t *testing.T) {
 	wantErr(t, err, auth.ErrInvalid, raw)
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRefusesInvalidConfigurations(t *testing.T) {
 	p := newProvider(t)
 	rs := rs256(t, "rs")
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
@@ -246,7 +246,7 @@ func (s stayNear) RoundTrip(r *http.Request) (*http.Response, error) {
 	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 }
 
-func TestKeysComeOverTLSWhenTheIssuerDoes(t *testing.T) {
+func TestHTTPSIssuerMustServeKeysOverHTTPS(t *testing.T) {
 	key := es256(t, "ec")
 	plain := newProvider(t, key.public())
 	for name, tt := range map[string]struct {

@@ -24,7 +24,7 @@ func calendar(kind presence.EntryKind, in, lasts time.Duration) presence.Calenda
 	return presence.Calendar{Entries: []presence.Entry{{Kind: kind, Start: start.UnixMilli(), End: start.Add(lasts).UnixMilli()}}}
 }
 
-func TestCausesOfAMorning(t *testing.T) {
+func TestTimelineGivesTheCauseOfEachChange(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.members(w.add())
 		w.wantSummary(Question{}, "Shown as Offline because nothing was ever published for this user.")
@@ -182,7 +182,7 @@ func TestHistoryOutlivesEveryNode(t *testing.T) {
 	})
 }
 
-func TestCopyThatWasAwayDoesNotUndoAnErasure(t *testing.T) {
+func TestReturningReplicaDoesNotUndoAnErasure(t *testing.T) {
 	inWorld(t, func(w *world) {
 		away, other := w.pair()
 		link := w.connect("p1", presence.Mobile)

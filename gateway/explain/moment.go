@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// findMoment sets the sources, the policy and the block of the moment in question.
+// findMoment loads the sources, the policy and the block that applied at the requested time.
 func (b *builder) findMoment() error {
 	now := b.present.at
 	switch {
@@ -52,8 +52,8 @@ func (b *builder) findPast() error {
 	return nil
 }
 
-// gapBefore tells whether a change is missing before an entry of the history, or before the
-// present, which follows the last one.
+// gapBefore reports whether the history lacks a change directly before entry i. i == len(b.history) stands for the
+// present.
 func (b *builder) gapBefore(i int) bool {
 	previous := b.present.version
 	if i < len(b.history) {
@@ -75,7 +75,8 @@ func (b *builder) policyThen(t presence.TenantID) presence.Policy {
 	return presence.DefaultPolicy(t)
 }
 
-// blockedThen goes by the last change of the block before the moment, or else undoes the first one after it.
+// blockedThen reports whether the user had blocked the viewer at the requested time. It uses the last change of the
+// block before that time or, if there is none, the opposite of the first change after it.
 func (b *builder) blockedThen() bool {
 	key := presence.BlockKey(b.Viewer)
 	block, known := b.present.record.Get(key)
@@ -92,8 +93,8 @@ func (b *builder) blockedThen() bool {
 	return known && block.Value == nil
 }
 
-// since is the index of the entry with which a status began, or -1; exact is false where it
-// may have begun before that.
+// since returns the index of the history entry at which the given status began, or -1. exact is false if the status may
+// have begun earlier.
 func (b *builder) since(state presence.State) (first int, exact bool) {
 	first = -1
 	for i := b.before - 1; i >= 0 && !b.gapBefore(i+1); i-- {
@@ -105,17 +106,18 @@ func (b *builder) since(state presence.State) (first int, exact bool) {
 	return first, first == 0 && b.history[0].previous == 0
 }
 
-// shortLease is less than the lease of a connected device ever has left.
+// shortLease is a lower bound on the remaining lease of a connected device. A session with less time left has lost its
+// connection.
 const shortLease = 20 * time.Second
 
-// connected tells whether an element is a session whose lease will be renewed.
+// connected reports whether e is the session of a connected device, whose lease will be renewed.
 func (b *builder) connected(e presence.Element) bool {
 	s, ok := e.Value.(presence.Session)
 	return ok && s.Leased && (!b.At.IsZero() || timeOf(e.Expires).Sub(b.moment.at) > min(b.policy.Grace, shortLease))
 }
 
-// next is the change that did follow a past moment, or the one that comes if devices stay
-// connected and nobody does anything.
+// next returns the change that followed the requested time, or nil. For the present, it predicts the next change,
+// assuming that devices stay connected and nothing is published.
 func (b *builder) next(state presence.State) *Change {
 	if !b.At.IsZero() {
 		for _, c := range b.report.History.Entries {
@@ -147,7 +149,7 @@ func (b *builder) next(state presence.State) *Change {
 	}
 }
 
-// snapshot is a user's sources at one moment.
+// snapshot holds a user's sources and state at one point in time.
 type snapshot struct {
 	record            presence.Record
 	changed           []presence.Element
@@ -168,7 +170,7 @@ func newSnapshot(m *messages.Sources) *snapshot {
 	for i, x := range m.Elements {
 		e, err := messages.ToElement(x)
 		if err != nil {
-			continue // a kind of a later release
+			continue // skip a kind of element that only a later release knows
 		}
 		s.record.Merge(e)
 		if i < int(m.Changed) {
@@ -178,7 +180,7 @@ func newSnapshot(m *messages.Sources) *snapshot {
 	return s
 }
 
-// timeOf keeps within the years that JSON can say; 0 is the zero time.
+// timeOf converts Unix milliseconds to a time, clamped to the years that JSON can encode. 0 gives the zero time.
 func timeOf(ms int64) time.Time {
 	const endOf9999 = 253402300799999
 	if ms == 0 {
@@ -191,7 +193,7 @@ func (s *snapshot) explain() presence.Explanation {
 	return presence.Explain(&s.record, s.at, s.rules, s.state)
 }
 
-// gateway is the id of the node that a device is connected to, if that is known.
+// gateway returns the id of the node to which the device with key k was connected, or "" if that is unknown.
 func (s *snapshot) gateway(k presence.Key) string {
 	i := slices.IndexFunc(s.message.GetElements(), func(e *messages.Element) bool { return e.Key == string(k) })
 	if i < 0 || i >= len(s.message.Gateways) {
@@ -206,9 +208,9 @@ func (s *snapshot) movedTo(at time.Time) *snapshot {
 	return &moved
 }
 
-// heldUntil is an entry of the history at a moment before the next one. Leases and activity are
-// not recorded while they go on, but their end would have been. Where the sources alone no longer
-// give the recorded state, the entry stays at its own time.
+// heldUntil returns the history entry s advanced to the time at, which must be before the next entry. The history
+// records when leases and activity end, but not their renewals, so heldUntil extends them. If the advanced sources no
+// longer give the recorded status, it returns the entry at its original time.
 func (s *snapshot) heldUntil(at time.Time) *snapshot {
 	later := s.movedTo(at)
 	later.record.GraceLeases(at.UnixMilli() + 1)

@@ -9,10 +9,11 @@ import (
 	"rollcall/presence"
 )
 
-// ParseMoment reads a time as people type it, in the zone of now. "now" and nothing are the zero time.
+// ParseMoment parses a time as people type it, in the time zone of now. It returns the zero time for "now" and for an
+// empty string.
 //
-// A time of day alone is the last such time. It means the end of its minute or second, so that
-// asking for the time at which a timeline shows a change includes that change.
+// A time of day without a date means its most recent occurrence. The result is the end of the given minute or second,
+// so that asking for a time that the timeline shows includes the change at that time.
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if parse.Empty(text) {
 		return time.Time{}, nil
@@ -30,7 +31,7 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	return end, nil
 }
 
-// ParseZone reads the name of a time zone, or an offset; nothing is UTC.
+// ParseZone parses the name of a time zone or a UTC offset. An empty string means UTC.
 func ParseZone(text string) (*time.Location, error) {
 	zone, err := parse.Zone(text)
 	if err != nil {
@@ -39,7 +40,7 @@ func ParseZone(text string) (*time.Location, error) {
 	return zone, nil
 }
 
-// suppose applies one supposition to the builder's own copies.
+// suppose applies one hypothetical change, an entry of Question.If, to the builder's copy of the state.
 func (b *builder) suppose(text string) (err error) {
 	word, rest, _ := strings.Cut(strings.Join(strings.Fields(text), " "), " ")
 	switch word = strings.ToLower(word); {
@@ -60,7 +61,7 @@ func (b *builder) suppose(text string) (err error) {
 	return nil
 }
 
-// without drops the sources with a key, id, kind, name or type of device.
+// without removes the sources whose key, id, kind, name or device type equals what.
 func (b *builder) without(what string) error {
 	var others []string
 	dropped := b.moment.record.Drop(func(e presence.Element) bool {

@@ -10,19 +10,19 @@ import (
 	"rollcall/presence"
 )
 
-// Question is what a caller wants explained.
+// Question selects the user, the time and the hypothetical changes to explain.
 type Question struct {
 	User   presence.UserID
-	Viewer presence.UserID // zero: none
-	At     time.Time       // zero: now
+	Viewer presence.UserID // optional; the report then also shows this viewer's view
+	At     time.Time       // zero means now
 	If     []string
-	Zone   *time.Location // of the times in sentences
+	Zone   *time.Location // time zone for the times in the report's sentences
 
 	NodeName     func(id string) string
-	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // for If
+	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // applies the settings of a "policy" entry of If
 }
 
-// Report is the answer; docs/protocol.md has the fields.
+// Report is the explanation of a user's presence. docs/protocol.md documents the fields.
 type Report struct {
 	Summary  string            `json:"summary"`
 	User     string            `json:"user"`
@@ -42,7 +42,7 @@ type Report struct {
 	Warnings []string          `json:"warnings"`
 }
 
-// Source is what one source has said, and what has become of it.
+// Source describes the value that one source published and its effect on the presence.
 type Source struct {
 	Key        string    `json:"key"`
 	Kind       string    `json:"kind"`
@@ -56,7 +56,7 @@ type Source struct {
 	Reason     string    `json:"reason"`
 }
 
-// Viewer is what one viewer gets, and why.
+// Viewer describes the presence that one viewer sees, and the reason.
 type Viewer struct {
 	User     string            `json:"user"`
 	View     string            `json:"view"`
@@ -65,13 +65,13 @@ type Viewer struct {
 	Presence messages.ItemJSON `json:"presence"`
 }
 
-// History is the timeline, the oldest change first.
+// History lists the changes of the presence, oldest first.
 type History struct {
 	Retention string   `json:"retention"`
 	Entries   []Change `json:"entries"`
 }
 
-// Change is a cause, and the state after it.
+// Change is one change of the presence: its cause and the resulting state.
 type Change struct {
 	At           time.Time `json:"at"`
 	Availability string    `json:"availability"`
@@ -79,7 +79,7 @@ type Change struct {
 	Kind         string    `json:"kind"`
 	Cause        string    `json:"cause"`
 	Node         string    `json:"node,omitempty"`
-	Gap          bool      `json:"gap,omitempty"` // changes before it are missing
+	Gap          bool      `json:"gap,omitempty"` // the history lacks some changes directly before this one
 }
 
 // MayBeOld marks the report as stale, with the reason.
@@ -88,23 +88,23 @@ func (r *Report) MayBeOld(because string) {
 	r.Warnings = append(r.Warnings, "This may be old or incomplete: "+because+".")
 }
 
-// builder holds one report while it is made.
+// builder holds the state for building one report.
 type builder struct {
 	Question
 	report   Report
 	policies map[presence.TenantID][]presence.Policy
 	present  *snapshot
 	history  []*snapshot
-	start    time.Time // of the retention
+	start    time.Time // start of the period for which history is kept
 
-	// Of the moment in question, with the suppositions.
+	// The state at the requested time, with the hypothetical changes of Question.If applied.
 	moment  *snapshot
-	before  int // entries of history up to it
+	before  int // number of history entries up to the requested time
 	policy  presence.Policy
 	blocked bool
 }
 
-// Build answers a question. Its errors are *messages.Error: the question is at fault.
+// Build returns the report for q. Every error is a *messages.Error that describes a problem with q.
 func Build(q Question, e *actors.Evidence) (*Report, error) {
 	b := &builder{Question: q, policies: e.Policies, present: newSnapshot(e.Now)}
 	for _, m := range e.History {
@@ -160,7 +160,7 @@ var accessReasons = map[presence.Access]string{
 	presence.AccessFederated:        "their organisations federate and no block applies",
 }
 
-// addViewer puts the viewer into the summary too, where they see something else than everybody.
+// addViewer fills in Report.Viewer. If the viewer's view is restricted, it also puts that first in the summary.
 func (b *builder) addViewer(state presence.State) {
 	theirs := b.policyThen(b.Viewer.Tenant)
 	access := presence.DecideAccess(b.Viewer, b.User, presence.Compile(&theirs), presence.Compile(&b.policy), b.blocked)

@@ -8,10 +8,11 @@ import (
 	"rollcall/presence"
 )
 
-// maxEnded bounds the sources that are listed though they have ended.
+// maxEnded is the maximum number of ended sources in a report.
 const maxEnded = 5
 
-// sources has the winner first. Those that have ended are history, and go with its retention.
+// sources returns the report's sources, the winner first. Ended sources are included only within the history's
+// retention period.
 func (b *builder) sources(x *presence.Explanation) []Source {
 	inputs := slices.Clone(x.Inputs)
 	slices.SortStableFunc(inputs, func(a, b presence.Input) int {
@@ -34,7 +35,7 @@ func (b *builder) endedOfLate(e presence.Element) bool {
 	return timeOf(endOf(e)).After(b.start) && e.Stamp.Version > b.present.record.Erased()
 }
 
-// endOf is when an element expires or was cleared, unix ms.
+// endOf returns the time at which e expires or was cleared, in Unix milliseconds.
 func endOf(e presence.Element) int64 {
 	if e.Value == nil && !leaseEnded(e) {
 		return e.Stamp.Version.Millis()
@@ -68,7 +69,8 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 	return s
 }
 
-// lastWord is an element as it was before it was cleared, where the history has that.
+// lastWord returns the last value of a cleared element and the snapshot that has it. It returns e itself if e is not
+// cleared or the history has no earlier value.
 func (b *builder) lastWord(e presence.Element) (presence.Element, *snapshot) {
 	for i := b.before - 1; i >= 0 && e.Value == nil; i-- {
 		if was, _ := b.history[i].record.Get(e.Key); was.Value != nil {

@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// summary is the sentence that comes first. It sets the report's Since.
+// summary returns the report's one-sentence summary. It also sets Report.Since.
 func (b *builder) summary(x *presence.Explanation) string {
 	public := x.State.Public()
 	text := b.tense("Shown", "At "+b.clock(b.At)+" shown", "Would be shown") + " as " + stateText(public.Availability, public.Activity)
@@ -67,7 +67,7 @@ func (b *builder) because(x *presence.Explanation) string {
 	return subject(x) + b.tense(" says ", " said ", " says ") + saidText(w.Value)
 }
 
-// subject names the session that has won among the others.
+// subject returns a phrase that names the winning session, such as "the only device, a phone,".
 func subject(x *presence.Explanation) string {
 	live := 0
 	for _, in := range x.Inputs {
@@ -105,7 +105,7 @@ func (b *builder) whyNoSession() string {
 	return text
 }
 
-// lastSession is the one that has ended last before the moment.
+// lastSession returns the session that ended most recently before the requested time.
 func (b *builder) lastSession() (last presence.Element, found bool) {
 	for _, s := range slices.Backward(append(slices.Clip(b.history[:b.before]), b.moment)) {
 		for _, e := range s.record.Kind(presence.KindSession) {
@@ -178,7 +178,7 @@ func stateText(a presence.Availability, act presence.Activity) string {
 	return StatusText(a.String(), act.OrPlain(a).String())
 }
 
-// StatusText adds the activity to an availability where it says more.
+// StatusText returns the availability, followed by the activity in parentheses if that adds information.
 func StatusText(availability, activity string) string {
 	if activity == availability || activity == presence.ActInactive.String() {
 		return availability
@@ -204,8 +204,8 @@ func spanText(d time.Duration) string {
 
 func (b *builder) clock(t time.Time) string { return ClockText(t, b.present.at.In(b.Zone), "15:04") }
 
-// ClockText writes a time of day in the zone of now, with as much of the date as differs. If
-// the clocks have changed between the two times, it adds the offset.
+// ClockText formats t with layout in the time zone of now. It adds the day and the year if they differ from now's, and
+// the UTC offset if that differs.
 func ClockText(t, now time.Time, layout string) string {
 	switch t = t.In(now.Location()); {
 	case t.Year() != now.Year():

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// cause is one reason for a change. Its text is in the present tense, for past and coming changes alike.
+// cause is one reason for a change. Its text is in the present tense, so that it fits both past and future changes.
 type cause struct{ kind, text string }
 
 func newChange(s *snapshot, causes []cause) Change {
@@ -39,7 +39,7 @@ func (b *builder) timeline() []Change {
 	return b.withPolicies(list)
 }
 
-// causes are those of an entry of the history; none where it only repeats the one before.
+// causes returns the causes of history entry i. It returns none if the entry only repeats the previous one.
 func (b *builder) causes(i int) (list []cause) {
 	was, is := &snapshot{}, b.history[i]
 	if is.at.Before(b.start) {
@@ -65,7 +65,7 @@ func (b *builder) causes(i int) (list []cause) {
 	return list
 }
 
-// causeOf words an element that a commit has changed.
+// causeOf describes an element that changed between the snapshots was and is.
 func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
 	if kind, _ := e.Key.Split(); kind == presence.KindBlock {
 		return b.causeOfBlock(e)
@@ -93,7 +93,7 @@ func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
 	return cause{"publish", sourceName(e) + " is set: " + saidText(e.Value)}
 }
 
-// leaseEnded tells a device that was lost from one that has signed out.
+// leaseEnded reports whether a cleared element is a device that lost its connection, as opposed to one that signed out.
 func leaseEnded(cleared presence.Element) bool {
 	return sourceKind(cleared.Key) == "device" && cleared.Expires != 0 && cleared.Stamp.Version.Millis() >= cleared.Expires
 }
@@ -129,7 +129,8 @@ func (b *builder) causeOfBlock(e presence.Element) cause {
 	return cause{"block", "the user blocks " + who}
 }
 
-// causesByTime are what has ended, begun or faded between two moments.
+// causesByTime returns the causes that need no publish: sources that expired, began or became idle between two
+// snapshots.
 func causesByTime(was, is *snapshot) (list []cause) {
 	for _, old := range was.record.Elements() {
 		e, _ := is.record.Get(old.Key)
@@ -171,7 +172,7 @@ func calendarCauses(was, is *snapshot) (list []cause) {
 	return list
 }
 
-// withPolicies adds the changes of the user's own tenant's policy that bear on what is seen.
+// withPolicies inserts into list the changes of the user's tenant's policy that affect the visible presence.
 func (b *builder) withPolicies(list []Change) []Change {
 	was := presence.DefaultPolicy(b.User.Tenant)
 	for _, p := range b.policies[b.User.Tenant] {
@@ -189,7 +190,8 @@ func (b *builder) withPolicies(list []Change) []Change {
 	return list
 }
 
-// changedFields names no values: only administrators may read a policy.
+// changedFields returns the names of the policy fields that differ. It omits the values, because only administrators
+// may read a policy.
 func changedFields(a, b *presence.Policy) (names []string) {
 	for name, same := range map[string]bool{
 		"federation": a.Federation == b.Federation, "tenants": slices.Equal(a.List, b.List), "privacyMode": a.Privacy == b.Privacy,

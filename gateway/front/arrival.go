@@ -11,7 +11,7 @@ import (
 	"rollcall/messages"
 )
 
-// The headers by which a client dates its writes. Both hold the cluster's time in unix microseconds.
+// The headers with which a client timestamps its writes. Both hold the cluster's time in Unix microseconds.
 const (
 	headerSentAt = "Rollcall-Sent-At"
 	headerTime   = "Rollcall-Time"
@@ -29,7 +29,7 @@ func ParseSentAt(micros uint64) (time.Time, error) {
 	return time.UnixMicro(int64(micros)), nil
 }
 
-// ServeTime tells the cluster's time, by which clients date their writes.
+// ServeTime responds with the cluster's time, which clients use to timestamp their writes.
 func (f *Front) ServeTime(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	WriteJSON(w, http.StatusOK, struct {
@@ -42,15 +42,15 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return inbound.NewContext(ctx, inbound.Request{Remote: true, Socket: inbound.SocketOf(c)})
 }
 
-// withSentAt adds to a request the time at which its client has sent it, and tells such a client the
-// cluster's time.
+// withSentAt copies the client's send time from the Rollcall-Sent-At header into the request's context. If the header
+// is present, the response carries the cluster's time.
 func (f *Front) withSentAt(w *recorder, r *http.Request) (*http.Request, error) {
 	text := r.Header.Get(headerSentAt)
 	if text == "" {
 		return r, nil
 	}
 	w.dated = f
-	f.tellTime(w) // for a handler that writes nothing
+	f.tellTime(w) // sets the header now in case the handler writes nothing
 	micros, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
 		return r, errSentAt
@@ -62,8 +62,8 @@ func (f *Front) withSentAt(w *recorder, r *http.Request) (*http.Request, error) 
 	return r.WithContext(inbound.NewContext(r.Context(), request)), nil
 }
 
-// tellTime sets the cluster's time in an answer. The client's estimate lags by the age of that time, so
-// it is set again when the answer is written.
+// tellTime puts the cluster's time into a response header. It is called again just before the response is written,
+// because an older time would make the client's clock estimate lag.
 func (f *Front) tellTime(w http.ResponseWriter) {
 	w.Header().Set(headerTime, strconv.FormatInt(f.Actors.ClusterTime().UnixMicro(), 10))
 }

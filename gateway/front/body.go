@@ -18,25 +18,24 @@ import (
 	"rollcall/internal/unread"
 )
 
-// MaxBody bounds a request's body, in bytes, packed and unpacked.
+// MaxBody is the maximum size of a request body in bytes, both before and after decompression.
 const MaxBody = 64 << 10
 
-// Bounds are what the body of one kind of request may hold. More is asked once
-// before more than MaxBody bytes are read; its error refuses the request.
+// Bounds limits the size and the number of JSON values of a request body. More is called once before reading beyond
+// MaxBody bytes; if it returns an error, the request is refused.
 type Bounds struct {
 	Bytes, Values int
 	More          func() error
-	// Unknown, if set, is called with the path of each field that is not read, and no such field is refused.
+	// Unknown, if set, is called with the path of each unknown field. Misspelled fields are then not refused.
 	Unknown func(path string)
 }
 
-// Usual are the bounds of all requests for which no others are documented.
+// Usual holds the default bounds of a request body.
 var Usual = Bounds{Bytes: MaxBody, Values: MaxValues}
 
-// DecodeJSON reads a request's body into v as Decode does. The body may be
-// gzip; both its forms are bounded. An absent Content-Type counts as JSON. A
-// body that is not there is ErrBadJSON; see DecodeOptional. Fields that have no
-// effect are listed in the header Rollcall-Ignored of the answer.
+// DecodeJSON decodes the request body into v like Decode. The body may be compressed with gzip, and a missing
+// Content-Type counts as JSON. An empty body is ErrBadJSON; see DecodeOptional. Fields that have no effect are listed
+// in the response header Rollcall-Ignored.
 func DecodeJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	b, err := ReadBody(w, r)
 	if err != nil {
@@ -50,8 +49,7 @@ func DecodeJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	return err
 }
 
-// DecodeOptional is DecodeJSON for requests that need no body: an empty one
-// leaves v as it is.
+// DecodeOptional decodes the request body into v within these bounds. An empty body leaves v unchanged.
 func (most Bounds) DecodeOptional(w http.ResponseWriter, r *http.Request, v any) error {
 	b, err := most.readBody(w, r)
 	if err != nil || len(b) == 0 {
@@ -60,7 +58,7 @@ func (most Bounds) DecodeOptional(w http.ResponseWriter, r *http.Request, v any)
 	return most.Decode(b, v)
 }
 
-// ReadBody reads a request's body within the bounds of DecodeJSON.
+// ReadBody returns the decompressed request body, which is limited to MaxBody bytes.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) { return Usual.readBody(w, r) }
 
 func (most Bounds) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
@@ -85,7 +83,7 @@ func (most Bounds) readBody(w http.ResponseWriter, r *http.Request) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	return recoded(b, charset)
+	return toUTF8(b, charset)
 }
 
 func (most Bounds) readAll(body io.Reader) ([]byte, error) {
@@ -119,21 +117,21 @@ func (most Bounds) bodyError(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return ErrTooSlow
 	}
-	return ErrBadJSON.With("the body could not be read to its end, or is not gzip as it says")
+	return ErrBadJSON.With("the body is incomplete, or is not valid gzip despite its Content-Encoding")
 }
 
-// recoded is a body in UTF-8 whose Content-Type names its charset.
-func recoded(b []byte, charset string) ([]byte, error) {
+// toUTF8 converts b from a single-byte charset to UTF-8. It returns Unicode input unchanged.
+func toUTF8(b []byte, charset string) ([]byte, error) {
 	switch strings.ToLower(charset) {
 	case "", "utf-8", "utf8", "us-ascii", "ascii", "utf-16", "utf-16le", "utf-16be", "unicode":
-		return b, nil // saved.Text sees which
+		return b, nil // the JSON decoder detects UTF-16 by itself
 	case "iso-8859-1", "latin1", "windows-1252", "cp1252":
 		return charmap.Windows1252.NewDecoder().Bytes(b)
 	}
 	return nil, ErrEncoding.With("the charset in Content-Type must be utf-8 or absent")
 }
 
-// checkMedia wants JSON, or nothing said, and gives the charset that is named.
+// checkMedia returns the charset of a Content-Type header. It fails unless the header is empty or a JSON media type.
 func checkMedia(contentType string) (charset string, err error) {
 	if contentType == "" {
 		return "", nil
@@ -155,14 +153,12 @@ const (
 // Names is embedded in a request that needs to know whether a missing field may have been sent under an unknown name.
 type Names = lenientjson.Names
 
-// Decode reads one JSON value strictly: valid UTF-8, no name twice in an
-// object, nothing after it, within the bounds above. Failures of the text are
-// ErrBadJSON with the place; the answer never repeats content. Unknown names are
-// ignored, but for those that stand for a field: ErrBadRequest, when into has been
-// read.
+// Decode decodes one JSON value within the Usual bounds. Invalid syntax, duplicate names and trailing data give
+// ErrBadJSON, whose text has the position but never the content. Unknown names are ignored, unless one is a misspelling
+// of a missing field. In that case Decode fills into and returns ErrBadRequest.
 func Decode(b []byte, into any) error { return Usual.Decode(b, into) }
 
-// Decode is the function Decode within these bounds.
+// Decode is like the function Decode, but uses these bounds.
 func (most Bounds) Decode(b []byte, into any) error {
 	_, err := most.decodeKnown(b, into)
 	return err

@@ -64,7 +64,7 @@ func TestDecodeJSON(t *testing.T) {
 	}
 }
 
-func TestDecodeOptionalTakesNothing(t *testing.T) {
+func TestDecodeOptionalAcceptsAnEmptyBody(t *testing.T) {
 	s := Source{Note: "kept"}
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	if err := Usual.DecodeOptional(httptest.NewRecorder(), r, &s); err != nil || s.Note != "kept" {
@@ -72,8 +72,7 @@ func TestDecodeOptionalTakesNothing(t *testing.T) {
 	}
 }
 
-// TestTextOfABody: what was written in another charset is what is read.
-func TestTextOfABody(t *testing.T) {
+func TestBodyInAnotherCharsetIsConverted(t *testing.T) {
 	for kind, body := range map[string]string{
 		"":                                       utf16Text("\ufeff{\"note\":\"Grüße 😀\"}", binary.LittleEndian),
 		"application/json; charset=utf-8":        `{"note":"Grüße 😀"}`,
@@ -88,8 +87,8 @@ func TestTextOfABody(t *testing.T) {
 	}
 }
 
-// TestRefusedCodingNamesTheOneTaken: only a 415 about the coding has the header.
-func TestRefusedCodingNamesTheOneTaken(t *testing.T) {
+// Only a 415 that is caused by Content-Encoding has the header.
+func TestUnsupportedEncodingSetsAcceptEncoding(t *testing.T) {
 	for header, want := range map[string]string{"Content-Encoding": "gzip", "Content-Type": ""} {
 		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{}"))
 		r.Header.Set(header, "text/br")

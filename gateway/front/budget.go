@@ -13,29 +13,29 @@ import (
 	"rollcall/presence"
 )
 
-// Bounds of one request.
+// Limits on the number of users in one request.
 const (
 	MaxWatchCall = 200 // users in one watch call
 	MaxRead      = 650 // users in one read; the bound of Microsoft Graph's getPresencesByUserId
 )
 
-// callerKey is whose budget: a user, or an application in a tenant.
+// callerKey identifies the owner of a budget: a user, or an application in a tenant.
 type callerKey = presence.UserID
 
-// caller is what one caller has asked for lately.
+// caller holds the rate limit state of one user or application.
 type caller struct {
 	queries   limit.Bucket
 	evictions limit.Bucket
 	hour, day limit.Window
 }
 
-// tenantBudget bounds what a tenant's users publish together.
+// tenantBudget limits the combined publish rate of a tenant's users.
 type tenantBudget struct {
 	users   limit.Window // users who published in the last hour
 	publish limit.Bucket
 }
 
-// TakeQuery counts one read of the caller; ErrRate when there are too many.
+// TakeQuery counts one read against the caller's rate limit, and returns ErrRate if the limit is exceeded.
 func (f *Front) TakeQuery(id *auth.Identity) error {
 	now := f.Now()
 	err := error(nil)
@@ -47,8 +47,7 @@ func (f *Front) TakeQuery(id *auth.Identity) error {
 	return err
 }
 
-// Targets reads the users that a caller names, as ParseTargets does, and counts
-// them against the number of different users that one caller may ask for.
+// Targets parses a list of users like ParseTargets, and counts them against the caller's quota like TakeTargets.
 func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
 	users, err := ParseTargets(id, names, most, more)
 	if err != nil {
@@ -61,8 +60,7 @@ func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messa
 	return users, err
 }
 
-// ParseTargets reads the users that a caller names; more is the refusal of a
-// list longer than most.
+// ParseTargets parses a list of users. If the list has more than most entries, it returns the error more.
 func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
 	names = parse.List(names...)
 	if len(names) > most {
@@ -84,15 +82,14 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 	return users, nil
 }
 
-// TakeTargets counts the users that a caller asks for; ErrEnumeration when
-// there are too many different ones. An application was given its whole tenant,
-// so that only users of other tenants count for it.
+// TakeTargets counts users against the caller's quota of distinct users, and returns ErrEnumeration if the quota is
+// exceeded. An application has access to its whole tenant, so only users of other tenants count for it.
 func (f *Front) TakeTargets(id *auth.Identity, users []presence.UserID) error {
 	_, err := f.takeTargets(id, users)
 	return err
 }
 
-// takeTargets is TakeTargets that also returns the indexes of the refused users.
+// takeTargets is like TakeTargets, but also returns the indexes of the refused users.
 func (f *Front) takeTargets(id *auth.Identity, users []presence.UserID) (refused []int, err error) {
 	now := f.Now()
 	policy := f.Actors.Policy(id.Tenant)
@@ -122,18 +119,18 @@ func (f *Front) takeTargets(id *auth.Identity, users []presence.UserID) (refused
 	return refused, messages.ErrEnumeration.After(retryAfter)
 }
 
-// takePublish counts a publish against the tenant's budget: so many a minute
-// for each user that published in the last hour. A small tenant counts as one
-// of Limits.TenantUsers users, so that one user's burst is not refused here.
+// takePublish counts a publish against the tenant's budget. The budget per minute is proportional to the number of
+// users who published in the last hour. At least Limits.TenantUsers users are assumed, so that one user's burst in a
+// small tenant is not refused here.
 func (f *Front) takePublish(u presence.UserID, now time.Time) error {
 	policy := f.Actors.Policy(u.Tenant)
 	err := error(nil)
 	f.tenants.with(u.Tenant, now, func(b *tenantBudget) {
 		active := limit.Quota{Max: limit.MaxQuota, Per: time.Hour}
-		b.users.Add(maphash.Comparable(f.seed, u), now, active) // a full window counts as the most
+		b.users.Add(maphash.Comparable(f.seed, u), now, active) // if the window is full, the count stays at its maximum
 		n := max(b.users.Len(now, active), f.Limits.TenantUsers) * policy.Quotas.TenantPublishPerUser
 		if ok, wait := b.publish.Take(now, limit.Rate{Count: n, Per: time.Minute, Burst: n}); !ok {
-			err = messages.ErrPublishRate.With("the tenant publishes more than its share").After(wait)
+			err = messages.ErrPublishRate.With("the tenant has exceeded its publish rate").After(wait)
 		}
 	})
 	return err
@@ -141,13 +138,13 @@ func (f *Front) takePublish(u presence.UserID, now time.Time) error {
 
 const (
 	tableShards = 64
-	shardMax    = 2048 // entries; together 131,072
+	shardMax    = 2048 // entries per shard; 131,072 in total
 	sweepEvery  = time.Minute
-	keepUnused  = 25 * time.Hour // longer than the longest budget looks back
+	keepUnused  = 25 * time.Hour // longer than the longest quota window, which is a day
 )
 
-// table keeps a budget for each caller that was seen lately. It is bounded:
-// entries long unused go, and in a full shard the longest unused of a few.
+// table is a bounded concurrent map that holds the budgets of recent callers. It drops entries that were not used for
+// keepUnused. A full shard evicts the least recently used entry of a small sample.
 type table[K comparable, V any] struct {
 	seed   maphash.Seed
 	shards [tableShards]shard[K, V]
@@ -171,8 +168,8 @@ func (t *table[K, V]) init() {
 	}
 }
 
-// with calls f with the value of k, which is new if there was none. No other
-// call with k runs meanwhile; f must not block.
+// with calls f with the value for k, which it creates if necessary. It holds the shard's lock during the call, so f
+// must not block.
 func (t *table[K, V]) with(k K, now time.Time, f func(*V)) {
 	s := &t.shards[maphash.Comparable(t.seed, k)%tableShards]
 	s.mu.Lock()
@@ -187,7 +184,7 @@ func (t *table[K, V]) with(k K, now time.Time, f func(*V)) {
 	f(&e.value)
 }
 
-// room drops what is long unused, and one entry more if that is not enough.
+// room makes room for one entry. It drops expired entries, and evicts one more if the shard is still full.
 func (s *shard[K, V]) room(now time.Time) {
 	if now.Sub(s.swept) >= sweepEvery {
 		s.swept = now
@@ -202,7 +199,7 @@ func (s *shard[K, V]) room(now time.Time) {
 	}
 	var oldest K
 	var at time.Time
-	left := 16 // a map is walked in random order, so a few stand for all
+	left := 16 // map iteration order is random, so the first 16 entries are a random sample
 	for k, e := range s.m {
 		if at.IsZero() || e.used.Before(at) {
 			oldest, at = k, e.used

@@ -46,7 +46,7 @@ func frontAt(t *testing.T, l front.Limits) (*front.Front, *time.Time) {
 	return front.New(c), &now
 }
 
-func TestDifferentTargets(t *testing.T) {
+func TestNumberOfDistinctTargetsIsLimited(t *testing.T) {
 	f, now := frontAt(t, front.Limits{})
 	take := func(id *auth.Identity, ns ...int) error {
 		var us []presence.UserID
@@ -77,7 +77,7 @@ func TestDifferentTargets(t *testing.T) {
 	}
 }
 
-func TestApplicationsOwnTenantIsFree(t *testing.T) {
+func TestApplicationHasNoTargetQuotaInItsOwnTenant(t *testing.T) {
 	f, _ := frontAt(t, front.Limits{})
 	app := &auth.Identity{Tenant: home, App: "app", Application: true, Scopes: auth.PresenceReadAll}
 	for n := range 10 {
@@ -94,7 +94,7 @@ func TestApplicationsOwnTenantIsFree(t *testing.T) {
 	}
 }
 
-func TestQueries(t *testing.T) {
+func TestQueryRateIsLimited(t *testing.T) {
 	f, now := frontAt(t, front.Limits{Queries: limit.Rate{Count: 10, Per: time.Second, Burst: 10}})
 	for range 10 {
 		if err := f.TakeQuery(alice); err != nil {
@@ -114,7 +114,7 @@ func TestQueries(t *testing.T) {
 	}
 }
 
-func TestTenantsPublishes(t *testing.T) {
+func TestTenantPublishBudgetGrowsWithItsUsers(t *testing.T) {
 	f, now := frontAt(t, front.Limits{TenantUsers: 1})
 	publish := func(id *auth.Identity) error {
 		_, _, err := f.Publication(id, &front.Source{Source: "note", Note: "x"}, front.Origin{})

@@ -19,8 +19,8 @@ type Entry struct {
 	Message Word   `json:"message"`
 }
 
-// Word is a text. One entry with something else in its place must not keep the
-// others from being read: what was there instead is the text.
+// Word is a string that accepts any JSON value, so that one malformed calendar entry does not fail the others. A value
+// that is not a string is kept as its JSON text.
 type Word string
 
 // UnmarshalJSON never fails.
@@ -31,19 +31,19 @@ func (w *Word) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Moment is a time as it was written. Its zero value is a time that is missing.
+// Moment is a time that has not been parsed yet. The zero value means that the time is missing.
 type Moment struct {
-	ms   int64 // unix; 0: see text
+	ms   int64 // Unix milliseconds; if 0, the time is in text
 	text Word
 }
 
-// At is a moment in unix ms.
+// At returns the Moment for a time in Unix milliseconds.
 func At(ms int64) Moment { return Moment{ms: ms} }
 
-// UnmarshalJSON never fails either.
+// UnmarshalJSON stores the value unparsed and never fails.
 func (m *Moment) UnmarshalJSON(b []byte) error { return m.text.UnmarshalJSON(b) }
 
-// read returns the moment in unix ms.
+// read returns the time in Unix milliseconds.
 func (m Moment) read(now time.Time) (int64, error) {
 	switch {
 	case m.ms != 0:
@@ -55,12 +55,11 @@ func (m Moment) read(now time.Time) (int64, error) {
 	return t.UnixMilli(), err
 }
 
-// maxRefused bounds the entries that an answer names.
+// maxRefused is the maximum number of refused calendar entries that a response lists.
 const maxRefused = 20
 
-// calendar takes every entry that can be used and remembers the others for the
-// answer. The stored calendar is replaced even if no entry is left, because its
-// meetings may have been cancelled.
+// calendar keeps the valid entries and records the problems of the others in r.Refused. The stored calendar is replaced
+// even if no entry is valid, because its meetings may have been cancelled.
 func (r *reading) calendar() (presence.Mutation, error) {
 	m := presence.Mutation{Key: presence.CalendarKey}
 	if r.Clear {
@@ -70,7 +69,7 @@ func (r *reading) calendar() (presence.Mutation, error) {
 		if err := r.Lost("entries"); err != nil {
 			return m, err
 		}
-		// It is not refused, because the Go SDK leaves out an empty list.
+		// Missing entries are only a warning, because the Go SDK omits an empty list.
 		r.Warnings = append(r.Warnings, `The calendar was emptied, because the request has no field "entries".`)
 	}
 	c := presence.Calendar{Entries: []presence.Entry{}}
@@ -94,7 +93,8 @@ func (r *reading) calendar() (presence.Mutation, error) {
 	return m, nil
 }
 
-// read gives the entry, whether it can be used, and what of it cannot.
+// read converts the entry and reports whether it is usable. problem describes an invalid field, and can be set for a
+// usable entry too.
 func (e *Entry) read(now time.Time) (out presence.Entry, used bool, problem string) {
 	kind, err := presence.ParseEntryKind(string(e.Kind))
 	start, startErr := e.Start.read(now)
@@ -118,8 +118,8 @@ func (e *Entry) read(now time.Time) (out presence.Entry, used bool, problem stri
 	return out, true, problem
 }
 
-// ParseTime reads a time of the years 1 to 9999. Without an offset of its own it is
-// one of zone, and an error where that is nil.
+// ParseTime parses a time in the years 1 to 9999. A time without an offset is interpreted in zone, and is an error if
+// zone is nil.
 func ParseTime(text string, zone *time.Location) (time.Time, error) {
 	t, err := parse.Reference{Zone: zone}.Time(text)
 	if err != nil {

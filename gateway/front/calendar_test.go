@@ -13,7 +13,7 @@ import (
 
 const meeting = `"kind":"meeting","start":"2026-11-22T09:00:00Z","end":"2026-11-22T10:00:00Z"`
 
-// unusable entries with what the answer says of each.
+// unusable maps invalid entries to the problem that the response reports.
 var unusable = map[string]string{
 	`{"kind":"meeting","start":"2026-11-22T09:00:00Z","end":"2026-11-22T09:00:00Z"}`: ": has no length",
 	`{"kind":"meeting","start":"2026-11-22T10:00:00Z","end":"2026-11-22T09:00:00Z"}`: ": ends before it begins",
@@ -31,9 +31,9 @@ var unusable = map[string]string{
 	`{"kind":"outOfOffice","start":"2026-11-22T09:00:00Z","end":"2026-11-22T25:00:00Z","message":"bye"}`: ".end: no such day",
 }
 
-// TestCalendarEntryByEntry mixes entries by chance: those that can be used are
-// taken, in their order, and each of the others is named with its place.
-func TestCalendarEntryByEntry(t *testing.T) {
+// Valid and invalid entries are mixed at random. The valid ones keep their order, and each invalid one is reported with
+// its index.
+func TestCalendarKeepsValidEntriesAndReportsTheOthers(t *testing.T) {
 	bad := make([]string, 0, len(unusable))
 	for e := range unusable {
 		bad = append(bad, e)
@@ -77,8 +77,7 @@ func calendarOf(t *testing.T, entries string) (*Source, presence.Calendar) {
 	return s, m.Value.(presence.Calendar)
 }
 
-// TestCalendarOfNothingUsable empties the stored one, and says why.
-func TestCalendarOfNothingUsable(t *testing.T) {
+func TestCalendarWithoutValidEntriesIsEmptied(t *testing.T) {
 	for e, want := range unusable {
 		if s, c := calendarOf(t, "["+e+"]"); len(c.Entries) != 0 || len(s.Refused) != 1 || !strings.HasPrefix(s.Refused[0], "entries[0]"+want) {
 			t.Errorf("%s: %v, refused %q", e, c.Entries, s.Refused)
@@ -89,8 +88,7 @@ func TestCalendarOfNothingUsable(t *testing.T) {
 	}
 }
 
-// TestLongReply: who is away is shown so, with or without a reply that fits.
-func TestLongReply(t *testing.T) {
+func TestOutOfOfficeEntryIsKeptIfItsReplyIsTooLong(t *testing.T) {
 	s, c := calendarOf(t, `[{"kind":"outOfOffice","start":"2026-11-22T09:00:00Z","end":"2026-11-23T09:00:00Z","message":"`+strings.Repeat("x", 1121)+`"}]`)
 	if len(c.Entries) != 1 || c.Entries[0].Message != "" || len(s.Refused) != 1 || s.Refused[0] != "entries[0].message: left out, has 1121 bytes, at most 1120 fit" {
 		t.Errorf("%+v, refused %q", c, s.Refused)

@@ -16,19 +16,19 @@ import (
 	"rollcall/limit"
 )
 
-// ConnLimiter counts connections: those of HTTP requests as the server reports them,
-// and the sockets and streams that live on by themselves.
+// ConnLimiter limits a node's connections. It counts two kinds: plain HTTP connections, which the server reports
+// through ConnState, and sockets and streams, which call Acquire.
 type ConnLimiter struct {
 	limits  Limits
-	usage   *usage.Ledger // nil: refusals are not ranked
+	usage   *usage.Ledger // counts refusals by address; may be nil
 	proxies Proxies
 	now     func() time.Time
 
-	refused func(Refused) // is told of connections that are closed unheard
+	refused func(Refused) // called when a connection is closed because of a limit
 
 	mu       sync.Mutex
-	most     int // connections of all kinds that there are files for
-	total    int // sockets
+	most     int // maximum number of connections of both kinds, derived from the limit of open files
+	total    int // number of open sockets and streams
 	http     requestConns
 	sockets  map[netip.Addr]int
 	requests addressConns
@@ -38,7 +38,7 @@ type ConnLimiter struct {
 	measure  func() int64
 }
 
-// memoryEvery is how often the memory in use is read.
+// memoryEvery is the minimum interval between two measurements of memory use.
 const memoryEvery = 250 * time.Millisecond
 
 func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
@@ -53,15 +53,15 @@ func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
 	}
 }
 
-// memoryInUse is what GOMEMLIMIT bounds.
+// memoryInUse returns the amount of memory that counts against GOMEMLIMIT.
 func memoryInUse() int64 {
 	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(s)
 	return int64(s[0].Value.Uint64() - s[1].Value.Uint64())
 }
 
-// source64 is what counts as one source: an IPv4 address, an IPv6 network of 64
-// bits. All callers without an address are one source.
+// source64 returns the key for per-address limits: the IPv4 address, or the /64 prefix of an IPv6 address. All
+// unparsable addresses share the zero key.
 func source64(remote string) netip.Addr {
 	at, err := netip.ParseAddrPort(remote)
 	if err != nil {
@@ -78,14 +78,14 @@ func source64(remote string) netip.Addr {
 	return p.Addr()
 }
 
-// ConnSlot is one socket's place among those that a node takes.
+// ConnSlot is a reservation for one socket or stream.
 type ConnSlot struct {
 	limiter *ConnLimiter
 	from    netip.Addr
 }
 
-// Acquire admits one socket or stream of a remote address, as http.Request has
-// it, or says why not. Release must be called when it has ended.
+// Acquire reserves a slot for a socket or stream, or returns the limit that was reached. remote has the form of
+// http.Request.RemoteAddr. The caller must call Release when the connection ends.
 func (l *ConnLimiter) Acquire(remote string) (ConnSlot, error) {
 	from := source64(remote)
 	now := l.now()
@@ -107,11 +107,10 @@ func (l *ConnLimiter) Acquire(remote string) (ConnSlot, error) {
 	return ConnSlot{l, from}, nil
 }
 
-// spread is when to come back: 1 to 30 s, so that those who were refused
-// together do not return together.
+// spread returns a random retry delay of 1 to 30 s, so that clients that were refused together do not return together.
 func spread() time.Duration { return time.Second + rand.N(29*time.Second) }
 
-// short says whether memory is short, from a reading at most memoryEvery old.
+// short reports whether memory use has reached Limits.Memory. The measurement may be up to memoryEvery old.
 func (l *ConnLimiter) short(now time.Time) bool {
 	if l.limits.Memory == 0 {
 		return false
@@ -122,15 +121,15 @@ func (l *ConnLimiter) short(now time.Time) bool {
 	return l.memory >= l.limits.Memory
 }
 
-// Scarce says whether memory is so short that refusing newcomers is not enough:
-// 92 % of GOMEMLIMIT where newcomers are refused at 85 %.
+// Scarce reports whether memory is so short that refusing new connections is not enough. By default, new connections
+// are refused at 85 % of GOMEMLIMIT, and memory is scarce at 92 %.
 func (l *ConnLimiter) Scarce() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.short(l.now()) && l.memory >= l.limits.Memory/85*92
 }
 
-// Release gives the place back. It is called once.
+// Release frees the slot. It must be called exactly once.
 func (s ConnSlot) Release() {
 	s.limiter.mu.Lock()
 	defer s.limiter.mu.Unlock()
@@ -144,21 +143,21 @@ func drop(m map[netip.Addr]int, a netip.Addr) {
 	}
 }
 
-// socketsOf leaves a sixteenth of the connections to plain requests, as those of
+// socketsOf returns how many of the connections may be sockets. A sixteenth is reserved for plain requests, such as
 // health checks.
 func socketsOf(connections int) int { return connections - connections/16 }
 
-// SetMax sets how many connections of all kinds there are files for.
+// SetMax sets the maximum total number of connections, which the caller derives from the limit of open files.
 func (l *ConnLimiter) SetMax(connections int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.most = connections
 }
 
-// ConnState counts the server's connections by source and closes those beyond
-// the limit: http.Server.ConnState.
+// ConnState is the http.Server.ConnState hook of the public listener. It counts connections by address and closes
+// connections that exceed a limit.
 func (l *ConnLimiter) ConnState(c net.Conn, s http.ConnState) {
-	c = bare(c) // its RemoteAddr never waits
+	c = bare(c) // RemoteAddr of a PROXY protocol connection would block until the header arrives
 	if s == http.StateNew && !l.attribute(c, c.RemoteAddr()) {
 		return
 	}
@@ -169,8 +168,8 @@ func (l *ConnLimiter) ConnState(c net.Conn, s http.ConnState) {
 	l.count(c, s)
 }
 
-// attribute counts a connection for its source; false means that it was closed.
-// Those of a trusted proxy carry the requests of many, and are not counted.
+// attribute counts c against the limit of its source address, and returns false if it closed c. Connections of trusted
+// proxies are not counted, because they carry the requests of many clients.
 func (l *ConnLimiter) attribute(c net.Conn, source net.Addr) bool {
 	remote, now := source.String(), l.now()
 	if l.proxies.trusts(hostAddr(remote)) {
@@ -189,8 +188,7 @@ func (l *ConnLimiter) attribute(c net.Conn, source net.Addr) bool {
 	return surplus != c
 }
 
-// OperatorState is ConnState for the administration, where addresses do not
-// matter.
+// OperatorState is the ConnState hook of the admin listener. It applies no per-address limit.
 func (l *ConnLimiter) OperatorState(c net.Conn, s http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,18 +199,18 @@ func (l *ConnLimiter) count(c net.Conn, s http.ConnState) {
 	l.http.track(c, s)
 	if s == http.StateNew && l.total+l.http.size() > l.most {
 		l.refused(RefusedFiles)
-		l.http.closeIdlest() // this one, if no other is silent
+		l.http.closeIdlest() // closes c itself if no other connection is idle
 	}
 }
 
-// Sockets is the number of sockets and streams that are open.
+// Sockets returns the number of open sockets and streams.
 func (l *ConnLimiter) Sockets() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.total
 }
 
-// SetLimits replaces Sockets, PerAddress and Handshakes. Open connections stay, also beyond a lower limit.
+// SetLimits replaces the limits Sockets, PerAddress and Handshakes. Connections that exceed a lowered limit stay open.
 func (l *ConnLimiter) SetLimits(to Limits) {
 	to = to.defaults()
 	l.mu.Lock()
@@ -220,28 +218,29 @@ func (l *ConnLimiter) SetLimits(to Limits) {
 	l.limits.Sockets, l.limits.PerAddress, l.limits.Handshakes = to.Sockets, to.PerAddress, to.Handshakes
 }
 
-// Limits are those in force; Config.Limits are those of the start.
+// Limits returns the current limits. Config.Limits keeps the values from the start.
 func (l *ConnLimiter) Limits() Limits {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.limits
 }
 
-// firstRequestTime is how long a new connection keeps its place without a request.
+// firstRequestTime is how long a new connection is protected from eviction while it has sent no request.
 const firstRequestTime = time.Second
 
-// addressConns are the connections of HTTP requests by source. At a source's limit an idle
-// one gives way to a new one: a probe may share its address with any number of clients.
+// addressConns tracks plain HTTP connections by source address. When an address is at its limit, a new connection
+// evicts an idle one, because a health probe may share its address with many clients.
 type addressConns struct {
 	source map[net.Conn]netip.Addr
-	idle   map[netip.Addr]map[net.Conn]time.Time // from when on; zero: a request is under way
+	idle   map[netip.Addr]map[net.Conn]time.Time // the time since which each connection is idle; zero during a request
 }
 
 func newAddressConns() addressConns {
 	return addressConns{source: make(map[net.Conn]netip.Addr), idle: make(map[netip.Addr]map[net.Conn]time.Time)}
 }
 
-// add returns the connection that has to go, which may be c, or nil.
+// add registers c. It returns the connection that must be closed to stay within the limit, which may be c itself, or
+// nil.
 func (a *addressConns) add(c net.Conn, from netip.Addr, most int, now time.Time) (surplus net.Conn) {
 	if len(a.idle[from]) >= most {
 		if surplus = a.idlest(from, now); surplus == nil {
@@ -266,7 +265,7 @@ func (a *addressConns) idlest(from netip.Addr, now time.Time) (found net.Conn) {
 	return found
 }
 
-// track follows what the server reports about a connection that was added.
+// track records a state change of a connection that was registered with add.
 func (a *addressConns) track(c net.Conn, s http.ConnState, now time.Time) {
 	from, counted := a.source[c]
 	if !counted {
@@ -290,23 +289,22 @@ func (a *addressConns) remove(c net.Conn) {
 	}
 }
 
-// requestConns are the connections of HTTP requests. Those between two requests, or
-// before the first, wait in the order in which they fell silent: at the limit
-// a new connection takes the place of the one that is silent longest.
+// requestConns tracks all plain HTTP connections, and keeps the idle ones in the order in which they became idle. At
+// the limit, a new connection evicts the one that has been idle longest.
 type requestConns struct {
-	places map[net.Conn]*list.Element // nil: a request is under way
-	silent list.List                  // of net.Conn
+	places map[net.Conn]*list.Element // each connection's element in silent; nil during a request
+	silent list.List                  // the idle connections, oldest first
 }
 
 func newRequestConns() requestConns { return requestConns{places: make(map[net.Conn]*list.Element)} }
 
 func (c *requestConns) size() int { return len(c.places) }
 
-// track follows what the server reports about a connection.
+// track records a state change of a connection.
 func (c *requestConns) track(nc net.Conn, s http.ConnState) {
 	at, here := c.places[nc]
 	if !here && s != http.StateNew {
-		return // it had to go
+		return // the connection was evicted
 	}
 	if at != nil {
 		c.silent.Remove(at)
@@ -321,7 +319,7 @@ func (c *requestConns) track(nc net.Conn, s http.ConnState) {
 	}
 }
 
-// closeIdlest closes the connection that is silent longest.
+// closeIdlest closes the connection that has been idle longest.
 func (c *requestConns) closeIdlest() {
 	if first := c.silent.Front(); first != nil {
 		nc := c.silent.Remove(first).(net.Conn)
@@ -330,12 +328,12 @@ func (c *requestConns) closeIdlest() {
 	}
 }
 
-// hangUp closes a connection without a word that might have to wait.
+// hangUp closes the underlying connection. It sends no TLS close alert, because that write could block.
 func hangUp(nc net.Conn) {
-	_ = bare(nc).Close() // the server sees it and reports StateClosed
+	_ = bare(nc).Close() // the server notices and reports StateClosed
 }
 
-// bare is the connection under TLS and the PROXY protocol.
+// bare returns the connection underneath any TLS and PROXY protocol wrappers.
 func bare(nc net.Conn) net.Conn {
 	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {
 		return bare(outer.NetConn())
@@ -343,10 +341,10 @@ func bare(nc net.Conn) net.Conn {
 	return nc
 }
 
-// Refused is why a connection was closed before anybody was heard.
+// Refused is the reason why a connection was closed before it sent a request.
 type Refused string
 
-// The reasons, as the metric has them.
+// The reasons. Their values are the labels of the metric rollcall_connections_refused_total.
 const (
 	RefusedAddress     Refused = "address"
 	RefusedFiles       Refused = "files"
@@ -356,13 +354,13 @@ const (
 
 var unheard = map[Refused]string{
 	RefusedAddress:     "connections of one address are closed: there are too many (--max-sockets-per-address)",
-	RefusedFiles:       "connections that say nothing are closed for new ones: raise the limit of open files",
+	RefusedFiles:       "idle connections are being closed to make room for new ones: raise the limit of open files",
 	RefusedError:       "connections cannot be accepted",
 	RefusedProxyHeader: "a connection of a trusted proxy is closed: its PROXY header cannot be read",
 }
 
-// RefuseConnection counts a connection that was closed unheard or not accepted,
-// and says so once a minute.
+// RefuseConnection counts a connection that was dropped or could not be accepted, and logs a warning at most once a
+// minute.
 func (f *Front) RefuseConnection(why Refused, about ...any) {
 	f.metrics.connections.WithLabelValues(string(why)).Inc()
 	f.refused.Warn("clients", unheard[why], about...)

@@ -15,7 +15,7 @@ func limiterFor(l Limits) (*ConnLimiter, *time.Time) {
 	return newConnLimiter(l.defaults(), func() time.Time { return now }), &now
 }
 
-func TestSocketsInTotal(t *testing.T) {
+func TestTotalNumberOfSocketsIsLimited(t *testing.T) {
 	l, _ := limiterFor(Limits{Sockets: 2})
 	first, err := l.Acquire("10.0.0.1:1")
 	if err != nil {
@@ -34,7 +34,7 @@ func TestSocketsInTotal(t *testing.T) {
 	}
 }
 
-func TestSocketsOfOneAddress(t *testing.T) {
+func TestSocketsPerAddressAreLimited(t *testing.T) {
 	for name, tt := range map[string]struct {
 		same, other string
 	}{
@@ -122,7 +122,7 @@ func TestMemoryGuard(t *testing.T) {
 	}
 }
 
-// addressed is a connection of a given source that notes its end.
+// addressed is a fake connection with a given remote address. It records whether it was closed.
 type addressed struct {
 	net.Conn
 	from   string
@@ -137,7 +137,7 @@ type stringAddr string
 func (stringAddr) Network() string  { return "tcp" }
 func (a stringAddr) String() string { return string(a) }
 
-func TestRequestConnectionsOfOneAddress(t *testing.T) {
+func TestHTTPConnectionsPerAddressAreLimited(t *testing.T) {
 	l, _ := limiterFor(Limits{PerAddress: 2})
 	open := func(from string) *addressed {
 		c := &addressed{from: from}
@@ -158,9 +158,8 @@ func TestRequestConnectionsOfOneAddress(t *testing.T) {
 	}
 }
 
-// When there are no files for more connections, who comes takes the place of the
-// one that is silent longest; who is being answered keeps its own.
-func TestSilentConnectionsGiveWay(t *testing.T) {
+// A connection with a request in progress is never evicted.
+func TestLongestIdleConnectionIsEvictedAtTheFileLimit(t *testing.T) {
 	l, _ := limiterFor(Limits{})
 	reasons := map[Refused]int{}
 	l.refused = func(why Refused) { reasons[why]++ }
@@ -200,7 +199,6 @@ func TestSilentConnectionsGiveWay(t *testing.T) {
 	}
 }
 
-// Sockets leave places for plain requests.
 func TestSocketsLeaveFilesForRequests(t *testing.T) {
 	l, _ := limiterFor(Limits{})
 	l.SetMax(16)

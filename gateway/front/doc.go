@@ -1,16 +1,12 @@
-// Package front is what every surface of the gateway shares before it speaks to
-// an actor: who calls and what the token allows, what a body may look like, what
-// a published source means, how much a caller may ask for, and how a refusal is
-// worded.
+// Package front holds the steps that all client protocols share before they call an actor: authenticating the caller,
+// decoding the body, converting a published source, applying rate limits and quotas, and formatting errors.
 //
-// It owns the caller's budgets and the counts of connections, all in memory and
-// all bounded. It never stores anything, never speaks a protocol of its own, and
-// logs no content: neither tokens nor presence nor bodies.
+//	request ─▶ Wrap: request id, panics, access log
+//	             └▶ protocol: Authenticate ─▶ Decode ─▶ Publication / Targets ─▶ actors
+//	                                └──────────┴─ any error ─▶ WriteError
 //
-//	request ─▶ Wrap: id, panic, access log
-//	             └▶ surface: Authenticate ─▶ Decode ─▶ Publication / Targets ─▶ actors
-//	                               └──────────┴─ any error ─▶ WriteError: one table
+// It owns the callers' budgets and the connection counts, which are in memory and bounded. It stores nothing on disk
+// and never logs tokens, presence or request bodies.
 //
-// Promises: the tenant comes from the token and from nowhere else; every error
-// has exactly one status and one code, whatever surface it leaves by.
+// The caller's tenant comes only from the token. Every error has the same code and HTTP status in all protocols.
 package front

@@ -15,7 +15,7 @@ import (
 	"rollcall/messages"
 )
 
-// Refusals that only a front end gives.
+// Errors that the gateway itself returns to clients.
 var (
 	ErrBadJSON     = lenientjson.ErrBadJSON
 	ErrTooLarge    = &messages.Error{Code: "too_large", Text: "the body is larger than 64 KiB"}
@@ -35,7 +35,7 @@ var (
 	ErrConflict    = actors.ErrPolicyVersion
 )
 
-// statuses is the one table from codes to HTTP.
+// statuses maps each error code to its HTTP status, for all protocols.
 var statuses = map[string]int{
 	"bad_request":      http.StatusBadRequest,
 	"bad_json":         http.StatusBadRequest,
@@ -79,8 +79,8 @@ var statuses = map[string]int{
 	"storage_low":           http.StatusInsufficientStorage,
 }
 
-// Refusal gives the code and the text behind any error. An unknown error
-// is "internal", without the error's own text.
+// Refusal converts any error to the code and text that a client gets. An unknown error becomes "internal", and its own
+// text is dropped.
 func Refusal(err error) *messages.Error {
 	var token *auth.Error
 	if errors.As(err, &token) {
@@ -91,14 +91,14 @@ func Refusal(err error) *messages.Error {
 		return e
 	}
 	e := messages.ErrorOf(err)
-	// The rules' errors begin with what broke and end with the package's name for it.
+	// Errors of package presence end with ": presence: <sentinel>". Clients get only the part before it.
 	if text, _, own := strings.Cut(e.Text, ": presence: "); own {
 		return e.With(text)
 	}
 	return e
 }
 
-// usersError is a refusal that only some users of a request have caused.
+// usersError is an error that was caused by only some of the users in a request.
 type usersError struct {
 	error
 	users []string
@@ -125,7 +125,7 @@ func RefusedUsers(err error) []string {
 	return nil
 }
 
-// Status is the HTTP status of a code; 500 for an unknown one.
+// Status returns the HTTP status for an error code, or 500 for an unknown code.
 func Status(code string) int {
 	if s, ok := statuses[code]; ok {
 		return s
@@ -133,8 +133,7 @@ func Status(code string) int {
 	return http.StatusInternalServerError
 }
 
-// RetryAfter is what the Retry-After header says: whole seconds, rounded up;
-// empty when waiting does not help.
+// RetryAfter formats d for the Retry-After header, in seconds rounded up. It returns "" if d is not positive.
 func RetryAfter(d time.Duration) string {
 	if d <= 0 {
 		return ""
@@ -142,19 +141,19 @@ func RetryAfter(d time.Duration) string {
 	return strconv.Itoa(int(math.Ceil(d.Seconds())))
 }
 
-// ErrorBody is an error in JSON, in answers and in socket frames.
+// ErrorBody is the JSON form of an error in HTTP responses and socket frames.
 type ErrorBody struct {
 	Code         string `json:"code"`
 	Message      string `json:"message"`
 	RetryAfterMS int64  `json:"retryAfterMs,omitempty"`
 }
 
-// Body gives a refusal the form of the wire.
+// Body returns the JSON form of e.
 func Body(e *messages.Error) ErrorBody {
 	return ErrorBody{e.Code, e.Text, e.RetryAfterMS()}
 }
 
-// WriteError answers a request with an error.
+// WriteError writes err as a JSON response with the matching status.
 func WriteError(w http.ResponseWriter, err error) {
 	e := Refusal(err)
 	Head(w, e)
@@ -167,8 +166,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	}{body{Body(e), RefusedUsers(err)}})
 }
 
-// Head sets the headers that belong to an error: Retry-After, and how to
-// authenticate.
+// Head sets the Retry-After and WWW-Authenticate headers if they apply to e.
 func Head(w http.ResponseWriter, e *messages.Error) {
 	if s := RetryAfter(e.RetryAfter); s != "" {
 		w.Header().Set("Retry-After", s)
@@ -178,7 +176,7 @@ func Head(w http.ResponseWriter, e *messages.Error) {
 	}
 }
 
-// WriteJSON answers with a JSON body that no cache may keep.
+// WriteJSON writes body as a JSON response that must not be cached.
 func WriteJSON(w http.ResponseWriter, status int, body any) {
 	b, err := json.Marshal(body)
 	if err != nil {
@@ -189,11 +187,11 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_, _ = w.Write(b) // the caller is gone: nobody to tell
+	_, _ = w.Write(b) // an error means that the client has disconnected
 }
 
-// Actor is an error of a call to an actor as callers are told it: the code of
-// the refusal, or "internal" with the error in the log.
+// Actor converts an error from an actor call to the error for the client. An unexpected error is logged and becomes
+// "internal".
 func (f *Front) Actor(err error) error {
 	if err == nil {
 		return nil

@@ -71,7 +71,7 @@ func TestWriteError(t *testing.T) {
 	}
 }
 
-func TestAWaitIsRoundedUp(t *testing.T) {
+func TestRetryDelayIsRoundedUp(t *testing.T) {
 	for wait, want := range map[time.Duration]int64{
 		0: 0, 1: 1, time.Millisecond: 1, 99*time.Millisecond + 1: 100, limit.Never: limit.Never.Milliseconds(),
 	} {

@@ -20,34 +20,34 @@ import (
 	"rollcall/wheel"
 )
 
-// Config says what a Front stands on. All but Webhooks, Usage, Limits, Origins, Proxies and the functions after it are required.
+// Config configures a Front. Actors, Verifier, Base, Now, Wheel, Log and Registerer are required.
 type Config struct {
 	Actors     *actors.System
-	Webhooks   *webhooks.Notifier // nil: nobody can subscribe to calls
-	Usage      *usage.Ledger      // nil: one that nobody collects
+	Webhooks   *webhooks.Notifier // if nil, webhook subscriptions are not available
+	Usage      *usage.Ledger      // if nil, New creates a ledger that is never collected
 	Verifier   *auth.Verifier
-	Base       string // public URL of the node without a slash at its end
+	Base       string // the node's public URL, without a trailing slash
 	Now        func() time.Time
 	Wheel      *wheel.Wheel
 	Log        *slog.Logger
 	Registerer prometheus.Registerer
 	Limits     Limits
-	Origins    []string // other than the node's own whose pages may do as those, as https://host
+	Origins    []string // origins of other web pages that may call the node, such as https://host
 	Proxies    Proxies
 
-	LogRequests func() bool     // whether each request gets a line in the log; nil: no
-	Unreachable func() []string // ids of gateways that have just dropped out of the cluster; nil: none
+	LogRequests func() bool     // reports whether to log every request; nil means false
+	Unreachable func() []string // returns the ids of gateways that recently dropped out of the cluster; may be nil
 }
 
-// Limits are those of one node; a field that is zero is the default. Limits that a
-// tenant may lower are in its policy.
+// Limits holds the limits of one node. A zero field selects the default. Limits that a tenant can lower are in its
+// policy instead.
 type Limits struct {
-	Sockets     int        // in total; 15,000
-	PerAddress  int        // connections of one source address; 200
-	Handshakes  limit.Rate // new sockets; 500 a second
-	Queries     limit.Rate // reads of one user or application; 10 a second
-	TenantUsers int        // users that a tenant's publish budget counts at least; 100
-	Memory      int64      // bytes in use from which no socket is taken; 85 % of GOMEMLIMIT
+	Sockets     int        // open sockets and streams; default 15,000
+	PerAddress  int        // connections from one address; default 200
+	Handshakes  limit.Rate // rate of new sockets; default 500 per second
+	Queries     limit.Rate // rate of reads by one user or application; default 10 per second
+	TenantUsers int        // minimum number of users assumed for a tenant's publish budget; default 100
+	Memory      int64      // memory use in bytes at which new sockets are refused; default 85 % of GOMEMLIMIT
 }
 
 func (l Limits) defaults() Limits {
@@ -69,13 +69,13 @@ func (l Limits) defaults() Limits {
 	return l
 }
 
-// Front is the admission that all surfaces share. It is safe for concurrent use.
+// Front holds the authentication, limits and budgets that all client protocols share. It is safe for concurrent use.
 type Front struct {
 	Config
-	Applications applications.Seen // whose tokens were accepted
+	Applications applications.Seen // the applications whose tokens this node has accepted
 
 	Conns   *ConnLimiter
-	Panics  *panics.Log // of connections
+	Panics  *panics.Log // handles panics in connections' goroutines
 	seed    maphash.Seed
 	callers table[callerKey, caller]
 	tenants table[presence.TenantID, tenantBudget]
@@ -86,7 +86,7 @@ type Front struct {
 	tokenRefusals *prometheus.CounterVec
 }
 
-// New checks nothing: its parts were checked when they were made.
+// New returns a Front. It does not validate c.
 func New(c Config) *Front {
 	c.Limits = c.Limits.defaults()
 	if c.Usage == nil {
@@ -134,7 +134,7 @@ func newCounts(r prometheus.Registerer) *counts {
 			Namespace: "rollcall", Name: "enumeration_refused_total", Help: "Requests for too many different users.",
 		}),
 	}
-	m.requests.WithLabelValues("5xx") // an alert sees a counter's first step only if it was there before
+	m.requests.WithLabelValues("5xx") // create the series at 0, or an alert would miss its first increase
 	for why := range unheard {
 		m.connections.WithLabelValues(string(why))
 	}

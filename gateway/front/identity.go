@@ -17,7 +17,7 @@ import (
 	"rollcall/presence"
 )
 
-// Authenticate says who makes a request.
+// Authenticate verifies the request's bearer token and returns the caller's identity.
 func (f *Front) Authenticate(r *http.Request) (*auth.Identity, error) {
 	raw, err := auth.Bearer(r)
 	if err != nil {
@@ -27,8 +27,8 @@ func (f *Front) Authenticate(r *http.Request) (*auth.Identity, error) {
 	return f.Identify(r.Context(), raw)
 }
 
-// Identify says whose a token is. A refusal is logged with its reason, which
-// the caller is not told.
+// Identify verifies a token and returns its identity. The detailed reason for a refusal is logged, and is not sent to
+// the client.
 func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error) {
 	id, err := f.Verifier.Verify(ctx, raw)
 	if err != nil {
@@ -51,14 +51,15 @@ func (f *Front) refuseToken(err error) {
 	}
 }
 
-// ParseUser reads one user that a caller names. Where the caller's issuer has no
-// names for users, what is no id is a mistake.
+// ParseUser parses a user that the caller has named. It accepts a name instead of an id only if the caller's issuer
+// identifies users by name.
 func ParseUser(id *auth.Identity, text string) (presence.UserID, error) {
 	u, _, err := parse.User(text, id.Tenant, id.ByName)
 	return u, err
 }
 
-// UserNames are the names in a list of users, and the caller's own.
+// UserNames maps the users in list that are given by name, and the caller, to their names. It returns nil if the
+// caller's issuer does not use names.
 func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
 	if !id.ByName {
 		return nil
@@ -75,7 +76,7 @@ func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
 	return names
 }
 
-// Require refuses with ErrForbidden an identity that has none of the scopes.
+// Require returns ErrForbidden unless id has at least one of the scopes.
 func Require(id *auth.Identity, any auth.Scope) error {
 	if id.Scopes.Any(any) {
 		return nil
@@ -83,8 +84,8 @@ func Require(id *auth.Identity, any auth.Scope) error {
 	return messages.ErrForbidden.With(id.Missing(any))
 }
 
-// Viewer is who reads on behalf of an identity. An application reads as itself:
-// a name of its tenant that no user has.
+// Viewer returns the user id under which id reads presence. For an application this is an id in its tenant that no user
+// can have.
 func Viewer(id *auth.Identity) presence.UserID {
 	if !id.Application {
 		return id.User
@@ -96,8 +97,8 @@ func Viewer(id *auth.Identity) presence.UserID {
 	return presence.UserID{Tenant: id.Tenant, MRI: mri}
 }
 
-// Name is how a caller of tenant home calls a user: by MRI at home, with the
-// tenant elsewhere.
+// Name formats u for a caller in the tenant home: the MRI alone if u is in that tenant, otherwise with the tenant as a
+// prefix.
 func Name(u presence.UserID, home presence.TenantID) string {
 	if u.Tenant == home {
 		return u.MRI
@@ -105,15 +106,13 @@ func Name(u presence.UserID, home presence.TenantID) string {
 	return u.String()
 }
 
-// EndpointID reads the id of an endpoint that a client names, as CheckEndpoint
-// allows it.
+// EndpointID normalizes an endpoint id from a client and validates it with CheckEndpoint.
 func EndpointID(text string) (string, error) {
 	id := presence.PlainID(text)
 	return id, CheckEndpoint(id)
 }
 
-// CheckEndpoint allows the ids that clients may choose for their endpoints: 1
-// to 64 of A-Z a-z 0-9 . _ : -
+// CheckEndpoint returns an error unless id consists of 1 to 64 characters from A-Z a-z 0-9 . _ : -
 func CheckEndpoint(id string) error {
 	ok := id != "" && len(id) <= 64
 	for i := 0; ok && i < len(id); i++ {
@@ -127,8 +126,8 @@ func CheckEndpoint(id string) error {
 	return nil
 }
 
-// EndpointOwner is whose endpoints an identity uses. Applications with ids that cannot be in a
-// name have one Viewer, but must not get each other's lists and connections.
+// EndpointOwner returns the user id that owns the endpoints of id. Applications whose ids are not valid in an MRI share
+// one Viewer, so it appends a hash of the id to keep their watch lists and connections apart.
 func EndpointOwner(id *auth.Identity) presence.UserID {
 	owner := Viewer(id)
 	if !id.Application {
@@ -140,11 +139,12 @@ func EndpointOwner(id *auth.Identity) presence.UserID {
 	return owner
 }
 
-// evictionRate is bounded because each endpoint may leave a list on the disk for a day.
+// evictionRate limits how fast a user can replace endpoints, because each endpoint may leave a watch list on disk for a
+// day.
 var evictionRate = limit.Rate{Count: 1, Per: time.Second, Burst: 300}
 
-// Attach connects a client to its endpoint. Where the user has as many endpoints as allowed, a
-// new one takes the place of one without a connection.
+// Attach connects a client to its endpoint. If the user already has the maximum number of endpoints, it evicts one that
+// has no connection.
 func (f *Front) Attach(ctx context.Context, a actors.Attach) (*actors.Link, error) {
 	for {
 		link, err := f.Actors.Attach(ctx, a)
@@ -152,7 +152,7 @@ func (f *Front) Attach(ctx context.Context, a actors.Attach) (*actors.Link, erro
 			return link, err
 		}
 		if ok, wait := f.takeEviction(a.Key.User); !ok {
-			return nil, messages.ErrEndpoints.With("the user makes new endpoints too fast: wait, or use an endpoint id again").After(wait)
+			return nil, messages.ErrEndpoints.With("the user creates endpoints too fast: wait, or reuse an endpoint id").After(wait)
 		}
 		if !f.Actors.Evict(ctx, a.Key.User) {
 			return nil, err

@@ -46,7 +46,7 @@ func TestMisspelledFieldsOfASource(t *testing.T) {
 	}
 }
 
-// many further names, which make an object's list a long one.
+// many returns n extra JSON members, to exercise objects with many names.
 func many(n int) string {
 	s := ""
 	for i := range n {
@@ -55,9 +55,8 @@ func many(n int) string {
 	return s
 }
 
-// TestNamesThatAreIgnored: what was written for another node, or carries names of
-// its sender's own, is taken as ever.
-func TestNamesThatAreIgnored(t *testing.T) {
+// Fields of newer clients and a sender's own fields are ignored.
+func TestUnrelatedUnknownFieldsAreIgnored(t *testing.T) {
 	for _, text := range []string{
 		`{"source":"note"}`, `{"source":"calendar"}`, `{"source":"note","note":"","trace":"1"}`,
 		`{"source":"calendar","entries":[],"events":[]}`, `{"source":"note","clear":true,"content":"x"}`,

@@ -12,11 +12,11 @@ import (
 	"rollcall/internal/unread"
 )
 
-// pages are the origins, other than the node's own, whose pages the operator
-// lets in, in the form that browsers send.
+// pages is the set of foreign origins that the operator allows, in the form in which browsers send them.
 type pages map[string]bool
 
-// readPages says of what no page can have for its origin that it opens nothing.
+// readPages normalizes the configured origins, and logs a warning for each invalid one. An origin without a scheme
+// allows both http and https.
 func readPages(typed []string, log *slog.Logger) pages {
 	p := make(pages)
 	for _, text := range typed {
@@ -30,38 +30,37 @@ func readPages(typed []string, log *slog.Logger) pages {
 				p[o] = true
 				continue
 			}
-			log.Warn("an origin opens nothing: name each one by itself, as https://app.example.com", "origin", text)
+			log.Warn("an origin is invalid and has no effect: list each origin separately, such as https://app.example.com", "origin", text)
 			break
 		}
 	}
 	return p
 }
 
-// implied are the ports that go without saying.
-var implied = map[string]string{"http": "80", "https": "443"}
+// defaultPorts holds the default port of each scheme.
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
-// origin is that of a URL as browsers write it: letter case, the scheme's own
-// port and everything behind the host do not count.
+// origin returns the origin of a URL as a browser sends it: in lower case, without the default port and without a path.
 func origin(text string) (string, bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme == "" || u.Hostname() == "" || strings.Contains(u.Host, "*") {
 		return "", false
 	}
 	host := strings.ToLower(u.Hostname())
-	if ascii, err := idna.Lookup.ToASCII(host); err == nil { // an address, say, stays as it is
+	if ascii, err := idna.Lookup.ToASCII(host); err == nil { // a host that IDNA rejects, such as an IPv6 address, stays unchanged
 		host = ascii
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}
-	if port := u.Port(); port != "" && port != implied[u.Scheme] {
+	if port := u.Port(); port != "" && port != defaultPorts[u.Scheme] {
 		host += ":" + port
 	}
 	return u.Scheme + "://" + host, true
 }
 
-// Admits tells whether the operator has named the origin of a page, also by the
-// public URL: behind a proxy Host need not be that.
+// Admits reports whether page is a configured origin or the origin of the node's public URL. It does not use the Host
+// header, which can differ from the public URL behind a proxy.
 func (f *Front) Admits(page string) bool {
 	o, ok := origin(page)
 	own, _ := origin(f.Base)
@@ -72,13 +71,11 @@ func (f *Front) Admits(page string) bool {
 const (
 	pageMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
 	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + unread.Header + ", " + unread.UnknownHeader
-	pageAge     = "7200" // seconds for which a browser need not ask again, the most that Chromium takes
+	pageAge     = "7200" // seconds for which a browser may cache a preflight result; Chromium's maximum
 )
 
-// Pages lets pages of the named origins use next as the node's own do: their
-// browsers may send what they ask about, and show them the answer. A browser
-// asks without a token, so it is answered before next is. A page of any other
-// origin gets no CORS header, and its origin is logged.
+// Pages adds CORS to next for the configured origins. It answers preflight requests itself, because they carry no
+// token. A page of any other origin gets no CORS header, and its origin is logged.
 func (f *Front) Pages(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page := r.Header.Get("Origin")
@@ -107,7 +104,7 @@ func (f *Front) Pages(next http.Handler) http.Handler {
 			return
 		}
 		h.Set("Access-Control-Expose-Headers", pageReads)
-		r.Header.Set("Sec-Fetch-Site", "same-origin") // the operator has said so
+		r.Header.Set("Sec-Fetch-Site", "same-origin") // later checks treat a configured origin like the node's own
 		next.ServeHTTP(w, r)
 	})
 }
@@ -121,12 +118,12 @@ func (f *Front) logForeignOrigin(page, host string) {
 	f.refused.Warn("clients", "a page's origin is not allowed: add it with --origin if the page is yours", "origin", ratelog.Truncate(page))
 }
 
-// ValidOrigin reports whether a text of Config.Origins lets any page in.
+// ValidOrigin reports whether text is a usable entry of Config.Origins.
 func ValidOrigin(text string) bool {
 	return len(readPages([]string{text}, slog.New(slog.DiscardHandler))) > 0
 }
 
-// SetOrigins replaces Config.Origins for requests and sockets to come.
+// SetOrigins replaces Config.Origins for future requests and sockets.
 func (f *Front) SetOrigins(origins []string) {
 	p := readPages(origins, f.Log)
 	f.pages.Store(&p)

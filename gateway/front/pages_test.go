@@ -11,7 +11,7 @@ import (
 	"rollcall/cluster/ratelog"
 )
 
-func TestOriginsAsTypedAndAsSent(t *testing.T) {
+func TestConfiguredOriginsMatchTheFormThatBrowsersSend(t *testing.T) {
 	for typed, want := range map[string]struct{ yes, no string }{
 		"https://app.example.com":          {"https://app.example.com", "http://app.example.com https://example.com https://app.example.com.evil.example null"},
 		"https://app.example.com/":         {"https://app.example.com", "https://app.example.com:8443"},
@@ -43,7 +43,7 @@ func TestOriginsAsTypedAndAsSent(t *testing.T) {
 	}
 }
 
-func TestOriginsThatNoPageHas(t *testing.T) {
+func TestInvalidOriginsAdmitNoPage(t *testing.T) {
 	for _, typed := range []string{"", "*", "https://*.example.com", "null", "file:///home/me/page.html", "https://", "https://app.example.com:port"} {
 		var log strings.Builder
 		got := readPages([]string{typed}, slog.New(slog.NewTextHandler(&log, nil)))
@@ -54,7 +54,7 @@ func TestOriginsThatNoPageHas(t *testing.T) {
 			}
 			continue
 		}
-		if len(got) > 0 || strings.Count(log.String(), "opens nothing") != 1 {
+		if len(got) > 0 || strings.Count(log.String(), "has no effect") != 1 {
 			t.Errorf("--origin %q: %v, log %q", typed, got, log.String())
 		}
 	}

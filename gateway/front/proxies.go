@@ -16,10 +16,10 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 )
 
-// Proxies are the networks of reverse proxies whose word on a client's address is believed.
+// Proxies lists the networks of reverse proxies that are trusted to report a client's address.
 type Proxies []netip.Prefix
 
-// ParseProxies reads addresses and networks in CIDR notation.
+// ParseProxies parses IP addresses and networks in CIDR notation.
 func ParseProxies(typed []string) (Proxies, error) {
 	var p Proxies
 	for _, text := range strings.Fields(strings.Join(typed, " ")) {
@@ -42,7 +42,7 @@ func (p Proxies) trusts(a netip.Addr) bool {
 	return slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(a) })
 }
 
-// Forwarded gives the requests of trusted proxies their client's address as RemoteAddr.
+// Forwarded returns a handler that replaces the RemoteAddr of requests from trusted proxies with the client's address.
 func (p Proxies) Forwarded(next http.Handler) http.Handler {
 	if len(p) == 0 {
 		return next
@@ -56,8 +56,8 @@ func (p Proxies) Forwarded(next http.Handler) http.Handler {
 	})
 }
 
-// client believes neither header where the two disagree: most proxies write one, and
-// pass the other on as the client has sent it.
+// client returns the client's address from X-Forwarded-For or Forwarded. If the two headers disagree, it returns peer:
+// most proxies write only one of them and pass the other on as the client sent it.
 func (p Proxies) client(peer netip.Addr, h http.Header) netip.Addr {
 	plain, standard := h.Values("X-Forwarded-For"), h.Values("Forwarded")
 	byPlain, byStandard := p.firstUntrusted(peer, plain, hostAddr), p.firstUntrusted(peer, standard, forwardedFor)
@@ -70,8 +70,8 @@ func (p Proxies) client(peer netip.Addr, h http.Header) netip.Addr {
 	return peer
 }
 
-// firstUntrusted follows the hops back while they are trusted. The part further left is the
-// client's own text, so it is not parsed: an open quotation mark there hides nothing.
+// firstUntrusted reads the list of hops from right to left and returns the first untrusted address. It does not parse
+// the text further left, which the client controls, so an unclosed quotation mark there cannot hide later hops.
 func (p Proxies) firstUntrusted(at netip.Addr, lines []string, parse func(string) netip.Addr) netip.Addr {
 	for hops := strings.Join(lines, ","); p.trusts(at); {
 		hops = strings.TrimRight(hops, ", \t")
@@ -85,9 +85,9 @@ func (p Proxies) firstUntrusted(at netip.Addr, lines []string, parse func(string
 	return at
 }
 
-// forwardedFor reads one element of Forwarded (RFC 7239 section 4).
+// forwardedFor returns the address in one element of a Forwarded header (RFC 7239 section 4).
 func forwardedFor(element string) (a netip.Addr) {
-	if strings.Count(element, `"`)%2 != 0 { // the comma before it came inside the client's Host
+	if strings.Count(element, `"`)%2 != 0 { // the element was split at a comma inside a quoted Host that the client chose
 		return a
 	}
 	seen := false
@@ -96,7 +96,7 @@ func forwardedFor(element string) (a netip.Addr) {
 		if !strings.EqualFold(name, "for") {
 			continue
 		}
-		if seen { // one of the two came inside the client's Host
+		if seen { // one of the two "for" pairs was injected through the client's Host
 			return netip.Addr{}
 		}
 		a, seen = hostAddr(strings.Trim(value, `"`)), true
@@ -104,7 +104,7 @@ func forwardedFor(element string) (a netip.Addr) {
 	return a
 }
 
-// hostAddr reads an address with or without a port; what is none gives the zero value.
+// hostAddr parses an address with an optional port. It returns the zero Addr for invalid input.
 func hostAddr(text string) netip.Addr {
 	text = strings.TrimSpace(text)
 	if inner, ok := strings.CutPrefix(text, "["); ok {
@@ -116,9 +116,8 @@ func hostAddr(text string) netip.Addr {
 	return a.Unmap().WithZone("")
 }
 
-// ProxyProtocol lets connections of trusted proxies begin with a header of the PROXY
-// protocol, version 1 or 2, which has to come within the timeout. It is optional,
-// since probes come from the same networks.
+// ProxyProtocol wraps l so that connections from trusted proxies may begin with a PROXY protocol header, version 1 or
+// 2. The header must arrive within timeout. It is optional, because health probes come from the same networks.
 func (f *Front) ProxyProtocol(l net.Listener, timeout time.Duration) net.Listener {
 	return &proxyListener{Listener: l, front: f, timeout: timeout}
 }
@@ -137,21 +136,22 @@ func (l *proxyListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// proxiedConn reads the header in the connection's own goroutine. Unlike the library's
-// connection it keeps no buffer afterwards, so that sockets can use the descriptor.
+// proxiedConn reads the PROXY header on first use, so that Accept does not block. Unlike the connection type of
+// go-proxyproto it keeps no buffer afterwards, which lets a WebSocket read from the file descriptor directly.
 type proxiedConn struct {
 	*net.TCPConn
 	listener *proxyListener
 
 	once   sync.Once
 	client net.Addr
-	early  []byte // came together with the header
+	early  []byte // bytes that were read together with the header and not yet returned
 }
 
-// NetConn is the connection with the proxy's own address.
+// NetConn returns the underlying connection, whose RemoteAddr is the proxy's.
 func (c *proxiedConn) NetConn() net.Conn { return c.TCPConn }
 
-// RemoteAddr waits for the header. net/http asks for it before it sets any deadline.
+// RemoteAddr waits for the header and returns the client's address. net/http calls it before it sets any deadline, so
+// readHeader may reset the deadline.
 func (c *proxiedConn) RemoteAddr() net.Addr {
 	c.once.Do(c.readHeader)
 	return c.client

@@ -48,7 +48,7 @@ func FuzzForwarded(f *testing.F) {
 	})
 }
 
-func TestIdleConnectionsGiveWayToAProbeOfTheirAddress(t *testing.T) {
+func TestProbeEvictsAnIdleConnectionOfItsAddress(t *testing.T) {
 	l, now := limiterFor(Limits{PerAddress: 3})
 	var all []*addressed
 	open := func(states ...http.ConnState) *addressed {

@@ -15,7 +15,7 @@ import (
 	"rollcall/presence"
 )
 
-// Source is what a publish says, in the words of the JSON protocol.
+// Source is the JSON form of a publish request.
 type Source struct {
 	Names
 	Source       string  `json:"source"`
@@ -34,20 +34,19 @@ type Source struct {
 	User         string  `json:"user"`
 	IdleMS       *int64  `json:"idleMs"`
 
-	// Refused is what Publication has left out, each with its reason; the rest is
-	// taken.
+	// Refused lists the parts that Publication left out, each with the reason. The rest of the source is published.
 	Refused []string `json:"-"`
 
-	// Lasting is the duration of a client that sends it as a number, instead of Duration.
+	// Lasting is used instead of Duration by clients that send the duration as a number.
 	Lasting time.Duration `json:"-"`
 
-	// Warnings say what Publication has done that the publisher may not have meant.
+	// Warnings describe effects of the publish that the caller may not have intended. Publication sets them.
 	Warnings []string `json:"-"`
 
-	noteOmitted bool // the JSON of a note has no field note, not even an empty one
+	noteOmitted bool // the source is a note, and its JSON has no "note" field at all
 }
 
-// findOmitted is given the JSON that s was decoded from.
+// findOmitted sets s.noteOmitted from text, the JSON that s was decoded from.
 func (s *Source) findOmitted(text []byte) {
 	if s.Note != "" || s.Clear || !strings.EqualFold(presence.PlainID(s.Source), "note") {
 		return
@@ -56,21 +55,21 @@ func (s *Source) findOmitted(text []byte) {
 	s.noteOmitted = json.Unmarshal(text, &fields) == nil && fields.Note == nil
 }
 
-// Origin is where a publish comes from: the endpoint whose session a "client"
-// source sets, and its device.
+// Origin identifies the endpoint and the device that a publish comes from. A "client" source sets that endpoint's
+// session.
 type Origin struct {
-	Endpoint string // empty: none, and "client" is refused
+	Endpoint string // if empty, a "client" source is refused
 	Device   presence.Device
 }
 
-// maxLasting bounds notes and locations that end by themselves.
+// maxLasting is the longest duration that can be given for a note or a location.
 const maxLasting = presence.MaxPreferred
 
-// source is how one kind of source is read and who may publish it.
+// source describes how one kind of source is parsed and who may publish it.
 type source struct {
-	app    auth.Scope // what an application needs; none: users only
+	app    auth.Scope // an application needs one of these scopes; 0 if only users may publish the source
 	read   func(*reading) (presence.Mutation, error)
-	fields string // that count, beside those of every source
+	fields string // the JSON fields that this kind uses, in addition to the common ones
 }
 
 var sources = map[string]source{
@@ -83,14 +82,14 @@ var sources = map[string]source{
 	"location":  {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).location, "key locationType placeId duration"},
 }
 
-// kind reads the source's name, in any case.
+// kind normalizes s.Source and looks up its description, ignoring letter case.
 func (s *Source) kind() (source, bool) {
 	s.Source = strings.ToLower(presence.PlainID(s.Source))
 	kind, ok := sources[s.Source]
 	return kind, ok
 }
 
-// Fields are those that count for the kind of source.
+// Fields returns the names of the JSON fields that apply to this kind of source.
 func (s *Source) Fields() []string {
 	kind, _ := s.kind()
 	own := kind.fields
@@ -100,10 +99,9 @@ func (s *Source) Fields() []string {
 	return append(strings.Fields(own), "source", "user", "clear")
 }
 
-// Publication turns a source into what the user's actor is asked: whom it is
-// about and the change. It checks the token's scopes, the form of every field
-// and the tenant's budget. Package presence checks the values
-// when they are applied, all but durations and text that are needed here.
+// Publication converts a source to a publish request, and returns it with the user whose presence it changes. It checks
+// the token's scopes, the syntax of every field and the tenant's publish budget. Most values are validated later, when
+// package presence applies them.
 func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.UserID, actors.Publish, error) {
 	kind, ok := s.kind()
 	if !ok {
@@ -128,8 +126,8 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 	return user, actors.Publish{Device: device(id, o), Mutations: []presence.Mutation{m}, Received: now}, nil
 }
 
-// publisher is whose presence a publish is about: a user's own, or that of
-// somebody of the application's tenant.
+// publisher returns the user whose presence a publish changes. A user may publish only for themselves, and an
+// application for any user of its tenant.
 func publisher(id *auth.Identity, named string, app auth.Scope) (presence.UserID, error) {
 	if !id.Application {
 		if err := Require(id, auth.PresenceReadWrite); err != nil {
@@ -152,7 +150,7 @@ func publisher(id *auth.Identity, named string, app auth.Scope) (presence.UserID
 	}
 	u, err := ParseUser(id, named)
 	if err != nil {
-		return u, messages.ErrBadID.With("user must name whom the application publishes for")
+		return u, messages.ErrBadID.With("user must be the id of the user for whom the application publishes")
 	}
 	if u.Tenant != id.Tenant || !u.Tracked() {
 		return u, messages.ErrForbidden.With("an application publishes for users of its own tenant only")
@@ -160,7 +158,7 @@ func publisher(id *auth.Identity, named string, app auth.Scope) (presence.UserID
 	return u, nil
 }
 
-// device names the source of a publish for the rate of one device.
+// device returns the key under which a publish counts against the per-device rate limit.
 func device(id *auth.Identity, o Origin) string {
 	switch {
 	case id.Application:
@@ -171,7 +169,7 @@ func device(id *auth.Identity, o Origin) string {
 	return "http:" + id.App
 }
 
-// reading is one source on its way to a mutation.
+// reading holds the state for converting one Source to a mutation.
 type reading struct {
 	*Source
 	origin Origin
@@ -192,7 +190,7 @@ func (r *reading) mutation(kind source) (presence.Mutation, error) {
 	return m, nil
 }
 
-// lasting is the duration asked for; 0 when there is none.
+// lasting returns the requested duration, or 0 if there is none.
 func (r *reading) lasting() (time.Duration, error) {
 	if r.Duration == "" {
 		return r.Lasting, nil
@@ -204,8 +202,8 @@ func (r *reading) lasting() (time.Duration, error) {
 	return d, nil
 }
 
-// until is the end of a source that may last at most longest, by default for
-// usual; usual 0 means that it need not end.
+// until returns the expiry time of the source in Unix milliseconds, or 0 if it does not expire. usual is the default
+// duration and longest is the maximum.
 func (r *reading) until(usual, longest time.Duration) (int64, error) {
 	d, err := r.lasting()
 	if err != nil {
@@ -223,8 +221,8 @@ func (r *reading) until(usual, longest time.Duration) (int64, error) {
 	return r.now.Add(d).UnixMilli(), nil
 }
 
-// pair reads availability and activity; the activity may be left out where there is a plain
-// one of the availability's name. If a name is unknown, legal words the pairs of the source.
+// pair parses availability and activity. An omitted activity defaults to the one with the availability's name. If a
+// name is unknown, the error lists the pairs that legal accepts.
 func (r *reading) pair(legal func(presence.Availability, presence.Activity) error) (presence.Availability, presence.Activity, error) {
 	field := "availability"
 	a, err := presence.ParseAvailability(r.Availability)
@@ -242,7 +240,7 @@ func (r *reading) pair(legal func(presence.Availability, presence.Activity) erro
 func (r *reading) client() (presence.Mutation, error) {
 	m := presence.Mutation{Key: presence.SessionKey(r.origin.Endpoint)}
 	if r.origin.Endpoint == "" {
-		return m, messages.ErrBadRequest.With("a client source needs the endpoint that it lives with")
+		return m, messages.ErrBadRequest.With("a client source needs an endpoint id")
 	}
 	if r.Clear {
 		return m, nil
@@ -253,8 +251,8 @@ func (r *reading) client() (presence.Mutation, error) {
 	return m, err
 }
 
-// used is when the device was used last, unix ms; 0 if the client does not say so.
-// Clients tell how long ago that was: their clocks may be wrong.
+// used returns the time of the device's last use in Unix milliseconds, or 0 if the client did not report it. Clients
+// send an idle duration instead of a time, because their clocks may be wrong.
 func (r *reading) used() int64 {
 	if r.IdleMS == nil {
 		return 0
@@ -290,7 +288,7 @@ func (r *reading) preferred() (presence.Mutation, error) {
 		return m, nil
 	}
 	if r.Activity == "" && strings.EqualFold(presence.PlainID(r.Availability), "Offline") {
-		r.Activity = "OffWork" // to appear offline is the only way to prefer it
+		r.Activity = "OffWork" // Offline/OffWork is the only legal preferred pair with Offline
 	}
 	a, act, err := r.pair(presence.CheckPreferred)
 	if err != nil {
@@ -305,7 +303,7 @@ func (r *reading) preferred() (presence.Mutation, error) {
 	return m, err
 }
 
-// note without content removes the note, as an emptied input field does.
+// note sets the user's note. An empty text removes the note.
 func (r *reading) note() (presence.Mutation, error) {
 	m := presence.Mutation{Key: presence.NoteKey}
 	if r.Clear {
@@ -323,7 +321,8 @@ func (r *reading) note() (presence.Mutation, error) {
 	return m, err
 }
 
-// checkOmittedNote refuses a note that has properties but no text: it was not meant to be removed.
+// checkOmittedNote handles a request without a "note" field. It refuses one that sets pinned or duration, because the
+// caller did not mean to remove the note.
 func (r *reading) checkOmittedNote() error {
 	switch {
 	case !r.noteOmitted:
@@ -335,7 +334,7 @@ func (r *reading) checkOmittedNote() error {
 	return nil
 }
 
-// maxCall is the longest time that a call counts without being published again.
+// maxCall is the longest time that a call stays in effect without being published again.
 const maxCall = 4 * time.Hour
 
 func (r *reading) call() (presence.Mutation, error) {
@@ -349,8 +348,8 @@ func (r *reading) call() (presence.Mutation, error) {
 	return m, err
 }
 
-// location sets one layer. Unspecified is what Graph shows where no location
-// exists: without a place it removes that of the layer.
+// location sets the manual, automatic or scheduled work location. The type "unspecified" without a place removes that
+// location, because Graph uses this type to mean "no location".
 func (r *reading) location() (presence.Mutation, error) {
 	layers := map[string]presence.Layer{
 		"": presence.Manual, "manual": presence.Manual, "automatic": presence.Automatic, "scheduled": presence.Scheduled,

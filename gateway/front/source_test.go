@@ -139,7 +139,7 @@ func TestClear(t *testing.T) {
 	}
 }
 
-func TestSourcesRefuse(t *testing.T) {
+func TestInvalidSourcesAreRefused(t *testing.T) {
 	for text, code := range map[string]string{
 		`{"source":"client","availability":"Busy"} no endpoint`: "bad_request",
 		`{"source":"client"}`:                                                                        "bad_state",
@@ -178,7 +178,7 @@ func TestSourcesRefuse(t *testing.T) {
 	}
 }
 
-func TestWhoPublishes(t *testing.T) {
+func TestWhoMayPublishForWhom(t *testing.T) {
 	home := presence.TenantID{1}
 	alice := presence.UserID{Tenant: home, MRI: "8:alice"}
 	user := &auth.Identity{User: alice, Tenant: home, Scopes: auth.PresenceReadWrite}
@@ -223,8 +223,7 @@ func TestWhoPublishes(t *testing.T) {
 	}
 }
 
-// Whatever a source says, reading it neither panics nor gives a change that the
-// rules of presence refuse with anything but a refusal of theirs.
+// No source may cause a panic, or a mutation that package presence rejects with an unexpected error.
 func FuzzSource(f *testing.F) {
 	for _, s := range []string{
 		`{"source":"client","availability":"Busy"}`, `{"source":"app","key":"k","availability":"Away","duration":"PT5M"}`,

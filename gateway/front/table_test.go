@@ -27,7 +27,7 @@ func TestTableIsBounded(t *testing.T) {
 	}
 }
 
-func TestTableForgetsTheUnused(t *testing.T) {
+func TestTableDropsUnusedEntries(t *testing.T) {
 	var tb table[int, int]
 	tb.init()
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)

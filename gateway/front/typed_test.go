@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// TestTextStaysAsItWasSent: nothing is trimmed, joined or composed.
+// Text is not trimmed, joined or normalized.
 func TestTextStaysAsItWasSent(t *testing.T) {
 	for _, s := range []string{
 		"back at 3\r\n", "out till 3\r\n\r\n call Bob\t!", "a\u2028b\u2029c\u0085d\ve", "\ufeffGru\u0308ße", "\u00a0two  blanks ",
@@ -32,8 +32,7 @@ func TestTextStaysAsItWasSent(t *testing.T) {
 	}
 }
 
-// TestNamesAsTheyAreTyped: what the screen shows can be typed.
-func TestNamesAsTheyAreTyped(t *testing.T) {
+func TestDisplayNamesOfValuesAreAccepted(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"source":" Preferred","availability":"Do not disturb"}`:                            "DoNotDisturb/DoNotDisturb",
 		`{"source":"preferred","availability":" offline\n"}`:                                 "Offline/OffWork",
@@ -47,8 +46,7 @@ func TestNamesAsTheyAreTyped(t *testing.T) {
 	}
 }
 
-// TestFitted: values as programs write them that know one kind only.
-func TestFitted(t *testing.T) {
+func TestValuesAreConvertedToTheFieldsType(t *testing.T) {
 	type in struct {
 		Text   string
 		Yes    bool
@@ -79,9 +77,8 @@ func plainly(v any) string {
 	return fmt.Sprint(string(b), err)
 }
 
-// TestWhyItIsRefused: the answer names the field or the place, the cause, and what
-// may stand there instead.
-func TestWhyItIsRefused(t *testing.T) {
+// The error names the field or the position, the cause, and the accepted form.
+func TestErrorsExplainInvalidInput(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"source":"note","note":"a\u0007"}`:                           "note: character 2 is U+0007",
 		`{"source":"note","note":"` + strings.Repeat("x", 281) + `"}`:  "note: has 281 characters, at most 280",
@@ -111,7 +108,7 @@ func TestWhyItIsRefused(t *testing.T) {
 	}
 }
 
-func TestQueryNames(t *testing.T) {
+func TestMisspelledQueryParametersAreRefused(t *testing.T) {
 	for query, want := range map[string]string{
 		"after=x&follow=true": "", "trace=1": "", "": "", "since=x": `"after"`, "token=x": `"after"`, "folow=true": `"follow"`,
 	} {

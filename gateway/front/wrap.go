@@ -19,11 +19,11 @@ import (
 	"rollcall/messages"
 )
 
-// MaxFields bounds the header fields of a request.
+// MaxFields is the maximum number of header fields in a request.
 const MaxFields = 64
 
-// Wrap is around every surface: it names the request, bounds its header, turns
-// a panic into 500, and counts, times and logs it.
+// Wrap returns the middleware that all routes share. It assigns a request id, limits the number of header fields, turns
+// a panic into status 500, and records the request in the metrics and the log.
 func (f *Front) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		began := time.Now()
@@ -54,7 +54,7 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 	})
 }
 
-// routeOf is the pattern that the innermost router has matched, never the client's own text.
+// routeOf returns the route pattern that matched r, for use as a metric label. It never returns text from the client.
 func routeOf(r *http.Request) string {
 	if r.Pattern == "" {
 		return "other"
@@ -62,8 +62,9 @@ func routeOf(r *http.Request) string {
 	return r.Pattern
 }
 
-// logRequest writes one line, without query and content, where the operator has asked for it, whatever
-// the log's level. Status 500 is a bug and always has its line, which a user finds by the request's id.
+// logRequest logs the request without its query and body if Config.LogRequests asks for it. The line bypasses the
+// logger's level, except for routine requests at debug level. Status 500 indicates a bug and is always logged, so that
+// it can be found by the request id.
 func (f *Front) logRequest(r *http.Request, id string, status int, took time.Duration) {
 	at := level(r.URL.Path, status)
 	switch {
@@ -74,11 +75,11 @@ func (f *Front) logRequest(r *http.Request, id string, status int, took time.Dur
 	}
 	line := slog.NewRecord(time.Now(), at, "request", 0)
 	line.Add("method", cut(r.Method), "path", cut(r.URL.Path), "status", status, "ms", took.Milliseconds(), "from", r.RemoteAddr, "id", id)
-	_ = f.Log.Handler().Handle(r.Context(), line) // there is nowhere else to say it
+	_ = f.Log.Handler().Handle(r.Context(), line) // a failure to log cannot be reported
 }
 
-// level keeps out of the usual log what machines ask every few seconds, and the
-// acknowledgements of clients with server-sent events that were taken.
+// level returns the log level for a request. Routine requests get the debug level: health probes, metric scrapes, and
+// successful acknowledgements of event streams.
 func level(path string, status int) slog.Level {
 	switch path {
 	case "/livez", "/readyz", "/metrics", "/admin/v1/cluster":
@@ -90,8 +91,8 @@ func level(path string, status int) slog.Level {
 	return slog.LevelInfo
 }
 
-// requestID names the request in the answer and in the log, and echoes the
-// client's own name for it if that is a plain one.
+// requestID generates an id for the request and sets it as a response header. It also echoes a well-formed
+// client-request-id header.
 func requestID(w http.ResponseWriter, r *http.Request) string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -111,7 +112,7 @@ func fields(r *http.Request) int {
 	return n
 }
 
-// cut bounds what a stranger can write into the log.
+// cut truncates client-supplied text before it is logged.
 func cut(s string) string {
 	if len(s) > 128 {
 		return s[:128]
@@ -121,10 +122,10 @@ func cut(s string) string {
 
 func (f *Front) panicked(w *recorder, id string, v any) {
 	if err, ok := v.(error); ok && errors.Is(err, http.ErrAbortHandler) {
-		panic(v) // the way of a handler to drop the connection
+		panic(v) // the handler wants net/http to drop the connection
 	}
 	f.metrics.panics.Inc()
-	what := fmt.Sprintf("%T", v) // the value may be what a user wrote
+	what := fmt.Sprintf("%T", v) // log only the type, because the value may contain user data
 	if bug, ok := v.(runtime.Error); ok {
 		what = bug.Error()
 	}
@@ -134,17 +135,18 @@ func (f *Front) panicked(w *recorder, id string, v any) {
 	}
 }
 
-// recorder keeps the status for the log.
+// recorder wraps a ResponseWriter to record the status, the size and the time of the response.
 type recorder struct {
 	http.ResponseWriter
 	meter   *usage.Meter
-	upgrade bool // was asked for
+	upgrade bool // the request has an Upgrade header
 	status  int
 	opened  time.Time // when the connection became a socket or stream
-	dated   *Front    // tells the time in the answer; nil unless the client dates its writes
+	dated   *Front    // if not nil, the response gets the cluster's time from it
 }
 
-// answered is now, or the time at which a socket or stream was opened: its life is no latency.
+// answered returns the end time for the latency metric: the time at which a socket or stream was opened, or else the
+// current time.
 func (w *recorder) answered() time.Time {
 	if w.opened.IsZero() {
 		return time.Now()
@@ -190,7 +192,7 @@ func (w *recorder) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, rw, err
 }
 
-// FlushError is for http.ResponseController: an answer that is flushed is a stream.
+// FlushError implements flushing for http.ResponseController. A flushed response counts as a stream.
 func (w *recorder) FlushError() error {
 	w.opened = w.answered()
 	return http.NewResponseController(w.ResponseWriter).Flush()
@@ -208,7 +210,8 @@ func (w *recorder) code() int {
 
 func (w *recorder) class() string { return fmt.Sprintf("%dxx", w.code()/100) }
 
-// Metered gives each request a usage.Meter in its context. It goes around Wrap, which counts the answer.
+// Metered puts a usage.Meter into each request's context. It must wrap the handler that Wrap returns, because that
+// handler meters the response.
 func (f *Front) Metered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m := new(usage.Meter)
@@ -236,14 +239,13 @@ func (b meteredBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Route serves a request by mux, but words 404 and 405 as every other error of
-// ours.
+// Route serves r with mux, but writes 404 and 405 responses in the JSON form of all other errors.
 func Route(mux *http.ServeMux, w http.ResponseWriter, r *http.Request) {
-	// A semicolon separates the entries of a list. Unless it is escaped, net/url drops the parameter.
+	// Clients may separate list entries with semicolons, but net/url drops a parameter that has an unescaped one.
 	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")
 	h, pattern := mux.Handler(r)
 	if pattern != "" {
-		mux.ServeHTTP(w, r) // sets the path's values
+		mux.ServeHTTP(w, r) // unlike h.ServeHTTP, this sets the request's path values
 		return
 	}
 	probe := &refused{header: http.Header{}}
@@ -256,7 +258,7 @@ func Route(mux *http.ServeMux, w http.ResponseWriter, r *http.Request) {
 	WriteError(w, ErrNotFound)
 }
 
-// refused takes what the mux itself answers, for its Allow header.
+// refused is a ResponseWriter that discards the mux's own error response and keeps its Allow header.
 type refused struct{ header http.Header }
 
 func (w *refused) Header() http.Header         { return w.header }

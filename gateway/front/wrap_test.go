@@ -13,9 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What comes by itself, many times a second, is in the log only when it was
-// refused.
-func TestTheLogHasWhatPeopleAskFor(t *testing.T) {
+func TestRoutineRequestsAreLoggedOnlyWhenRefused(t *testing.T) {
 	const endpoint = "/trouter/org/tenant/node/endpoint/ack"
 	for _, tt := range []struct {
 		path   string
@@ -39,7 +37,7 @@ func TestTheLogHasWhatPeopleAskFor(t *testing.T) {
 	}
 }
 
-func TestRequestsAreLoggedWhenAskedFor(t *testing.T) {
+func TestRequestLogCanBeSwitchedOn(t *testing.T) {
 	for _, tt := range []struct {
 		asked  bool
 		level  slog.Level
@@ -62,7 +60,7 @@ func TestRequestsAreLoggedWhenAskedFor(t *testing.T) {
 	}
 }
 
-// The log has the status that the client gets when its connection is taken over.
+// The log has the status that the client gets on a hijacked connection.
 func TestStatusOfSocketsAndStreams(t *testing.T) {
 	for upgrade, want := range map[string]string{"websocket": "status=101", "": "status=200"} {
 		var log bytes.Buffer
@@ -81,7 +79,7 @@ func TestStatusOfSocketsAndStreams(t *testing.T) {
 	}
 }
 
-// taken is an answer whose connection can be taken over; there is none.
+// taken is a ResponseWriter whose Hijack succeeds without a real connection.
 type taken struct{ *httptest.ResponseRecorder }
 
 func (taken) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, nil }

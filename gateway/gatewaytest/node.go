@@ -1,13 +1,7 @@
-// Package gatewaytest starts whole nodes inside a test: a real store in a
-// temporary directory, real actors, real sockets on loopback, tokens of the
-// development issuer.
+// Package gatewaytest starts complete nodes inside a test, with a real store in a temporary directory, real actors,
+// loopback listeners, and tokens of the development issuer.
 //
-//	test ─▶ Start ─▶ gateway.Start ─▶ 127.0.0.1:random
-//	  └─ User, App: tokens     Dial: a socket that speaks JSON
-//
-// It owns nothing that outlives the test: cleanup closes the node and fails the
-// test when that goes wrong. It never replaces a part by a stand-in, and what a
-// node stored is gone with the test's directory.
+// No part of the node is mocked. The test's cleanup closes the node, and fails the test if Close returns an error.
 package gatewaytest
 
 import (
@@ -25,23 +19,23 @@ import (
 	"rollcall/persistence"
 )
 
-// Options are what a test wants other than usual.
+// Options configure a test node. All fields are optional.
 type Options struct {
-	Dir     string // of the store, with the issuer's key beside it; empty: a temporary one
-	Listen  string // empty: a free port
+	Dir     string // data directory, next to which the issuer's key is stored; default is a temporary directory
+	Listen  string // address of the public listener; default is a free loopback port
 	Limits  front.Limits
-	Origins []string // of pages that may use the node
+	Origins []string // origins of web pages that may use the node
 	Graph   func(*front.Front) http.Handler
-	Cluster *gateway.ClusterConfig // nil: the node is alone
+	Cluster *gateway.ClusterConfig // nil for a standalone node
 	Now     func() time.Time
-	Log     *slog.Logger // nil: warnings go to the output of the test
+	Log     *slog.Logger // by default, warnings and errors go to the test's output
 }
 
 // Node is a node under test.
 type Node struct {
 	*gateway.Node
-	URL    string // public, http://127.0.0.1:port
-	Admin  string // of the admin listener
+	URL    string // URL of the public listener, such as http://127.0.0.1:8080
+	Admin  string // URL of the admin listener
 	Issuer *devissuer.Issuer
 }
 
@@ -91,13 +85,13 @@ func listen(t testing.TB, address string) net.Listener {
 	return l
 }
 
-// User is a token of a person of the demo directory with every delegated scope.
+// User returns a token with all delegated scopes for a demo user.
 func (n *Node) User(t testing.TB, login string) string {
 	t.Helper()
 	return n.UserFor(t, login, time.Hour)
 }
 
-// UserFor is User with a token that lives for d and then 60 s of leeway.
+// UserFor is like User, but the token expires after d. Nodes accept it for 60 s longer.
 func (n *Node) UserFor(t testing.TB, login string, d time.Duration) string {
 	t.Helper()
 	token, err := n.Issuer.UserToken(login, d)
@@ -107,7 +101,7 @@ func (n *Node) UserFor(t testing.TB, login string, d time.Duration) string {
 	return token
 }
 
-// App is a token of the demo application, at home, with every application scope.
+// App returns a token with all application scopes for the demo application in the home tenant.
 func (n *Node) App(t testing.TB) string {
 	t.Helper()
 	token, err := n.Issuer.AppToken(devissuer.HomeTenant, time.Hour)
@@ -117,7 +111,7 @@ func (n *Node) App(t testing.TB) string {
 	return token
 }
 
-// MRI is how a person of the demo directory is called at home.
+// MRI returns the MRI of a demo user.
 func MRI(t testing.TB, login string) string {
 	t.Helper()
 	p, ok := devissuer.Find(login)

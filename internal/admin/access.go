@@ -16,12 +16,12 @@ import (
 	"rollcall/messages"
 )
 
-// tokenFree are the routes that need no admin token: they hold no people's data and change nothing, or,
-// as the policies, want the token of a tenant's administrator. A route that is not named here needs it.
+// tokenFree lists the routes that need no admin token. They either expose no personal data and change nothing or, like
+// the policy routes, require a tenant administrator's token. Every other route needs the admin token.
 var tokenFree = []string{"GET /metrics", "/livez", "/readyz", "GET /v1/time", "GET /admin/v1/cluster", "/admin/v1/tenants/"}
 
-// openUntilConfigured are the routes that earlier releases serve to everybody. Backups and upgrades
-// depend on them, so they stay open on a node without admin tokens.
+// openUntilConfigured lists the routes that earlier releases serve without a token. Existing backup and upgrade scripts
+// depend on them, so they stay open on a node that has no admin tokens.
 var openUntilConfigured = []string{
 	"POST /admin/v1/drain", "GET /admin/v1/backup", "GET /admin/v1/check", "GET /admin/v1/digests",
 	"/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/profile", "/debug/pprof/symbol", "/debug/pprof/trace",
@@ -37,10 +37,10 @@ var (
 	errAdminHost     = messages.ErrForbidden.With("the Host header is not a name of this machine: use 127.0.0.1 or localhost, or send the admin token")
 )
 
-// guarded serves the admin listener's routes to the callers that may use them.
+// guarded wraps mux with the admin listener's access check.
 func (a *API) guarded(mux *http.ServeMux) http.Handler {
 	refusals := ratelog.New(a.log, a.now)
-	machine, _ := os.Hostname() // without it, fewer names are accepted
+	machine, _ := os.Hostname() // on error, the machine's name is not accepted as a Host
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var tokens []string
 		if a.config.Tokens != nil {
@@ -57,14 +57,15 @@ func (a *API) guarded(mux *http.ServeMux) http.Handler {
 	})
 }
 
-// admitOperator lets a request without a route pass, to its 404 or 405. machine is the host's name.
+// admitOperator returns an error if the caller may not use the route. A request that matches no route is admitted, so
+// that it gets its 404 or 405. machine is the local host name.
 func admitOperator(r *http.Request, route string, tokens []string, machine string) error {
 	switch {
 	case sender.Webhook(r):
 		return errAdminWebhook
 	case route == "", slices.Contains(tokenFree, route):
 		return nil
-	case sender.CrossSite(r): // even with a token, which a proxy may have added
+	case sender.CrossSite(r): // refused even with a valid token, because a proxy may have added it
 		return errAdminPage
 	}
 	errToken := checkAdminToken(r, tokens)
@@ -89,7 +90,7 @@ func checkAdminToken(r *http.Request, tokens []string) error {
 	case !strings.EqualFold(scheme, "Bearer"):
 		return errAdminMissing
 	}
-	sent := sha256.Sum256([]byte(strings.TrimSpace(token))) // so that the time does not tell a token's length
+	sent := sha256.Sum256([]byte(strings.TrimSpace(token))) // comparing hashes keeps the timing from revealing a token's length
 	for _, t := range tokens {
 		if known := sha256.Sum256([]byte(t)); subtle.ConstantTimeCompare(sent[:], known[:]) == 1 {
 			return nil
@@ -98,8 +99,9 @@ func checkAdminToken(r *http.Request, tokens []string) error {
 	return errAdminInvalid
 }
 
-// overLoopback is false for a request that a proxy on this machine passes on, as far as that shows: by a
-// header, or because a sidecar connects from loopback to the machine's own address.
+// overLoopback reports whether the request comes directly from this machine. It returns false for requests that a local
+// proxy visibly forwards: those with a forwarding header, and those of a sidecar that connects from loopback to the
+// machine's external address.
 func overLoopback(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)

@@ -61,7 +61,7 @@ func (c adminCaller) admit(t *testing.T, route, token string, tokens []string) e
 // guardedRoutes has one route that no list names, which stands for all others.
 var guardedRoutes = append(slices.Clone(openUntilConfigured), "POST /next")
 
-func TestNoPageDrivesTheAdminListener(t *testing.T) {
+func TestWebPagesCannotUseTheAdminListener(t *testing.T) {
 	const near, far, agent = "127.0.0.1", "192.0.2.1", "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
 	for name, c := range map[string]struct {
 		adminCaller
@@ -102,7 +102,7 @@ func TestNoPageDrivesTheAdminListener(t *testing.T) {
 	}
 }
 
-func TestScriptsKeepTheAdminListener(t *testing.T) {
+func TestScriptsCanUseTheAdminListener(t *testing.T) {
 	for program, header := range map[string]http.Header{
 		"curl":       {"User-Agent": {"curl/8.5.0"}},
 		"Go":         {"User-Agent": {"Go-http-client/1.1"}},

@@ -153,12 +153,12 @@ func (a *API) AddHealthRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("/readyz", a.ready)
 }
 
-// live says that the process answers.
+// live serves the liveness probe, which succeeds whenever the process can respond.
 func live(w http.ResponseWriter, _ *http.Request) {
 	front.WriteJSON(w, http.StatusOK, map[string]string{"status": "live"})
 }
 
-// ready says whether the node should get traffic.
+// ready serves the readiness probe, which succeeds while the node should get traffic.
 func (a *API) ready(w http.ResponseWriter, _ *http.Request) {
 	if err := a.config.Ready(); err != nil {
 		front.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not ready", "reason": err.Error()})
@@ -167,14 +167,14 @@ func (a *API) ready(w http.ResponseWriter, _ *http.Request) {
 	front.WriteJSON(w, http.StatusOK, map[string]string{"status": "ready"})
 }
 
-// SettingReport is one item of the answer of GET /admin/v1/config.
+// SettingReport is one item of the response to GET /admin/v1/config.
 type SettingReport struct {
 	Name   string `json:"name"`
 	Value  any    `json:"value"`
 	Source string `json:"source"`
 }
 
-// ReloadReport is the answer of POST /admin/v1/reload: the names of the settings that have changed.
+// ReloadReport is the response to POST /admin/v1/reload. It lists the names of the changed settings.
 type ReloadReport struct {
 	Applied      []string `json:"applied"`
 	NeedsRestart []string `json:"needsRestart"`
@@ -201,7 +201,7 @@ func (a *API) reload(w http.ResponseWriter, r *http.Request) {
 	front.WriteJSON(w, http.StatusOK, report)
 }
 
-// explainToken answers POST /admin/v1/token.
+// explainToken serves POST /admin/v1/token.
 func (a *API) explainToken(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Token string `json:"token"`

@@ -22,46 +22,45 @@ import (
 	"rollcall/shard"
 )
 
-// ClusterReport is the answer of GET /admin/v1/cluster: the cluster as one node
-// sees it. Its parts may be of slightly different moments.
+// ClusterReport is the response to GET /admin/v1/cluster. It shows the cluster as one node sees it, and is not an
+// atomic snapshot.
 type ClusterReport struct {
-	Cluster   string         `json:"cluster,omitempty"` // empty: the node is alone
+	Cluster   string         `json:"cluster,omitempty"` // empty for a standalone node
 	Self      string         `json:"self"`
-	Epoch     uint64         `json:"epoch"`     // of the shard table; rises, and may differ between nodes
-	TableHash string         `json:"tableHash"` // the same on nodes that assign shards alike
-	Members   []MemberReport `json:"members"`   // by id
+	Epoch     uint64         `json:"epoch"`     // counts changes of this node's shard table; may differ between nodes
+	TableHash string         `json:"tableHash"` // equal on nodes that have the same shard assignment
+	Members   []MemberReport `json:"members"`   // sorted by id
 	Shards    ShardReport    `json:"shards"`
 	Moves     MoveReport     `json:"moves"`
 	Copies    CopyReport     `json:"copies"`
 	Interest  InterestReport `json:"interest"`
-	Peers     []peers.Status `json:"peers"`            // as the metrics rollcall_peer_*
-	Gossip    *GossipReport  `json:"gossip,omitempty"` // none where the node is alone
-	User      *UserReport    `json:"user,omitempty"`   // with ?of=
+	Peers     []peers.Status `json:"peers"`            // the same data as the rollcall_peer_* metrics
+	Gossip    *GossipReport  `json:"gossip,omitempty"` // nil for a standalone node
+	User      *UserReport    `json:"user,omitempty"`   // set if the request has ?of=
 }
 
-// MemberReport is a member and what is known of it. Shards counts those that it
-// owns by this node's table.
+// MemberReport describes one member. Shards is the number of shards that it owns according to this node's table.
 type MemberReport struct {
 	ID          string    `json:"id"`
-	Name        string    `json:"name"` // empty, as the next two, for a member of an earlier release
+	Name        string    `json:"name"` // Name, Version and GossipKeys are empty for a member of an earlier release
 	Version     string    `json:"version"`
 	GossipKeys  []string  `json:"gossipKeys"` // fingerprints; the first key encrypts
 	State       string    `json:"state"`      // alive, suspect, dead, left
 	Since       time.Time `json:"since"`
-	Incarnation uint64    `json:"incarnation"` // ms since 1970: when its process started
+	Incarnation uint64    `json:"incarnation"` // start time of the member's process, in Unix milliseconds
 	Zone        string    `json:"zone"`
 	Roles       []string  `json:"roles"`
 	Leaving     bool      `json:"leaving"`
 	SlowDisk    bool      `json:"slowDisk"`
 	Protocol    uint32    `json:"protocol"`
-	Addr        string    `json:"addr"` // its data port
+	Addr        string    `json:"addr"` // address of the member's data port
 	URL         string    `json:"url"`
-	Admitted    bool      `json:"admitted"` // in this node's table, once its data port was reached
+	Admitted    bool      `json:"admitted"` // the member's data port was reached, so it is in this node's shard table
 	Shards      int       `json:"shards"`
 }
 
-// ShardReport counts this node's shards by the states of docs/internals.md. Imbalance is that of
-// the whole table: the largest share over the average.
+// ShardReport counts this node's shards by state; docs/internals.md describes the states. Imbalance is the largest
+// number of shards that any member owns, divided by the average.
 type ShardReport struct {
 	Total       int     `json:"total"`
 	Served      int     `json:"served"`
@@ -69,31 +68,31 @@ type ShardReport struct {
 	Taking      int     `json:"taking"`
 	Held        int     `json:"held"`
 	Yielding    int     `json:"yielding"`
-	Settled     bool    `json:"settled"` // nothing is to be handed over or taken
-	Handles     []byte  `json:"handles"` // bitmap of those served and held, the lowest shard in the lowest bit
+	Settled     bool    `json:"settled"` // no shard is waiting to be transferred
+	Handles     []byte  `json:"handles"` // bitmap of the served and held shards; shard 0 is the lowest bit
 	Activations int     `json:"activations"`
 	Imbalance   float64 `json:"imbalance"`
 }
 
-// MoveReport counts shards that this node hands over, since its start but for
-// UnderWay.
+// MoveReport counts the shard handovers from this node. UnderWay is a current count; the other fields are totals since
+// the node started.
 type MoveReport struct {
 	UnderWay  int `json:"underWay"`
 	Done      int `json:"done"`
 	Users     int `json:"users"`
-	Conflicts int `json:"conflicts"` // users that two nodes had at once
+	Conflicts int `json:"conflicts"` // users that were active on two nodes at once
 }
 
-// CopyReport is the state of replication of this node's shards.
+// CopyReport is the replication state of this node's shards.
 type CopyReport struct {
-	Durability int `json:"durability"` // nodes that are to hold each user of this node's shards
-	Unsettled  int `json:"unsettled"`  // shards of which other nodes may have something that this one has not
+	Durability int `json:"durability"` // number of nodes that should hold each user of this node's shards
+	Unsettled  int `json:"unsettled"`  // shards for which other nodes may have data that this node lacks
 	Pulls      int `json:"pulls"`      // shards that are being fetched
-	Extra      int `json:"extra"`      // shards held until their new holders have everything
+	Extra      int `json:"extra"`      // shards that this node keeps only until their new replicas are complete
 }
 
-// InterestReport counts the watches of this node's endpoints. Digests are comparisons
-// with owners, Differences what they found.
+// InterestReport counts the watches of this node's endpoints. Digests is the number of comparisons of these watches
+// with the watched users' owners, and Differences is the number of mismatches found.
 type InterestReport struct {
 	Endpoints     int    `json:"endpoints"`
 	Publishers    int    `json:"publishers"`
@@ -102,18 +101,18 @@ type InterestReport struct {
 	Differences   uint64 `json:"differences"`
 }
 
-// GossipReport is how the node finds the others.
+// GossipReport is the state of the node's membership gossip.
 type GossipReport struct {
 	Addr     string   `json:"addr"`
 	Seeds    []string `json:"seeds"`
-	LastJoin string   `json:"lastJoin"` // why the last attempt failed, empty: it did not
+	LastJoin string   `json:"lastJoin"` // error of the last attempt to join; empty if it succeeded
 	Joined   bool     `json:"joined"`   // a seed was reached, or none was needed
 	Expect   int      `json:"expect"`
-	Health   int      `json:"health"`   // 0 is well; more: this node is late with its own work
-	NotReady string   `json:"notReady"` // what /readyz says of it, empty: nothing
+	Health   int      `json:"health"`   // 0 is healthy; a higher value means that this node handles gossip late
+	NotReady string   `json:"notReady"` // reason why the node has not finished joining; empty if it has
 }
 
-// UserReport says which members hold a user.
+// UserReport lists the members that store a user.
 type UserReport struct {
 	ID       string   `json:"id"`
 	Shard    int      `json:"shard"`
@@ -145,7 +144,7 @@ type ForgetReport struct {
 func (a *API) forget(w http.ResponseWriter, r *http.Request) {
 	g := a.view.gossip()
 	if g == nil {
-		front.WriteError(w, messages.ErrBadRequest.With("this node is alone: it has no members"))
+		front.WriteError(w, messages.ErrBadRequest.With("this node is not part of a cluster"))
 		return
 	}
 	forgotten, untold, err := g.Forget(r.URL.Query().Get("member"))
@@ -169,7 +168,7 @@ type clusterView struct {
 	joined  func() error
 }
 
-// report is the cluster as this node sees it.
+// report returns the cluster as this node sees it.
 func (v *clusterView) report() *ClusterReport {
 	c, i, copies := v.actors.Cluster().Status(), v.actors.Interest(), v.copies()
 	r := &ClusterReport{
@@ -201,7 +200,8 @@ func (v *clusterView) report() *ClusterReport {
 	return r
 }
 
-// membersAway are the ids of members that kept users and have gone without a word.
+// membersAway returns the ids of dead members that stored users. A dead member is one that vanished without announcing
+// it.
 func (v *clusterView) membersAway() (ids []string) {
 	g := v.gossip()
 	if g == nil {

@@ -20,22 +20,22 @@ import (
 
 // ConnectionsReport is the answer of GET and DELETE /admin/v1/connections.
 type ConnectionsReport struct {
-	Total       int                `json:"total"`       // that match, or were closed
-	Connections []ConnectionReport `json:"connections"` // up to the limit: the furthest behind first, then the newest
+	Total       int                `json:"total"`       // number of connections that match or were closed
+	Connections []ConnectionReport `json:"connections"` // up to the limit; sorted by lag, largest first, then newest first
 	Missing     []MissingNode      `json:"missing"`
 	Warnings    []string           `json:"warnings,omitempty"`
 }
 
-// DeviceName says whose device a row is about, and where it is connected.
+// DeviceName identifies a device, its user, and the node to which it is connected.
 type DeviceName struct {
 	Node     string `json:"node"`
 	User     string `json:"user"`
 	Name     string `json:"name,omitempty"`     // from the user's token
-	Endpoint string `json:"endpoint,omitempty"` // that of a Graph subscription begins with @
+	Endpoint string `json:"endpoint,omitempty"` // begins with @ for a Graph subscription
 	Device   string `json:"device,omitempty"`
 }
 
-// ConnectionReport is one connection.
+// ConnectionReport describes one client connection.
 type ConnectionReport struct {
 	ID string `json:"id"`
 	DeviceName
@@ -45,11 +45,12 @@ type ConnectionReport struct {
 	Client      string    `json:"client"`
 	Since       time.Time `json:"since"`
 	Watching    int       `json:"watching"`
-	Queue       int       `json:"queue"` // states that are not acknowledged
-	LagMS       int64     `json:"lagMs"` // the age of the oldest of them
+	Queue       int       `json:"queue"` // number of states that the client has not acknowledged
+	LagMS       int64     `json:"lagMs"` // age of the oldest unacknowledged state
 }
 
-// connectionsQuestion is a filter, in which a zero field matches all, and what to do.
+// connectionsQuestion selects connections to list or to close. A filter field with its zero value matches every
+// connection.
 type connectionsQuestion struct {
 	ID, Application, Device, Client, Kind string
 
@@ -167,7 +168,7 @@ func (f *connectionsQuestion) matches(c *native.Connection, now time.Time) bool 
 		age >= f.MinAge && (f.MaxAge == 0 || age <= f.MaxAge)
 }
 
-// isDevice matches an endpoint's id or a kind of device; empty matches all.
+// isDevice reports whether wanted is the endpoint's id or its kind of device. An empty string matches every device.
 func isDevice(wanted string, k actors.EndpointKey, kind presence.Device) bool {
 	named, err := presence.ParseDevice(wanted)
 	return wanted == "" || wanted == k.ID || err == nil && named == kind
@@ -188,7 +189,8 @@ func (l *localNode) statusesOf(ctx context.Context, list []native.Connection) (m
 	return byKey, err
 }
 
-// connectionID is the microsecond of its start, after the end of the node's random id.
+// connectionID returns an id for c: the last four characters of the node's id, followed by the connection's start time
+// in microseconds.
 func (l *localNode) connectionID(c *native.Connection) string {
 	return l.id[max(len(l.id)-4, 0):] + strconv.FormatInt(c.Since.UnixMicro(), 36)
 }
@@ -203,7 +205,7 @@ func (l *localNode) deviceName(k actors.EndpointKey, kind presence.Device, name 
 	return d
 }
 
-// connectedNames are those of the users who are connected to this node.
+// connectedNames returns the names of the users who are connected to this node.
 func (l *localNode) connectedNames() map[presence.UserID]string {
 	names := map[presence.UserID]string{}
 	for _, c := range l.clients.Connections() {

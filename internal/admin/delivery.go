@@ -11,12 +11,13 @@ import (
 	"rollcall/presence"
 )
 
-// DeliveryReport is the answer of GET /admin/v1/delivery: how far one change has got.
+// DeliveryReport is the response to GET /admin/v1/delivery. It shows which devices have received one change of a user's
+// presence.
 type DeliveryReport struct {
 	User string `json:"user"`
 	ChangeReport
 	Counts   map[actors.DeliveryStatus]int `json:"counts"`
-	Devices  []DeviceDelivery              `json:"devices"` // up to the limit; those that lag come first
+	Devices  []DeviceDelivery              `json:"devices"` // up to the limit; lagging devices come first
 	Missing  []MissingNode                 `json:"missing"`
 	Warnings []string                      `json:"warnings,omitempty"`
 }
@@ -25,18 +26,18 @@ type DeliveryReport struct {
 type ChangeReport struct {
 	Version      string    `json:"version,omitempty"`
 	At           time.Time `json:"at,omitzero"`
-	Availability string    `json:"availability,omitempty"` // empty: the state of that version is not kept
+	Availability string    `json:"availability,omitempty"` // empty if the state of this version is no longer stored
 	Activity     string    `json:"activity,omitempty"`
 }
 
-// ProgressReport is how far a change has got on its way to one device.
+// ProgressReport is the delivery status of one change for one device.
 type ProgressReport struct {
 	Status actors.DeliveryStatus `json:"status"`
 	Why    string                `json:"why,omitempty"`
 	LagMS  int64                 `json:"lagMs"`
 }
 
-// DeviceDelivery is one device of a watcher.
+// DeviceDelivery is the delivery status for one device of a watcher.
 type DeviceDelivery struct {
 	DeviceName
 	ProgressReport
@@ -56,7 +57,7 @@ func progressReport(p actors.Progress) ProgressReport {
 	return ProgressReport{p.Status, p.Why, p.Lag.Milliseconds()}
 }
 
-// withReceiver adds the last failure of a subscription's receiver to the reason for its lag.
+// withReceiver appends the last webhook failure to p.Why if key is a lagging subscription.
 func (l *localNode) withReceiver(key actors.EndpointKey, p actors.Progress) actors.Progress {
 	if p.Status != actors.Lagging {
 		return p
@@ -128,7 +129,7 @@ func (l *localNode) localDelivery(ctx context.Context, q deliveryQuestion) (r De
 	return r, nil
 }
 
-// DevicesReport is the answer of GET /admin/v1/devices: what one user's devices were told.
+// DevicesReport is the response to GET /admin/v1/devices. It shows the states that were sent to one user's devices.
 type DevicesReport struct {
 	User     string         `json:"user"`
 	Devices  []DeviceReport `json:"devices"`
@@ -136,24 +137,24 @@ type DevicesReport struct {
 	Warnings []string       `json:"warnings,omitempty"`
 }
 
-// DeviceReport is one of them.
+// DeviceReport describes one device and its watches.
 type DeviceReport struct {
 	DeviceName
 	Disconnected time.Time     `json:"disconnected,omitzero"`
 	Watching     int           `json:"watching"`
 	Queue        int           `json:"queue"`
 	LagMS        int64         `json:"lagMs"`
-	Watches      []WatchReport `json:"watches"` // up to the limit: those that wait, then the newest
+	Watches      []WatchReport `json:"watches"` // up to the limit; undelivered states first, then the newest
 }
 
-// WatchReport is the last state of one user that a device was told, or that waits for it.
+// WatchReport is the latest state of one watched user that was sent to a device or is queued for it.
 type WatchReport struct {
 	User string `json:"user"`
 	ChangeReport
 	ProgressReport
 }
 
-// maxWatchRows bounds the watches of all devices in one node's answer.
+// maxWatchRows limits the total number of watches in one node's answer, across all devices.
 const maxWatchRows = 4000
 
 type devicesQuestion struct {
@@ -180,7 +181,7 @@ func (a *API) devices(q *query) (*DevicesReport, error) {
 func (l *localNode) localDevices(ctx context.Context, q devicesQuestion) (devices []DeviceReport, err error) {
 	list, err := l.actors.DeviceStatuses(ctx, func(k actors.EndpointKey) bool { return k.User == q.User })
 	list = slices.DeleteFunc(list, func(s actors.EndpointStatus) bool { return !isDevice(q.Device, s.Key, s.Device) })
-	ctx, cancel := context.WithTimeout(ctx, surveyWait/2) // an owner that is away must not cost the whole answer
+	ctx, cancel := context.WithTimeout(ctx, surveyWait/2) // an unreachable owner must not make the whole survey time out
 	defer cancel()
 	for _, s := range list {
 		watches := slices.DeleteFunc(s.Watches, func(w actors.WatchStatus) bool { return q.About != presence.UserID{} && w.User != q.About })
@@ -198,7 +199,8 @@ func (l *localNode) localDevices(ctx context.Context, q devicesQuestion) (device
 	return devices, err
 }
 
-// watchReports asks the owners for the states that are acknowledged: a gateway keeps only their versions.
+// watchReports converts watches to reports. It reads acknowledged states from the users' owners, because a gateway
+// keeps only their versions.
 func (l *localNode) watchReports(ctx context.Context, viewer presence.UserID, watches []actors.WatchStatus) []WatchReport {
 	users := make([]presence.UserID, len(watches))
 	for i, w := range watches {
@@ -210,7 +212,7 @@ func (l *localNode) watchReports(ctx context.Context, viewer presence.UserID, wa
 		switch {
 		case err != nil || w.Status != actors.Acknowledged:
 		case present[i].Version > w.Version:
-			w.Status, w.Why = actors.Lagging, "it has this version, not the last one: ask about the delivery of that"
+			w.Status, w.Why = actors.Lagging, "the device has this version, but a newer one exists: check the delivery of the newer one"
 			w.Lag = max(l.now().Sub(time.UnixMilli(present[i].Version.Millis())), 0)
 		case present[i].State.Availability == presence.PresenceUnknown:
 			w.Why = "a policy hides the user, or the user's node does not answer"

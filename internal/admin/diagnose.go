@@ -16,8 +16,8 @@ import (
 	"rollcall/gateway/front"
 )
 
-// DiagnosisReport is the answer of GET /admin/v1/diagnose. Ids and addresses are in the clear: the
-// command replaces them, alike for all nodes that it asks.
+// DiagnosisReport is the response to GET /admin/v1/diagnose. It contains real ids and addresses. The diagnose command
+// replaces them with pseudonyms, consistently across nodes.
 type DiagnosisReport struct {
 	Nodes   []Diagnosis   `json:"nodes"`
 	Missing []MissingNode `json:"missing"`
@@ -28,22 +28,22 @@ type Diagnosis struct {
 	ID       string            `json:"id"`
 	Name     string            `json:"name"`
 	Program  string            `json:"program"`
-	Time     time.Time         `json:"time"` // by the node's clock
+	Time     time.Time         `json:"time"` // according to the node's clock
 	Settings []SettingReport   `json:"settings"`
 	Cluster  *ClusterReport    `json:"cluster"`
 	Metrics  string            `json:"metrics"`
 	Log      []json.RawMessage `json:"log"`
 	Profiles map[string][]byte `json:"profiles"`
-	Problems []string          `json:"problems"` // why the node is not ready, or a part is missing
+	Problems []string          `json:"problems"` // reasons why the node is not ready or why a part of the diagnosis is missing
 }
 
 const (
 	maxProfileSeconds = 30
-	maxProfile        = 256 << 10 // three of them, log and metrics must fit into one answer between nodes
+	maxProfile        = 256 << 10 // three profiles, the log and the metrics must fit into maxSurveyAnswer
 	diagnoseWithin    = 10 * time.Second
 )
 
-// diagnose serves GET /admin/v1/diagnose?seconds=, the length of the CPU profile.
+// diagnose serves GET /admin/v1/diagnose. The parameter seconds is the duration of the CPU profile.
 func (a *API) diagnose(w http.ResponseWriter, r *http.Request) {
 	var seconds int
 	if err := intParameter(r.URL.Query(), "seconds", 0, maxProfileSeconds, &seconds); err != nil {
@@ -84,7 +84,7 @@ func (a *API) localDiagnosis(ctx context.Context, seconds int) (Diagnosis, error
 		d.profile("cpu", func(b *bytes.Buffer) error { return profileCPU(ctx, b, min(seconds, maxProfileSeconds)) })
 	}
 	for _, name := range []string{"heap", "goroutine"} {
-		d.profile(name, func(b *bytes.Buffer) error { return pprof.Lookup(name).WriteTo(b, 0) }) // form 0 has no arguments' values
+		d.profile(name, func(b *bytes.Buffer) error { return pprof.Lookup(name).WriteTo(b, 0) }) // debug level 0 omits argument values, which may be private
 	}
 	return d, nil
 }

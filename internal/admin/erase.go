@@ -16,7 +16,7 @@ import (
 // EraseReport is the answer of DELETE /v1/users/{user} and POST /admin/v1/erase.
 type EraseReport struct {
 	User     string   `json:"user"`
-	Found    bool     `json:"found"` // something was stored of the user
+	Found    bool     `json:"found"` // the cluster had stored data of the user
 	Warnings []string `json:"warnings"`
 }
 
@@ -34,7 +34,7 @@ func (a *API) eraseForClient(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		report, err = a.erase(r.Context(), typedUser{u, r.PathValue("user")})
-	} else if tooOften := a.front.TakeQuery(id); tooOften != nil { // refusals must not fill the log
+	} else if tooOften := a.front.TakeQuery(id); tooOften != nil { // rate-limit refused requests, so that they cannot flood the audit log
 		front.WriteError(w, tooOften)
 		return
 	}
@@ -74,7 +74,7 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("Nothing was stored of %.255q: check the spelling.", user.text))
 		report.Warnings = append(report.Warnings, unseen.ListWarnings(user.text)...)
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has waited for the silent nodes already
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // short, because Erase has already waited for unresponsive nodes
 	defer cancel()
 	_, missing := survey[struct{}](ctx, a.surveyor, "erased", u)
 	for _, m := range missing {
@@ -89,9 +89,9 @@ func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{
 	return struct{}{}, l.actors.EndErased(ctx, u)
 }
 
-// stillConnected warns if an erased user has connections, which store new data at once.
+// stillConnected returns a warning if an erased user still has connections, which would store new data at once.
 func (a *API) stillConnected(ctx context.Context, u presence.UserID) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // the erasure has named the silent nodes already
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // short, because the report already names the unresponsive nodes
 	defer cancel()
 	if a.surveyConnections(ctx, &connectionsQuestion{User: u}).Total > 0 {
 		warnings = append(warnings, "The user is still connected, and a device may publish again: revoke or disconnect the user, then erase again.")

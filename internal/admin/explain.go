@@ -25,7 +25,7 @@ func (a *API) explainForClient(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		report.UserName = front.UserNames(id, r.URL.Query()["user"])[q.User]
-		ignored, _ := unread.Parts(r, "user", "viewer", "at", "if...", "tz", "offsets") // explain has refused a malformed query
+		ignored, _ := unread.Parts(r, "user", "viewer", "at", "if...", "tz", "offsets") // a.explain has already refused a malformed query
 		unread.Report(w, ignored...)
 		report.Warnings = append(report.Warnings, a.unseenInQuestion(r, id, q)...)
 	}
@@ -35,8 +35,8 @@ func (a *API) explainForClient(w http.ResponseWriter, r *http.Request) {
 	a.writeReport(w, report, err)
 }
 
-// unseenInQuestion warns a client of users that were never seen. An administrator learns this of
-// all users of the tenant, a user only of a viewer whom they name and may read.
+// unseenInQuestion returns warnings for the users in q whom the cluster has never seen. An administrator gets them for
+// any user of the tenant. A user gets one only for a viewer whom they have named and are allowed to read.
 func (a *API) unseenInQuestion(r *http.Request, id *auth.Identity, q explain.Question) []string {
 	query := r.URL.Query()
 	var users []typedUser
@@ -51,8 +51,8 @@ func (a *API) unseenInQuestion(r *http.Request, id *auth.Identity, q explain.Que
 	return a.unseenWarnings(r.Context(), users...)
 }
 
-// admitExplain lets people ask about themselves, and administrators about their tenant. A
-// caller beyond its rate has no identity here, and so cannot fill the log.
+// admitExplain authorizes a request: users may ask about themselves, and administrators about any user of their tenant.
+// For a caller over its rate limit it returns a nil identity, so that such a caller cannot flood the audit log.
 func (a *API) admitExplain(r *http.Request) (id *auth.Identity, q explain.Question, err error) {
 	if id, err = a.front.Authenticate(r); err == nil {
 		err = a.front.TakeQuery(id)
@@ -78,7 +78,8 @@ func (a *API) admitExplain(r *http.Request) (id *auth.Identity, q explain.Questi
 	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
 }
 
-// requireAdministrator wants a right to people's presence too: the right to set a policy has never given that.
+// requireAdministrator returns an error unless id is an application of u's tenant with both PolicyWrite and the scope
+// also. PolicyWrite alone gives no access to users' presence.
 func requireAdministrator(id *auth.Identity, u presence.UserID, also auth.Scope) error {
 	switch want := auth.PolicyWrite | also; {
 	case !id.Application:
@@ -103,7 +104,7 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 	q.User, err = a.names.user(query.Get("user"), query.Get("tenant"))
 	if err == nil && query.Get("viewer") != "" {
 		q.Viewer, err = a.names.user(query.Get("viewer"), q.User.Tenant.String())
-		if err != nil && a.names.demo { // a demo user of the other tenant
+		if err != nil && a.names.demo { // the viewer may be a demo user of the other demo tenant
 			q.Viewer, err = a.names.user(query.Get("viewer"), "")
 		}
 	}
@@ -118,7 +119,7 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 	a.writeReport(w, report, err)
 }
 
-// auditUser logs who has asked for what about whom, also where it was refused.
+// auditUser writes an audit log line for a request about user u, whether or not it was refused.
 func (a *API) auditUser(w http.ResponseWriter, r *http.Request, what, by string, u presence.UserID, err error) {
 	outcome := "ok"
 	if err != nil {
@@ -135,7 +136,7 @@ func (a *API) writeReport(w http.ResponseWriter, report any, err error) {
 	front.WriteJSON(w, http.StatusOK, report)
 }
 
-// explain answers a question whose user and viewer are admitted.
+// explain builds the report for q. The caller has checked that the request may see q's user and viewer.
 func (a *API) explain(r *http.Request, q explain.Question) (*explain.Report, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

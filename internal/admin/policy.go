@@ -17,8 +17,8 @@ import (
 	"rollcall/presence"
 )
 
-// policyJSON is a tenant's policy as administrators read and write it. In a PUT
-// what is left out is the default, and the version is not read.
+// policyJSON is the JSON form of a tenant's policy. In a PUT, omitted fields get their defaults and the version is
+// ignored.
 type policyJSON struct {
 	Version        string     `json:"version"`
 	Org            string     `json:"org"`
@@ -68,8 +68,8 @@ func fromPolicy(p *presence.Policy) policyJSON {
 
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
-// policy reads the form back; the error names the field. Bounds are checked by
-// the tenant's actor.
+// policy converts j to the policy of tenant t. An error names the invalid field. The tenant's actor checks the ranges
+// of the values later.
 func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 	p := presence.Policy{Tenant: t, Org: j.Org, Privacy: j.PrivacyMode, Rules: presence.Rules{Unseen: !j.LastSeen}}
 	var err error
@@ -104,7 +104,7 @@ func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
 	return p, nil
 }
 
-// adminRate is what a node takes of administration.
+// adminRate limits the policy requests that one node accepts.
 var adminRate = limit.Rate{Count: 10, Per: time.Second, Burst: 10}
 
 // policies serves /admin/v1/tenants/{id}/policy.
@@ -133,7 +133,7 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 	if err != nil {
 		return none, err
 	}
-	ignored, _ := unread.Parts(r, unread.Body) // no parameter is read, malformed or not
+	ignored, _ := unread.Parts(r, unread.Body) // the route reads no parameters, so a malformed query does not matter
 	unread.Report(w, ignored...)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
@@ -175,7 +175,7 @@ func (a *policies) take() error {
 	return nil
 }
 
-// admit lets an administrator of the tenant in, and nobody else's.
+// admit returns the caller and the tenant in the path. It fails unless the caller is an administrator of that tenant.
 func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, error) {
 	name, ok := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/admin/v1/tenants/"), "/policy")
 	id, err := a.front.Authenticate(r)
@@ -192,7 +192,7 @@ func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, er
 		return id, own, nil
 	}
 	tenant, err := presence.ParseTenant(name)
-	if err != nil { // the same for another tenant's name as for nobody's
+	if err != nil { // another tenant's name gets the same error as an unknown name
 		err = messages.ErrBadID.With("the path must have the GUID or the name of the token's tenant")
 	} else if tenant != id.Tenant {
 		err = messages.ErrForbidden.With("the token is another tenant's")
@@ -200,8 +200,7 @@ func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, er
 	return id, tenant, err
 }
 
-// set stores the policy. With If-Match it must still have the version that the
-// caller has read.
+// set stores p. If the request has If-Match, the stored policy must still have one of the listed versions.
 func (a *policies) set(r *http.Request, p presence.Policy) (presence.Policy, error) {
 	tags := strings.Join(r.Header.Values("If-Match"), ",")
 	versions, anyVersion := parseTags(tags)
@@ -211,8 +210,8 @@ func (a *policies) set(r *http.Request, p presence.Policy) (presence.Policy, err
 	return a.front.Actors.SetPolicyIf(r.Context(), p, versions)
 }
 
-// parseTags returns the versions among the tags of If-Match, and reports whether "*" is among them.
-// A proxy that compresses answers makes their tags weak; they still name one version.
+// parseTags returns the versions in an If-Match header, and reports whether it contains "*". It accepts weak tags,
+// because a compressing proxy makes tags weak although they still identify one version.
 func parseTags(tags string) (versions []presence.Version, anyVersion bool) {
 	for tag := range strings.SplitSeq(tags, ",") {
 		tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
@@ -226,11 +225,12 @@ func parseTags(tags string) (versions []presence.Version, anyVersion bool) {
 	return versions, false
 }
 
-// changedPolicy is p with some fields set, which are written as in a PUT or as name=value.
+// changedPolicy returns p with the given settings applied. settings is either JSON, as in a PUT, or a list of
+// name=value pairs.
 func changedPolicy(p presence.Policy, settings string) (presence.Policy, error) {
 	body := []byte(settings)
 	if !strings.HasPrefix(settings, "{") {
-		body, _ = json.Marshal(settingsFields(settings)) // texts and booleans cannot fail
+		body, _ = json.Marshal(settingsFields(settings)) // cannot fail
 	}
 	j := fromPolicy(&p)
 	err := front.DecodeStrict(body, &j)
@@ -246,7 +246,8 @@ func changedPolicy(p presence.Policy, settings string) (presence.Policy, error) 
 	return p, nil
 }
 
-// settingName finds where a setting begins: a value may have blanks and commas.
+// settingName matches the "name=" that starts a setting. Settings cannot be split at spaces or commas, because values
+// may contain them.
 var settingName = regexp.MustCompile(`[ ,;]*([A-Za-z]+) ?= ?`)
 
 func settingsFields(settings string) map[string]any {

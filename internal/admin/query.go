@@ -23,31 +23,31 @@ import (
 	"rollcall/presence"
 )
 
-// Bounds of the rows in an answer to an operator.
+// The default and the maximum number of rows in a response.
 const (
 	defaultRows = 100
 	maxRows     = 1000
 )
 
-// query reads the parameters of an operator's request and keeps the first mistake. It is strict,
-// since a filter that is ignored would close other connections than were meant.
+// query parses the parameters of an operator's request and remembers the first error. It refuses unknown parameters,
+// because an ignored filter could close the wrong connections.
 type query struct {
 	api     *API
 	request *http.Request
 	values  url.Values
 	known   map[string]bool
-	users   []typedUser // that the parameters name
+	users   []typedUser // the users named in the parameters
 	app     namedApplication
 	err     error
 }
 
-// typedUser is a user with the text by which an operator has named it.
+// typedUser is a user's id together with the text that the caller wrote for it.
 type typedUser struct {
 	id   presence.UserID
 	text string
 }
 
-// withQuery serves a route whose answer is JSON.
+// withQuery returns a handler that calls answer with the request's query and writes the result as JSON.
 func withQuery[A any](a *API, answer func(*query) (A, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q := &query{api: a, request: r, known: map[string]bool{}}
@@ -76,9 +76,9 @@ func isRead(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.URL.Path == "/admin/v1/token"
 }
 
-// accepts checks an operator's request for parts other than those named, in the form of unread.Parts.
-// A write with such a part is refused, because it could do something else than was meant. The answer
-// to a read names them.
+// accepts returns a handler that checks the request for parameters or a body other than parts, which has the form that
+// unread.Parts takes. It refuses a write with such extras, because the write might not do what the caller meant. A read
+// is served, and a response header lists the extras.
 func accepts(next http.HandlerFunc, parts ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		names, err := unread.Parts(r, parts...)
@@ -106,7 +106,8 @@ func (q *query) fail(name, why string) {
 	}
 }
 
-// check is called when all parameters are read.
+// check returns the first error in the parameters. Call it after all of them have been read: it treats the unread ones
+// as unknown. If required is not empty, at least one of its names must be present.
 func (q *query) check(required ...string) error {
 	for name := range q.values {
 		if !q.known[name] {
@@ -119,7 +120,7 @@ func (q *query) check(required ...string) error {
 	return q.err
 }
 
-// audit logs a request with its caller.
+// audit writes an audit log line with the request's query and the caller's address.
 func (q *query) audit(what string, more ...any) {
 	q.api.log.Info("audit: "+what, append([]any{"query", q.values.Encode(), "by", q.request.RemoteAddr}, more...)...)
 }
@@ -133,7 +134,7 @@ func (q *query) text(name string) string {
 	return text
 }
 
-// parameter is zero where the request has none of that name.
+// parameter parses the named parameter with read. It returns the zero value if the parameter is absent.
 func parameter[T any](q *query, name string, read func(string) (T, error)) (value T) {
 	if text := q.text(name); text != "" {
 		var err error
@@ -170,7 +171,7 @@ func (q *query) duration(name string) time.Duration {
 	})
 }
 
-// moment reads a time; past is that of parse.Reference.
+// moment parses the named parameter as a time. past is passed on as parse.Reference.Past.
 func (q *query) moment(name string, now time.Time, past bool) time.Time {
 	return parameter(q, name, func(text string) (time.Time, error) {
 		if t, err := (parse.Reference{Now: now, Past: past}).Time(text); err == nil && t.Unix() > 0 {
@@ -181,7 +182,7 @@ func (q *query) moment(name string, now time.Time, past bool) time.Time {
 }
 
 func (q *query) user(name string) presence.UserID {
-	parameter(q, "tenant", q.api.names.tenant) // so that its mistake is not reported as the user's
+	parameter(q, "tenant", q.api.names.tenant) // checked first, so that a bad tenant is not reported as a bad user
 	tenant := q.text("tenant")
 	return parameter(q, name, func(text string) (presence.UserID, error) {
 		u, err := q.api.names.user(text, tenant)
@@ -190,7 +191,7 @@ func (q *query) user(name string) presence.UserID {
 	})
 }
 
-// unseenWarnings has a sentence for each user or application in the parameters that the cluster has not seen.
+// unseenWarnings returns a warning for each user or application in the parameters that the cluster has never seen.
 func (q *query) unseenWarnings() []string {
 	ctx := q.request.Context()
 	return append(q.api.unseenWarnings(ctx, q.users...), q.api.unseenApplication(ctx, q.app)...)
@@ -205,7 +206,7 @@ func (a *API) unseenWarnings(ctx context.Context, users ...typedUser) (warnings 
 	return warnings
 }
 
-// firstRows sorts a list and cuts it to a limit. The result is not nil.
+// firstRows sorts list and returns its first limit elements. The result is never nil.
 func firstRows[T any](list []T, limit int, compare func(a, b T) int) []T {
 	slices.SortFunc(list, compare)
 	return append([]T{}, list[:min(len(list), max(limit, 0))]...)
@@ -217,7 +218,7 @@ type namedApplication struct {
 	ID     string
 }
 
-// application reads the parameters application and tenant.
+// application parses the parameters "application" and "tenant".
 func (q *query) application() namedApplication {
 	tenant := parameter(q, "tenant", q.api.names.tenant)
 	q.app.ID, q.app.Tenant = parse.Application(q.text("application"), tenant)
@@ -227,8 +228,8 @@ func (q *query) application() namedApplication {
 	return q.app
 }
 
-// unseenApplication warns of an application whose tokens no node has accepted. A node that does not
-// answer may have, so then there is no warning.
+// unseenApplication returns a warning if no node has accepted a token of app. It returns none if a node does not
+// answer, because that node may have accepted one.
 func (a *API) unseenApplication(ctx context.Context, app namedApplication) []string {
 	if app.ID == "" || a.front.Applications.Has(app.Tenant, app.ID) {
 		return nil
@@ -250,7 +251,7 @@ type resolver struct {
 	demo     bool // the development issuer's users can be named
 }
 
-// tenant reads a tenant's GUID or name; empty is the only one there is.
+// tenant resolves a tenant's GUID or name. An empty name means the node's only tenant.
 func (r resolver) tenant(name string) (presence.TenantID, error) {
 	t, ok := r.verifier.FindTenant(strings.TrimSpace(name))
 	switch {
@@ -264,8 +265,7 @@ func (r resolver) tenant(name string) (presence.TenantID, error) {
 	return t, messages.ErrBadID.With("the node serves several tenants: name the tenant too")
 }
 
-// user reads a user as operators type it: a GUID, an MRI or the name in the user's tokens, with
-// or without the tenant's GUID and a slash in front.
+// user resolves a GUID, an MRI or the name in a user's tokens. Each may be prefixed with the tenant's GUID and a slash.
 func (r resolver) user(user, tenant string) (presence.UserID, error) {
 	home, noTenant := r.tenant(tenant)
 	if noTenant != nil && tenant != "" {

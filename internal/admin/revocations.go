@@ -14,14 +14,14 @@ import (
 	"rollcall/presence"
 )
 
-// RevocationReport is the refusal of a user's or an application's tokens.
+// RevocationReport describes one revocation of a user's or an application's tokens.
 type RevocationReport struct {
 	Tenant       string    `json:"tenant"`
 	User         string    `json:"user,omitempty"`
-	Name         string    `json:"name,omitempty"` // by which the operator called the user
+	Name         string    `json:"name,omitempty"` // the name that the operator gave for the user
 	Application  string    `json:"application,omitempty"`
 	From         time.Time `json:"from"`
-	IssuedBefore time.Time `json:"issuedBefore,omitzero"` // zero: all tokens
+	IssuedBefore time.Time `json:"issuedBefore,omitzero"` // zero if all tokens are revoked
 	Reason       string    `json:"reason,omitempty"`
 }
 
@@ -29,18 +29,17 @@ type RevocationReport struct {
 type RevocationsReport struct {
 	Total       int                `json:"total"`
 	Revocations []RevocationReport `json:"revocations"` // up to the limit, the newest first
-	Missing     []MissingNode      `json:"missing"`     // nodes that are not known to have the same
+	Missing     []MissingNode      `json:"missing"`     // nodes that did not answer or whose list differs
 }
 
 // RevokeReport is the answer of PUT and DELETE /admin/v1/revocations.
 type RevokeReport struct {
 	Revocation RevocationReport `json:"revocation"`
-	Nodes      int              `json:"nodes"`  // that have stored it
-	Closed     int              `json:"closed"` // connections
+	Nodes      int              `json:"nodes"`  // number of nodes that have stored the change
+	Closed     int              `json:"closed"` // number of connections that were closed
 	Missing    []MissingNode    `json:"missing"`
 	Warnings   []string         `json:"warnings,omitempty"`
-	// UnknownName says that the user was called by a name that the cluster has never seen. The
-	// revocation is stored all the same.
+	// UnknownName is set if the cluster has never seen a user of the given name. The revocation is stored anyway.
 	UnknownName bool `json:"unknownName,omitempty"`
 }
 
@@ -82,11 +81,11 @@ func (l *localNode) localRevocationSum(context.Context, struct{}) (uint64, error
 	return l.actors.Revocations().Sum(), nil
 }
 
-// readRevoked reads whose tokens a request is about.
+// readRevoked returns a revocation for the user or application that the request names.
 func readRevoked(q *query, now time.Time) *messages.Revocation {
 	u, app := q.user("user"), q.application()
 	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(app.ID), From: now.UnixMilli()}
-	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // its mistakes are noted
+	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // q.user has already recorded any error
 	if u.Application() {
 		q.fail("user", "that is an application: name it with --application (application=)")
 	}
@@ -123,7 +122,7 @@ func (a *API) revoke(q *query) (*RevokeReport, error) {
 		if !replace && weakens(r, old, now) {
 			return nil, errWeaker(old)
 		}
-		r.Name = cmp.Or(r.Name, old.Name) // by which it covers other letter cases
+		r.Name = cmp.Or(r.Name, old.Name) // the name lets the revocation cover all letter cases of an e-mail address
 	}
 	report, err := a.spreadRevocation(q, r, "tokens revoked")
 	if err != nil || report.Closed > 0 {
@@ -163,21 +162,21 @@ func errWeaker(old *messages.Revocation) error {
 			"To replace it all the same, add --replace (replace=true)", tokens, report.From.Format(time.RFC3339), old.Reason))
 }
 
-// liftRevocation also lifts the revocations of other letter cases of an e-mail address, since each
-// of them refuses the user's tokens.
+// liftRevocation serves DELETE /admin/v1/revocations. For an e-mail address it lifts the revocations of all letter
+// cases, because each of them refuses the user's tokens.
 func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 	r := readRevoked(q, a.now())
 	if err := q.check("user", "application"); err != nil {
 		return nil, err
 	}
 	key := addressKey(cmp.Or(a.currentRevocation(r), r))
-	// The second release stores an application as it was typed, also as 28:id.
+	// Release cb9ce71 stores an application's id as it was typed, possibly with the prefix "28:".
 	typed := (&messages.Revocation{Tenant: r.Tenant, Mri: r.Mri, Application: strings.ToLower(q.text("application"))}).Key()
 	lifts := slices.DeleteFunc(a.actors.Revocations().List(), func(old *messages.Revocation) bool {
 		return addressKey(old) != key && old.Key() != typed
 	})
 	if len(lifts) == 0 {
-		lifts = append(lifts, r) // a repeated lift is stored too, which orders it among the writes
+		lifts = append(lifts, r) // store the lift even if nothing is revoked, so that it is ordered against concurrent revocations
 	}
 	for _, old := range lifts {
 		lift := &messages.Revocation{Tenant: r.Tenant, Mri: old.Mri, Application: old.Application, Name: old.Name, From: r.From, Lifted: true}
@@ -192,7 +191,7 @@ func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 	return report, nil
 }
 
-// addressKey is the key of a revocation, and the same for all letter cases of an e-mail address.
+// addressKey returns the key of r, normalized so that all letter cases of an e-mail address have the same key.
 func addressKey(r *messages.Revocation) string {
 	if u, ok := parse.LowerCaseAddress(presence.TenantID(r.Tenant), r.Name); ok {
 		return (&messages.Revocation{Tenant: r.Tenant, Mri: u.MRI}).Key()
@@ -213,13 +212,13 @@ func (a *API) spreadRevocation(q *query, r *messages.Revocation, what string) (*
 	return report, nil
 }
 
-// localRevoke counts the connections that a revocation ends.
+// localRevoke stores a revocation on this node, closes the affected connections and returns their number.
 func (l *localNode) localRevoke(ctx context.Context, encoded []byte) (int, error) {
 	r := &messages.Revocation{}
 	if err := r.UnmarshalVT(encoded); err != nil {
 		return 0, err
 	}
-	open := l.clients.Connections() // before enforceRevocations ends them
+	open := l.clients.Connections() // listed before Put, because Put also triggers a background task that closes them
 	err := l.actors.Revocations().Put(ctx, r)
 	return l.clients.EndRevoked(open), err
 }

@@ -26,8 +26,8 @@ type Store interface {
 	Root(shard uint16) (root uint64, known bool)
 }
 
-// storeRoutes is what an operator has this node read of its store, all of it: one at
-// a time, so that clients keep the disk and the CPU.
+// storeRoutes serves backups, checks and digests. Backups and checks read the whole store, so only one of them runs at
+// a time, which leaves disk and CPU capacity for clients.
 type storeRoutes struct {
 	store       Store
 	actors      *actors.System
@@ -36,15 +36,16 @@ type storeRoutes struct {
 	busy        atomic.Bool
 }
 
-// streamWrite bounds how long the reader of a stream may take nothing.
+// streamWrite is the timeout for each write to a streamed response.
 const streamWrite = 30 * time.Second
 
-var errReading = messages.ErrOverloaded.With("a backup or a check of this node is under way: wait for its end").After(10 * time.Second)
+var errStoreBusy = messages.ErrOverloaded.With("a backup or a check of this node is under way: wait for its end").After(10 * time.Second)
 
-// begin is false, and the answer is given, while another one is under way.
+// begin reserves the store for a backup or a check. If another one is running, it writes an error response and returns
+// false.
 func (s *storeRoutes) begin(w http.ResponseWriter) bool {
 	if !s.busy.CompareAndSwap(false, true) {
-		front.WriteError(w, errReading)
+		front.WriteError(w, errStoreBusy)
 		return false
 	}
 	return true
@@ -52,9 +53,8 @@ func (s *storeRoutes) begin(w http.ResponseWriter) bool {
 
 func (s *storeRoutes) end() { s.busy.Store(false) }
 
-// backup serves GET /admin/v1/backup?part=1&of=3: this node's part of a backup,
-// as persistence.Store.Backup writes it. When it fails on the way the connection
-// is cut.
+// backup serves GET /admin/v1/backup?part=1&of=3. It streams this node's part of a backup, in the format of
+// persistence.Store.Backup. If the backup fails midway, it aborts the connection.
 func (s *storeRoutes) backup(w http.ResponseWriter, r *http.Request) {
 	head, err := s.head(r)
 	if err != nil {
@@ -71,13 +71,13 @@ func (s *storeRoutes) backup(w http.ResponseWriter, r *http.Request) {
 	count, err := s.store.Backup(r.Context(), newStream(w), head, nil)
 	if err != nil {
 		s.log.Warn("a backup was not finished", "error", err, "users", count.Users)
-		panic(http.ErrAbortHandler) // what was sent is not whole, and must not look so
+		panic(http.ErrAbortHandler) // the client must not mistake the partial backup for a complete one
 	}
 	s.log.Info("backup", "users", count.Users, "policies", count.Policies, "bytes", count.Bytes,
 		"seconds", time.Since(began).Seconds(), "to", r.RemoteAddr)
 }
 
-// head reads which part of a backup is wanted; by default it is the only one.
+// head parses which part of a backup the request asks for. The default is part 1 of 1.
 func (s *storeRoutes) head(r *http.Request) (persistence.BackupHead, error) {
 	h := persistence.BackupHead{Part: 1, Of: 1, Cluster: s.cluster}
 	q := r.URL.Query()
@@ -95,7 +95,7 @@ func (s *storeRoutes) head(r *http.Request) (persistence.BackupHead, error) {
 	return h, nil
 }
 
-// stream is an answer of any length to a reader that must keep taking it.
+// stream writes a response of unlimited length. A write fails if the client stops reading for streamWrite.
 type stream struct {
 	w  http.ResponseWriter
 	rc *http.ResponseController
@@ -103,7 +103,7 @@ type stream struct {
 
 func newStream(w http.ResponseWriter) *stream {
 	s := &stream{w, http.NewResponseController(w)}
-	_ = s.rc.SetReadDeadline(time.Time{}) // the request is read; the server's would end the answer
+	_ = s.rc.SetReadDeadline(time.Time{}) // the server's read timeout would cancel the request during a long response
 	return s
 }
 
@@ -114,38 +114,37 @@ func (s *stream) Write(b []byte) (int, error) {
 	return s.w.Write(b)
 }
 
-// CheckLine is a line of the answer of GET /admin/v1/check: one a second while
-// the node reads its store, and the last one, which has Report or Error.
+// CheckLine is one line of the response to GET /admin/v1/check. The node sends a line every second while it reads its
+// store. The last line has Report or Error.
 type CheckLine struct {
-	Users  int                      `json:"users"` // read so far
+	Users  int                      `json:"users"` // users checked so far
 	Report *persistence.CheckReport `json:"report,omitempty"`
 	Error  string                   `json:"error,omitempty"`
 }
 
-// DigestReport is the answer of GET /admin/v1/digests: what a node's shards are
-// like, to be held against what other nodes say.
+// DigestReport is the response to GET /admin/v1/digests. Comparing the reports of several nodes shows whether their
+// replicas agree.
 type DigestReport struct {
 	Cluster   string        `json:"cluster,omitempty"`
 	Self      string        `json:"self"`
 	TableHash string        `json:"tableHash"`
-	Settled   bool          `json:"settled"` // no shard is being handed over or taken
+	Settled   bool          `json:"settled"` // no shard is being transferred
 	Endpoints int           `json:"endpoints"`
-	Shards    []ShardDigest `json:"shards"` // those that the node is to hold, or has something of
+	Shards    []ShardDigest `json:"shards"` // the shards that the node should hold or has data for
 }
 
-// ShardDigest is the digest of a shard. Those of two holders are equal when they
-// have the same.
+// ShardDigest is a hash of one shard's data. Two replicas have the same Root if they have the same data.
 type ShardDigest struct {
 	Shard  int    `json:"shard"`
-	Holder bool   `json:"holder"`         // the node is to hold it
-	Of     int    `json:"of"`             // nodes that are to hold it
-	Root   string `json:"root,omitempty"` // empty: not known yet
+	Holder bool   `json:"holder"`         // the shard table assigns a replica of the shard to this node
+	Of     int    `json:"of"`             // number of replicas that the shard should have
+	Root   string `json:"root,omitempty"` // empty if it has not been computed yet
 }
 
-// checkProgressEvery is how often a waiting caller gets the check's progress.
+// checkProgressEvery is the interval between progress lines of a check.
 const checkProgressEvery = time.Second
 
-// check serves GET /admin/v1/check: it reads the whole store.
+// check serves GET /admin/v1/check, which reads and verifies the whole store.
 func (s *storeRoutes) check(w http.ResponseWriter, r *http.Request) {
 	if !s.begin(w) {
 		return
@@ -157,7 +156,7 @@ func (s *storeRoutes) check(w http.ResponseWriter, r *http.Request) {
 	reported := time.Now()
 	var gone error
 	tell := func(l CheckLine) {
-		line, _ := json.Marshal(l) // numbers and strings
+		line, _ := json.Marshal(l) // cannot fail
 		if _, err := out.Write(append(line, '\n')); err != nil {
 			gone = err
 			return
@@ -182,7 +181,7 @@ func (s *storeRoutes) check(w http.ResponseWriter, r *http.Request) {
 	tell(last)
 }
 
-// digests serves GET /admin/v1/digests. It takes no time.
+// digests serves GET /admin/v1/digests. It is cheap, so it may run during a backup or a check.
 func (s *storeRoutes) digests(w http.ResponseWriter, _ *http.Request) {
 	c := s.actors.Cluster().Status()
 	report := DigestReport{

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestOneReadingAtATime(t *testing.T) {
+func TestOnlyOneBackupOrCheckRunsAtATime(t *testing.T) {
 	s := &storeRoutes{}
 	if !s.begin(httptest.NewRecorder()) {
 		t.Fatal("the first may not begin")

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	surveyWait      = 3 * time.Second // for answers, unless the context has a deadline
-	surveyWork      = time.Minute     // on one answer
-	maxSurveys      = 64              // that a node answers at once
+	surveyWait      = 3 * time.Second // how long to wait for a member's answer if the context has no deadline
+	surveyWork      = time.Minute     // how long a node may work on one answer
+	maxSurveys      = 64              // number of questions that a node answers concurrently
 	maxSurveyAnswer = 2 << 20
 )
 
@@ -36,8 +36,8 @@ type localNode struct {
 	id, name string
 }
 
-// surveyTopics are what a node can be asked about itself. Neighbouring releases ask each other,
-// so names and JSON fields stay.
+// surveyTopics returns the questions that a node answers about itself, by topic. Nodes of different releases ask each
+// other, so topic names and JSON fields must not change.
 func surveyTopics(l *localNode, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
 	return map[string]surveyTopic{
 		"top":         topic(l.localTop),
@@ -52,7 +52,7 @@ func surveyTopics(l *localNode, diagnose func(context.Context, int) (Diagnosis, 
 	}
 }
 
-// surveyTopic answers a question; both are JSON.
+// surveyTopic takes a question and returns the answer, both as JSON.
 type surveyTopic func(ctx context.Context, question []byte) ([]byte, error)
 
 func topic[Q, A any](answer func(context.Context, Q) (A, error)) surveyTopic {
@@ -69,7 +69,7 @@ func topic[Q, A any](answer func(context.Context, Q) (A, error)) surveyTopic {
 	}
 }
 
-// MissingNode is a member whose part is not in an answer about the cluster.
+// MissingNode is a member whose data is missing from a cluster-wide report.
 type MissingNode struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
@@ -88,8 +88,9 @@ type surveyor struct {
 	panics *panics.Log
 }
 
-// survey asks all members at once, this one included. Both lists are sorted by id. A dead member
-// is missing too: it may be cut off, and still have clients.
+// survey sends a question to all members concurrently, including this node. It returns the answers and the members that
+// gave none, both sorted by id. Dead members are listed as missing, because they may be only cut off and still have
+// clients.
 func survey[A any](ctx context.Context, s *surveyor, topic string, question any) ([]nodeAnswer[A], []MissingNode) {
 	members := s.view.report().Members
 	got, failed := make([]A, len(members)), make([]error, len(members))
@@ -116,7 +117,7 @@ func survey[A any](ctx context.Context, s *surveyor, topic string, question any)
 	return answers, missing
 }
 
-// askNode asks one member.
+// askNode sends a question to one member and decodes its answer.
 func askNode[A any](ctx context.Context, s *surveyor, id, topic string, question any) (answer A, err error) {
 	if m, ok := s.node.Table().Member(id); ok && m.Protocol < actors.SurveyProtocol {
 		return answer, errOlderRelease
@@ -150,7 +151,7 @@ type surveyServer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu sync.Mutex // no goroutine starts after cancel
+	mu sync.Mutex // ensures that no goroutine starts after cancel
 	wg sync.WaitGroup
 }
 

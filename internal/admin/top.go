@@ -18,7 +18,7 @@ import (
 // TopReport is the answer of GET /admin/v1/top.
 type TopReport struct {
 	usage.Top
-	Nodes   int           `json:"nodes"` // whose counts it has
+	Nodes   int           `json:"nodes"` // number of nodes whose counts are included
 	Missing []MissingNode `json:"missing"`
 }
 
@@ -60,7 +60,8 @@ func topQuery(v url.Values) (usage.Query, error) {
 	return q, err
 }
 
-// intParameter leaves n as it is where the parameter is absent.
+// intParameter parses the query parameter name into *n and checks its range. If the parameter is absent, *n is
+// unchanged.
 func intParameter(v url.Values, name string, least, most int, n *int) (err error) {
 	if v.Get(name) == "" {
 		return nil

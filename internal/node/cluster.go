@@ -23,37 +23,36 @@ import (
 // ClusterConfig makes a node a member of a cluster. Name, Gossip and Peer are
 // required.
 type ClusterConfig struct {
-	Name    string           // of the cluster: 1 to 64 of a-z 0-9 . - _
-	Gossip  string           // host:port of membership, UDP and TCP; port 0 is a free one
-	Peer    string           // host:port of the way to other nodes, TCP; port 0 is a free one
-	Secrets string           // directory with certificates and keys; empty on loopback addresses only
-	Join    []string         // seeds, as gossip.Config.Join takes them; none: the first node
-	Met     []netip.AddrPort // members of before, as gossip.Met reads them
-	Expect  int              // members below which the node is not ready; 0: none
-	Roles   topology.Role    // 0: all
+	Name    string           // the cluster's name: 1 to 64 of a-z 0-9 . - _
+	Gossip  string           // host:port to listen on for membership gossip (UDP and TCP); port 0 picks a free port
+	Peer    string           // host:port to listen on for messages from other nodes (TCP); port 0 picks a free port
+	Secrets string           // directory with certificates and keys; may be empty only if the addresses are loopback
+	Join    []string         // seed addresses, in the form of gossip.Config.Join; empty for the first node
+	Met     []netip.AddrPort // addresses of the members known before the restart, as returned by gossip.Met
+	Expect  int              // the node is not ready until the cluster has this many members; 0 for no minimum
+	Roles   topology.Role    // 0 means all roles
 	Zone    string
 
-	GossipAdvertise, PeerAdvertise string // host:port at which others reach Gossip and Peer; empty: those themselves
+	GossipAdvertise, PeerAdvertise string // host:port at which other nodes reach Gossip and Peer; empty means the listen address
 }
 
-// everyRole is what a node does that is told nothing else.
+// everyRole is the default set of roles.
 const everyRole = topology.Gateway | topology.Presence
 
-// MetFile is where a node writes down who the other members are. It lies in the data
-// directory: a restart finds them there.
+// MetFile returns the path of the file in the data directory dir that lists the other members. A node uses it to find
+// them after a restart.
 func MetFile(dir string) string { return filepath.Join(dir, "members") }
 
-// membership is a node's part in a cluster. A node without one is alone.
+// membership holds the parts that connect a node to its cluster. It is nil for a standalone node.
 type membership struct {
 	name      string
 	peers     *peers.Peers
 	gossip    *gossip.Gossip
 	admission *admission.Gate
 
-	credentials *peers.Credentials // nil: no encryption
+	credentials *peers.Credentials // nil if traffic between nodes is not encrypted
 }
 
-// roles are what this node does.
 func (c *Config) roles() topology.Role {
 	if c.Cluster == nil || c.Cluster.Roles == 0 {
 		return everyRole
@@ -61,7 +60,8 @@ func (c *Config) roles() topology.Role {
 	return c.Cluster.Roles
 }
 
-// mode is zero for a node without an issuer that serves no client: it fits into any cluster.
+// mode returns whether the node is a production or a development node. A development node that serves no clients has
+// mode 0, which may join either kind of cluster.
 func (c *Config) mode() topology.Mode {
 	switch {
 	case c.Issuer == nil:
@@ -72,7 +72,7 @@ func (c *Config) mode() topology.Mode {
 	return 0
 }
 
-// member is this node as others see it; Addr is not known yet.
+// member returns the description of this node that other members see. Its Addr is set later, by join.
 func (n *Node) member(c *Config) topology.Member {
 	m := topology.Member{
 		ID:          topology.IDOf(n.store.Node()),
@@ -90,8 +90,8 @@ func (n *Node) member(c *Config) topology.Member {
 	return m
 }
 
-// openActors starts the actors' engine. One that joins others serves nothing
-// before it knows them.
+// openActors starts replication and the actor system. A node that joins a cluster serves no user until it knows the
+// other members.
 func (n *Node) openActors(c *Config) (err error) {
 	n.self = n.member(c)
 	n.replicator, err = replication.New(replication.Config{
@@ -111,8 +111,8 @@ func (n *Node) openActors(c *Config) (err error) {
 	return err
 }
 
-// join makes the node a member: first the way to the others is open, then they
-// are told of it. After a failure leave closes the opened parts.
+// join makes the node a member of its cluster. It opens the peer port before gossip announces the node. If join fails,
+// leave closes the parts that were opened.
 func (n *Node) join(c *Config) error {
 	if c.Cluster == nil {
 		return nil
@@ -148,7 +148,8 @@ func (n *Node) join(c *Config) error {
 	return nil
 }
 
-// setPeers says whom this node knows of: what their clocks show is kept.
+// setPeers passes the known members to the peer connections and the clock guard, and drops the clock readings of former
+// members.
 func (n *Node) setPeers(list []topology.Member) {
 	n.cluster.peers.SetMembers(list)
 	n.clockGuard.SetMembers(n.self.ID, list)
@@ -173,7 +174,8 @@ func (n *Node) watchClock() {
 	})
 }
 
-// unreachableFor is longer than a client keeps a silent connection.
+// unreachableFor is how long a vanished gateway counts as unreachable. It is longer than a client keeps a silent
+// connection open.
 const unreachableFor = 2 * time.Minute
 
 // unreachableGateways returns the ids of gateways that have recently dropped out of the table without
@@ -192,7 +194,7 @@ func (n *Node) unreachableGateways() (ids []string) {
 	return ids
 }
 
-// briefSilence is longer than what a link's outage of a second does to a connection.
+// briefSilence is longer than the stall that a one-second network outage causes on a connection.
 const briefSilence = 3 * time.Second
 
 // silenceGrace returns how long a silent member that gossip reports as dead stays in the table. Its
@@ -224,11 +226,11 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 	})
 }
 
-// leaveTime bounds the goodbye to the other members.
+// leaveTime is the timeout for telling the other members that this node leaves.
 const leaveTime = 2 * time.Second
 
-// leave says goodbye, so that nobody waits for this node, and ends the way to
-// the others. The actors cannot send to other nodes after it.
+// leave announces the node's departure, so that no member waits for it, and closes the peer connections. Afterwards the
+// actors cannot send to other nodes.
 func (n *Node) leave() {
 	m := n.cluster
 	if m == nil {
@@ -236,7 +238,7 @@ func (n *Node) leave() {
 	}
 	if m.gossip != nil {
 		if err := m.gossip.Leave(leaveTime); err != nil {
-			n.peerLog().Warn("not every member was told that this one leaves: they will find out", "error", err)
+			n.peerLog().Warn("the leave message did not reach every member; the others will detect that this node is gone", "error", err)
 		}
 	}
 	m.admission.Close()
@@ -245,7 +247,7 @@ func (n *Node) leave() {
 	}
 }
 
-// close ends what leave left.
+// close stops gossip. It is called after leave.
 func (m *membership) close() error {
 	if m == nil || m.gossip == nil {
 		return nil
@@ -253,8 +255,8 @@ func (m *membership) close() error {
 	return m.gossip.Close()
 }
 
-// ready says why a member should get no traffic. One that still takes over
-// shards should: their owners serve them until it has them.
+// ready returns the reason why the member should get no traffic, or nil. A member that is still taking over shards is
+// ready, because their old owners serve them until the handover is complete.
 func (m *membership) ready() error {
 	if m == nil {
 		return nil
@@ -268,16 +270,16 @@ func (m *membership) ready() error {
 	return m.admission.Ready()
 }
 
-// Membership says where a node of a cluster is reached by the others.
+// Membership holds the identity and the addresses of a cluster member.
 type Membership struct {
 	Cluster string
 	ID      string
-	Gossip  string // host:port, what the next node joins
+	Gossip  string // host:port that a new node passes to --join
 	Peer    string // host:port
 	Roles   topology.Role
 }
 
-// Membership is false for a node that is alone.
+// Membership returns the node's identity in its cluster. The second result is false for a standalone node.
 func (n *Node) Membership() (Membership, bool) {
 	if n.cluster == nil {
 		return Membership{}, false

@@ -20,22 +20,21 @@ import (
 )
 
 const (
-	// drainDefault bounds a drain unless Config.Drain says otherwise.
+	// drainDefault is the timeout of a drain if Config.Drain is not set.
 	drainDefault = 30 * time.Second
-	// drainPoll is how often a drain looks whether it is over.
+	// drainPoll is the interval between checks for a finished drain.
 	drainPoll = 50 * time.Millisecond
-	// drainProgressEvery is how often a waiting caller gets the drain's progress.
+	// drainProgressEvery is the interval between progress reports to a waiting caller.
 	drainProgressEvery = time.Second
 )
 
-// ErrDrain is the end of a drain whose deadline passed before everything had
-// moved. The rest is closed as by a plain Close: clients come back by
-// themselves, users are read from the store.
+// ErrDrain is returned if a drain's deadline passes before all shards and clients have moved. Close then shuts down the
+// rest: clients reconnect by themselves, and users are loaded from the store.
 var ErrDrain = errors.New("gateway: the drain has run out of time")
 
 var errClosed = errors.New("gateway: the node is closed")
 
-// drain is a node's one drain.
+// drain moves a node's shards and clients to other members before the node stops. A node drains at most once.
 type drain struct {
 	actors   *actors.System
 	self     topology.Member
@@ -48,14 +47,14 @@ type drain struct {
 
 	timeout time.Duration
 	delay   time.Duration
-	over    chan struct{} // closed at the end
+	over    chan struct{} // closed when the drain is over
 
 	mu     sync.Mutex
 	begun  atomic.Bool // set under mu
-	closed bool        // none may begin
+	closed bool        // the node is closing, so no drain may begin
 	cancel context.CancelFunc
 	start  time.Time
-	users  int // handed over before it began
+	users  int // number of users that the node had handed over before the drain began
 	end    admin.DrainStatus
 	err    error
 
@@ -74,12 +73,12 @@ func (n *Node) newDrain(c *Config) *drain {
 	return d
 }
 
-// Drain moves what the node has to others: after Config.DrainDelay it hands its
-// shards over to other members and tells its clients, in waves, to connect to
-// other gateways. It returns when nothing is left or Config.Drain has
-// passed, then with ErrDrain. A second call joins the first; ctx bounds the
-// waiting of the caller only. progress, which may be nil, is called every second
-// and at the end. Close should follow; it says goodbye to the cluster.
+// Drain prepares the node to stop. After Config.DrainDelay it hands its shards over to other members and tells its
+// clients, in waves, to connect to other gateways. It returns when nothing is left to move, or with ErrDrain when
+// Config.Drain has passed. Call Close afterwards to leave the cluster.
+//
+// A second call waits for the same drain. Cancelling ctx ends the wait, not the drain. If progress is not nil, it is
+// called every second and once at the end.
 func (n *Node) Drain(ctx context.Context, progress func(admin.DrainStatus)) (admin.DrainStatus, error) {
 	n.drain.Begin()
 	return n.drain.Wait(ctx, progress)
@@ -91,11 +90,10 @@ func (n *Node) BeginDrain() { n.drain.Begin() }
 // Drained returns a channel that is closed when the drain is over, whether or not it succeeded.
 func (n *Node) Drained() <-chan struct{} { return n.drain.over }
 
-// draining says whether a drain has begun.
 func (d *drain) draining() bool { return d.begun.Load() }
 
-// withoutKeepAlive makes each answer of a draining node the last on its connection. A
-// load balancer steers new connections only, and a kept one would break at the node's end.
+// withoutKeepAlive makes a draining node close each HTTP connection after its response. A load balancer redirects only
+// new connections, and a connection that was kept alive would break when the node stops.
 func (d *drain) withoutKeepAlive(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if d.draining() && r.Header.Get("Upgrade") == "" {
@@ -105,7 +103,7 @@ func (d *drain) withoutKeepAlive(next http.Handler) http.Handler {
 	})
 }
 
-// stop ends a drain under way and lets none begin.
+// stop cancels a running drain, waits for it, and prevents a later one.
 func (d *drain) stop() {
 	d.mu.Lock()
 	d.closed = true
@@ -165,7 +163,7 @@ func (d *drain) Begin() {
 	})
 }
 
-// errDrainPanic ends a drain that has panicked. The node ends after it as after any.
+// errDrainPanic is the result of a drain that panicked. The node then shuts down as after any other drain.
 var errDrainPanic = errors.New("gateway: the drain has panicked")
 
 func (d *drain) run(ctx context.Context) {
@@ -194,8 +192,7 @@ func (d *drain) run(ctx context.Context) {
 	err = errors.Join(<-moved, shards)
 }
 
-// moveEndpoints sends the clients to the other gateways, no faster than these
-// take new sockets.
+// moveEndpoints redirects the clients to the other gateways, no faster than those gateways accept new sockets.
 func (d *drain) moveEndpoints(ctx context.Context) error {
 	perSecond := actors.MovesPerSecond
 	if others := len(d.otherGateways()); others > 0 {
@@ -213,8 +210,8 @@ func (d *drain) moveEndpoints(ctx context.Context) error {
 	return err
 }
 
-// redirectTarget is the gateway that a user's clients are sent to, empty if there is no
-// other. All of a user's go to the same one.
+// redirectTarget returns the URL of the gateway to which all clients of u are redirected, or "" if there is no other
+// gateway.
 func (d *drain) redirectTarget(u presence.UserID) string {
 	others := d.otherGateways()
 	if len(others) == 0 {
@@ -223,9 +220,8 @@ func (d *drain) redirectTarget(u presence.UserID) string {
 	return others[int(u.Shard())%len(others)].URL
 }
 
-// otherGateways are those that clients may be sent to: those that are young
-// beside this one, if there are any, else all. In a rolling restart these have
-// theirs behind them, and whoever is sent there needs not move again.
+// otherGateways returns the gateways to which clients may be redirected. It prefers gateways that started much later
+// than this one. In a rolling restart they have been restarted already, so their clients need not move a second time.
 func (d *drain) otherGateways() []topology.Member {
 	return redirectTargets(d.actors.Table().Members, d.self, d.now())
 }
@@ -238,7 +234,7 @@ func redirectTargets(members []topology.Member, self topology.Member, now time.T
 			continue
 		}
 		all = append(all, m)
-		if int64(m.Incarnation) > half { // started in the second half of this one's life
+		if int64(m.Incarnation) > half { // m started in the second half of this node's uptime
 			young = append(young, m)
 		}
 	}
@@ -248,8 +244,7 @@ func redirectTargets(members []topology.Member, self topology.Member, now time.T
 	return all
 }
 
-// awaitShards waits until this node has nothing of any shard any more, or nobody
-// takes them.
+// awaitShards waits until this node has handed over all shards, or until no other member can take them.
 func (d *drain) awaitShards(ctx context.Context) error {
 	tick := time.NewTicker(drainPoll)
 	defer tick.Stop()
@@ -266,8 +261,8 @@ func (d *drain) awaitShards(ctx context.Context) error {
 	}
 }
 
-// shardsLeft counts the shards that this node has something of, and says whether
-// another member can take them.
+// shardsLeft returns the number of shards that this node still serves or is transferring, and reports whether another
+// member can take them.
 func (d *drain) shardsLeft() (left int, takers bool) {
 	if d.announce == nil {
 		return 0, false
@@ -289,7 +284,7 @@ func (d *drain) Status() admin.DrainStatus {
 		ElapsedMS: time.Since(d.start).Milliseconds(),
 	}
 	if left > 0 && !takers {
-		s.Note = "no other node keeps presence: its users are in its store, and served again when it starts"
+		s.Note = "no other node keeps presence: this node's users stay in its store and are served again when it restarts"
 	}
 	return s
 }

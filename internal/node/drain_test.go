@@ -16,7 +16,7 @@ import (
 	"rollcall/internal/admin"
 )
 
-// socket is a client that has said hello.
+// socket returns a WebSocket that has completed the hello exchange.
 func socket(t *testing.T, n *gatewaytest.Node, login, endpoint string) *websocket.Conn {
 	t.Helper()
 	ws, res, err := websocket.Dial(t.Context(), n.URL+"/v1/stream", nil)
@@ -59,7 +59,7 @@ func frame(t *testing.T, ws *websocket.Conn) (f heard) {
 	return f
 }
 
-// sentAway reads the hint and the end.
+// sentAway reads the redirect frame and the close that follows it.
 func sentAway(t *testing.T, ws *websocket.Conn) heard {
 	t.Helper()
 	f := frame(t, ws)
@@ -74,7 +74,7 @@ func sentAway(t *testing.T, ws *websocket.Conn) heard {
 	return f
 }
 
-// post asks for a drain and reads its reports.
+// post requests a drain and returns its progress lines.
 func post(t *testing.T, n *gatewaytest.Node) (lines []admin.DrainStatus) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.Admin+"/admin/v1/drain?wait", nil)
@@ -182,8 +182,7 @@ func TestClosingEndsADrain(t *testing.T) {
 	}
 }
 
-// Who no longer waits does not end the drain.
-func TestDrainGoesOnAlone(t *testing.T) {
+func TestDrainContinuesWhenItsCallerStopsWaiting(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	a := socket(t, n, "alice", "a")
 	ctx, cancel := context.WithCancel(t.Context())

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// openFiles is the process' limit, which Go has raised as far as it may.
+// openFiles returns the process's limit of open files. The Go runtime has already raised it to the hard limit.
 func openFiles() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {

@@ -2,5 +2,5 @@ package node
 
 import "math"
 
-// openFiles has no limit here.
+// openFiles returns a very large number, because Windows has no limit of open files.
 func openFiles() int { return math.MaxInt32 }

@@ -22,8 +22,8 @@ import (
 
 const maxWait = 20 * time.Second
 
-// Limits of HTTP, each crossed by one on a node of its own, beside a neighbour
-// who must be served as ever. The names are those of rows of docs/limits.md.
+// Each row exceeds one HTTP limit on its own node, and checks that another client is still served. The row names are
+// those of docs/limits.md.
 func TestLimits(t *testing.T) {
 	for name, cross := range limitRows {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +107,7 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 		}
 		silent := all[0]
 		for closed := false; !closed; {
-			n.Front.Conns.SetMax(len(all)) // the node sets it anew each second
+			n.Front.Conns.SetMax(len(all)) // the node resets this limit every second
 			if r := call(t, http.MethodGet, n.URL+"/livez", "", ""); r.status != http.StatusOK {
 				t.Fatalf("a health check was answered %d %s", r.status, r.body)
 			}
@@ -123,7 +123,7 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 	},
 	"admin-rate": func(t *testing.T, n *gatewaytest.Node) {
 		ask := "GET /admin/v1/tenants/" + devissuer.HomeTenant.String() + "/policy HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + n.App(t) + "\r\n\r\n"
-		// All at once, and so many that those allowed meanwhile do not matter.
+		// Send enough requests at once that the tokens refilled in the meantime do not matter.
 		refused := answers(t, n.Admin, strings.Repeat(ask, 100), func(r *http.Response) bool { return r.StatusCode == http.StatusTooManyRequests })
 		if refused == nil || refused.header.Get("Retry-After") == "" || refused.code() != "rate_limited" {
 			t.Errorf("of 100 requests at once none was refused as it should be: %v", refused)
@@ -131,8 +131,7 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 	},
 }
 
-// answers writes requests on one connection and gives the first answer of a kind
-// among as many as come, nil if there is none.
+// answers writes requests on one connection and returns the first response that satisfies kind, or nil.
 func answers(t *testing.T, url, requests string, kind func(*http.Response) bool) *reply {
 	t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
@@ -163,8 +162,7 @@ func answers(t *testing.T, url, requests string, kind func(*http.Response) bool)
 	return nil
 }
 
-// exchange writes raw bytes and gives the first line of the answer, empty when
-// the server closes without one.
+// exchange writes raw bytes and returns the first line of the response, or "" if the server closes without one.
 func exchange(t *testing.T, url, request string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
@@ -216,7 +214,7 @@ func TestEveryDocumentedLimitHasATest(t *testing.T) {
 	}
 }
 
-// rowsOf gives the keys of a file's limitRows.
+// rowsOf returns the keys of the variable limitRows in a file.
 func rowsOf(t *testing.T, name string) (keys []string) {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)

@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// peerTimeout is how long the kernel keeps a connection whose peer does not
-// acknowledge what it was sent.
+// peerTimeout is how long the kernel keeps a connection open while sent data remains unacknowledged.
 const peerTimeout = 60 * time.Second
 
-// Listen opens a TCP listener whose connections end when the peer's machine is
-// gone, also those on which the node only sends.
+// Listen opens a TCP listener whose connections are closed when the peer's machine stops responding, even if the node
+// only writes to them.
 func Listen(address string) (net.Listener, error) {
 	c := net.ListenConfig{Control: peerControl}
 	l, err := c.Listen(context.Background(), "tcp", address)

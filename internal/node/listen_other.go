@@ -4,6 +4,5 @@ package node
 
 import "syscall"
 
-// peerControl does nothing where there is no such setting: keep-alive finds a
-// peer that is gone.
+// peerControl does nothing on systems without TCP_USER_TIMEOUT. There, only TCP keep-alive detects a dead peer.
 func peerControl(_, _ string, _ syscall.RawConn) error { return nil }

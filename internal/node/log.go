@@ -11,7 +11,7 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// namingHandler adds names to a line that has members' ids or addresses.
+// namingHandler adds members' names to log records that contain members' ids or addresses.
 type namingHandler struct {
 	slog.Handler
 	gossip *atomic.Pointer[gossip.Gossip] // holds nil until the node has joined a cluster
@@ -54,8 +54,8 @@ func (h namingHandler) WithGroup(name string) slog.Handler {
 	return namingHandler{h.Handler.WithGroup(name), h.gossip}
 }
 
-// peerLog is the log for trouble with other nodes. While the whole cluster stops, broken connections and
-// unheard goodbyes are expected, and are no warnings.
+// peerLog returns the logger for problems with other nodes. While the whole cluster shuts down, broken connections and
+// undelivered leave messages are expected, so it logs warnings at debug level then.
 func (n *Node) peerLog() *slog.Logger {
 	return slog.New(stopHandler{n.log.Handler(), func() bool {
 		return (n.drain.draining() || n.closing.Load()) && !othersStay(n.actors.Table().Members, n.actors.Node())
@@ -66,7 +66,7 @@ func othersStay(members []topology.Member, self string) bool {
 	return slices.ContainsFunc(members, func(m topology.Member) bool { return m.ID != self && !m.Leaving })
 }
 
-// stopHandler turns warnings into debug lines while allStop holds.
+// stopHandler lowers warnings to debug level while allStop returns true.
 type stopHandler struct {
 	slog.Handler
 	allStop func() bool

@@ -48,42 +48,41 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of a Node. Server.Public, Store.Dir, Base and one of Verifier and
-// Issuer are required.
+// Config configures a Node. Server.Public, Store.Dir, Base and one of Verifier and Issuer are required.
 type Config struct {
 	Server   ServerConfig
-	Store    persistence.Config // Log and Registerer are the node's
-	Base     string             // public URL, as http://127.0.0.1:8080
-	Verifier *auth.Verifier     // nil: the development issuer's tokens alone
-	Issuer   *devissuer.Issuer  // development mode: hands out tokens under /dev
+	Store    persistence.Config // its Log and Registerer are replaced by the node's
+	Base     string             // the node's public URL, such as http://127.0.0.1:8080
+	Verifier *auth.Verifier     // if nil, only tokens of Issuer are accepted
+	Issuer   *devissuer.Issuer  // enables development mode, which hands out tokens under /dev
 	Graph    func(*front.Front) http.Handler
-	Page     http.Handler // at /, nil: none
+	Page     http.Handler // serves the web page at /; may be nil
 	Limits   front.Limits
-	Origins  []string       // of pages, other than the node's own, that may use the public listener
-	Cluster  *ClusterConfig // nil: the node is alone
-	Drain    time.Duration  // bound of a drain; 0: 30 s
-	Ack      int            // nodes that must have stored a change before it is answered; 0: all that hold the user
-	Notify   []string       // hosts that may be told of changes though their addresses are not public
-	Min      int            // nodes below which changes are refused; 0: none
+	Origins  []string       // origins of other web pages that may use the public listener
+	Cluster  *ClusterConfig // nil for a standalone node
+	Drain    time.Duration  // timeout of a drain; 0 means 30 s
+	Ack      int            // number of nodes that must store a change before it is acknowledged; 0 means all replicas
+	Notify   []string       // hosts that may receive webhook notifications although their addresses are not public
+	Min      int            // changes are refused while fewer nodes than this can store them; 0 for no minimum
 	Log      *slog.Logger
-	Now      func() time.Time // nil: time.Now
-	Fatal    func(error)      // ends the process in order, also for the store; must not wait; nil: it ends on the spot
+	Now      func() time.Time // defaults to time.Now
+	Fatal    func(error)      // starts an orderly shutdown after a fatal error and must not block; if nil, the process exits at once
 
-	DrainDelay time.Duration // before a drain, in which the node is not ready and serves all the same
+	DrainDelay time.Duration // time at the start of a drain during which the node reports not ready but still serves
 
-	Name        string // of the node, for operators
+	Name        string // the node's name, shown to operators
 	Build       Build
 	Traces      tracing.Config
-	LogRequests func() bool // whether each request gets a line in the log; nil: no
+	LogRequests func() bool // reports whether to log every request; nil means false
 }
 
-// Build names the program that a node runs.
+// Build identifies the version of the program that a node runs.
 type Build struct {
 	Version  string
-	Revision string // the commit; empty: not known
+	Revision string // the git commit; empty if unknown
 }
 
-// String is the line that --version prints.
+// String returns the line that --version prints.
 func (b Build) String() string {
 	commit := ""
 	if b.Revision != "" {
@@ -99,7 +98,7 @@ func (b Build) metric() prometheus.Collector {
 	}, func() float64 { return 1 })
 }
 
-// Audience is what development tokens are for.
+// Audience is the audience of development tokens.
 const Audience = "api://rollcall"
 
 // Node is a running node.
@@ -118,27 +117,27 @@ type Node struct {
 	server     *server
 	registry   *prometheus.Registry
 	tracer     *tracing.Tracer
-	self       topology.Member               // as others see it
-	cluster    *membership                   // nil: the node is alone
+	self       topology.Member               // this node as other members see it
+	cluster    *membership                   // nil for a standalone node
 	gossip     atomic.Pointer[gossip.Gossip] // set when the node has joined; for goroutines that start earlier
 	log        *slog.Logger
 
 	clock *clock.Clock
-	now   func() time.Time // the clock's
+	now   func() time.Time // reads n.clock
 	stop  context.CancelFunc
-	wg    sync.WaitGroup // the wake-up sweep, the disk's guard, the refresh of issuers' keys, the top lists, revocations
+	wg    sync.WaitGroup // counts the goroutines of startTasks
 	once  sync.Once
-	err   error // of Close
+	err   error // the result of Close
 
 	closing    atomic.Bool
-	files      int // that the process may have open
+	files      int // the process's limit of open files
 	memory     memoryGuard
 	clockGuard *guard.Clock
 	drain      *drain
 }
 
-// Start opens the store and serves. The listeners are the node's from here on.
-// When it fails nothing is left running or listening.
+// Start opens the store and starts a node, which takes ownership of the listeners. If Start fails, it closes the
+// listeners and leaves nothing running.
 func Start(ctx context.Context, c Config) (*Node, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -160,7 +159,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	return n, nil
 }
 
-// catchPanics says what becomes of panics.
+// catchPanics creates the handler that logs and counts the panics of the node's goroutines and timers.
 func (n *Node) catchPanics(c *Config) {
 	lost := prometheus.NewCounter(prometheus.CounterOpts{
 		Namespace: "rollcall", Name: "panics_total", Help: "Connections, timers and other single things lost by a panic: bugs.",
@@ -170,8 +169,8 @@ func (n *Node) catchPanics(c *Config) {
 	n.wheel.Guard = n.panics.One
 }
 
-// keepTime makes the node's clock and returns the one that timers go by: a test's
-// need not go on by itself.
+// keepTime creates the node's clock and returns the time source for the timer wheel. If a test supplies Config.Now, the
+// wheel uses real time, because the test's clock may stand still.
 func (n *Node) keepTime(c *Config) (ticks func() time.Time) {
 	ticks = time.Now
 	if c.Now == nil {
@@ -188,7 +187,7 @@ func (n *Node) keepTime(c *Config) (ticks func() time.Time) {
 func closeListeners(c *ServerConfig) {
 	for _, l := range []net.Listener{c.Public, c.Admin} {
 		if l != nil {
-			_ = l.Close() // closed twice at worst
+			_ = l.Close() // a second Close is harmless
 		}
 	}
 }
@@ -249,7 +248,7 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 	return admin.New(a)
 }
 
-// followersPerTenant bounds who reads a tenant's change feed at once.
+// followersPerTenant is the maximum number of concurrent readers of one tenant's change feed.
 const followersPerTenant = 20
 
 func (n *Node) open(c *Config) (err error) {
@@ -276,7 +275,7 @@ func devVerifier(ctx context.Context, c *Config) (*auth.Verifier, error) {
 	return v, nil
 }
 
-// observe exports readiness, and what the surfaces count by themselves.
+// observe registers the metrics for readiness, open sockets and socket panics.
 func (n *Node) observe() {
 	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "rollcall", Name: "ready", Help: "1 while /readyz says that the node should get traffic.",
@@ -294,11 +293,11 @@ func (n *Node) observe() {
 	}, func() float64 { return float64(n.native.Panics()) }))
 }
 
-// ready says why the node should get no traffic, nil when it should. A full disk is no
-// reason: the disks of a cluster fill together, and reads and watches go on.
+// ready returns the reason why the node should get no traffic, or nil. A full disk is not such a reason: the disks of a
+// cluster fill up together, and reads and watches still work.
 func (n *Node) ready() error {
 	if n.closing.Load() {
-		return errors.New("the node goes away")
+		return errors.New("the node is shutting down")
 	}
 	if n.drain.draining() {
 		return errors.New("draining")
@@ -309,7 +308,7 @@ func (n *Node) ready() error {
 	return n.joined()
 }
 
-// readyForClients is ready, and for a gateway that it can check tokens.
+// readyForClients is like ready, but also requires that a gateway can verify tokens.
 func (n *Node) readyForClients() error {
 	if err := n.ready(); err != nil || n.self.Roles&topology.Gateway == 0 {
 		return err
@@ -317,7 +316,7 @@ func (n *Node) readyForClients() error {
 	return n.Front.Verifier.Ready()
 }
 
-// joined says what the node still has to hear from the others.
+// joined returns an error until the node has been admitted to its cluster and its actors are ready to serve.
 func (n *Node) joined() error {
 	if err := n.cluster.ready(); err != nil {
 		return err
@@ -328,8 +327,7 @@ func (n *Node) joined() error {
 // Report returns the cluster as this node sees it.
 func (n *Node) Report() *admin.ClusterReport { return n.admin.Report() }
 
-// Reconfigure replaces the limits of connections and the origins, and reads the certificates between
-// nodes again.
+// Reconfigure replaces the connection limits and the allowed origins, and reloads the certificates used between nodes.
 func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	n.Front.Conns.SetLimits(limits)
 	n.Front.SetOrigins(origins)
@@ -345,12 +343,11 @@ func (n *Node) HasUsers() bool {
 	return err == nil && len(shards) > 0
 }
 
-// Registerer takes metrics of the program around the node.
+// Registerer returns the node's metrics registry, to which the surrounding program can add metrics.
 func (n *Node) Registerer() prometheus.Registerer { return n.registry }
 
-// Close ends the node gracefully: it takes no new connections, tells clients to
-// go elsewhere, leaves its cluster, lets the actors finish and closes the store.
-// It takes seconds at most, whatever clients do.
+// Close shuts the node down gracefully. It stops accepting connections, tells clients to reconnect elsewhere, leaves
+// the cluster, lets the actors finish and closes the store. It takes a few seconds at most, regardless of clients.
 func (n *Node) Close() error {
 	n.once.Do(func() {
 		n.closing.Store(true)

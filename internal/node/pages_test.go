@@ -12,7 +12,7 @@ import (
 
 const page = "https://app.example.com"
 
-// fromPage is what a browser sends for a page of another origin.
+// fromPage sends a request as a browser does for a page of another origin.
 func fromPage(t *testing.T, method, url, origin, token string, header ...string) reply {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader(""))
@@ -39,7 +39,7 @@ var surfaces = []struct{ method, path string }{
 	{"PUT", "/admin/v1/tenants/5c0a7a10-9d3e-4b61-8f21-000000000001/policy"}, {"GET", "/dev/token?user=alice"}, {"GET", "/readyz"},
 }
 
-func TestNamedPagesMayAskAndRead(t *testing.T) {
+func TestConfiguredOriginsPassPreflightAndReadResponses(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{Graph: withGraph, Origins: []string{"https://App.example.com/"}})
 	for _, d := range surfaces {
 		r := fromPage(t, "OPTIONS", n.URL+d.path, page, "",
@@ -65,7 +65,7 @@ func TestNamedPagesMayAskAndRead(t *testing.T) {
 	}
 }
 
-func TestEventStreamIsReadByANamedPage(t *testing.T) {
+func TestConfiguredOriginCanReadAnEventStream(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{Origins: []string{page}})
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL+"/v1/events?endpoint=a", http.NoBody)
 	if err != nil {
@@ -83,7 +83,7 @@ func TestEventStreamIsReadByANamedPage(t *testing.T) {
 	}
 }
 
-func TestOtherPagesStayOutside(t *testing.T) {
+func TestOtherOriginsGetNoCORSHeaders(t *testing.T) {
 	for name, origins := range map[string][]string{"none named": nil, "another named": {page}} {
 		t.Run(name, func(t *testing.T) {
 			n := gatewaytest.Start(t, gatewaytest.Options{Graph: withGraph, Origins: origins})

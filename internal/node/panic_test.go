@@ -21,9 +21,7 @@ func (b *brittleTimer) Fire(*wheel.Timer, time.Time) {
 	panic("as told")
 }
 
-// A timer and a drain that panic end nothing else, and who
-// waits for the drain is told.
-func TestPanicOfOneThingIsItsOwn(t *testing.T) {
+func TestPanicInATimerOrDrainDoesNotStopTheNode(t *testing.T) {
 	public, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -67,8 +65,7 @@ var errDeaf = errors.New("no sockets here")
 
 func (deaf) Accept() (net.Conn, error) { return nil, errDeaf }
 
-// A node whose listener has failed for good ends, for nobody can reach it any more.
-func TestDeafNodeEnds(t *testing.T) {
+func TestNodeStopsWhenItsListenerFails(t *testing.T) {
 	public, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

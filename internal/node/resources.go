@@ -7,39 +7,40 @@ import (
 )
 
 const (
-	// spareFiles are for new tables and logs of the store, other nodes, the
-	// issuer's keys and whatever else a node opens beside its clients.
+	// spareFiles is the number of file descriptors reserved for uses other than clients: new store files, connections
+	// to other nodes, and fetches of issuers' keys.
 	spareFiles = 192
-	// fewestConnections are taken whatever the limit is.
+	// fewestConnections is the number of client connections that a node accepts under any file limit.
 	fewestConnections = 16
 )
 
-// connectionsFor is how many connections of clients there are files for, beside
-// a store with so many tables. Where that is little they get half.
+// connectionsFor returns the number of client connections that fit under a limit of open files, given the number of
+// table files that the store has open. Under a low limit, clients get half of the remaining descriptors.
 func connectionsFor(limit, tables int) int {
 	left := limit - tables
 	return max(left-min(spareFiles, left/2), fewestConnections)
 }
 
-// SocketsFor is how many sockets a new node takes under a limit of open files.
+// SocketsFor returns how many sockets a new node accepts under the given limit of open files.
 func SocketsFor(limit int) int { return connectionsFor(limit, 0) / 16 * 15 }
 
-// FilesFor is the limit that so many sockets need, rounded up.
+// FilesFor returns the limit of open files that the given numbers of sockets and store tables need, rounded up to a
+// multiple of 1,024.
 func FilesFor(sockets, tables int) int {
 	const step = 1024
 	return (sockets*16/15 + spareFiles + tables + step) / step * step
 }
 
-// keepFiles bounds the connections of clients, so that the process has files for
-// the rest. The store's tables change.
+// keepFiles limits client connections so that file descriptors remain for the store and for peers. It is called
+// periodically, because the number of the store's tables changes.
 func (n *Node) keepFiles() {
 	n.Front.Conns.SetMax(connectionsFor(n.files, n.store.Tables()))
 }
 
-// warnOfFileLimit tells once what to raise.
+// warnOfFileLimit logs a warning if the limit of open files is too low for the configured number of sockets.
 func (n *Node) warnOfFileLimit() {
 	wanted, tables := n.Front.Conns.Limits().Sockets, n.store.Tables()
-	if need := FilesFor(wanted, tables); n.files < need-1 { // Go leaves one
+	if need := FilesFor(wanted, tables); n.files < need-1 { // the Go runtime sets the limit to one less than the hard limit
 		n.log.Warn("the limit of open files allows fewer sockets than --max-sockets: raise it (LimitNOFILE= of a service, ulimit -n of a shell)",
 			"limit", n.files, "to", need, "connections", connectionsFor(n.files, tables), "max-sockets", wanted, "tables", tables)
 	}
@@ -47,12 +48,12 @@ func (n *Node) warnOfFileLimit() {
 
 const (
 	memoryEvery = time.Second
-	// shedBytes is what an endpoint may go on holding when memory is scarce.
+	// shedBytes is the size of the queue that an endpoint may keep when memory is scarce.
 	shedBytes = 16 << 10
 )
 
-// memoryGuard gives up the largest queues before the process is killed for its
-// memory: what is in them are states, and states can be asked for again.
+// memoryGuard drops the largest endpoint queues before the process runs out of memory. Nothing is lost, because the
+// queues hold only states, which can be read again.
 type memoryGuard struct {
 	node  *Node
 	timer wheel.Timer
@@ -63,7 +64,7 @@ func (g *memoryGuard) start(n *Node) {
 	n.wheel.Schedule(&g.timer, n.now().Add(memoryEvery))
 }
 
-// Fire is called by the wheel.
+// Fire implements the timer's callback. It runs the checks and schedules the next call.
 func (g *memoryGuard) Fire(_ *wheel.Timer, now time.Time) {
 	if !g.node.closing.Load() {
 		g.node.wheel.Schedule(&g.timer, now.Add(memoryEvery))

@@ -2,7 +2,7 @@ package node
 
 import "testing"
 
-func TestFilesForConnections(t *testing.T) {
+func TestConnectionLimitFollowsTheFileLimit(t *testing.T) {
 	for _, tt := range []struct{ limit, tables, want int }{
 		{20_000, 100, 20_000 - 100 - spareFiles},
 		{1024, 300, 1024 - 300 - spareFiles},

@@ -19,32 +19,32 @@ import (
 	"rollcall/panics"
 )
 
-// ServerConfig says where a node listens.
+// ServerConfig configures a node's listeners.
 type ServerConfig struct {
 	Public net.Listener
-	Admin  net.Listener // metrics, pprof, policies; nil: none
-	TLS    *tls.Config  // of the public listener; nil: plain
+	Admin  net.Listener // serves metrics, pprof and the admin API; may be nil
+	TLS    *tls.Config  // applies to the public listener; nil for plain HTTP
 
-	Proxies       front.Proxies // before the public listener
-	ProxyProtocol bool          // their connections may begin with a PROXY header
+	Proxies       front.Proxies // trusted reverse proxies in front of the public listener
+	ProxyProtocol bool          // connections from Proxies may begin with a PROXY protocol header
 
-	AdminTokens func() []string                                   // of which a caller of Admin needs one, unless it is on loopback; nil: none
-	Settings    func() []admin.SettingReport                      // nil: they are not shown
-	Reload      func(context.Context) (admin.ReloadReport, error) // nil: there is nothing to read again
-	RecentLog   func() []json.RawMessage                          // for a diagnosis; nil: it has no log
+	AdminTokens func() []string                                   // returns the tokens that admit a non-loopback caller to Admin; may be nil
+	Settings    func() []admin.SettingReport                      // returns the settings for GET /admin/v1/config; may be nil
+	Reload      func(context.Context) (admin.ReloadReport, error) // reloads the settings for POST /admin/v1/reload; may be nil
+	RecentLog   func() []json.RawMessage                          // returns the log lines to include in a diagnosis; may be nil
 }
 
-// Times and sizes of HTTP.
+// Timeouts and size limits of the HTTP servers.
 const (
 	headerTimeout = 5 * time.Second
 	readTimeout   = 10 * time.Second
 	idleTimeout   = 60 * time.Second
 	maxHeader     = 16 << 10
-	drainTimeout  = 5 * time.Second // for requests under way when the node closes
-	adminTimeout  = time.Second     // for the same of the administration: a caller that waits for a drain is told its end
+	drainTimeout  = 5 * time.Second // how long Close waits for public requests in progress
+	adminTimeout  = time.Second     // how long Close waits for admin requests, so that a caller gets the result of a drain
 )
 
-// server is the node's listeners.
+// server runs the HTTP servers of the public and the admin listener.
 type server struct {
 	front  *front.Front
 	log    *slog.Logger
@@ -52,7 +52,7 @@ type server struct {
 	config ServerConfig
 	public *http.Server
 	admin  *http.Server
-	fatal  func(error) // nil: a failed listener is told in the log alone
+	fatal  func(error) // called when a listener fails; if nil, the failure is only logged
 	wg     sync.WaitGroup
 }
 
@@ -64,9 +64,9 @@ func newServer(c *Config, n *Node) *server {
 	for _, h := range []*http.Server{s.public, s.admin} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout
 		h.MaxHeaderBytes, h.ConnContext = maxHeader, front.ConnContext
-		h.ErrorLog = slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug) // broken handshakes and the like
+		h.ErrorLog = slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug) // net/http logs failed TLS handshakes and similar client errors here
 		h.Protocols = new(http.Protocols)
-		h.Protocols.SetHTTP1(true) // sockets and event streams need a connection of their own
+		h.Protocols.SetHTTP1(true) // no HTTP/2: each socket and event stream takes over its connection
 	}
 	return s
 }
@@ -117,7 +117,7 @@ func (s *server) serve(h *http.Server, l net.Listener) {
 	s.wg.Go(func() {
 		defer s.panics.All("a listener")
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-			s.log.Error("a listener has failed: the node is deaf and ends", "address", l.Addr().String(), "error", err)
+			s.log.Error("a listener has failed, so the node stops", "address", l.Addr().String(), "error", err)
 			if s.fatal != nil {
 				s.fatal(fmt.Errorf("the listener at %s has failed: %w", l.Addr(), err))
 			}
@@ -125,24 +125,24 @@ func (s *server) serve(h *http.Server, l net.Listener) {
 	})
 }
 
-// stopAccepting closes the public listener; what is connected stays.
+// stopAccepting closes the public listener. Open connections are not affected.
 func (s *server) stopAccepting() {
 	s.public.SetKeepAlivesEnabled(false)
-	_ = s.config.Public.Close() // closed twice at worst
+	_ = s.config.Public.Close() // a second Close is harmless
 }
 
-// close waits for the requests under way, then ends both listeners.
+// close waits for the requests in progress, up to a timeout, and shuts down both servers.
 func (s *server) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	err := s.public.Shutdown(ctx)
 	if err != nil {
-		_ = s.public.Close() // what is left is cut off
+		_ = s.public.Close() // cuts off the remaining requests
 	}
 	told, stop := context.WithTimeout(context.Background(), adminTimeout)
 	defer stop()
 	if s.admin.Shutdown(told) != nil {
-		_ = s.admin.Close() // nobody waits for a metric
+		_ = s.admin.Close() // cuts off the remaining requests
 	}
 	s.wg.Wait()
 	if errors.Is(err, net.ErrClosed) {
@@ -151,7 +151,8 @@ func (s *server) close() error {
 	return err
 }
 
-// accepting is a listener whose errors are told: net/http tries again for ever.
+// accepting is a listener that counts and logs Accept errors. net/http would retry temporary errors forever and log
+// them only at debug level.
 type accepting struct {
 	net.Listener
 	front *front.Front

@@ -24,7 +24,7 @@ type reply struct {
 	body   string
 }
 
-// code is that of an error body, empty in any other answer.
+// code returns the error code in the body, or "" if the response is not an error.
 func (r reply) code() string {
 	var b struct{ Error front.ErrorBody }
 	if json.Unmarshal([]byte(r.body), &b) != nil {
@@ -93,7 +93,7 @@ func TestMetricsAndProfilesStayPrivate(t *testing.T) {
 	}
 }
 
-func TestAnswersHaveIDs(t *testing.T) {
+func TestResponsesHaveRequestIDs(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	req, err := http.NewRequest(http.MethodGet, n.URL+"/v1/nothing", nil)
 	if err != nil {
@@ -114,7 +114,7 @@ func TestAnswersHaveIDs(t *testing.T) {
 	}
 }
 
-func TestSurfacesAreMounted(t *testing.T) {
+func TestAllProtocolsAreMounted(t *testing.T) {
 	graph := func(f *front.Front) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/beta/panic" {
@@ -173,7 +173,7 @@ func TestPolicyIsReadAndWritten(t *testing.T) {
 	if again.body != set.body || again.header.Get("ETag") == first.header.Get("ETag") {
 		t.Errorf("read %s %s, set %s", again.header.Get("ETag"), again.body, set.body)
 	}
-	if r := call(t, http.MethodPut, policyURL(n.Admin), n.App(t), again.body); r.status != http.StatusOK { // what was read may be written
+	if r := call(t, http.MethodPut, policyURL(n.Admin), n.App(t), again.body); r.status != http.StatusOK { // the response of a GET is a valid body for a PUT
 		t.Errorf("%d %s", r.status, r.body)
 	}
 }
@@ -204,7 +204,7 @@ func TestPolicyIsGuarded(t *testing.T) {
 	} {
 		r := call(t, tt.method, tt.url, tt.token, tt.body)
 		for ; r.code() == "rate_limited"; r = call(t, tt.method, tt.url, tt.token, tt.body) {
-			<-time.After(50 * time.Millisecond) // the table is longer than the rate
+			<-time.After(50 * time.Millisecond) // the table has more requests than the rate limit allows at once
 		}
 		if r.status != tt.status || r.code() != tt.code || !strings.Contains(r.body, tt.names) {
 			t.Errorf("%s: %d %s", name, r.status, r.body)
@@ -242,9 +242,7 @@ func TestPolicyIfMatch(t *testing.T) {
 	}
 }
 
-// What came due while the node was down is announced after its start, without
-// anybody asking.
-func TestWakeUp(t *testing.T) {
+func TestChangesThatFellDueWhileTheNodeWasDownAreAnnounced(t *testing.T) {
 	dir := t.TempDir()
 	var moved time.Duration
 	n := gatewaytest.Start(t, gatewaytest.Options{Dir: dir})
@@ -275,7 +273,7 @@ func TestWakeUp(t *testing.T) {
 	}
 }
 
-func TestFailedStartLeavesNothing(t *testing.T) {
+func TestFailedStartLeavesNothingRunning(t *testing.T) {
 	l, err := node.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

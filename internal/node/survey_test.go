@@ -16,7 +16,7 @@ import (
 	"rollcall/persistence"
 )
 
-// silentLinks lose everything.
+// silentLinks drops every message.
 type silentLinks struct{}
 
 func (silentLinks) Send(string, *messages.Routed) error   { return nil }
@@ -39,7 +39,7 @@ func TestSurveyNamesOlderAndSilentNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = n.Close() }() // other tests look at that
+	defer func() { _ = n.Close() }() // other tests check the result of Close
 
 	old := topology.Member{ID: "old", Incarnation: 1, Roles: topology.Gateway, Protocol: 3}
 	silent := topology.Member{ID: "silent", Incarnation: 1, Roles: topology.Gateway, Protocol: n.self.Protocol}

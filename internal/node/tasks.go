@@ -16,7 +16,7 @@ func (n *Node) startTasks(ctx context.Context) {
 		sweep := wakeup.Sweep{Actors: n.actors, Store: n.store, InSync: n.replicator.InSync, Log: n.log, Panics: n.panics}
 		sweep.Run(ctx)
 	})
-	disk := guard.NewDisk(n.store.SyncTime, n.registry) // a standalone node exports its metrics too
+	disk := guard.NewDisk(n.store.SyncTime, n.registry) // created here because a standalone node exports the disk metrics too
 	if n.cluster != nil {
 		n.wg.Go(func() {
 			defer n.panics.All("the guard of the disk")
@@ -28,7 +28,8 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.wg.Go(func() { n.enforceRevocations(ctx) })
 }
 
-// refreshKeys writes into the data directory, so it runs only while the store has that locked.
+// refreshKeys keeps the token issuers' keys up to date. It writes to the data directory, so it must run only while the
+// store holds the directory's lock.
 func (n *Node) refreshKeys(ctx context.Context) {
 	defer n.panics.All("the issuers' keys")
 	n.Front.Verifier.Refresh(ctx, n.log)
@@ -50,7 +51,8 @@ func (n *Node) collectUsage(ctx context.Context) {
 	}
 }
 
-// enforceRevocations ends connections and subscriptions whenever a revocation is learnt or comes into force.
+// enforceRevocations closes the connections and subscriptions of revoked tokens whenever a revocation arrives or takes
+// effect.
 func (n *Node) enforceRevocations(ctx context.Context) {
 	defer n.panics.All("the revocation of tokens")
 	for {
@@ -69,8 +71,8 @@ func (n *Node) enforceRevocations(ctx context.Context) {
 	}
 }
 
-// nextRevocation is when to look again for one that is not in force yet: within a minute, since
-// the clock may be set meanwhile.
+// nextRevocation returns the time until the next revocation takes effect; ok is false if none is pending. The wait is
+// at most a minute, because the clock may be changed in the meantime.
 func nextRevocation(list []*messages.Revocation, now time.Time) (wait time.Duration, ok bool) {
 	wait = time.Minute
 	for _, r := range list {

@@ -36,7 +36,7 @@ func routesIn(t *testing.T, file, prefix string) (routes [][2]string) {
 	return routes
 }
 
-func TestAdminRoutesRefuseOrNameWhatTheyDoNotRead(t *testing.T) {
+func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	for _, route := range routesIn(t, "../admin/api.go", "/admin/v1/") {
@@ -65,7 +65,7 @@ func TestAdminRoutesRefuseOrNameWhatTheyDoNotRead(t *testing.T) {
 	wantBody(t, call(t, http.MethodPost, n.Admin+"/admin/v1/erase?user=alice&tenant=", "", "{ }"), `"found":false`)
 }
 
-func TestNativeRoutesNameWhatTheyDoNotRead(t *testing.T) {
+func TestNativeRoutesReportIgnoredParameters(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	for _, route := range routesIn(t, "../../gateway/native/api.go", "/") {

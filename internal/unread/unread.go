@@ -19,23 +19,25 @@ import (
 // Header lists the parts of a request that had no effect.
 const Header = "Rollcall-Ignored"
 
-// UnknownHeader lists the names of users who were never seen, where an answer's body has no place for them.
+// UnknownHeader lists the names of users whom the cluster has never seen. It is used for responses whose body has no
+// field for them.
 const UnknownHeader = "Rollcall-Unknown-Users"
 
 // Body stands for the request's body, in the arguments and in the result of Parts.
 const Body = "(body)"
 
-// Bounds of what an answer repeats of a request.
+// Limits on the names that a response echoes from the request.
 const (
 	maxNames     = 16
 	maxNameBytes = 64
 )
 
-// Parts returns the sorted names of the query parameters that are not among read, and Body for a
-// body with fields that is not. A parameter that may be repeated has "..." after its name in read; of any
-// other only one value is read. The error is that of a malformed query.
+// Parts returns the parts of a request that its route does not read: the sorted names of query parameters that are not
+// in read, followed by Body if the request has a body with fields and read does not contain Body.
 //
-// Unless read has Body, Parts consumes the beginning of the body.
+// A name in read that ends in "..." may be repeated in the query. Any other parameter is reported if it has several
+// different values. The error is non-nil for a malformed query. Unless read contains Body, Parts consumes the beginning
+// of the body.
 func Parts(r *http.Request, read ...string) ([]string, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	var names []string
@@ -58,7 +60,7 @@ func HasFields(r *http.Request) bool {
 	if r.ContentLength == 0 {
 		return false
 	}
-	start, _ := io.ReadAll(io.LimitReader(r.Body, 1<<10)) // what has arrived is enough
+	start, _ := io.ReadAll(io.LimitReader(r.Body, 1<<10)) // a read error does not matter: the bytes received so far decide
 	return bytes.ContainsAny(start, ":=")
 }
 

@@ -22,18 +22,18 @@ import (
 // timeout bounds how long a lookup delays its request.
 const timeout = time.Second
 
-// readerMRI is an application, which no user can block. The result is therefore the same for every
-// caller, and does not depend on blocks.
+// readerMRI is the application on whose behalf lookups are made. Users cannot block applications, so the result is the
+// same for every caller.
 const readerMRI = "28:rollcall"
 
-// Among returns those of a tenant's users who have never had a presence.
+// Among returns the subset of users who have never had a presence.
 func Among(ctx context.Context, sys *actors.System, tenant presence.TenantID, users ...presence.UserID) (unseen []presence.UserID) {
 	if len(users) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	snapshots, _ := sys.ReadMany(ctx, presence.UserID{Tenant: tenant, MRI: readerMRI}, users) // without an answer: PresenceUnknown
+	snapshots, _ := sys.ReadMany(ctx, presence.UserID{Tenant: tenant, MRI: readerMRI}, users) // users whose node does not answer come back as PresenceUnknown
 	for _, s := range snapshots {
 		if s.Version == 0 && s.State.Availability == presence.Offline {
 			unseen = append(unseen, s.User)
@@ -42,9 +42,9 @@ func Among(ctx context.Context, sys *actors.System, tenant presence.TenantID, us
 	return unseen
 }
 
-// Names returns the unseen users that a client has called by name, with those names. Each text of
-// list is one user. Names leaves out the client, users of other tenants, and users who have a
-// version in known. The caller has checked that the client may read or write the users.
+// Names returns the unseen users in list that the client gave by name instead of by id, mapped to those names. Each
+// element of list is one user. It leaves out the client itself, users of other tenants, and users who have a version in
+// known. The caller must have checked that the client may read or write the users.
 func Names(ctx context.Context, sys *actors.System, id *auth.Identity, list []string, known ...actors.Snapshot) map[presence.UserID]string {
 	if !id.ByName {
 		return nil
@@ -70,7 +70,7 @@ func Names(ctx context.Context, sys *actors.System, id *auth.Identity, list []st
 	return unseen
 }
 
-// List is Names for answers that have only the names, which it sorts.
+// List is like Names, but returns only the names, sorted.
 func List(ctx context.Context, sys *actors.System, id *auth.Identity, list ...string) []string {
 	if !id.ByName {
 		return nil
@@ -78,7 +78,7 @@ func List(ctx context.Context, sys *actors.System, id *auth.Identity, list ...st
 	return slices.Sorted(maps.Values(Names(ctx, sys, id, list)))
 }
 
-// Warning is the sentence about an unseen user, who is given as the caller wrote it.
+// Warning returns the warning text for an unseen user. user is the name as the client wrote it.
 func Warning(user string) string {
 	text := fmt.Sprintf("The cluster has never seen a presence of %.255q: check the spelling. Names are case-sensitive.", user)
 	return strings.Join(append([]string{text}, ListWarnings(user)...), " ")
@@ -87,8 +87,8 @@ func Warning(user string) string {
 // maxListWarnings bounds the result of ListWarnings.
 const maxListWarnings = 16
 
-// ListWarnings has a sentence for each text that was read as one user, but would be several in a list.
-// A text that begins with "name:" is meant as one.
+// ListWarnings returns a warning for each text that was read as one user's name but looks like a list of users. A text
+// with the prefix "name:" is explicitly one name and gets no warning.
 func ListWarnings(texts ...string) (warnings []string) {
 	for _, text := range texts {
 		if len(warnings) < maxListWarnings && !strings.HasPrefix(text, "name:") && len(parse.List(text)) > 1 {

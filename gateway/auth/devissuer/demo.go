@@ -6,8 +6,8 @@ import (
 	"rollcall/presence"
 )
 
-// The demo tenants. Alice, Bob and Carol work at home; Dave is in the other
-// tenant, to try what crosses an organisation's border.
+// The demo tenants. Alice, Bob and Carol belong to HomeTenant. Dave belongs to GuestTenant, for trying out presence
+// across organisations.
 var (
 	HomeTenant  = presence.TenantID{0x5c, 0x0a, 0x7a, 0x10, 0x9d, 0x3e, 0x4b, 0x61, 0x8f, 0x21, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01}
 	GuestTenant = presence.TenantID{0x5c, 0x0a, 0x7a, 0x10, 0x9d, 0x3e, 0x4b, 0x61, 0x8f, 0x21, 0x00, 0x00, 0x00, 0x00, 0x00, 0x02}
@@ -18,7 +18,7 @@ const DemoApp = "0d3a44a2-6c1f-4f0e-a9be-000000000100"
 
 // Person is an entry of the demo directory.
 type Person struct {
-	Login       string // what /token?user= takes
+	Login       string // the value for /token?user=
 	ID          string // the user's GUID: oid in tokens, id in Graph answers
 	Tenant      presence.TenantID
 	DisplayName string
@@ -28,8 +28,8 @@ type Person struct {
 	JobTitle    string
 }
 
-// Demo is the demo directory. It is read only and its ids never change, so
-// that stored presence fits the users after a restart.
+// Demo is the demo directory. It must not be modified. Its ids are fixed, so that stored presence still matches the
+// users after a restart.
 var Demo = []Person{
 	{
 		Login: "alice", ID: "a11ce000-6c1f-4f0e-a9be-000000000001", Tenant: HomeTenant,

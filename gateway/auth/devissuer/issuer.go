@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// TokenLife is how long the tokens of /token live.
+// TokenLife is the lifetime of the tokens that /token returns.
 const TokenLife = time.Hour
 
 const (
@@ -21,22 +21,21 @@ const (
 	appScopes  = auth.PresenceReadAll | auth.PresenceReadWriteAll | auth.SourcesWriteAll | auth.ChangesRead | auth.PolicyWrite
 )
 
-// ErrUnknown is the answer to a user or tenant that is not in the demo directory.
+// ErrUnknown is returned for a user or tenant that is not in the demo directory.
 var ErrUnknown = errors.New("devissuer: not in the demo directory")
 
-// Config says who the issuer is.
+// Config configures an Issuer.
 type Config struct {
-	// KeyFile keeps the key over restarts; empty makes a new one each time.
+	// KeyFile stores the signing key across restarts. If it is empty, each Issuer generates a new key.
 	KeyFile string
-	// URL is the issuer's name and place, for instance
-	// http://127.0.0.1:8080/dev. Tokens of another URL are another issuer's.
+	// URL is the issuer's address, such as http://127.0.0.1:8080/dev.
 	URL string
-	// Name is what tokens say of their issuer; empty is URL. Issuers with one
-	// name and one key give tokens that are the same, wherever they are.
+	// Name is the iss claim of the tokens, and defaults to URL. Issuers with the same name and key accept each other's
+	// tokens, even if their URLs differ.
 	Name string
-	// Audience is what the tokens are for: the verifier's Audience.
+	// Audience is the aud claim of the tokens. It must match the verifier's Audience.
 	Audience string
-	// Now is the clock; nil is time.Now.
+	// Now defaults to time.Now.
 	Now func() time.Time
 }
 
@@ -44,14 +43,14 @@ type Config struct {
 type Issuer struct {
 	name     string
 	url      string
-	host     string // of url, without a port
+	host     string // host of url, without the port
 	base     string // path of url
 	audience string
 	now      func() time.Time
 	signer   *signer.Signer
 }
 
-// New loads or makes the key.
+// New returns an Issuer. It loads the key from Config.KeyFile or generates one.
 func New(c Config) (*Issuer, error) {
 	u, err := url.Parse(c.URL)
 	if err != nil || u.Scheme == "" || u.Host == "" {
@@ -77,13 +76,13 @@ func New(c Config) (*Issuer, error) {
 	return &Issuer{name: c.Name, url: c.URL, host: u.Hostname(), base: u.Path, audience: c.Audience, now: c.Now, signer: s}, nil
 }
 
-// Keys is the issuer as auth.Config.Keys takes it: the name and the public key.
+// Keys returns the issuer's name and public key in the form of auth.Config.Keys.
 func (i *Issuer) Keys() map[string][]crypto.PublicKey {
 	return map[string][]crypto.PublicKey{i.name: {i.signer.Public()}}
 }
 
-// UserToken signs a delegated token for a person of the demo directory, by
-// login, with every delegated scope; ErrUnknown when there is no such person.
+// UserToken returns a token with all delegated scopes for the demo user with the given login. It returns ErrUnknown if
+// there is no such user.
 func (i *Issuer) UserToken(login string, life time.Duration) (string, error) {
 	p, ok := Find(login)
 	if !ok {
@@ -101,8 +100,8 @@ func (i *Issuer) UserToken(login string, life time.Duration) (string, error) {
 	})
 }
 
-// AppToken signs a token of the demo application for one of the demo tenants,
-// with every application scope; ErrUnknown for another tenant.
+// AppToken returns a token with all application scopes for the demo application in tenant t. It returns ErrUnknown
+// unless t is a demo tenant.
 func (i *Issuer) AppToken(t presence.TenantID, life time.Duration) (string, error) {
 	if t != HomeTenant && t != GuestTenant {
 		return "", fmt.Errorf("%w: tenant %s", ErrUnknown, t)

@@ -41,7 +41,7 @@ func inProcess(t *testing.T, i *devissuer.Issuer) *auth.Verifier {
 	return must(t, v, err)
 }
 
-func TestTokensSpeakForDemoUsers(t *testing.T) {
+func TestTokensIdentifyDemoUsers(t *testing.T) {
 	i := newIssuer(t, "", local)
 	v := inProcess(t, i)
 	for _, p := range devissuer.Demo {

@@ -17,8 +17,8 @@ import (
 
 const pemType = "PRIVATE KEY"
 
-// loadKey reads the key of a file, or makes one and stores it there with mode
-// 0600. A file that is no key of ours is left as it is.
+// loadKey reads the key from path. If the file does not exist, it generates a key and stores it with mode 0600. It
+// never overwrites an invalid file.
 func loadKey(path string) (*ecdsa.PrivateKey, error) {
 	if path == "" {
 		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -59,9 +59,8 @@ func parseKey(path string, data []byte) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// createKey writes the whole file under another name first: a crash leaves no
-// half a key behind, and of several nodes that make one at once all use the
-// first.
+// createKey generates a key, writes it to a temporary file and links that file to path. So a crash leaves no partial
+// key, and nodes that create a key at the same time all use the first one.
 func createKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

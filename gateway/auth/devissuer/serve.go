@@ -15,9 +15,8 @@ import (
 // maxForm bounds the body of a token request, in bytes.
 const maxForm = 4 << 10
 
-// Handler serves the issuer under the path of its URL; mount it there without
-// stripping the prefix. The last part of that path does as well, since a proxy
-// that has the node below a path takes the rest away.
+// Handler serves the issuer under the path of its URL; mount it there without stripping the prefix. It also serves
+// under the last element of that path, because a proxy that mounts the node below a path strips the leading part.
 func (i *Issuer) Handler() http.Handler {
 	mux := http.NewServeMux()
 	last := i.base[max(0, strings.LastIndex(i.base, "/")):]
@@ -31,9 +30,9 @@ func (i *Issuer) Handler() http.Handler {
 	return nearOnly(mux, i.host)
 }
 
-// nearOnly refuses what a page of another site can make a browser send: a
-// request to a name that was rebound to this machine, or across sites.
-// A proxy may pass on own, the host of the issuer's URL.
+// nearOnly refuses requests that another site's page could make a browser send: cross-site requests, and requests to a
+// name that was rebound to this machine. Besides loopback names it accepts own, the host of the issuer's URL, which a
+// proxy may pass on.
 func nearOnly(next http.Handler, own string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		site := r.Header.Get("Sec-Fetch-Site")
@@ -94,7 +93,7 @@ func (i *Issuer) token(user, app, tenant string) (string, error) {
 	return i.AppToken(t, TokenLife)
 }
 
-// problem has the names of RFC 6749 section 5.2.
+// problem is an OAuth error response (RFC 6749 section 5.2).
 type problem struct {
 	Error       string `json:"error"`
 	Description string `json:"error_description"`
@@ -104,5 +103,5 @@ func answer(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the caller is gone: nobody to tell
+	_ = json.NewEncoder(w).Encode(body) // an error means that the client has disconnected
 }

@@ -1,10 +1,7 @@
-// Package signer makes the access tokens of everything in this repository that issues some:
-// the development issuer, the load tester and the tests with real nodes.
+// Package signer signs access tokens for the development issuer, the load tester and the tests with real nodes.
 //
-//	claims --> Sign --> token            key --> Documents --> nodes that check the token
-//
-// It owns the form of tokens and of the documents that say which key they are signed with.
-// It never decides who gets a token, and keeps no key.
+// It owns the format of these tokens and of the discovery and key documents with which nodes verify them. It never
+// decides who gets a token, and never stores a key on disk.
 package signer
 
 import (
@@ -28,7 +25,7 @@ type Signer struct {
 	public jose.JSONWebKey
 }
 
-// New takes a P-256 or an Ed25519 key. An empty id is the key's thumbprint.
+// New returns a Signer for a P-256 or an Ed25519 key. If id is empty, the key id is the key's thumbprint.
 func New(key crypto.Signer, id string) (*Signer, error) {
 	s := &Signer{public: jose.JSONWebKey{Key: key.Public(), Use: "sig", KeyID: id}}
 	var algorithm jose.SignatureAlgorithm
@@ -56,17 +53,17 @@ func New(key crypto.Signer, id string) (*Signer, error) {
 	return s, nil
 }
 
-// Public is the key that tokens are checked with.
+// Public returns the key that verifies the tokens.
 func (s *Signer) Public() crypto.PublicKey { return s.public.Key }
 
-// Token is what all tokens say.
+// Token holds the standard claims of a token.
 type Token struct {
 	Issuer, Audience string
 	Issued           time.Time
 	Life             time.Duration
 }
 
-// Sign adds claims to a token and signs it.
+// Sign returns a signed JWT with the standard claims of t and the given claims, which take precedence.
 func (s *Signer) Sign(t Token, claims map[string]any) (string, error) {
 	all := map[string]any{
 		"iss": t.Issuer, "aud": t.Audience, "iat": t.Issued.Unix(), "nbf": t.Issued.Unix(), "exp": t.Issued.Add(t.Life).Unix(),
@@ -83,8 +80,8 @@ func (s *Signer) Sign(t Token, claims map[string]any) (string, error) {
 	return signed.CompactSerialize()
 }
 
-// Documents serves what nodes read of an issuer: its name and its key. path is that of its
-// address; more is what else its discovery document says, in plain values.
+// Documents registers the OpenID Connect discovery document and the key set on mux, under path. address is the issuer's
+// URL. more holds additional fields of the discovery document, which must be encodable as JSON.
 func (s *Signer) Documents(mux *http.ServeMux, path, issuer, address string, more map[string]any) {
 	discovery := map[string]any{"issuer": issuer, "jwks_uri": address + "/jwks", "id_token_signing_alg_values_supported": []string{s.public.Algorithm}}
 	maps.Copy(discovery, more)
@@ -95,11 +92,11 @@ func (s *Signer) Documents(mux *http.ServeMux, path, issuer, address string, mor
 func serve(mux *http.ServeMux, path string, document any) {
 	text, err := json.Marshal(document)
 	if err != nil {
-		panic(err) // plain values and a key that New has taken cannot fail to encode
+		panic(err) // only a caller's mistake in more can cause this
 	}
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Cache-Control", "no-store")
-		_, _ = w.Write(text) // a reader that is gone asks again
+		_, _ = w.Write(text) // an error means that the client has disconnected
 	})
 }

@@ -15,8 +15,7 @@ import (
 	"rollcall/gateway/auth/signer"
 )
 
-// A node that has read the documents believes the tokens, of either kind of key.
-func TestTokensAreBelieved(t *testing.T) {
+func TestVerifierAcceptsTokensOfBothKeyTypes(t *testing.T) {
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

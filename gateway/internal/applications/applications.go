@@ -11,7 +11,8 @@ import (
 	"rollcall/presence"
 )
 
-// maxSeen bounds the set. A full set has every id, so that no correct one is called unknown.
+// maxSeen limits the size of the set. Once the set is full, Has returns true for every id, so that no valid id is
+// reported as unknown.
 const maxSeen = 10_000
 
 // Seen is a set of applications. The zero value is empty, and it is safe for concurrent use.
@@ -25,7 +26,7 @@ type application struct {
 	id     string
 }
 
-// Add notes an application of a tenant.
+// Add adds a tenant's application to the set.
 func (s *Seen) Add(tenant presence.TenantID, id string) {
 	key := application{tenant, id}
 	s.mu.RLock()

@@ -20,8 +20,8 @@ import (
 	"rollcall/saved"
 )
 
-// Bounds of JSON input. A value is a scalar, an object or an array; names in
-// objects are not counted, so that a calendar of 256 entries fits.
+// Limits on JSON input. Each scalar, object and array counts as one value. Names in objects do not count, so that a
+// calendar of 256 entries fits.
 const (
 	MaxDepth  = 16
 	MaxValues = 2000
@@ -50,8 +50,7 @@ func Decode(b []byte, into any, maxValues int) (text []byte, unknown Unknown, er
 	return text, unknown, nil
 }
 
-// DecodeStrict is Decode that also refuses unknown names, for what an
-// administrator writes.
+// DecodeStrict is like Decode with MaxValues, but refuses unknown names. It is for input from administrators.
 func DecodeStrict(b []byte, into any) error {
 	b, unknown, err := check(b, schemaOf(reflect.TypeOf(into)), MaxValues)
 	if err == nil {
@@ -66,13 +65,14 @@ func DecodeStrict(b []byte, into any) error {
 	if err == nil {
 		return nil
 	}
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok { // it has no type
+	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok { // encoding/json has no error type for this case
 		return ErrBadJSON.With("unknown field " + name)
 	}
 	return badForm(err)
 }
 
-// badForm names the field that did not fit, not what was in it.
+// badForm converts an error of encoding/json to one for the client. It names the field but not its value, which may be
+// private.
 func badForm(err error) *messages.Error {
 	if t, ok := err.(*json.UnmarshalTypeError); ok && t.Field != "" { //nolint:errorlint // Unmarshal returns it bare
 		return ErrBadJSON.With(fmt.Sprintf("field %q must be %s", strings.TrimPrefix(t.Field, "Source."), wanted(t.Type)))
@@ -83,7 +83,7 @@ func badForm(err error) *messages.Error {
 	return ErrBadJSON
 }
 
-// wanted says in the words of JSON what a field takes.
+// wanted describes the JSON value that a field of type t requires.
 func wanted(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
@@ -98,8 +98,8 @@ func wanted(t reflect.Type) string {
 	return "a whole number in its range, without quotation marks"
 }
 
-// check walks the text once and allocates nothing for flat input. It gives the
-// text in UTF-8, and the objects that have names which f lacks.
+// check validates b in one pass. It returns the text converted to UTF-8 and to the fields' types, and the objects with
+// names that are not in f. It does not allocate for flat input.
 func check(b []byte, f *schema, maxValues int) ([]byte, Unknown, error) {
 	b, err := saved.Text(b)
 	if err != nil {
@@ -115,7 +115,7 @@ func check(b []byte, f *schema, maxValues int) ([]byte, Unknown, error) {
 	return s.edited(), s.unknown, nil
 }
 
-// invalidAt is the place of the first byte that is no UTF-8.
+// invalidAt returns the offset of the first byte that is not valid UTF-8.
 func invalidAt(b []byte) int {
 	at := 0
 	for at < len(b) {
@@ -128,17 +128,17 @@ func invalidAt(b []byte) int {
 	return at
 }
 
-// schema is what a decoder reads of an object: the names of a struct's fields and
-// the schemas of what is under them, nil where anything may be.
+// schema describes the JSON fields of a struct and, recursively, of the structs inside it. A nil schema accepts any
+// value.
 type schema struct {
 	fields []string
 	parts  map[string]*schema
-	kinds  map[string]reflect.Kind // of the fields; invalid where anything may be
+	kinds  map[string]reflect.Kind // by field name; reflect.Invalid if the field accepts any value
 }
 
 var schemas sync.Map // reflect.Type to *schema
 
-// schemaOf is the schema of what is decoded into a value of type t.
+// schemaOf returns the schema for decoding into type t, or nil if t is not a struct or has its own UnmarshalJSON.
 func schemaOf(t reflect.Type) *schema {
 	for t != nil && (t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice) {
 		if reflect.PointerTo(t).Implements(unmarshaler) {
@@ -178,7 +178,7 @@ func (f *schema) add(t reflect.Type) {
 	}
 }
 
-// kindOf is what a field takes, where the decoder alone reads it.
+// kindOf returns the kind of a field of type t, or reflect.Invalid if t has its own UnmarshalJSON.
 func kindOf(t reflect.Type) reflect.Kind {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -189,8 +189,7 @@ func kindOf(t reflect.Type) reflect.Kind {
 	return t.Kind()
 }
 
-// part is the schema of what is under a name, and its kind. The decoder matches names
-// without regard to case.
+// part returns the schema and the kind of the named field. Like encoding/json, it ignores letter case.
 func (f *schema) part(name []byte) (part *schema, kind reflect.Kind, known bool) {
 	if f == nil {
 		return nil, 0, true

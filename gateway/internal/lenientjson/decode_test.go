@@ -13,7 +13,7 @@ func decode(b []byte, into any) error {
 	return err
 }
 
-func TestDecodeTakesJSON(t *testing.T) {
+func TestDecodeAcceptsValidJSON(t *testing.T) {
 	for name, text := range map[string]string{
 		"scalar":               `1`,
 		"space around":         " \t\r\n{} \n",
@@ -34,7 +34,7 @@ func TestDecodeTakesJSON(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRefusesInvalidJSON(t *testing.T) {
 	for name, text := range map[string]string{
 		"nothing":                  ``,
 		"two values":               `{} {}`,
@@ -115,8 +115,7 @@ func TestDecodeStrictNamesTheUnknownField(t *testing.T) {
 	}
 }
 
-// Names as the decoder reads them: a text that passes is JSON, and what the
-// decoder makes of it, written again, passes too.
+// Accepted input must be valid JSON, and must be accepted again after it has been decoded and encoded.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
 		`{"type":"publish","source":"note","note":"é\n"}`, `[1,-2.5e3,null,true]`, `{"a":{"A":1}}`, `"😀"`,
@@ -146,7 +145,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// longNumber: writing a float may take more digits than reading allows.
+// longNumber reports whether b has a number longer than MaxNumber. Encoding a float can produce one.
 func longNumber(b []byte) bool {
 	run := 0
 	for _, c := range b {

@@ -20,7 +20,7 @@ import (
 	"rollcall/internal/parse"
 )
 
-// decoder knows the grammar of JSON. From a bytes.Buffer it reads without a copy.
+// decoder is a pooled JSON tokenizer. It reads from a bytes.Buffer because jsontext does not copy such input.
 type decoder struct {
 	jsontext.Decoder
 	text bytes.Buffer
@@ -30,31 +30,30 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 
 func (d *decoder) reset(b []byte) {
 	d.text = *bytes.NewBuffer(b)
-	d.Reset(&d.text, jsontext.AllowDuplicateNames(true)) // names finds them, also in another letter case
+	d.Reset(&d.text, jsontext.AllowDuplicateNames(true)) // the type names detects duplicates instead, ignoring letter case
 }
 
-// scanner walks a JSON text within the bounds, and notes where it has names that
-// nobody reads.
+// scanner walks a JSON text, enforces the limits, and records unknown names and the values that need conversion.
 type scanner struct {
 	tokens  *jsontext.Decoder
 	b       []byte
 	at      int
 	values  int
-	most    int                  // of them
-	path    [MaxDepth + 1][]byte // the names above, by depth
+	most    int                  // maximum number of values
+	path    [MaxDepth + 1][]byte // names of the enclosing fields, indexed by depth
 	unknown Unknown
 	edits   []edit
 }
 
-// foreignWord is what other languages write for a value.
+// foreignWord matches literals of other languages, such as True or None.
 var foreignWord = regexp.MustCompile(`^(?i:true|false|none|nil|nan|-?infinity|undefined)\b`)
 
-// bad says what is wrong at this place, and why if a known habit is the cause.
+// bad returns an error for the current position. It adds a hint if the input there matches a common mistake.
 func (s *scanner) bad(what string) error {
 	rest := s.b[min(s.at, len(s.b)):]
 	switch c, _ := utf8.DecodeRune(rest); {
 	case strings.ContainsRune("“”„‟«»", c):
-		what += ": text stands in straight quotation marks, and a word processor has changed them"
+		what += ": JSON needs straight quotation marks, and a word processor has changed them"
 	case strings.ContainsRune("'‘’", c):
 		what += `: text stands in double quotation marks, "`
 	case c == '`':
@@ -71,7 +70,8 @@ func (s *scanner) bad(what string) error {
 	return ErrBadJSON.With(fmt.Sprintf("%s, at byte %d", what, s.at))
 }
 
-// syntax tells a fault that the decoder has found. Its own words quote the input.
+// syntax converts an error of the tokenizer to one for the client. The original message is not used, because it quotes
+// the input.
 func (s *scanner) syntax(err error) error {
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		s.at = int(e.ByteOffset)
@@ -83,7 +83,7 @@ func (s *scanner) syntax(err error) error {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return s.bad("a string, list or object does not end")
 	case c == '\\':
-		return s.bad(`a broken escape: a backslash stands in strings only, as \\ for itself`)
+		return s.bad(`invalid escape: a backslash is allowed only in strings, written as \\ for itself`)
 	case (c == '\n' || c == '\r') && s.inString():
 		return s.bad(`a line break in a string: write \n for it, or close the string`)
 	case c < ' ':
@@ -95,12 +95,12 @@ func (s *scanner) syntax(err error) error {
 	return s.bad("a value or a name in quotation marks is missing")
 }
 
-// inString tells whether the place is inside a string that the decoder has begun.
+// inString reports whether the current position is inside a string that the tokenizer has not finished.
 func (s *scanner) inString() bool {
 	return bytes.ContainsRune(s.b[s.tokens.InputOffset():s.at], '"')
 }
 
-// next moves to the token that follows the last one read, and gives its first byte.
+// next skips whitespace and separators after the last token, and returns the first byte of the next token.
 func (s *scanner) next() byte {
 	for s.at = int(s.tokens.InputOffset()); ; s.at++ {
 		switch c := s.peek(); c {
@@ -118,7 +118,7 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
-// token reads a bracket, a name or a scalar, and gives it as it is written.
+// token reads a bracket, a name or a scalar, and returns its raw text.
 func (s *scanner) token() ([]byte, error) {
 	start := s.at
 	if _, err := s.tokens.ReadToken(); err != nil {
@@ -128,7 +128,7 @@ func (s *scanner) token() ([]byte, error) {
 	return s.b[start:s.at], nil
 }
 
-// whole walks a text of one value.
+// whole scans the entire input, which must be exactly one value.
 func (s *scanner) whole(f *schema) error {
 	d := decoders.Get().(*decoder)
 	defer decoders.Put(d)
@@ -202,7 +202,7 @@ func (s *scanner) object(depth int, f *schema) error {
 	return err
 }
 
-// name reads the name of a field and gives what it says.
+// name reads a field name and returns it unquoted.
 func (s *scanner) name() ([]byte, error) {
 	written, err := s.token()
 	if err != nil {
@@ -214,7 +214,7 @@ func (s *scanner) name() ([]byte, error) {
 	return jsontext.AppendUnquote(nil, written)
 }
 
-// above are the names that lead to an object, with a dot behind each.
+// above returns the path of the object at the given depth, such as "statusMessage.message.".
 func (s *scanner) above(depth int) string {
 	path := ""
 	for _, name := range s.path[:depth] {
@@ -225,8 +225,8 @@ func (s *scanner) above(depth int) string {
 	return path
 }
 
-// names are those of one object. The decoder matches fields without regard to
-// case, so two that differ in case alone are the same.
+// names is the set of names in one object. It ignores letter case, because encoding/json does so when it matches
+// fields.
 type names struct {
 	few  [16][]byte
 	n    int
@@ -258,7 +258,7 @@ func (n *names) add(name []byte) bool {
 	return true
 }
 
-// all are the names, in lower case where there are many.
+// all returns the names in the set. If there are more than 16, they are in lower case.
 func (n *names) all() (all []string) {
 	for _, x := range n.few[:n.n] {
 		all = append(all, string(x))
@@ -271,17 +271,16 @@ func (n *names) all() (all []string) {
 
 func foldCase(name []byte) string { return strings.ToLower(strings.ToUpper(string(name))) }
 
-// Many programs write every value as a text, or a text of digits as a number, and a
-// list of one without its brackets: spreadsheets, shells, forms. Where a field takes
-// one kind only it is plain what was meant.
+// Spreadsheets, shells and forms often send every value as a string, a string of digits as a number, or a one-element
+// list without brackets. The code below converts such values if the field's type makes the meaning clear.
 
-// edit puts a text in the place of what lies between two places.
+// edit replaces the input bytes [from, to) with text.
 type edit struct {
 	from, to int
 	text     string
 }
 
-// edited is the text with every value in the form that its field takes.
+// edited returns the input with all edits applied.
 func (s *scanner) edited() []byte {
 	if len(s.edits) == 0 {
 		return s.b
@@ -294,7 +293,7 @@ func (s *scanner) edited() []byte {
 	return append(out, s.b[at:]...)
 }
 
-// coerced reads the value of a field that takes one kind.
+// coerced scans the value of a field, and records an edit if the value must be converted to the field's kind.
 func (s *scanner) coerced(depth int, f *schema, kind reflect.Kind) error {
 	c := s.next()
 	start := s.at
@@ -312,36 +311,36 @@ func (s *scanner) coerced(depth int, f *schema, kind reflect.Kind) error {
 	if canonical(s.b[start:s.at], kind) {
 		return nil
 	}
-	said := string(s.b[start:s.at])
-	if text := coerce(said, kind); text != said {
+	raw := string(s.b[start:s.at])
+	if text := coerce(raw, kind); text != raw {
 		s.edits = append(s.edits, edit{start, s.at, text})
 	}
 	return nil
 }
 
-// canonical tells whether a value is written as nearly all are, which costs nothing.
-func canonical(said []byte, kind reflect.Kind) bool {
-	switch c := said[0]; {
+// canonical reports whether a value needs no conversion. It is the fast path for ordinary input.
+func canonical(raw []byte, kind reflect.Kind) bool {
+	switch c := raw[0]; {
 	case kind == reflect.String:
 		return c == '"'
 	case kind == reflect.Bool:
 		return c == 't' || c == 'f'
 	case kind >= reflect.Int && kind <= reflect.Uint64:
-		return c != '"' && !bytes.ContainsAny(said, ".eE")
+		return c != '"' && !bytes.ContainsAny(raw, ".eE")
 	}
 	return true
 }
 
-// coerce writes a value as its kind is written in JSON; what is of another kind stays.
-func coerce(said string, kind reflect.Kind) string {
-	inner, text := strings.CutPrefix(said, `"`)
+// coerce returns the JSON value converted to the given kind, or unchanged if it cannot be converted.
+func coerce(raw string, kind reflect.Kind) string {
+	inner, text := strings.CutPrefix(raw, `"`)
 	inner = strings.TrimSpace(strings.TrimSuffix(inner, `"`))
-	switch c := said[0]; {
-	case c == '{' || c == '[' || said == "null":
+	switch c := raw[0]; {
+	case c == '{' || c == '[' || raw == "null":
 	case kind == reflect.String && !text:
-		return strconv.Quote(said)
+		return strconv.Quote(raw)
 	case kind != reflect.Bool && (kind < reflect.Int || kind > reflect.Uint64):
-	case inner == "": // an empty cell
+	case inner == "": // an empty spreadsheet cell
 		return "null"
 	case kind == reflect.Bool:
 		if b, err := parse.Bool(inner); err == nil {
@@ -352,11 +351,11 @@ func coerce(said string, kind reflect.Kind) string {
 			return n
 		}
 	}
-	return said
+	return raw
 }
 
-// whole writes a whole number without the zeros, the fraction or the exponent that
-// some programs give it.
+// whole rewrites an integer that has leading zeros, a zero fraction or an exponent in plain decimal form. It reports
+// false if text is not an integer.
 func whole(text string) (string, bool) {
 	const exact = 1 << 53
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -11,13 +11,13 @@ import (
 	"rollcall/messages"
 )
 
-// Unknown names are ignored, so that clients may be newer than the node. But one
-// that is nearly a field's, or what another surface calls it, was meant: the
-// field would count as left out, which may clear what is stored.
+// Unknown names are normally ignored, so that clients may be newer than the node. A name is refused if it is a
+// misspelling of a missing field, or that field's name in another protocol. Otherwise the field would count as omitted,
+// which can clear stored data.
 
-// unknownNames are the names of an object that its schema lacks.
+// unknownNames holds all names of an object in which at least one name is not in the schema.
 type unknownNames struct {
-	path   string // of the fields above it, with a dot behind each
+	path   string // names of the enclosing fields, each followed by a dot
 	schema *schema
 	names  []string
 }
@@ -25,8 +25,8 @@ type unknownNames struct {
 // Unknown lists the objects of a request that have names without a field.
 type Unknown []unknownNames
 
-// Names is embedded in a request that must know whether what it lacks was
-// written under a name that nobody knows.
+// Names records the unknown names of a request. Embed it in a request type to find out, with Lost, whether a missing
+// field may have been sent under another name.
 type Names struct{ unknown Unknown }
 
 func (n *Names) setUnknown(unknown Unknown) { n.unknown = unknown }
@@ -41,8 +41,8 @@ func (u Unknown) Paths() (paths []string) {
 	return slices.Compact(paths)
 }
 
-// Lost refuses a request that has no field of this path but an unknown name
-// beside it.
+// Lost returns an error if the field at path is missing and its object has an unknown name, which may have been meant
+// as that field.
 func (n *Names) Lost(path string) error {
 	dot := strings.LastIndexByte(path, '.') + 1
 	for _, o := range n.unknown {
@@ -69,8 +69,8 @@ func (u Unknown) Each(yield func(path string)) {
 	}
 }
 
-// Misspelled looks for a name that stands for a field that is missing. into may
-// say which of its fields count.
+// Misspelled returns an error if an unknown name was probably meant as one of the missing fields. If into has a method
+// Fields, only the top-level fields that it returns are considered.
 func (u Unknown) Misspelled(into any) error {
 	for _, o := range u {
 		fields := o.schema.fields
@@ -90,7 +90,7 @@ func (u Unknown) Misspelled(into any) error {
 	return nil
 }
 
-// Query refuses a request's query that has the name of a parameter misspelled.
+// Query returns an error if q has a misspelling of one of the parameters.
 func Query(q url.Values, parameters ...string) error {
 	f := &schema{fields: parameters}
 	return Unknown{{schema: f, names: slices.Collect(maps.Keys(q))}}.Misspelled(nil)
@@ -100,16 +100,16 @@ func has(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
 }
 
-// annotation tells whether a name is OData's, which clients of Graph send.
+// annotation reports whether name is an OData annotation. Microsoft Graph clients send such names.
 func annotation(name string) bool {
 	return strings.Contains(name, "@") || strings.HasPrefix(name, "odata.")
 }
 
-// clip bounds what an answer repeats of a request.
+// clip shortens a name that an error echoes from the request.
 func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), 64)], "") }
 
-// otherWords are what fields are called by another surface: Graph's, the native
-// protocol's in JSON and in protobuf.
+// otherWords maps a normalized field name to the names that the same field has in the other protocols: Graph, native
+// JSON and native protobuf.
 var otherWords = map[string][]string{
 	"accesstoken":        {"token"},
 	"ack":                {"seq"},
@@ -129,7 +129,7 @@ var otherWords = map[string][]string{
 	"worklocationtype":   {"locationType"},
 }
 
-// meant is the one of fields that a name stands for, or empty.
+// meant returns the element of fields that name was probably meant to be, or "".
 func meant(name string, fields []string) string {
 	plain := plainName(name)
 	for _, word := range otherWords[plain] {
@@ -145,13 +145,13 @@ func meant(name string, fields []string) string {
 	return ""
 }
 
-// plainName is a name without what styles of writing differ in.
+// plainName returns s in lower case, without underscores, hyphens and spaces.
 func plainName(s string) string {
 	return strings.NewReplacer("_", "", "-", "", " ", "").Replace(strings.ToLower(s))
 }
 
-// near allows one slip in four letters, two from eight on: a letter too many, too
-// few, another one, or two that are swapped. Shorter names differ too little.
+// near reports whether a is a misspelling of b. It allows one typo if b has at least four letters, and two from eight
+// letters on. A typo is an extra, missing or wrong letter, or two swapped letters.
 func near(a, b string) bool {
 	slips := min(len(b)/4, 2)
 	if len(a) > len(b)+slips || len(b) > len(a)+slips {

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestOneSlip: any one slip in the name of a field is found, and no harm is done
-// where the field is there as well.
-func TestOneSlip(t *testing.T) {
+// A misspelled name is ignored if the object also has the correct one.
+func TestEverySingleTypoInAFieldNameIsFound(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 8))
 	fields := []string{"availability", "activity", "duration", "entries", "locationType", "placeId", "pinned", "parties", "note"}
 	for range 2000 {

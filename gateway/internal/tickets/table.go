@@ -24,7 +24,7 @@ type ticket struct {
 	holder  *auth.Identity
 	expires time.Time
 	claimed bool   // a stream has begun, or is about to
-	session string // of that stream, once it has begun
+	session string // id of that stream's session, once the stream has begun
 }
 
 func (t *table) add(text string, holder *auth.Identity, now time.Time) {

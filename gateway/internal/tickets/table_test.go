@@ -69,7 +69,7 @@ func TestExpiredTicketsAreRemoved(t *testing.T) {
 }
 
 // A field that does not reach the other node could widen a stream's rights or hide a revocation.
-func TestWholeIdentityTravels(t *testing.T) {
+func TestEveryIdentityFieldReachesOtherNodes(t *testing.T) {
 	for f := range reflect.TypeFor[auth.Identity]().Fields() {
 		if !f.IsExported() || f.Tag.Get("json") == "-" {
 			t.Errorf("JSON leaves out the field %s", f.Name)

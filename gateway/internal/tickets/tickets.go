@@ -27,11 +27,12 @@ import (
 )
 
 const (
-	// Life is how long a ticket waits for its stream.
+	// Life is how long an unused ticket stays valid.
 	Life = time.Minute
 	// askTimeout bounds the wait for the node that has issued a ticket.
 	askTimeout = 3 * time.Second
-	// maxLength bounds a ticket and a session, in bytes. Anybody can make a node send them to another.
+	// maxLength is the maximum length of a ticket and of a session id, in bytes. It matters because an unauthenticated
+	// client can make a node send both to another node.
 	maxLength = 256
 )
 
@@ -76,7 +77,7 @@ func (o *Office) Claim(ctx context.Context, ticket, session string) (*Use, error
 	return o.ask(ctx, &messages.TicketUse{Operation: messages.TicketUse_OPERATION_CLAIM, Ticket: ticket, Session: session})
 }
 
-// Check is Claim without using the ticket up.
+// Check is like Claim, but does not use up the ticket.
 func (o *Office) Check(ctx context.Context, ticket, session string) (*Use, error) {
 	return o.ask(ctx, &messages.TicketUse{Operation: messages.TicketUse_OPERATION_CHECK, Ticket: ticket, Session: session})
 }
@@ -89,7 +90,7 @@ func (o *Office) ask(ctx context.Context, m *messages.TicketUse) (*Use, error) {
 	if !isWord(m.Session) {
 		m.Session = ""
 	}
-	// A claim is not given up with its client, so that the caller can release it.
+	// The request outlives ctx, so that the caller learns of a successful claim and can release it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 	defer cancel()
 	got, err := o.node.RequestNode(ctx, issuer, m)
@@ -115,7 +116,8 @@ func (o *Office) issuerOf(ticket string) (string, bool) {
 	return string(id), err == nil && (string(id) == o.node.ID || member && m.Protocol >= actors.ForwardProtocol)
 }
 
-// isWord reports whether a client's text may be a ticket or a session.
+// isWord reports whether s is short enough for a ticket or a session id and has only printable ASCII characters other
+// than space.
 func isWord(s string) bool {
 	return len(s) <= maxLength && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
@@ -146,7 +148,7 @@ func (u *Use) Revoke() { u.tell(messages.TicketUse_OPERATION_REVOKE, "") }
 
 func (u *Use) tell(op messages.TicketUse_Operation, session string) {
 	if u != nil {
-		// An issuer that is no member any more redeems no ticket here.
+		// If the issuing node has left the cluster, its tickets cannot be redeemed here anyway.
 		_ = u.node.TellNode(u.issuer, &messages.TicketUse{Operation: op, Ticket: u.ticket, Session: session})
 	}
 }

@@ -18,9 +18,9 @@ import (
 // subscriber chooses the URL of such a request, but no header.
 func Webhook(r *http.Request) bool { return r.UserAgent() == "rollcall" }
 
-// CrossSite reports whether a browser says that a page has caused the request, or that it loads the URL
-// in advance. The admin listener's own pages have only links, which send no Origin. Unlike
-// http.CrossOriginProtection it includes GET, because a GET starts a backup or a profile.
+// CrossSite reports whether a browser marks the request as caused by a page or as a prefetch. The admin listener's own
+// pages have only links, which send no Origin. Unlike http.CrossOriginProtection it also covers GET, because a GET can
+// start a backup or a profile.
 func CrossSite(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Purpose") != "" ||
 		!slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site"))
@@ -36,7 +36,7 @@ func Browser(r *http.Request) bool {
 		language && r.Header.Get("Sec-Fetch-Mode") == ""
 }
 
-// Navigation reports whether a browser says that its user has opened a loopback address. A browser
+// Navigation reports whether a browser marks the request as its user's navigation to a loopback address. A browser
 // sends the Sec-Fetch headers only to hosts that it trusts. Without them, any page may have caused the request.
 func Navigation(r *http.Request) bool {
 	host := hostname(r)

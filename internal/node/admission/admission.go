@@ -18,11 +18,11 @@ import (
 	"rollcall/panics"
 )
 
-// Gate decides which of the members that gossip knows take part. The gossip key is
-// enough to appear as a member, so shards are given only to members whose data port was
-// reached once, with the certificate that it asks for. A node that joins waits a moment
-// for all members, so that it does not take itself for alone, and for as long as it takes
-// while there is one whose release is too old for it.
+// Gate decides which members take part in the cluster. The gossip key alone is enough to appear as a member, so a
+// member is admitted only after its data port was reached once, which requires a valid certificate.
+//
+// A joining node waits briefly for all members, so that it does not act as if it were alone. It waits indefinitely
+// while a member runs a release that is too old for it.
 type Gate struct {
 	panics *panics.Log
 
@@ -35,24 +35,23 @@ type Gate struct {
 	once sync.Once
 
 	mu       sync.Mutex
-	list     []topology.Member // all but those whose release is too old
-	older    topology.Member   // one of these
-	since    time.Time         // when the first list came
-	admitted bool              // members were admitted: this node takes part
-	warned   string            // name of the older member that was warned of last
+	list     []topology.Member // the members that gossip reports, except those whose release is too old
+	older    topology.Member   // one member whose release is too old, if there is any
+	since    time.Time         // when gossip first reported members
+	admitted bool              // this node has joined: admit has succeeded at least once
+	warned   string            // name of the too-old member that was logged last
 
-	unreached map[string]time.Time // by a member's name, when to warn of it; zero: that was done
+	unreached map[string]time.Time // by member name, when to warn that it is unreachable; zero after the warning
 }
 
-// meetTime is how long a node that joins waits for all members before it goes on
-// with those that it has reached.
+// meetTime is how long a joining node waits for all members before it proceeds with the members that it has reached.
 const meetTime = 3 * time.Second
 
-// reachTime is how long the first connection to a member may take before it is worth a warning.
+// reachTime is how long the first connection to a member may take before a warning is logged.
 const reachTime = 10 * time.Second
 
 var (
-	errMeeting = errors.New("the node meets the other members of its cluster")
+	errMeeting = errors.New("the node is still connecting to the other members of its cluster")
 	errUnmet   = errors.New("no other member of the cluster was reached on its data port: see the log for the reason")
 )
 
@@ -61,13 +60,13 @@ func New(p *panics.Log, log *slog.Logger, self string, now func() time.Time) *Ga
 	return &Gate{panics: p, log: log, self: self, now: now, kick: make(chan struct{}, 1)}
 }
 
-// Hooks is what admission asks of the other parts of the node, and tells them.
+// Hooks connect a Gate to the other parts of the node.
 type Hooks struct {
-	Connect    func([]topology.Member) // to all that gossip knows
-	Reached    func(id string) bool    // the member was connected to
-	ClockKnown func(id string) bool    // the member has told its time
-	ClockRight func() bool             // this node's clock agrees with the others'
-	Admit      func([]topology.Member) // they take part
+	Connect    func([]topology.Member) // opens connections to the members that gossip reports
+	Reached    func(id string) bool    // reports whether a connection to the member has ever succeeded
+	ClockKnown func(id string) bool    // reports whether the member has sent its time
+	ClockRight func() bool             // reports whether this node's clock agrees with the others
+	Admit      func([]topology.Member) // receives the members that take part
 }
 
 // Start begins to admit members.
@@ -87,7 +86,7 @@ func (g *Gate) Close() {
 	})
 }
 
-// Changed takes the members that gossip knows.
+// Changed replaces the list of members that gossip reports.
 func (g *Gate) Changed(list []topology.Member) {
 	g.mu.Lock()
 	g.list, g.older = g.understood(list)
@@ -98,15 +97,15 @@ func (g *Gate) Changed(list []topology.Member) {
 	g.Wake()
 }
 
-// Wake has the list looked at again: a member was reached, say.
+// Wake makes the Gate evaluate the members again, for example after one of them was reached.
 func (g *Gate) Wake() {
 	select {
 	case g.kick <- struct{}{}:
-	default: // it is awake
+	default: // an evaluation is already pending
 	}
 }
 
-// run is the one goroutine that changes the members of the others.
+// run evaluates the members until ctx is done. It is the only goroutine that calls Connect and Admit.
 func (g *Gate) run(ctx context.Context, c Hooks) {
 	defer g.panics.All("the list of members")
 	var known []topology.Member
@@ -139,7 +138,7 @@ func (g *Gate) run(ctx context.Context, c Hooks) {
 	}
 }
 
-// admit picks those that take part; false while a node that joins should wait.
+// admit returns the members that take part. The second result is false while a joining node should keep waiting.
 func (g *Gate) admit(list []topology.Member, c *Hooks) ([]topology.Member, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -153,9 +152,10 @@ func (g *Gate) admit(list []topology.Member, c *Hooks) ([]topology.Member, bool)
 	return admitted, true
 }
 
-// mustWait reports whether a node that joins should wait for more of the others.
+// mustWait reports whether a joining node should wait, because it has reached no other member yet or still lacks the
+// time of some.
 func (g *Gate) mustWait(all int, admitted []topology.Member, c *Hooks) bool {
-	timed := 1 // this one
+	timed := 1 // members whose time is known, starting with this node
 	for _, m := range admitted {
 		if m.ID != g.self && c.ClockKnown(m.ID) {
 			timed++
@@ -164,7 +164,7 @@ func (g *Gate) mustWait(all int, admitted []topology.Member, c *Hooks) bool {
 	return len(admitted) < all && len(admitted) == 1 || timed < all && g.now().Sub(g.since) < meetTime
 }
 
-// warn names each member that has not been reached within reachTime, once.
+// warn logs one warning for each member that has not been reached within reachTime.
 func (g *Gate) warn(reached func(string) bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -179,13 +179,13 @@ func (g *Gate) warn(reached func(string) bool) {
 			due = g.now().Add(reachTime)
 		} else if !due.IsZero() && !g.now().Before(due) {
 			due = time.Time{}
-			g.log.Warn("a member takes no part before its data port is reached", "id", m.ID, "addr", m.Addr)
+			g.log.Warn("a member is not admitted, because its data port cannot be reached", "id", m.ID, "addr", m.Addr)
 		}
 		g.unreached[m.Name()] = due
 	}
 }
 
-// Ready says whether the node knows with whom it works.
+// Ready returns nil once the node takes part in the cluster, and otherwise the reason why it is waiting.
 func (g *Gate) Ready() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -200,24 +200,24 @@ func (g *Gate) Ready() error {
 	return errUnmet
 }
 
-// understood are those of the members whose protocol this node reads; alien is one
-// of the others, if there are any. Called with mu held.
-func (g *Gate) understood(all []topology.Member) (list []topology.Member, alien topology.Member) {
+// understood returns the members whose protocol version this node supports, and one member whose version it does not
+// support, if there is any. g.mu must be held.
+func (g *Gate) understood(all []topology.Member) (list []topology.Member, tooOld topology.Member) {
 	for _, m := range all {
 		if m.ID == g.self || m.Protocol >= peers.Oldest {
 			list = append(list, m)
 			continue
 		}
-		alien = m
+		tooOld = m
 	}
-	if alien.ID != "" && g.warned != alien.Name() {
-		g.warned = alien.Name()
-		g.log.Error("a member of an older release and this node cannot work together", "id", alien.ID, "addr", alien.Addr, "reason", notUnderstood(alien))
+	if tooOld.ID != "" && g.warned != tooOld.Name() {
+		g.warned = tooOld.Name()
+		g.log.Error("a member of an older release and this node cannot work together", "id", tooOld.ID, "addr", tooOld.Addr, "reason", notUnderstood(tooOld))
 	}
-	return list, alien
+	return list, tooOld
 }
 
-// notUnderstood is why a node that joins keeps out of the way.
+// notUnderstood returns the error that explains why this node cannot work with m.
 func notUnderstood(m topology.Member) error {
 	return fmt.Errorf("member %s speaks version %d of the protocol between nodes, and this node %d and later: "+
 		"run a release between the two on all nodes first, or stop all of the older one", m.ID, m.Protocol, peers.Oldest)

@@ -15,12 +15,12 @@ import (
 	"rollcall/panics"
 )
 
-// meeting is a node n1 among members of whom some were reached.
+// meeting is the Gate of node n1, with fake hooks that the test controls.
 type meeting struct {
 	*Gate
 	mu       sync.Mutex
 	met      map[string]bool
-	untimed  map[string]bool // their clocks are not known
+	untimed  map[string]bool // members whose time is unknown
 	off      bool            // this node's clock is wrong
 	known    int
 	admitted [][]string
@@ -117,8 +117,7 @@ func TestFirstNodeIsAlone(t *testing.T) {
 	})
 }
 
-// One who joins does not take itself for alone: it waits for all, and no longer
-// than a moment.
+// A joining node waits for all members, but only for meetTime.
 func TestJoiningNodeWaitsForTheOthers(t *testing.T) {
 	meet(t, func(m *meeting) {
 		m.gossip("n1", "n2", "n3")
@@ -138,8 +137,7 @@ func TestJoiningNodeWaitsForTheOthers(t *testing.T) {
 	})
 }
 
-// One whom nobody lets in takes nothing, and says so.
-func TestStrangerServesNothing(t *testing.T) {
+func TestNodeThatReachesNoMemberIsNotAdmitted(t *testing.T) {
 	meet(t, func(m *meeting) {
 		m.gossip("n1", "n2", "n3")
 		time.Sleep(time.Minute)
@@ -153,9 +151,8 @@ func TestStrangerServesNothing(t *testing.T) {
 	})
 }
 
-// A node that joins takes no part while its clock is wrong, or while it cannot
-// know that; members from before clocks were told are not waited for for long.
-func TestJoinerWaitsForTheRightTime(t *testing.T) {
+// A joining node waits while its clock is wrong. It waits only briefly for members that do not send their time.
+func TestJoiningNodeWaitsUntilItsClockIsCorrect(t *testing.T) {
 	meet(t, func(m *meeting) {
 		m.mu.Lock()
 		m.untimed, m.off = map[string]bool{"n2": true}, true
@@ -164,7 +161,7 @@ func TestJoinerWaitsForTheRightTime(t *testing.T) {
 		m.reach("n2")
 		m.want(t)
 		time.Sleep(meetTime + time.Second)
-		m.want(t) // it knows no better, but does not fit
+		m.want(t) // meetTime has passed, but the clock is still wrong
 		m.mu.Lock()
 		m.off = false
 		m.mu.Unlock()
@@ -173,9 +170,7 @@ func TestJoinerWaitsForTheRightTime(t *testing.T) {
 	})
 }
 
-// Where an older release serves that this node does not understand, the node takes
-// nothing and says so, until the last of them is gone.
-func TestNewerNodeWaitsForTheOlderOnesToGo(t *testing.T) {
+func TestJoiningNodeWaitsUntilTooOldMembersAreGone(t *testing.T) {
 	meet(t, func(m *meeting) {
 		m.gossip("n1", older, "n2")
 		m.reach("n2")
@@ -187,7 +182,7 @@ func TestNewerNodeWaitsForTheOlderOnesToGo(t *testing.T) {
 		}
 		m.gossip("n1", "n2")
 		m.want(t, "n1", "n2")
-		m.gossip("n1", older, "n2") // too late: it is the one that gets nothing
+		m.gossip("n1", older, "n2") // n1 has already joined, so the older member is the one left out
 		m.reach(older)
 		m.want(t, "n1", "n2")
 		if err := m.Ready(); err != nil {
@@ -196,7 +191,7 @@ func TestNewerNodeWaitsForTheOlderOnesToGo(t *testing.T) {
 	})
 }
 
-func TestOnlyMembersThatStayUnreachedAreWarnedOf(t *testing.T) {
+func TestUnreachableMemberIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	now := time.Now()
 	a := New(nil, slog.New(slog.NewTextHandler(&log, nil)), "n1", func() time.Time { return now })
@@ -212,8 +207,7 @@ func TestOnlyMembersThatStayUnreachedAreWarnedOf(t *testing.T) {
 	}
 }
 
-// A node that has half taken over a list of members ends.
-func TestPanicOverTheMembersEndsTheNode(t *testing.T) {
+func TestPanicWhileAdmittingMembersStopsTheNode(t *testing.T) {
 	ended := make(chan error, 1)
 	log := slog.New(slog.DiscardHandler)
 	a := New(panics.New(log, nil, func(err error) { ended <- err }), log, "n1", time.Now)

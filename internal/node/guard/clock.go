@@ -21,29 +21,30 @@ import (
 
 const (
 	clockCheckEvery = 250 * time.Millisecond
-	// maxWrongChecks is for how many looks the clock of a node that serves must be wrong.
+	// maxWrongChecks is the number of consecutive checks that must find the clock wrong before a serving node gives up
+	// its shards.
 	maxWrongChecks = 8
 )
 
-// Clock keeps a member with a wrong clock out of the others' way: what it stamps
-// they would refuse, or it what they stamp. It owns nothing, and gets no traffic,
-// until its clock is right.
+// Clock withdraws a member whose clock disagrees with the other members' clocks. Such a member and its peers would
+// reject each other's timestamps. It owns no shards and reports not ready until its clock is correct.
 type Clock struct {
 	clock    *clock.Clock
 	log      *slog.Logger
-	joined   func() bool     // it takes part
-	withdraw func(bool) bool // own nothing from now on, or own again; false: it goes away anyway
+	joined   func() bool     // see Start
+	withdraw func(bool) bool // see Start
 
 	timer     wheel.Timer
 	wheel     *wheel.Wheel
 	stopped   atomic.Bool
-	wrong     int                             // looks; the wheel's goroutine
-	off       atomic.Int64                    // ns by which the clock is ahead; 0: it is right
-	voiceless atomic.Pointer[map[string]bool] // members that have no say in whether this one may join
+	wrong     int                             // consecutive checks that found the clock wrong; used only on the wheel's goroutine
+	off       atomic.Int64                    // nanoseconds by which the clock is ahead of the others; 0 while it is correct
+	voiceless atomic.Pointer[map[string]bool] // true for members whose clocks are ignored when this node tries to join
 }
 
-// SetMembers takes the members. Where all keep aside, as nodes that start together with
-// clocks that differ, the first of them goes on: those after it have no say.
+// SetMembers updates the list of members. If nodes start together and their clocks all differ, all of them withdraw. To
+// break that tie, a node that is not serving ignores the clocks of withdrawn members with a greater id, so the node
+// with the smallest id proceeds.
 func (g *Clock) SetMembers(self string, list []topology.Member) {
 	later := make(map[string]bool)
 	for i := range list {
@@ -52,7 +53,7 @@ func (g *Clock) SetMembers(self string, list []topology.Member) {
 	g.voiceless.Store(&later)
 }
 
-// wrongBy is how far the clock is ahead of the others' where it is wrong by them.
+// wrongBy returns how far the clock is ahead of the other members' clocks, or 0 if the difference is tolerable.
 func (g *Clock) wrongBy(serves bool) time.Duration {
 	var later map[string]bool
 	if known := g.voiceless.Load(); known != nil && !serves {
@@ -95,13 +96,13 @@ func (g *Clock) schedule() {
 
 func (g *Clock) ahead() time.Duration { return time.Duration(g.off.Load()) }
 
-// Fire is called by the wheel.
+// Fire implements the timer's callback. It schedules the next call and checks the clock.
 func (g *Clock) Fire(*wheel.Timer, time.Time) {
 	g.schedule()
 	g.check()
 }
 
-// Fits says whether a node that joins may take part.
+// Fits reports whether the clock is accurate enough for a joining node to take part.
 func (g *Clock) Fits() bool { return g.wrongBy(false) == 0 }
 
 func (g *Clock) check() {
@@ -118,13 +119,13 @@ func (g *Clock) check() {
 	g.off.Store(int64(off))
 	switch {
 	case was == 0 && off != 0:
-		g.log.Error("the clock is wrong by the other nodes': this one serves nothing until it is set right (NTP)", "ahead", off)
+		g.log.Error("the clock disagrees with the other nodes: this node serves nothing until it is corrected (check NTP)", "ahead", off)
 	case was != 0 && off == 0:
 		g.log.Info("the clock agrees with the other nodes' again")
 	}
 }
 
-// Err says why the node should get no traffic.
+// Err returns an error that describes the offset while the clock is wrong, and nil otherwise.
 func (g *Clock) Err() error {
 	switch off := g.ahead().Round(time.Millisecond); {
 	case off > 0:

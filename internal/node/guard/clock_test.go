@@ -10,9 +10,9 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// A member whose clock comes to be wrong owns nothing after two seconds and says
-// why; when it is right again it takes part again. One that joins does so at once.
-func TestNodeWithAWrongClockStepsAside(t *testing.T) {
+// A serving member withdraws after two seconds with a wrong clock, and returns when the clock is correct. A joining
+// member withdraws at once.
+func TestNodeWithAWrongClockWithdraws(t *testing.T) {
 	joined, draining := true, false
 	var told []bool
 	w := &Clock{
@@ -58,9 +58,8 @@ func TestNodeWithAWrongClockStepsAside(t *testing.T) {
 	}
 }
 
-// Nodes that start together and whose clocks all differ do not wait for each other:
-// the first by id serves, the others wait until they are right.
-func TestNodesThatAllDifferDoNotAllWait(t *testing.T) {
+// If nodes start together and their clocks all differ, the one with the smallest id serves and the others wait.
+func TestOneNodeServesWhenAllClocksDiffer(t *testing.T) {
 	quiet := slog.New(slog.DiscardHandler)
 	list := []topology.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}
 	ahead := []time.Duration{time.Minute, 0, time.Hour}
@@ -85,7 +84,7 @@ func TestNodesThatAllDifferDoNotAllWait(t *testing.T) {
 			}
 			n.check()
 		}
-		for i, n := range nodes { // each hears of all that was said in this round
+		for i, n := range nodes { // each node receives all updates of this round
 			n.SetMembers(list[i].ID, list)
 			joined[i] = joined[i] || n.Fits()
 		}

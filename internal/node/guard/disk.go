@@ -13,29 +13,30 @@ import (
 
 const (
 	diskCheckEvery = 250 * time.Millisecond
-	// slowSync is the shortest sync that counts as slow.
+	// slowSync is the shortest fsync duration that counts as slow.
 	slowSync = 200 * time.Millisecond
-	// slowRatio is how many times longer than the other members' a slow sync takes.
+	// slowRatio is the factor by which an fsync must be slower than those of most other members to count as slow.
 	slowRatio = 4
-	// slowChecks in a row make a disk slow, and wellChecks in a row make it well again.
+	// A disk is declared slow after slowChecks consecutive slow checks, and healthy again after wellChecks consecutive
+	// fast ones.
 	slowChecks = int(1500 * time.Millisecond / diskCheckEvery)
 	wellChecks = int(10 * time.Second / diskCheckEvery)
 )
 
-// Disk decides whether this node's disk is slow. Such a node keeps its copies, and other
-// members of each replica set own its shards. The guard counts checks and not time, so that a stop
-// of the process counts once.
+// Disk decides whether this node's disk is slow. A node with a slow disk keeps its replicas, but other members take
+// over the ownership of its shards. The guard counts checks instead of measuring time, so that a pause of the process
+// counts as one check.
 type Disk struct {
 	syncTime func() time.Duration
 	gauge    prometheus.Gauge
 
 	slow    bool
-	against int // checks in a row that contradict slow
+	against int // consecutive checks whose result differs from g.slow
 }
 
-// check takes the sync times of this node and of other owners, and reports whether slow has changed.
+// check updates g.slow from the fsync times of this node and of the other owners, and reports whether it changed.
 func (g *Disk) check(own time.Duration, others []time.Duration) (changed bool) {
-	unknown := len(others) == 0 // lost probes must not restart the count
+	unknown := len(others) == 0 // missing readings from the others must not reset the count
 	contradicts, needed := own >= slowSync && (unknown || slowerThanMost(own, others)), slowChecks
 	if g.slow {
 		contradicts, needed = own < slowSync, wellChecks
@@ -71,7 +72,7 @@ func NewDisk(syncTime func() time.Duration, r prometheus.Registerer) *Disk {
 	return &Disk{syncTime: syncTime, gauge: slow}
 }
 
-// Run tells the other members whether the disk is slow, until ctx ends.
+// Run checks the disk periodically and publishes the verdict through gossip, until ctx is done.
 func (g *Disk) Run(ctx context.Context, members *gossip.Gossip, log *slog.Logger) {
 	tick := time.NewTicker(diskCheckEvery)
 	defer tick.Stop()
@@ -91,7 +92,7 @@ func (g *Disk) Run(ctx context.Context, members *gossip.Gossip, log *slog.Logger
 			log.Warn("the disk is slow: other nodes take over this node's shards", "sync", own, "others", others)
 		} else {
 			g.gauge.Set(0)
-			log.Info("the disk is well again: this node takes its shards back", "sync", own)
+			log.Info("the disk is fast again: this node takes its shards back", "sync", own)
 		}
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-func TestDiskGuard(t *testing.T) {
+func TestDiskIsSlowOnlyWhileItStaysSlowerThanMostOthers(t *testing.T) {
 	const ms = time.Millisecond
 	type phase struct {
 		lasts, own time.Duration
 		others     []time.Duration
-		slow       bool // at its end
+		slow       bool // the expected verdict at the end of the phase
 	}
 	quick := []time.Duration{2 * ms, 5 * ms}
 	slowed := phase{2 * time.Second, 300 * ms, quick, true}

@@ -18,14 +18,14 @@ import (
 	"rollcall/shard"
 )
 
-// wakeRate is how many stored users are activated a second after a start, so
-// that clients who come back are served meanwhile.
+// wakeRate is the maximum number of stored users activated per second. The limit leaves capacity for clients that
+// reconnect after a start.
 const wakeRate = 2000
 
-// minWakeRate is the number of users per second that are activated under any backlog.
+// minWakeRate is the number of users activated per second even when the node is overloaded.
 const minWakeRate = 200
 
-// inSyncEvery is how often the node looks for shards that have come to be in sync.
+// inSyncEvery is the interval between checks for shards that have finished syncing.
 const inSyncEvery = 5 * time.Second
 
 // Store lists the stored users that need their actors.
@@ -43,11 +43,11 @@ type Sweep struct {
 	Panics *panics.Log
 }
 
-// Run activates the stored users of each shard that this node comes to own,
-// at its start and later, whose presence changes by itself, so that what came
-// due while the node was down is announced and what comes is on a timer. It does
-// so again when all that other nodes had of the shard has arrived, and after its
-// handover: until then the old owner answers, and would keep the subscriptions.
+// Run activates stored users whose presence changes with time, whenever this node gains their shard. Their actors then
+// announce the changes that fell due while the shard had no owner, and set timers for future changes.
+//
+// Run sweeps a shard again when it has synced with the other replicas, and once more after its handover. Until the
+// handover the old owner answers requests, and would keep the webhook subscriptions. Run returns when ctx is done.
 func (s *Sweep) Run(ctx context.Context) {
 	var had, wasInSync, handled shard.Set
 	tick := time.NewTicker(inSyncEvery)
@@ -107,7 +107,7 @@ func (s *Sweep) wakeShards(ctx context.Context, gained *shard.Set) {
 	}
 }
 
-// wake waits for room where the actors are busy.
+// wake activates u. While the actors are overloaded, it retries at each tick.
 func (s *Sweep) wake(ctx context.Context, tick *time.Ticker, u presence.UserID) error {
 	defer s.Panics.One("a stored user")
 	for s.Actors.Wake(u) != nil {
@@ -125,8 +125,7 @@ const (
 	resumeTries  = 5
 )
 
-// resume has the receivers of subscriptions told of changes again whose makers' shards
-// this node has come to own.
+// resume restarts the webhook subscriptions of the users in the gained shards.
 func (s *Sweep) resume(ctx context.Context, gained *shard.Set) {
 	var due []presence.UserID
 	err := s.Store.SubscribersIn(ctx, gained, func(u presence.UserID) error {
@@ -134,7 +133,7 @@ func (s *Sweep) resume(ctx context.Context, gained *shard.Set) {
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {
-		s.Log.Error("the subscriptions of stored users were not all found", "error", err)
+		s.Log.Error("listing the users with webhook subscriptions failed", "error", err)
 	}
 	var wg sync.WaitGroup
 	places := make(chan struct{}, resumeAtOnce)
@@ -154,13 +153,13 @@ func (s *Sweep) resumeOne(ctx context.Context, u presence.UserID) {
 	defer tick.Stop()
 	for try := 1; ctx.Err() == nil && s.Actors.Hosts(u); try++ {
 		asked, cancel := context.WithTimeout(ctx, actors.RequestTimeout)
-		_, err := s.Actors.Subscriptions(asked, u) // the user's actor has them told of
+		_, err := s.Actors.Subscriptions(asked, u) // activating the user's actor restarts its subscriptions
 		cancel()
 		if err == nil {
 			return
 		}
 		if try == resumeTries {
-			s.Log.Error("subscriptions were not taken up again: their makers can renew them", "user", u, "error", err)
+			s.Log.Error("webhook subscriptions were not resumed; their subscribers can renew them", "user", u, "error", err)
 			return
 		}
 		select {

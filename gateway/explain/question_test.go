@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestMomentsAsPeopleTypeThem(t *testing.T) {
+func TestParseMomentAcceptsEverydayForms(t *testing.T) {
 	berlin, err := ParseZone("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
