@@ -61,8 +61,8 @@ func (b *builder) suppose(text string) (err error) {
 	return nil
 }
 
-// without removes the sources whose key, id, kind, name or device type equals what.
-func (b *builder) without(what string) error {
+// without removes the sources whose key, id, kind, name or device type equals source.
+func (b *builder) without(source string) error {
 	var others []string
 	dropped := b.moment.record.Drop(func(e presence.Element) bool {
 		kind, id := e.Key.Split()
@@ -71,7 +71,7 @@ func (b *builder) without(what string) error {
 		}
 		s, _ := e.Value.(presence.Session)
 		for _, name := range []string{string(e.Key), strings.TrimPrefix(id, "@"), sourceKind(e.Key), sourceName(e), deviceNames[s.Device]} {
-			if strings.EqualFold(name, what) {
+			if strings.EqualFold(name, source) {
 				return true
 			}
 		}

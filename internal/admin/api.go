@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"rollcall/actors"
+	"rollcall/cluster"
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/gateway/front"
@@ -94,7 +95,7 @@ func New(c Config) *API {
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.ID, name: c.Profile.Name}
 	a.surveys = newSurveyServer(surveyTopics(local, a.localDiagnosis), c.Panics)
-	f.Actors.ServeSurveys(a.surveys.serve)
+	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
 }
 

@@ -134,7 +134,7 @@ func (a *API) cluster(w http.ResponseWriter, r *http.Request) {
 	front.WriteJSON(w, http.StatusOK, report)
 }
 
-// ForgetReport is the answer of POST /admin/v1/forget.
+// ForgetReport is the response to POST /admin/v1/forget.
 type ForgetReport struct {
 	Forgotten []MemberReport `json:"forgotten"`
 	Untold    []MemberReport `json:"untold"` // live members that were not reached

@@ -18,7 +18,7 @@ import (
 	"rollcall/presence"
 )
 
-// ConnectionsReport is the answer of GET and DELETE /admin/v1/connections.
+// ConnectionsReport is the response to GET and DELETE /admin/v1/connections.
 type ConnectionsReport struct {
 	Total       int                `json:"total"`       // number of connections that match or were closed
 	Connections []ConnectionReport `json:"connections"` // up to the limit; sorted by lag, largest first, then newest first

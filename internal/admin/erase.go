@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// EraseReport is the answer of DELETE /v1/users/{user} and POST /admin/v1/erase.
+// EraseReport is the response to DELETE /v1/users/{user} and POST /admin/v1/erase.
 type EraseReport struct {
 	User     string   `json:"user"`
 	Found    bool     `json:"found"` // the cluster had stored data of the user

@@ -25,14 +25,14 @@ type RevocationReport struct {
 	Reason       string    `json:"reason,omitempty"`
 }
 
-// RevocationsReport is the answer of GET /admin/v1/revocations.
+// RevocationsReport is the response to GET /admin/v1/revocations.
 type RevocationsReport struct {
 	Total       int                `json:"total"`
 	Revocations []RevocationReport `json:"revocations"` // up to the limit, the newest first
 	Missing     []MissingNode      `json:"missing"`     // nodes that did not answer or whose list differs
 }
 
-// RevokeReport is the answer of PUT and DELETE /admin/v1/revocations.
+// RevokeReport is the response to PUT and DELETE /admin/v1/revocations.
 type RevokeReport struct {
 	Revocation RevocationReport `json:"revocation"`
 	Nodes      int              `json:"nodes"`  // number of nodes that have stored the change

@@ -119,7 +119,7 @@ func survey[A any](ctx context.Context, s *surveyor, topic string, question any)
 
 // askNode sends a question to one member and decodes its answer.
 func askNode[A any](ctx context.Context, s *surveyor, id, topic string, question any) (answer A, err error) {
-	if m, ok := s.node.Table().Member(id); ok && m.Protocol < actors.SurveyProtocol {
+	if m, ok := s.node.Table().Member(id); ok && m.Protocol < cluster.SurveyProtocol {
 		return answer, errOlderRelease
 	}
 	if _, ok := ctx.Deadline(); !ok {
@@ -161,7 +161,7 @@ func newSurveyServer(topics map[string]surveyTopic, p *panics.Log) *surveyServer
 	return s
 }
 
-func (s *surveyServer) serve(m *messages.Survey, reply func(proto.Message)) {
+func (s *surveyServer) serve(_ string, m *messages.Survey, reply func(proto.Message)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {

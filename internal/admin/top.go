@@ -15,7 +15,7 @@ import (
 	"rollcall/messages"
 )
 
-// TopReport is the answer of GET /admin/v1/top.
+// TopReport is the response to GET /admin/v1/top.
 type TopReport struct {
 	usage.Top
 	Nodes   int           `json:"nodes"` // number of nodes whose counts are included

@@ -1,7 +1,7 @@
 // Package unseen finds the users who have never had a presence in the cluster. Any name is a valid
 // user, so a misspelled one would otherwise pass for a colleague who is offline.
 //
-// It owns the rule for who is told. It never changes a user and never fails a request: a user whose
+// It decides which users a client may be warned about. It never changes a user and never fails a request: a user whose
 // node does not answer in time counts as seen.
 package unseen
 

@@ -1,9 +1,7 @@
-// Package sender tells from a request's headers whether a browser or a node's webhook caller has sent
-// it. Both act for strangers, yet connect from addresses that the admin listener trusts.
+// Package sender recognizes requests that a browser or a node's webhook client has sent. Both can be made to send
+// requests for an outsider, yet they connect from addresses that the admin listener trusts.
 //
-//	request ─▶ Webhook, CrossSite, Browser, Navigation, ForeignHost ─▶ the admin listener's decision
-//
-// It owns the knowledge of these headers. It keeps no state, resolves no name and never answers a request.
+// It owns the rules for reading the identifying headers. It keeps no state, resolves no name and writes no response.
 package sender
 
 import (
