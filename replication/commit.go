@@ -3,10 +3,12 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -260,4 +262,96 @@ func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 	}
 	c.metrics.commit(err, now.Sub(cm.startedAt))
 	return finished{commit: cm, copies: d.Copies, err: err}, true
+}
+
+// replicate gives this node's commits to the disk and queues them for the others,
+// each shard's in one order.
+func (c *Replicator) replicate(outputs []protocol.Output) {
+	for _, cm := range c.writeAndQueue(outputs) {
+		cm.onHandedOver()
+	}
+}
+
+// writeAndQueue gives them over, and returns those that the disk has been given.
+func (c *Replicator) writeAndQueue(outputs []protocol.Output) (written []*commit) {
+	var held *sync.Mutex
+	defer func() {
+		if held != nil {
+			held.Unlock()
+		}
+	}()
+	hold := func(shard uint16) {
+		if order := c.orderOf(shard); order != held {
+			if held != nil {
+				held.Unlock()
+			}
+			held = order
+			held.Lock()
+		}
+	}
+	for _, o := range outputs {
+		if w, ok := o.(protocol.Write); ok {
+			cm := w.Data.(*commit)
+			hold(cm.shard)
+			cm.store()
+			written = append(written, cm)
+		}
+	}
+	for _, o := range outputs {
+		if s, ok := o.(protocol.Send); ok {
+			if d, ok := s.Message.(protocol.Delta); ok {
+				hold(d.Shard)
+				c.sendDelta(s.To, &d)
+			}
+		}
+	}
+	return written
+}
+
+func (c *Replicator) sendDelta(to protocol.Member, d *protocol.Delta) {
+	cm := d.Data.(*commit)
+	pieces, err := cm.delta(d.ID)
+	if err != nil {
+		c.cfg.Log.Error("a change could not be encoded for other nodes", "user", cm.User, "err", err)
+		pieces = []piece{{id: d.ID}} // counts as refused
+	}
+	c.sender.delta(nodeID(to), pieces, c.isSpare(nodeID(to), d.Shard))
+}
+
+// isSpare reports whether a shard's commits end without a member as long as the members before it in the set
+// answer. A node that stands in for the owner has no spare member: one of the set has failed already.
+func (c *Replicator) isSpare(id string, shard uint16) bool {
+	needed := max(c.cfg.Ack, c.cfg.Min)
+	set := c.view.Load().table.ReplicaSet(shard)
+	return c.cfg.Ack != 0 && needed < len(set) && set[0].ID == c.cfg.Self.ID && set[len(set)-1].ID == id
+}
+
+// nodeID is the id of a member.
+func nodeID(m protocol.Member) string { return topology.NodeOf(string(m)) }
+
+// unwritten are the commits that have succeeded by the disks of other nodes and still wait for the one here, whose
+// queue bounds them. A read without them would go back behind an answer: the next change of a list would undo the last.
+type unwritten map[presence.UserID][]*commit
+
+func (w unwritten) remove(cm *commit) {
+	if left := slices.DeleteFunc(w[cm.User], func(x *commit) bool { return x == cm }); len(left) > 0 {
+		w[cm.User] = left
+	} else {
+		delete(w, cm.User)
+	}
+}
+
+// including gives a loader the user's unwritten commits with what other nodes have.
+func (w unwritten) including(u presence.UserID, then loader) loader {
+	if len(w[u]) == 0 {
+		return then
+	}
+	commits := slices.Clone(w[u])
+	return func(r repairResult, err error) {
+		r.found = slices.Clip(r.found) // other loaders share it
+		for _, cm := range commits {
+			r.found = append(r.found, cm.Commit)
+		}
+		then(r, err)
+	}
 }

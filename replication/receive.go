@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -190,4 +191,106 @@ func storeID(m protocol.Member) (uint64, bool) {
 	}
 	n, err := strconv.ParseUint(id[1:], 36, 64)
 	return n, err == nil
+}
+
+// mergeJob is one thing that is to be merged into the store. It has either a
+// commit or a page.
+type mergeJob struct {
+	id      uint64
+	from    protocol.Member
+	shard   uint16
+	commit  *persistence.Commit
+	fetched bool // asked for by this node for one user
+}
+
+func (c *Replicator) merge(group []mergeJob, o *protocol.Merge) []mergeJob {
+	switch data := o.Data.(type) {
+	case *persistence.Commit:
+		return append(group, mergeJob{id: o.ID, from: o.From, shard: o.Shard, commit: data})
+	case *fetchedUser:
+		if !data.found {
+			c.step(func(m *protocol.Machine, now time.Time) { m.Wrote(now, o.ID, true) })
+			return group
+		}
+		return append(group, mergeJob{o.ID, o.From, o.Shard, &data.commit, true})
+	case *page:
+		c.mergePage(o, data, nil)
+	}
+	return group
+}
+
+// mergeAll merges what has come in one message in one go, so that the disk is asked
+// once. Users of whom much is stored go alone: nobody else is answered as late as
+// they. Writes of one shard stay in order.
+func (c *Replicator) mergeAll(group []mergeJob) {
+	var small []mergeJob
+	for i := range group {
+		if !c.cfg.Disk.Large(group[i].commit.User) {
+			small = append(small, group[i])
+			continue
+		}
+		if slices.ContainsFunc(small, func(a mergeJob) bool { return a.shard == group[i].shard }) {
+			c.mergeGroup(small)
+			small = nil
+		}
+		c.mergeGroup(group[i : i+1])
+	}
+	c.mergeGroup(small)
+}
+
+func (c *Replicator) mergeGroup(group []mergeJob) {
+	if len(group) == 0 {
+		return
+	}
+	cs := make([]persistence.Commit, len(group))
+	for i := range group {
+		cs[i] = *group[i].commit
+	}
+	c.cfg.Disk.Merge(cs, nil, func(changed []bool, err error) { c.onMerged(group, cs, changed, err) })
+}
+
+func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed []bool, err error) {
+	var refused persistence.Refused
+	if errors.As(err, &refused) { // the others are stored
+		err = nil
+	}
+	for i := range cs {
+		if err == nil && refused[i] == nil {
+			c.cfg.History.Append(cs[i].History)
+		}
+	}
+	var merged func(persistence.Commit)
+	c.step(func(m *protocol.Machine, now time.Time) {
+		merged = c.onRemoteChange
+		for i := range group {
+			stored := err == nil && refused[i] == nil
+			c.diskFull.noteError(group[i].shard, err, now)
+			if f := cs[i].Feed; stored && f != nil && f.Seq == 0 {
+				c.diskFull.compareSoon(group[i].shard, now)
+			}
+			if !stored && group[i].fetched {
+				c.readRepairs.keep(cs[i])
+			}
+			m.Wrote(now, group[i].id, stored)
+			if stored && c.feedGaps.setAside(c.cfg.Disk, &group[i], now) {
+				m.Compare(now, group[i].from, group[i].shard)
+			}
+		}
+	})
+	for i, why := range refused {
+		c.warnRefused(group[i].from, cs[i].User, why)
+	}
+	if merged == nil || err != nil {
+		return
+	}
+	for i := range cs { // also what was fetched: it may have been for a list of a user who is active
+		if changed[i] && refused[i] == nil {
+			c.callBack(func() { merged(cs[i]) })
+		}
+	}
+}
+
+// warnRefused tells of a user whom the disk here cannot take.
+func (c *Replicator) warnRefused(from protocol.Member, u presence.UserID, why error) {
+	c.warnings.Warn(nodeID(from), "a user whom this node has sent cannot be stored here", "user", u, "err", why)
 }

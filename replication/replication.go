@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"rollcall/persistence/history"
 	"rollcall/presence"
 	"rollcall/replication/protocol"
+	"rollcall/shard"
 	"rollcall/wheel"
 )
 
@@ -180,6 +182,68 @@ func (c *Replicator) input(in func(m *protocol.Machine, now time.Time)) (t pendi
 	return c.collect(now)
 }
 
+// pendingWork is what is to be done after an input, outside the lock.
+type pendingWork struct {
+	outputs  []protocol.Output
+	finished []finished
+}
+
+// collect collects what the machine wants done; called with mu held.
+func (c *Replicator) collect(now time.Time) (t pendingWork) {
+	t.outputs = c.machine.Take()
+	for _, o := range t.outputs {
+		switch o := o.(type) {
+		case protocol.Done:
+			if e, ok := c.finish(&o, now); ok {
+				t.finished = append(t.finished, e)
+			}
+		case protocol.Send:
+			if d, ok := o.Message.(protocol.Delta); ok {
+				d.Data.(*commit).sent++
+			}
+		case protocol.Complete:
+			c.feedSync.complete(c.cfg.Disk, o)
+		}
+	}
+	c.rearm()
+	return t
+}
+
+// carryOut does what the machine wants done. No lock may be held.
+func (c *Replicator) carryOut(t pendingWork) {
+	c.replicate(t.outputs)
+	var group []mergeJob
+	for _, o := range t.outputs {
+		group = c.do(o, group)
+	}
+	if len(group) > 0 {
+		c.mergeAll(group)
+	}
+	for i := range t.finished {
+		t.finished[i].callBack(c)
+	}
+}
+
+// do is the boundary at which a panic over one of the outputs ends: the others are of
+// other users.
+func (c *Replicator) do(o protocol.Output, group []mergeJob) (grown []mergeJob) {
+	grown = group
+	defer c.panics.One("what is to be done for one user")
+	switch o := o.(type) {
+	case protocol.Send:
+		c.send(&o)
+	case protocol.Merge:
+		return c.merge(group, &o)
+	case protocol.ServeFetch:
+		c.serveFetch(o)
+	case protocol.ServePull:
+		c.servePull(o)
+	case protocol.Drop:
+		c.drop(o)
+	}
+	return group
+}
+
 // ticks is the Replicator as the target of its timer.
 type ticks Replicator
 
@@ -265,4 +329,147 @@ func (c *Replicator) Close() {
 	c.sender.close()
 	c.running.Wait()
 	c.metrics.close()
+}
+
+// view is a table as the protocol needs it.
+type view struct {
+	table *topology.Table
+	names map[string]protocol.Member // of members that may hold copies, by id
+}
+
+func newView(t *topology.Table) *view {
+	v := &view{table: t, names: make(map[string]protocol.Member, len(t.Members))}
+	for i := range t.Members {
+		if m := &t.Members[i]; m.Roles&topology.Presence != 0 { // one that leaves still has what it had
+			v.names[m.ID] = protocol.Member(m.Name())
+		}
+	}
+	return v
+}
+
+func (v *view) set(shard uint16) []protocol.Member {
+	set := v.table.ReplicaSet(shard)
+	names := make([]protocol.Member, len(set))
+	for i := range set {
+		names[i] = v.names[set[i].ID]
+	}
+	return names
+}
+
+func (v *view) members() []protocol.Member {
+	list := make([]protocol.Member, 0, len(v.names))
+	for i := range v.table.Members {
+		if name, ok := v.names[v.table.Members[i].ID]; ok {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// name is the member behind an id. One that is not known is called by its id:
+// it is answered, but nothing is believed of it.
+func (v *view) name(id string) protocol.Member {
+	if name, ok := v.names[id]; ok {
+		return name
+	}
+	return protocol.Member(id)
+}
+
+// SetTable says who holds what from now on. It is called by one goroutine.
+func (c *Replicator) SetTable(t *topology.Table) {
+	v := newView(t)
+	self := protocol.Member(c.cfg.Self.Name())
+	members := v.members()
+	if !slices.Contains(members, self) {
+		members = append(members, self)
+	}
+	c.view.Store(v)
+	c.sender.retain(t)
+	c.step(func(m *protocol.Machine, now time.Time) {
+		c.readRepairs.invalidate()
+		c.feedSync.reset(c.cfg.Disk, t, c.cfg.Self.ID, members, self)
+		m.SetView(now, protocol.View{Table: t.Hash(), Self: self, Members: members, Sets: v.set})
+	})
+}
+
+// Suspect says that a member does not answer, or answers again.
+func (c *Replicator) Suspect(id string, suspected bool) {
+	name, ok := c.view.Load().names[id]
+	if !ok {
+		return
+	}
+	c.step(func(m *protocol.Machine, now time.Time) {
+		c.readRepairs.invalidate()
+		m.Suspect(now, name, suspected)
+	})
+}
+
+// MarkOutOfSync makes this node compare shards with everybody again, and read repair
+// their users until that is done.
+func (c *Replicator) MarkOutOfSync(shards ...uint16) {
+	for _, s := range shards {
+		if s >= shard.Count {
+			return
+		}
+	}
+	c.step(func(m *protocol.Machine, now time.Time) {
+		c.readRepairs.invalidate()
+		m.MarkOutOfSync(now, shards...)
+	})
+}
+
+// MarkAllOutOfSync is MarkOutOfSync for every shard: after this process stood still, say.
+func (c *Replicator) MarkAllOutOfSync() {
+	c.step(func(m *protocol.Machine, now time.Time) {
+		c.readRepairs.invalidate()
+		m.MarkAllOutOfSync(now)
+	})
+}
+
+// InSync says whether this node surely has all that any member has of a
+// shard.
+func (c *Replicator) InSync(shard uint16) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.machine.InSync(shard)
+}
+
+// durability is the size of the smallest set of a shard that the member owns.
+// All sets have one size: as many as there are, up to topology.Replicas.
+func (v *view) durability(id string) int {
+	if v.table.Shards(id) == 0 {
+		return 0
+	}
+	least := topology.Replicas
+	for shard := range uint16(shard.Count) {
+		if owner, ok := v.table.Owner(shard); ok && owner.ID == id {
+			return min(least, len(v.table.ReplicaSet(shard)))
+		}
+	}
+	return 0
+}
+
+// Disk is the store under a Replicator: *persistence.Store, or one in memory.
+// Its methods are documented there.
+type Disk interface {
+	Commit(c persistence.Commit, done func(error)) // numbers c.Feed before it returns, unless it refuses
+	Merge(cs []persistence.Commit, feed []persistence.FeedEntry, done func(changed []bool, err error))
+	Load(u presence.UserID, done func(persistence.Loaded, error))
+	LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error))
+	Subscriptions(u presence.UserID, done func([]presence.Element, error))
+	Copy(u presence.UserID) (persistence.Commit, bool, error)
+	Root(shard uint16) (root uint64, known bool)
+	Have(shard uint16) ([]byte, error)
+	Differing(shard uint16, have []byte, after presence.UserID, ends []persistence.FeedEnd, maxBytes int) (persistence.Part, error)
+	Drop(shard uint16, root uint64, done func(dropped bool, err error))
+	FeedEnds(shard uint16) []persistence.FeedEnd
+	FeedMark() uint64
+	FeedComplete(origin, mark uint64)
+	FeedHolds(shards shard.Set)
+	CommitPolicy(p presence.Policy, done func(error))
+	Policies() ([]presence.Policy, error)
+	Writable() bool
+	Large(u presence.UserID) bool      // others are not to wait for what is stored of this user
+	Backlogged(u presence.UserID) bool // a change of this user would wait too long
+	OnLoss(f func(shard uint16))
 }

@@ -1,12 +1,19 @@
 package replication
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"math/bits"
+	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/persistence/shortrecord"
+	"rollcall/presence"
 	"rollcall/replication/protocol"
 	"rollcall/shard"
 )
@@ -126,4 +133,170 @@ func fromBitmap(b []byte, roots []uint64) ([]uint16, error) {
 		err = fmt.Errorf("%w: %d digests of %d shards", errInvalid, len(roots), len(shards))
 	}
 	return shards, err
+}
+
+// Bounds of what another node may send of one user.
+const (
+	maxElements = 64 << 10
+	maxText     = 8 << 10 // bytes of text in a state
+)
+
+// errInvalid is why a message of another node was not taken.
+var errInvalid = errors.New("replication: a message of another node is not valid")
+
+func fromCommit(c *persistence.Commit) *messages.UserCopy {
+	m := c.Message()
+	m.History = c.History
+	if f := c.Feed; f != nil { // the copy says the rest
+		m.Feed = &messages.FeedEntry{Origin: f.Origin, Seq: f.Seq, Prev: f.Prev, At: f.At.UnixMilli()}
+	}
+	return m
+}
+
+// checker reads what other nodes send, at one moment.
+type checker struct {
+	now    time.Time
+	latest int64 // unix ms that another clock may show
+}
+
+func newChecker(now time.Time) checker { return checker{now, now.Add(presence.MaxAhead).UnixMilli()} }
+
+func (k checker) version(v uint64) (presence.Version, error) {
+	if presence.Version(v).Millis() > k.latest {
+		return 0, fmt.Errorf("version %d: %w", v, presence.ErrClockAhead)
+	}
+	return presence.Version(v), nil
+}
+
+// commit reads a copy of a user, or a part of one.
+func (k checker) commit(m *messages.UserCopy) (c persistence.Commit, err error) {
+	if len(m.GetElements()) > maxElements {
+		return c, fmt.Errorf("%w: %d elements", errInvalid, len(m.Elements))
+	}
+	if m.GetVersion() != 0 && m.State == nil {
+		return c, errNoState
+	}
+	if c, err = persistence.CommitOf(m); err != nil {
+		return c, err
+	}
+	if err = checkUser(c.User); err != nil {
+		return c, err
+	}
+	for i := range c.Elements {
+		if err = k.element(&c.Elements[i]); err != nil {
+			return c, err
+		}
+	}
+	if _, err = k.version(m.Version); err != nil {
+		return c, err
+	}
+	if err = checkState(&c.State); err != nil {
+		return c, err
+	}
+	c.History = m.History
+	if f := m.Feed; f != nil {
+		if c.Version == 0 || !numbered(f) && f.Origin|f.Seq|f.Prev != 0 {
+			return c, fmt.Errorf("%w: feed entry %d of %x", errInvalid, f.Seq, f.Origin)
+		}
+		c.Feed = &persistence.FeedEntry{
+			Origin: f.Origin, Seq: f.Seq, Prev: f.Prev, At: time.UnixMilli(f.At),
+			User: c.User, State: c.State, Version: c.Version,
+		}
+	}
+	return c, nil
+}
+
+// delta decodes a change. One that the first release has sent a byte short is
+// completed; of one that cannot be read at most the id is there.
+func (k checker) delta(b []byte) (id uint64, copied *messages.UserCopy, err error) {
+	if shortrecord.IsShort(b) {
+		if whole, ok := shortrecord.Delta(b, k.now); ok {
+			b = whole
+		}
+	}
+	var d messages.Delta
+	if err = d.UnmarshalVT(b); err == nil {
+		return d.Id, d.Copy, nil
+	}
+	rest := bytes.TrimLeft(b, "\x00")
+	if field, _, n := protowire.ConsumeTag(rest); n > 0 && field == 1 {
+		id, _ = protowire.ConsumeVarint(rest[n:])
+	}
+	return id, nil, errors.Join(errInvalid, err)
+}
+
+func (k checker) element(e *presence.Element) error {
+	if _, err := k.version(uint64(e.Stamp.Version)); err != nil {
+		return err
+	}
+	return e.Check()
+}
+
+func numbered(f *messages.FeedEntry) bool { return f.GetOrigin() != 0 && f.GetSeq() > f.GetPrev() }
+
+// feed reads one entry of a shard that stands alone. One without a user is a
+// marker; its version is the shard.
+func (k checker) feed(m *messages.FeedEntry, shard uint16) (f persistence.FeedEntry, err error) {
+	f = persistence.FeedEntry{Origin: m.GetOrigin(), Seq: m.GetSeq(), Prev: m.GetPrev(), At: time.UnixMilli(m.GetAt())}
+	if !numbered(m) {
+		return f, fmt.Errorf("%w: feed entry %d of %x", errInvalid, f.Seq, f.Origin)
+	}
+	if m.User == nil {
+		if m.Version != uint64(shard) {
+			return f, fmt.Errorf("%w: a marker of another shard", errInvalid)
+		}
+		f.Version = presence.Version(shard)
+		return f, nil
+	}
+	if f.User, err = user(m.User); err != nil {
+		return f, err
+	}
+	if f.User.Shard() != shard {
+		return f, fmt.Errorf("%w: a change of another shard", errInvalid)
+	}
+	if f.Version, err = k.version(m.Version); err != nil {
+		return f, err
+	}
+	f.State, err = state(m.State)
+	return f, err
+}
+
+func fromFeed(f *persistence.FeedEntry) *messages.FeedEntry {
+	m := &messages.FeedEntry{Origin: f.Origin, Seq: f.Seq, Prev: f.Prev, At: f.At.UnixMilli(), Version: uint64(f.Version)}
+	if !f.Marker() {
+		m.User, m.State = messages.FromUser(f.User), messages.FromState(f.State)
+	}
+	return m
+}
+
+func user(m *messages.User) (presence.UserID, error) {
+	u, err := messages.ToUser(m)
+	if err == nil {
+		err = checkUser(u)
+	}
+	return u, err
+}
+
+func checkUser(u presence.UserID) error {
+	if u.Tenant == (presence.TenantID{}) {
+		return fmt.Errorf("%w: user without a tenant", presence.ErrBadID)
+	}
+	return nil
+}
+
+var errNoState = fmt.Errorf("%w: a version without a state", errInvalid)
+
+func state(m *messages.State) (presence.State, error) {
+	if m == nil {
+		return presence.State{}, errNoState
+	}
+	s := messages.ToState(m)
+	return s, checkState(&s)
+}
+
+func checkState(s *presence.State) error {
+	if n := len(s.OutOfOfficeMessage) + len(s.Note.Content) + len(s.Location.PlaceID); n > maxText {
+		return fmt.Errorf("%w: a state with %d bytes of text", errInvalid, n)
+	}
+	return nil
 }
