@@ -15,17 +15,17 @@ import (
 	"rollcall/replication/protocol"
 )
 
-// States of the local write of a commit.
+// States of commit.write, which tracks whether the disk answered before or after Disk.Commit returned.
 const (
 	calling  int32 = iota // Disk.Commit has not returned
-	answered              // it has called done before it returned
-	returned              // it has returned, done comes or has come from elsewhere
+	answered              // the disk answered before Disk.Commit returned
+	returned              // Disk.Commit has returned; the disk answers from another goroutine
 )
 
-// errBacklogged is for a user of whom so much is stored that it would take too long.
+// errBacklogged refuses a commit for a user whose earlier writes are still queued for the disk.
 var errBacklogged = messages.ErrOverloaded.With("this was not done: too much waits for the disk, try again shortly")
 
-// commit is one Commit under way.
+// commit is the state of one pending Replicator.Commit call.
 type commit struct {
 	persistence.Commit
 	replicator *Replicator
@@ -34,37 +34,36 @@ type commit struct {
 	startedAt  time.Time
 	done       func(int, error)
 
-	// Guarded by the order of the shard.
+	// Guarded by the shard's lock in Replicator.order.
 	encoded   []piece
 	encodedID uint64
 
 	write    atomic.Int32
-	earlyErr error // of a write that was answered at once
+	earlyErr error // the disk's result, if it answered before Disk.Commit returned
 
 	// Guarded by Replicator.mu.
 	diskAnswered   bool
-	refusal        error             // of the local write
-	sent           int               // deltas
-	refused        int               // of them
-	parts          []uint64          // ids of pieces that go before the last
-	refusedBy      []protocol.Member // who has refused one of these
-	reportedFailed bool              // the caller was told so
+	refusal        error             // the error of the local write
+	sent           int               // number of deltas sent to other members
+	refused        int               // number of sent deltas that were refused
+	parts          []uint64          // IDs of all pieces but the last, if the delta was split
+	refusedBy      []protocol.Member // members that refused one of those pieces
+	reportedFailed bool              // the caller has received an error for this commit
 }
 
-// piece is a delta, or a part of one that is too large for a message.
+// piece is an encoded delta, or one part of a delta that is too large for one message.
 type piece struct {
 	id uint64
 	b  []byte
 }
 
-// Commit stores a change on the nodes that hold the user. done is called
-// once, by any goroutine, with the number of nodes that have it on their disks.
-// It must not block. After messages.ErrUnconfirmed the change may be stored or
-// not; it may be committed again. announced says that cm.State is a visible
-// change: it is numbered and enters the feed. The contents of cm must not be changed
-// any more.
+// Commit stores a change on the user's replicas. If announced is true, cm.State is a visible change and gets an entry
+// in the change feed. The caller must not modify cm's contents afterwards.
+//
+// done is called once, from any goroutine, with the number of nodes that have the change on disk. It must not block.
+// After messages.ErrUnconfirmed the change may or may not be stored, and can safely be committed again.
 func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(copies int, err error)) {
-	if cm.Version != 0 && c.cfg.Disk.Backlogged(cm.User) { // before anybody has it
+	if cm.Version != 0 && c.cfg.Disk.Backlogged(cm.User) { // refuse it before any replica has it
 		c.metrics.commit(errBacklogged, 0)
 		done(0, errBacklogged)
 		return
@@ -89,7 +88,7 @@ func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(cop
 	c.carryOut(todo)
 }
 
-// nameUser is how the machine calls a user.
+// nameUser encodes a user ID as the machine's opaque user name.
 func nameUser(u presence.UserID) protocol.User {
 	return protocol.User(string(u.Tenant[:]) + u.MRI)
 }
@@ -99,12 +98,11 @@ func userOf(name protocol.User) (u presence.UserID) {
 	return u
 }
 
-// orderOf is the lock under which a shard's commits go out.
+// orderOf returns the lock that orders a shard's commits.
 func (c *Replicator) orderOf(shard uint16) *sync.Mutex { return &c.order[shard%orders] }
 
-// store gives the commit to the disk, which numbers its entry in the feed;
-// called with the order of the shard held. written must be called behind it,
-// without.
+// store passes the commit to the disk, which numbers its feed entry. The caller must hold the shard's order lock, and
+// must call onHandedOver after releasing it.
 func (cm *commit) store() {
 	given := false
 	defer func() {
@@ -117,8 +115,8 @@ func (cm *commit) store() {
 	given = true
 }
 
-// stored takes the disk's answer. One that comes before Disk.Commit returns
-// waits for written: locks are held.
+// stored is the disk's callback. If it runs before Disk.Commit has returned, locks are still held, so it leaves the
+// result for onHandedOver to process.
 func (cm *commit) stored(err error) {
 	cm.earlyErr = err
 	if !cm.write.CompareAndSwap(calling, answered) {
@@ -132,8 +130,8 @@ func (cm *commit) onHandedOver() {
 	}
 }
 
-// onWritten takes what has become of the write here. A caller that was told the outcome is unknown
-// has read the user without it, and hears of it as of another node's change.
+// onWritten processes the result of the local write. If the caller has already received an error, it has reloaded the
+// user without this commit, so a successful write is reported to it like a change from another node.
 func (cm *commit) onWritten(err error) {
 	c := cm.replicator
 	if err == nil {
@@ -154,15 +152,14 @@ func (cm *commit) onWritten(err error) {
 	}
 }
 
-// delta is the commit as it goes to every other holder, after store where this
-// node is one: an entry that has no number is numbered by who gets it. Called
-// with the order of the shard held.
+// delta encodes the commit for the other replicas and caches the result. Call it after store, which numbers the feed
+// entry; if the entry has no number, each receiver assigns its own. The caller must hold the shard's order lock.
 func (cm *commit) delta(id uint64) (encoded []piece, err error) {
 	if cm.encoded != nil && cm.encodedID == id {
 		return cm.encoded, nil
 	}
 	defer func() {
-		if p := recover(); p != nil { // of the encoder: it costs this commit alone
+		if p := recover(); p != nil { // a panic in the encoder fails only this commit
 			encoded, err = nil, fmt.Errorf("panic: %v", p)
 		}
 	}()
@@ -183,7 +180,7 @@ func (cm *commit) delta(id uint64) (encoded []piece, err error) {
 	return encoded, nil
 }
 
-// newPartIDs gives ids to the parts of a commit that go before its last one.
+// newPartIDs allocates IDs for the first n pieces of a split commit. The last piece uses the delta's own ID.
 func (c *Replicator) newPartIDs(cm *commit, n int) (ids []uint64) {
 	if n == 0 {
 		return nil
@@ -201,7 +198,7 @@ func (c *Replicator) newPartIDs(cm *commit, n int) (ids []uint64) {
 	return ids
 }
 
-// result is what the caller gets; called with Replicator.mu held.
+// result maps the machine's outcome to the error for Commit's caller. Replicator.mu must be held.
 func (cm *commit) result(d *protocol.Done) error {
 	switch {
 	case d.Err == nil:
@@ -210,13 +207,13 @@ func (cm *commit) result(d *protocol.Done) error {
 		return messages.ErrTooFew
 	case errors.Is(d.Err, protocol.ErrBusy):
 		return messages.ErrOverloaded
-	case cm.refusal != nil && cm.refused >= cm.sent: // nobody has it
+	case cm.refusal != nil && cm.refused >= cm.sent: // no replica has stored it
 		return cm.refusal
 	}
 	return messages.ErrUnconfirmed
 }
 
-// finished is a commit or a read repair whose callback is due.
+// finished is a completed commit or read repair whose callbacks have yet to be called.
 type finished struct {
 	commit  *commit
 	copies  int
@@ -234,13 +231,14 @@ func (e *finished) callBack(c *Replicator) {
 	}
 }
 
-// callBack tells one caller: later callers are told whatever it does.
+// callBack runs one callback and recovers from a panic in it, so that the remaining callbacks still run.
 func (c *Replicator) callBack(tell func()) {
 	defer c.panics.One("an answer")
 	tell()
 }
 
-// finish takes a commit or a read repair out of the tables; called with mu held.
+// finish removes a completed commit or read repair from the pending ones. It reports false if there is no callback to
+// call. The caller must hold c.mu.
 func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 	cm, ok := c.commits[d.ID]
 	if !ok {
@@ -264,15 +262,16 @@ func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 	return finished{commit: cm, copies: d.Copies, err: err}, true
 }
 
-// replicate gives this node's commits to the disk and queues them for the others,
-// each shard's in one order.
+// replicate passes this node's commits to the disk and queues them for the other replicas. Within a shard, all get them
+// in the same order.
 func (c *Replicator) replicate(outputs []protocol.Output) {
 	for _, cm := range c.writeAndQueue(outputs) {
 		cm.onHandedOver()
 	}
 }
 
-// writeAndQueue gives them over, and returns those that the disk has been given.
+// writeAndQueue is the part of replicate that runs under the order locks. It returns the commits that it passed to the
+// disk.
 func (c *Replicator) writeAndQueue(outputs []protocol.Output) (written []*commit) {
 	var held *sync.Mutex
 	defer func() {
@@ -313,24 +312,25 @@ func (c *Replicator) sendDelta(to protocol.Member, d *protocol.Delta) {
 	pieces, err := cm.delta(d.ID)
 	if err != nil {
 		c.cfg.Log.Error("a change could not be encoded for other nodes", "user", cm.User, "err", err)
-		pieces = []piece{{id: d.ID}} // counts as refused
+		pieces = []piece{{id: d.ID}} // the sender treats an empty piece as refused
 	}
 	c.sender.delta(nodeID(to), pieces, c.isSpare(nodeID(to), d.Shard))
 }
 
-// isSpare reports whether a shard's commits end without a member as long as the members before it in the set
-// answer. A node that stands in for the owner has no spare member: one of the set has failed already.
+// isSpare reports whether a member is the last of a shard's replica set and is not needed for the quorum while the
+// others answer. A node that stands in for the owner has no spare member, because one replica has already failed.
 func (c *Replicator) isSpare(id string, shard uint16) bool {
 	needed := max(c.cfg.Ack, c.cfg.Min)
 	set := c.view.Load().table.ReplicaSet(shard)
 	return c.cfg.Ack != 0 && needed < len(set) && set[0].ID == c.cfg.Self.ID && set[len(set)-1].ID == id
 }
 
-// nodeID is the id of a member.
+// nodeID returns the member ID within a process name.
 func nodeID(m protocol.Member) string { return topology.NodeOf(string(m)) }
 
-// unwritten are the commits that have succeeded by the disks of other nodes and still wait for the one here, whose
-// queue bounds them. A read without them would go back behind an answer: the next change of a list would undo the last.
+// unwritten holds the commits that succeeded on other nodes' disks and are still queued for the local disk. Reads must
+// include them: otherwise a read could return older data than was acknowledged, and the next change of a watch list
+// would undo the last one. The disk's queue limits their number.
 type unwritten map[presence.UserID][]*commit
 
 func (w unwritten) remove(cm *commit) {
@@ -341,14 +341,14 @@ func (w unwritten) remove(cm *commit) {
 	}
 }
 
-// including gives a loader the user's unwritten commits with what other nodes have.
+// including wraps a loader so that its result also contains the user's unwritten commits.
 func (w unwritten) including(u presence.UserID, then loader) loader {
 	if len(w[u]) == 0 {
 		return then
 	}
 	commits := slices.Clone(w[u])
 	return func(r repairResult, err error) {
-		r.found = slices.Clip(r.found) // other loaders share it
+		r.found = slices.Clip(r.found) // append must copy, because other loaders share the slice
 		for _, cm := range commits {
 			r.found = append(r.found, cm.Commit)
 		}

@@ -1,10 +1,9 @@
-// Package replication keeps every user's record on several nodes. It carries out
-// what package protocol decides: it turns commits into messages for the other
-// nodes that hold a shard, sends them in batches, stores what other nodes send,
-// reads what they ask for, and keeps the time.
+// Package replication keeps every user's record on several nodes. It executes the decisions of package
+// protocol: it sends commits to a shard's other replicas in batches, stores the data that other nodes
+// send, answers their reads, and runs the timers.
 //
-// It owns the protocol's state, the queues of what is to be sent, and its own
-// goroutines. Its user gives it the store and the connections.
+// It owns the protocol's state, the outgoing queues and its goroutines. The caller provides the store
+// and the connections.
 //
 //	 actors              *Replicator                   other nodes
 //	Commit ----> machine --+--> Disk.Commit
@@ -13,7 +12,7 @@
 //	              |    +-- Wrote                                    v
 //	              +------- DeltasStored <--------------------- Disk.Merge
 //
-// Promise: the callback of every Commit, Load and LoadWatch is called exactly
-// once, also when the node closes. A message that an outbox has no room for is
-// dropped and counted; the comparison of digests repairs what it carried.
+// The callback of every Commit, Load and LoadWatch is called exactly once, even when the node closes.
+// A message that does not fit into its outbox is dropped and counted; a later comparison of digests
+// repairs the loss.
 package replication

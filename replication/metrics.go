@@ -10,12 +10,12 @@ import (
 	"rollcall/messages"
 )
 
-// metrics are registered until Close, when there is a registerer.
+// metrics holds the Replicator's Prometheus collectors. They stay registered until Close.
 type metrics struct {
 	registerer prometheus.Registerer
 	registered []prometheus.Collector
 
-	stored, unconfirmed, tooFew, refused prometheus.Counter // commits
+	stored, unconfirmed, tooFew, refused prometheus.Counter // commits, by outcome
 	seconds                              prometheus.Histogram
 	deltasSent, deltasReceived           prometheus.Counter
 	deltasDropped, deltasRefused         prometheus.Counter
@@ -119,19 +119,19 @@ func (m *metrics) readRepair(provisional bool) {
 	}
 }
 
-// Status is what the admin report says of the copies.
+// Status is the state of replication on this node, as shown in the admin report.
 type Status struct {
-	Durability  int  `json:"durability"` // nodes that hold the least held of the shards that this node owns; 0: it owns none
-	OutOfSync   int  `json:"unsettled"`  // shards held here of which another node may know more
-	Pulls       int  `json:"pulls"`      // shards that are being filled from another node
-	Extra       int  `json:"extra"`      // shards kept here only until others have all of them
-	ToNotify    int  `json:"untold"`     // shards of which another node is to be told that it may have missed something
-	Commits     int  `json:"commits"`    // under way
-	ReadRepairs int  `json:"gathers"`    // under way
-	Writable    bool `json:"writable"`   // the store takes commits
+	Durability  int  `json:"durability"` // number of replicas of the shards that this node owns; 0 if it owns none
+	OutOfSync   int  `json:"unsettled"`  // local shards for which another node may have newer data
+	Pulls       int  `json:"pulls"`      // shards that are being fetched from another node
+	Extra       int  `json:"extra"`      // shards kept only until their replica set has all their data
+	ToNotify    int  `json:"untold"`     // shards for which another node must be told that it may be stale
+	Commits     int  `json:"commits"`    // pending commits
+	ReadRepairs int  `json:"gathers"`    // pending read repairs
+	Writable    bool `json:"writable"`   // whether the store accepts commits
 }
 
-// Status is made anew by each call: for a person or a scraper.
+// Status computes the current status. It is meant for reports and metrics, not for hot paths.
 func (c *Replicator) Status() Status {
 	c.mu.Lock()
 	m := c.machine.Status()

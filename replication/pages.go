@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	haveBytes = 16        // per user in a Pull
-	pageBytes = 256 << 10 // of a page, about
-	pageStep  = 64        // users of a page that are merged in one go
+	haveBytes = 16        // size of one user's entry in Pull.Have
+	pageBytes = 256 << 10 // approximate size of a page
+	pageStep  = 64        // number of a page's users that are merged in one write
 )
 
-// send queues a message of the machine that is not a delta.
+// send queues a message from the machine. It ignores deltas, which replicate has already queued.
 func (c *Replicator) send(o *protocol.Send) {
 	switch m := o.Message.(type) {
 	case protocol.Delta:
@@ -46,7 +46,8 @@ func (c *Replicator) post(to protocol.Member, ms ...proto.Message) {
 	}
 }
 
-// pull asks for a page, with what this node has by then.
+// pull requests a page of a shard from another member. When the request's turn comes, it lists the users that this node
+// already has.
 func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 	failed := func() {
 		c.step(func(m *protocol.Machine, now time.Time) {
@@ -60,7 +61,7 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 			failed()
 			return
 		}
-		// Data that is not listed is sent again, and merges.
+		// Truncating the list is safe: unlisted users are sent again and merged.
 		have = have[:min(len(have), cluster.PageBytes)]
 		m := &messages.Pull{Id: p.ID, Table: p.Table, Shard: uint32(p.Shard), Have: have, Ends: newestEnds(c.cfg.Disk.FeedEnds(p.Shard))}
 		if after, ok := p.After.(presence.UserID); ok && after != (presence.UserID{}) {
@@ -79,8 +80,8 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 	}
 }
 
-// newestEnds are as many as go into a message: each process that a node has started
-// within a month may have left one.
+// newestEnds returns the newest feed ends that fit into a message. There can be many, because every node start within
+// the last month may have added one.
 func newestEnds(ends []persistence.FeedEnd) (ms []*messages.FeedEnd) {
 	ends = slices.SortedFunc(slices.Values(ends), func(a, b persistence.FeedEnd) int { return cmp.Compare(b.Seq, a.Seq) })
 	page := limit.Page{Room: cluster.PageBytes}
@@ -94,7 +95,7 @@ func newestEnds(ends []persistence.FeedEnd) (ms []*messages.FeedEnd) {
 	return ms
 }
 
-// servePull reads a page for another member.
+// servePull answers another member's Pull with a page read from the disk.
 func (c *Replicator) servePull(o protocol.ServePull) {
 	p := o.Pull
 	failed := &messages.Page{Id: p.ID, Shard: uint32(p.Shard), Failed: true}
@@ -120,8 +121,8 @@ func (c *Replicator) servePull(o protocol.ServePull) {
 	}
 }
 
-// fromPart is a page, behind the first pieces of users that are too large for
-// it.
+// fromPart encodes a page. If a user is too large for one message, its leading pieces come before the page as separate
+// messages.
 func fromPart(p *protocol.Pull, part *persistence.Part) (ms []proto.Message, err error) {
 	m := &messages.Page{Id: p.ID, Shard: uint32(p.Shard), Root: part.Root, More: part.More}
 	for i := range part.Copies {
@@ -141,7 +142,7 @@ func fromPart(p *protocol.Pull, part *persistence.Part) (ms []proto.Message, err
 	return append(ms, m), nil
 }
 
-// serveFetch reads a user for another member.
+// serveFetch answers another member's Fetch with the user's data from the disk.
 func (c *Replicator) serveFetch(o protocol.ServeFetch) {
 	u := userOf(o.User)
 	failed := &messages.Fetched{Id: o.ID}
@@ -167,9 +168,8 @@ func (c *Replicator) serveFetch(o protocol.ServeFetch) {
 	}
 }
 
-// pieces cuts a copy that is too large for one message. All but the last piece
-// go before it as deltas that nobody waits for: what goes to one member arrives
-// in order and is stored in order.
+// pieces splits a user's copy that is too large for one message. All pieces but the last become deltas, whose
+// acknowledgements are ignored. That is safe because messages to one member arrive and are stored in order.
 func pieces(m *messages.UserCopy) (before []proto.Message, last *messages.UserCopy, err error) {
 	all := inPieces(m)
 	for _, piece := range all[:len(all)-1] {
@@ -183,8 +183,8 @@ func pieces(m *messages.UserCopy) (before []proto.Message, last *messages.UserCo
 	return before, all[len(all)-1], nil
 }
 
-// inPieces gives a copy in as many pieces as it takes to send it. The last one has
-// what is said of the state.
+// inPieces splits a user's copy into pieces that each fit into a message. The last piece carries the state, the feed
+// entry and the history.
 func inPieces(m *messages.UserCopy) []*messages.UserCopy {
 	if m.SizeVT() <= cluster.PageBytes {
 		return []*messages.UserCopy{m}
@@ -199,13 +199,13 @@ func inPieces(m *messages.UserCopy) []*messages.UserCopy {
 	return all
 }
 
-// page is a part of a shard that another member has sent.
+// page is a decoded part of a shard, received from another member.
 type page struct {
 	commits []persistence.Commit
 	feed    []persistence.FeedEntry
 }
 
-// onPage reads a page beside the connection: it is large, and nobody waits.
+// onPage decodes a page on a reader goroutine, because pages are large and not urgent.
 func (c *Replicator) onPage(from string, m *messages.Page) {
 	if !c.readers.later(func() {
 		p, err := c.readPage(m)
@@ -259,9 +259,8 @@ func (c *Replicator) readPage(m *messages.Page) (protocol.Page, error) {
 	return p, nil
 }
 
-// mergePage merges a page step by step, so that commits get their turn in
-// between. bad is why a user of an earlier step is not stored: the rest is all the
-// same, but the page does not count as taken.
+// mergePage merges a page in small steps, so that commits can run in between. bad is the error of a user that an
+// earlier step could not store. The remaining users are still merged, but the page then counts as failed.
 func (c *Replicator) mergePage(o *protocol.Merge, p *page, bad error) {
 	n := min(len(p.commits), pageStep)
 	cs := p.commits[:n]
@@ -306,7 +305,7 @@ func (c *Replicator) mergePage(o *protocol.Merge, p *page, bad error) {
 	})
 }
 
-// announcePulled tells of what a page has brought.
+// announcePulled calls onRemoteChange for each user that a page has changed.
 func (c *Replicator) announcePulled(cs []persistence.Commit, changed []bool) {
 	c.metrics.usersPulled.Add(float64(len(cs)))
 	c.mu.Lock()
@@ -322,15 +321,15 @@ func (c *Replicator) announcePulled(cs []persistence.Commit, changed []bool) {
 	}
 }
 
-// drop removes a shard that others hold now. One goes at a time, and the pulls
-// that are served wait for it.
+// drop deletes a shard that other nodes now hold. It occupies the bulk reader until the disk is done, so drops run one
+// at a time and delay the serving of pulls.
 func (c *Replicator) drop(o protocol.Drop) {
 	over := func(ok bool) {
 		c.step(func(m *protocol.Machine, now time.Time) { m.Wrote(now, o.ID, ok) })
 	}
 	if !c.readers.later(func() {
 		dropped := false
-		defer func() { over(dropped) }() // also after a panic: no other drop begins before
+		defer func() { over(dropped) }() // also after a panic, or the machine would wait for this drop forever
 		ended := make(chan error, 1)
 		c.cfg.Disk.Drop(o.Shard, o.Root, func(removed bool, err error) {
 			if removed {
@@ -348,18 +347,18 @@ func (c *Replicator) drop(o protocol.Drop) {
 	}
 }
 
-// maxPacedPulls bounds the pulls that wait for their turn. The machine has only a few under way,
-// but begins others in each new view.
+// maxPacedPulls is the capacity of the pacer's queue. The machine runs only a few pulls at a time, but starts new ones
+// in each new view.
 const maxPacedPulls = 64
 
-// pullPacer starts the pulls of this node one after another, each when the cluster has room for it.
+// pullPacer starts this node's pulls one after another, delaying them while the cluster is busy.
 type pullPacer struct {
-	waiting chan func() // nil: pulls start at once
+	waiting chan func() // if nil, pulls start at once
 	stop    context.CancelFunc
 }
 
-// PacePulls makes each request for a page wait for wait, which must return an error only when its
-// context is done. It is called at most once, before Start.
+// PacePulls makes the Replicator call wait before each request for a page. wait must return an error only when its
+// context is done. Call PacePulls at most once, before Start.
 func (c *Replicator) PacePulls(wait func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c.pullPacer = pullPacer{waiting: make(chan func(), maxPacedPulls), stop: stop}
@@ -378,7 +377,7 @@ func (c *Replicator) PacePulls(wait func(context.Context) error) {
 	})
 }
 
-// add calls start when its turn comes. It reports false if too many pulls wait.
+// add queues start to be called when its turn comes. It reports false if the queue is full.
 func (p *pullPacer) add(start func()) bool {
 	if p.waiting == nil {
 		start()

@@ -6,15 +6,14 @@ import (
 	"rollcall/panics"
 )
 
-// Bounds of what waits to be read.
+// Capacities of the two job queues.
 const (
 	maxUrgent = 16 << 10
 	maxBulk   = 8 << 10
 )
 
-// readers do what reads the disk or takes long, so that who receives or commits
-// need not wait. There are two: one does what somebody waits for, the other
-// that and the rest.
+// readers runs jobs that read the disk or take long, so that they do not delay commits and incoming messages. It has
+// two goroutines: one runs only urgent jobs, and the other runs bulk jobs when no urgent job is queued.
 type readers struct {
 	mu      sync.Mutex
 	arrived sync.Cond
@@ -26,17 +25,16 @@ type readers struct {
 
 func (r *readers) init() { r.arrived.L = &r.mu }
 
-// start begins to do the jobs.
 func (r *readers) start(wg *sync.WaitGroup, p *panics.Log) {
 	r.panics = p
 	wg.Go(func() { r.run(false) })
 	wg.Go(func() { r.run(true) })
 }
 
-// soon queues what somebody waits for; false if there is no room.
+// soon queues an urgent job. It reports false if the queue is full or closed.
 func (r *readers) soon(job func()) bool { return r.add(&r.urgent, maxUrgent, job) }
 
-// later queues what nobody waits for; false if there is no room.
+// later queues a bulk job. It reports false if the queue is full or closed.
 func (r *readers) later(job func()) bool { return r.add(&r.bulk, maxBulk, job) }
 
 func (r *readers) add(queue *[]func(), most int, job func()) bool {
@@ -50,7 +48,7 @@ func (r *readers) add(queue *[]func(), most int, job func()) bool {
 	return true
 }
 
-// close leaves undone what has not begun.
+// close stops the goroutines and discards the jobs that have not started.
 func (r *readers) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

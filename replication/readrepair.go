@@ -11,54 +11,54 @@ import (
 )
 
 const (
-	// readRepairTTL is how long a user's read repair counts for further loads of it.
+	// readRepairTTL is how long the result of a read repair is reused for further loads of the same user.
 	readRepairTTL = time.Second
-	// maxWaiting bounds the loads that wait for one read repair.
+	// maxWaiting is the largest number of loads that may wait for one read repair.
 	maxWaiting = 1024
 )
 
-// readRepair is the asking of others for one user, under way or just over.
+// readRepair is a running or recently finished fetch of one user from the other replicas.
 type readRepair struct {
 	user         presence.UserID
 	id           uint64
-	askSuspected bool // also on members that are suspected
+	askSuspected bool // suspected members are asked too
 	waiting      []loader
-	found        []persistence.Commit // what others have and the disk here has not taken
-	endedAt      time.Time            // zero while it is under way
+	found        []persistence.Commit // fetched copies that the local disk refused
+	endedAt      time.Time            // zero while it is running
 }
 
-// loader goes on when a read repair is over.
+// loader is a callback that continues a load after a read repair.
 type loader func(repairResult, error)
 
-// repairResult is what a read repair has brought beyond what the disk here has taken.
+// repairResult is the outcome of a read repair, apart from the data that it stored on the local disk.
 type repairResult struct {
 	found      []persistence.Commit
-	noAnswer   bool // nobody has said what it has, and it can be insisted on
-	incomplete bool // what all have acknowledged may be missing here
+	noAnswer   bool // no member answered, and asking the suspected ones may help
+	incomplete bool // acknowledged commits may be missing on this node
 }
 
-// maxFound bounds what is kept of one user: a copy from each that was asked.
+// maxFound limits readRepair.found, which has at most one copy from each member that was asked.
 const maxFound = 16
 
-// readRepairs are guarded by Replicator.mu.
+// readRepairs indexes the running and recent read repairs. It is guarded by Replicator.mu.
 type readRepairs struct {
 	byUser map[presence.UserID]*readRepair
-	byID   map[uint64]*readRepair // under way
-	ended  []*readRepair          // over, oldest first
+	byID   map[uint64]*readRepair // running repairs
+	ended  []*readRepair          // finished repairs, oldest first
 }
 
 func (g *readRepairs) init() {
 	g.byUser, g.byID = map[presence.UserID]*readRepair{}, map[uint64]*readRepair{}
 }
 
-// invalidate makes the next load of every user ask again: the members to ask have
-// changed. Running repairs still answer their callers.
+// invalidate discards the cached results, so that the next load of each user starts a new repair. Running repairs still
+// answer their callers.
 func (g *readRepairs) invalidate() {
 	clear(g.byUser)
 	g.ended = nil
 }
 
-// keep remembers a copy that the disk has not taken until its read repair is over.
+// keep attaches a fetched copy that the disk refused to the user's running read repairs.
 func (g *readRepairs) keep(c persistence.Commit) {
 	for _, one := range g.byID {
 		if one.user == c.User && len(one.found) < maxFound {
@@ -67,7 +67,7 @@ func (g *readRepairs) keep(c persistence.Commit) {
 	}
 }
 
-// end takes one that is over.
+// end marks a read repair as finished and returns its result with the loaders that wait for it.
 func (g *readRepairs) end(d *protocol.Done, now time.Time) (e finished) {
 	one, ok := g.byID[d.ID]
 	if !ok {
@@ -78,7 +78,7 @@ func (g *readRepairs) end(d *protocol.Done, now time.Time) (e finished) {
 	one.waiting, one.endedAt = nil, now
 	switch {
 	case g.byUser[one.user] != one:
-	case d.Provisional: // the next load asks again
+	case d.Provisional: // do not cache an uncertain result
 		delete(g.byUser, one.user)
 	default:
 		g.ended = append(g.ended, one)
@@ -86,7 +86,7 @@ func (g *readRepairs) end(d *protocol.Done, now time.Time) (e finished) {
 	return e
 }
 
-// expire forgets those that are over for too long.
+// expire discards the results that are older than readRepairTTL.
 func (g *readRepairs) expire(now time.Time) {
 	n := 0
 	for n < len(g.ended) && now.Sub(g.ended[n].endedAt) >= readRepairTTL {
@@ -99,7 +99,7 @@ func (g *readRepairs) expire(now time.Time) {
 	g.ended = g.ended[n:]
 }
 
-// clear ends all and returns who waits.
+// clear discards all read repairs and returns the loaders that were waiting.
 func (g *readRepairs) clear() (waiting []loader) {
 	for _, one := range g.byID {
 		waiting = append(waiting, one.waiting...)
@@ -109,8 +109,8 @@ func (g *readRepairs) clear() (waiting []loader) {
 	return waiting
 }
 
-// readRepair calls then once this node has what the others know of a user, or
-// could be made to say in time.
+// readRepair fetches a user from the members that may have newer data. It calls then when they have answered or timed
+// out, or at once if the shard is in sync.
 func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loader) {
 	shard := u.Shard()
 	c.mu.Lock()
@@ -135,7 +135,7 @@ func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loade
 		c.mu.Unlock()
 		then(repairResult{found: found}, nil)
 		return
-	case ok && one.askSuspected != askSuspected: // begins one of its own
+	case ok && one.askSuspected != askSuspected: // the running repair asks different members, so start another
 	case ok && len(one.waiting) >= maxWaiting:
 		c.mu.Unlock()
 		then(repairResult{}, messages.ErrOverloaded)
@@ -154,8 +154,8 @@ func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loade
 	c.carryOut(todo)
 }
 
-// Load reads a user, after asking the other holders where this node may have
-// missed something. done is as with persistence.Store.Load.
+// Load reads a user from the local disk. If this node may have missed commits, it first fetches the user from the other
+// replicas. done is called as in persistence.Store.Load.
 func (c *Replicator) Load(u presence.UserID, done func(persistence.Loaded, error)) {
 	c.load(u, false, done)
 }
@@ -167,7 +167,7 @@ func (c *Replicator) load(u presence.UserID, askSuspected bool, done func(persis
 			return
 		}
 		c.cfg.Disk.Load(u, func(l persistence.Loaded, err error) {
-			if errors.Is(err, persistence.ErrQuarantined) { // the shard is not in sync any more
+			if errors.Is(err, persistence.ErrQuarantined) { // the shard is now out of sync, so a retry repairs the user
 				c.load(u, askSuspected, done)
 				return
 			}
@@ -184,7 +184,7 @@ func (c *Replicator) load(u presence.UserID, askSuspected bool, done func(persis
 	})
 }
 
-// LoadWatch reads the list of one endpoint of u as Load does.
+// LoadWatch is like Load, but reads the watch list of one of u's endpoints.
 func (c *Replicator) LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error)) {
 	c.loadWatch(u, endpoint, false, done)
 }
@@ -216,7 +216,7 @@ func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected 
 	})
 }
 
-// joinAll is join for all that was found; the caller is told of a panic.
+// joinAll calls join for each found copy. It turns a panic into an error.
 func (c *Replicator) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
 	err = messages.ErrInternal
 	defer c.panics.One("what other nodes have of a user")
@@ -226,7 +226,7 @@ func (c *Replicator) joinAll(l *persistence.Loaded, found []persistence.Commit) 
 	return nil
 }
 
-// join merges what the disk has not taken into what it has.
+// join merges a copy that is not on the local disk into the loaded user, except for watch lists.
 func join(l *persistence.Loaded, c *persistence.Commit) {
 	for _, e := range c.Elements {
 		if kind, _ := e.Key.Split(); kind != presence.KindWatch {
@@ -238,7 +238,7 @@ func join(l *persistence.Loaded, c *persistence.Commit) {
 	}
 }
 
-// Subscriptions reads the lists of u whose changes are told by calls as Load does.
+// Subscriptions is like Load, but reads u's webhook subscriptions.
 func (c *Replicator) Subscriptions(u presence.UserID, done func([]presence.Element, error)) {
 	c.subscriptions(u, false, done)
 }

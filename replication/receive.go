@@ -16,7 +16,7 @@ import (
 	"rollcall/shard"
 )
 
-// Bounds of one message, beyond those of what carries it.
+// Limits on the number of items in one received message.
 const (
 	maxReceived = 16 << 10 // deltas or acknowledgements
 	maxEnds     = 64 << 10
@@ -33,8 +33,8 @@ func (c *Replicator) Register(node *cluster.Node) {
 	cluster.HandleAll(node, func(from string, m proto.Message, _ func(proto.Message)) { c.Receive(from, m) }, messageTypes...)
 }
 
-// Receive takes a message of the member with an id; false if it is none of
-// this package's. It never blocks.
+// Receive handles a message from the member with the ID from. It reports false if m is not a replication message. It
+// never blocks.
 func (c *Replicator) Receive(from string, m proto.Message) bool {
 	var err error
 	switch m := m.(type) {
@@ -63,7 +63,7 @@ func (c *Replicator) Receive(from string, m proto.Message) bool {
 	return true
 }
 
-// countInvalid counts what another node should not have sent.
+// countInvalid counts and logs an invalid message from another node.
 func (c *Replicator) countInvalid(from string, err error) {
 	if errors.Is(err, presence.ErrClockAhead) {
 		c.metrics.ahead.Inc()
@@ -73,7 +73,7 @@ func (c *Replicator) countInvalid(from string, err error) {
 	c.warnings.Warn(from, "a message about copies was not taken", "err", err)
 }
 
-// deliver gives messages of one member to the machine.
+// deliver passes messages from one member to the machine.
 func (c *Replicator) deliver(from string, ms ...protocol.Message) {
 	name := c.view.Load().name(from)
 	c.step(func(m *protocol.Machine, now time.Time) {
@@ -83,7 +83,7 @@ func (c *Replicator) deliver(from string, ms ...protocol.Message) {
 	})
 }
 
-// onDeltas merges what is valid and refuses the rest.
+// onDeltas passes the valid deltas to the machine and refuses the invalid ones.
 func (c *Replicator) onDeltas(from string, m *messages.Deltas) (bad error) {
 	if len(m.Deltas) > maxReceived {
 		return errInvalid
@@ -120,7 +120,7 @@ func (c *Replicator) onStored(from string, m *messages.DeltasStored) error {
 	}
 	name := c.view.Load().name(from)
 	c.step(func(machine *protocol.Machine, now time.Time) {
-		for _, id := range m.Refused { // first: it may be a part of what is stored otherwise
+		for _, id := range m.Refused { // refusals first, because a refused piece voids the acknowledgement of its delta
 			c.onAck(machine, now, name, id, false)
 		}
 		for _, id := range m.Stored {
@@ -132,7 +132,7 @@ func (c *Replicator) onStored(from string, m *messages.DeltasStored) error {
 	return nil
 }
 
-// fetchedUser is what another member has of a user that this node has asked for.
+// fetchedUser is another member's answer to a Fetch.
 type fetchedUser struct {
 	commit persistence.Commit
 	found  bool
@@ -153,7 +153,7 @@ func (c *Replicator) onFetched(from string, m *messages.Fetched) error {
 	return nil
 }
 
-// pullState is what the one who pulls a shard has of it.
+// pullState describes the data that the sender of a Pull already has for the shard.
 type pullState struct {
 	users    []byte
 	feedEnds []persistence.FeedEnd
@@ -183,7 +183,7 @@ func (c *Replicator) onPull(from string, m *messages.Pull) error {
 	return nil
 }
 
-// storeID is the identity of the store of a member.
+// storeID extracts the ID of a member's store from its name.
 func storeID(m protocol.Member) (uint64, bool) {
 	id := nodeID(m)
 	if id == "" || id[0] != 'n' {
@@ -193,14 +193,13 @@ func storeID(m protocol.Member) (uint64, bool) {
 	return n, err == nil
 }
 
-// mergeJob is one thing that is to be merged into the store. It has either a
-// commit or a page.
+// mergeJob is a delta or a fetched user that waits to be merged into the store.
 type mergeJob struct {
 	id      uint64
 	from    protocol.Member
 	shard   uint16
 	commit  *persistence.Commit
-	fetched bool // asked for by this node for one user
+	fetched bool // the commit is the answer to a Fetch, not a delta
 }
 
 func (c *Replicator) merge(group []mergeJob, o *protocol.Merge) []mergeJob {
@@ -219,9 +218,8 @@ func (c *Replicator) merge(group []mergeJob, o *protocol.Merge) []mergeJob {
 	return group
 }
 
-// mergeAll merges what has come in one message in one go, so that the disk is asked
-// once. Users of whom much is stored go alone: nobody else is answered as late as
-// they. Writes of one shard stay in order.
+// mergeAll merges the jobs with as few disk writes as possible. Large users are written separately, so that they do not
+// delay the others' acknowledgements. Writes to the same shard stay in order.
 func (c *Replicator) mergeAll(group []mergeJob) {
 	var small []mergeJob
 	for i := range group {
@@ -251,7 +249,7 @@ func (c *Replicator) mergeGroup(group []mergeJob) {
 
 func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed []bool, err error) {
 	var refused persistence.Refused
-	if errors.As(err, &refused) { // the others are stored
+	if errors.As(err, &refused) { // only these users failed; the others are stored
 		err = nil
 	}
 	for i := range cs {
@@ -283,14 +281,14 @@ func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed
 	if merged == nil || err != nil {
 		return
 	}
-	for i := range cs { // also what was fetched: it may have been for a list of a user who is active
+	for i := range cs { // includes fetched users, whose actors may already be active
 		if changed[i] && refused[i] == nil {
 			c.callBack(func() { merged(cs[i]) })
 		}
 	}
 }
 
-// warnRefused tells of a user whom the disk here cannot take.
+// warnRefused logs that the local disk cannot store a user received from another member.
 func (c *Replicator) warnRefused(from protocol.Member, u presence.UserID, why error) {
 	c.warnings.Warn(nodeID(from), "a user whom this node has sent cannot be stored here", "user", u, "err", why)
 }

@@ -23,26 +23,25 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of a Replicator. Disk, Node, Self, Wheel and Now are required.
+// Config configures a Replicator. Disk, Node, Self, Wheel and Now are required.
 type Config struct {
 	Disk       Disk
-	Node       uint64 // identity of the store
+	Node       uint64 // the ID of this node's store
 	Self       topology.Member
-	Ack        int // nodes that must have a commit before it ends; 0: all that hold the user
-	Min        int // nodes that must be there for a commit to be tried
+	Ack        int // replicas that must store a commit before it succeeds; 0 means all
+	Min        int // commits are refused while a shard has fewer replicas than this
 	Wheel      *wheel.Wheel
 	Now        func() time.Time
-	Log        *slog.Logger          // nil: none
-	Registerer prometheus.Registerer // nil: no metrics
-	Fatal      func(error)           // ends the process in order; nil: a panic does it
-	History    *history.Log          // gets the history of the commits that are stored here; nil: none is kept
+	Log        *slog.Logger          // if nil, nothing is logged
+	Registerer prometheus.Registerer // if nil, no metrics are registered
+	Fatal      func(error)           // shuts the process down cleanly; if nil, a fatal panic is re-raised
+	History    *history.Log          // receives the history records of commits stored here; may be nil
 }
 
-// orders is how many locks the shards share, a power of two.
+// orders is the number of locks in Replicator.order. It is a power of two.
 const orders = 64
 
-// Replicator is this node's part in replication. All methods may be called from
-// any goroutine.
+// Replicator runs the replication protocol for this node. Its methods are safe for concurrent use.
 type Replicator struct {
 	cfg            Config
 	metrics        *metrics
@@ -54,33 +53,32 @@ type Replicator struct {
 	onRemoteChange func(persistence.Commit)
 	running        sync.WaitGroup
 
-	// order is held while the commits of a shard are numbered, given to the disk
-	// and queued for the others, so that all get them in one order. No callback
-	// is called with it held.
+	// Each shard maps to one of these locks. It is held while the shard's commits are numbered, passed to the disk and
+	// queued for other nodes, so that all replicas get them in the same order. Callbacks are never called with it held.
 	order [orders]sync.Mutex
 
-	mu          sync.Mutex // of the machine and all below; held for no callback and no I/O
+	mu          sync.Mutex // guards the fields below; never held during a callback or I/O
 	machine     *protocol.Machine
 	lastID      uint64
 	commits     map[uint64]*commit
-	byPart      map[uint64]*commit // by the ids of their parts, for those too large for a message
+	byPart      map[uint64]*commit // commits that were split across messages, by the IDs of their parts
 	unwritten   unwritten
 	readRepairs readRepairs
 	feedSync    feedSync
 	feedGaps    feedGaps
-	closing     bool          // nothing new is taken
-	closed      bool          // everything has been answered
-	idle        chan struct{} // closed when no commit is left, while closing
+	closing     bool          // new calls are refused
+	closed      bool          // all pending calls have been answered
+	idle        chan struct{} // closed when the last commit ends during Close
 
 	timer    wheel.Timer
-	timerAt  time.Time // the moment of timer; zero: not armed
+	timerAt  time.Time // when the timer fires; zero if it is not scheduled
 	tickDue  atomic.Bool
 	diskFull diskFull
 
 	warnings *ratelog.Log
 }
 
-// New makes a Replicator that serves this node alone, until SetTable.
+// New returns a Replicator that treats this node as the only member until SetTable is called.
 func New(c Config) (*Replicator, error) {
 	if c.Disk == nil || c.Wheel == nil || c.Now == nil || c.Self.ID == "" {
 		return nil, errors.New("replication: the configuration needs Disk, Wheel, Now and Self")
@@ -119,22 +117,22 @@ func New(c Config) (*Replicator, error) {
 	return r, nil
 }
 
-// alone is a member as it serves without others.
+// alone returns m as the sole member of a cluster, which must own all shards.
 func alone(m topology.Member) topology.Member {
 	m.Roles |= topology.Presence
 	m.Leaving = false
 	return m
 }
 
-// digests shows the machine the store.
+// digests adapts a Disk to protocol.Digests.
 type digests struct{ disk Disk }
 
 func (d digests) Root(shard uint16) (uint64, bool) { return d.disk.Root(shard) }
 func (d digests) Mark() uint64                     { return d.disk.FeedMark() }
 
-// Start gives the way to the other members, by id, and says who is told of
-// foreign changes that were stored; merged may be called by any goroutine and
-// must not block. It is called once, before the first SetTable.
+// Start connects the Replicator to the cluster. send sends a message to the member with the given ID. merged is called
+// after a change from another node has been stored; it may run in any goroutine and must not block. Call Start once,
+// before the first SetTable.
 func (c *Replicator) Start(send func(to string, m proto.Message) error, merged func(persistence.Commit)) {
 	c.mu.Lock()
 	c.onRemoteChange = merged
@@ -152,23 +150,22 @@ func (c *Replicator) CommitPolicy(p presence.Policy, done func(error)) {
 	})
 }
 
-// LocalCopy is what this node has stored of a user. It reads in the caller's goroutine.
+// LocalCopy returns a user's data as stored on this node. It blocks while it reads the disk.
 func (c *Replicator) LocalCopy(u presence.UserID) (persistence.Commit, error) {
 	stored, _, err := c.cfg.Disk.Copy(u)
 	return stored, err
 }
 
-// History is that of the Config.
+// History returns Config.History.
 func (c *Replicator) History() *history.Log { return c.cfg.History }
 
-// Min is how many nodes must be there for a commit to be tried.
+// Min returns Config.Min, the fewest replicas with which a commit is attempted.
 func (c *Replicator) Min() int { return c.cfg.Min }
 
-// Policies are those stored on this node.
+// Policies returns the policies stored on this node.
 func (c *Replicator) Policies() ([]presence.Policy, error) { return c.cfg.Disk.Policies() }
 
-// step gives the machine an input and carries out what it wants done. No lock
-// may be held.
+// step passes an input to the protocol machine and executes the resulting outputs. The caller must hold no lock.
 func (c *Replicator) step(in func(m *protocol.Machine, now time.Time)) { c.carryOut(c.input(in)) }
 
 func (c *Replicator) input(in func(m *protocol.Machine, now time.Time)) (t pendingWork) {
@@ -182,13 +179,13 @@ func (c *Replicator) input(in func(m *protocol.Machine, now time.Time)) (t pendi
 	return c.collect(now)
 }
 
-// pendingWork is what is to be done after an input, outside the lock.
+// pendingWork is the work that an input caused and that must run after Replicator.mu is released.
 type pendingWork struct {
 	outputs  []protocol.Output
 	finished []finished
 }
 
-// collect collects what the machine wants done; called with mu held.
+// collect takes the machine's outputs and does their bookkeeping. The caller must hold c.mu.
 func (c *Replicator) collect(now time.Time) (t pendingWork) {
 	t.outputs = c.machine.Take()
 	for _, o := range t.outputs {
@@ -209,7 +206,7 @@ func (c *Replicator) collect(now time.Time) (t pendingWork) {
 	return t
 }
 
-// carryOut does what the machine wants done. No lock may be held.
+// carryOut executes the machine's outputs and calls the callbacks of finished operations. The caller must hold no lock.
 func (c *Replicator) carryOut(t pendingWork) {
 	c.replicate(t.outputs)
 	var group []mergeJob
@@ -224,8 +221,8 @@ func (c *Replicator) carryOut(t pendingWork) {
 	}
 }
 
-// do is the boundary at which a panic over one of the outputs ends: the others are of
-// other users.
+// do executes one output, or appends it to group if it is a merge. It recovers from a panic, so that the outputs for
+// other users still run.
 func (c *Replicator) do(o protocol.Output, group []mergeJob) (grown []mergeJob) {
 	grown = group
 	defer c.panics.One("what is to be done for one user")
@@ -244,16 +241,16 @@ func (c *Replicator) do(o protocol.Output, group []mergeJob) (grown []mergeJob) 
 	return group
 }
 
-// ticks is the Replicator as the target of its timer.
+// ticks adapts a Replicator to the timer wheel's target interface.
 type ticks Replicator
 
-// Fire is called by the wheel: the goroutine does the work.
+// Fire wakes the Replicator's goroutine, which then runs the tick.
 func (t *ticks) Fire(*wheel.Timer, time.Time) {
 	t.tickDue.Store(true)
 	t.sender.wakeUp()
 }
 
-// run sends what is queued and gives the machine the time.
+// run is the Replicator's main goroutine. It sends queued messages and delivers timer ticks to the machine.
 func (c *Replicator) run() {
 	defer c.panics.All("the queue to other nodes")
 	for range c.sender.wake {
@@ -276,8 +273,8 @@ func (c *Replicator) work() {
 	c.flush()
 }
 
-// rearm sets the timer; called with mu held. A timer that fires too early does
-// no harm, so it is only ever moved forward.
+// rearm schedules the timer for the machine's next deadline. An early tick is harmless, so the timer is only ever moved
+// to an earlier time. The caller must hold c.mu.
 func (c *Replicator) rearm() {
 	next := c.machine.Next()
 	if next.IsZero() || !c.timerAt.IsZero() && !next.Before(c.timerAt) {
@@ -287,12 +284,11 @@ func (c *Replicator) rearm() {
 	c.cfg.Wheel.Schedule(&c.timer, next)
 }
 
-// closeTime is how long commits under way may take to end when the node closes.
+// closeTime is how long Close waits for pending commits.
 const closeTime = time.Second
 
-// Close ends what is under way and waits for the goroutines. Commits that have
-// not ended within a second end with messages.ErrUnconfirmed, later calls with
-// messages.ErrClosing. The Disk must be open until then.
+// Close waits up to a second for pending commits and then stops the goroutines. Commits that are still pending fail
+// with messages.ErrUnconfirmed, and later calls with messages.ErrClosing. The Disk must stay open until Close returns.
 func (c *Replicator) Close() {
 	c.mu.Lock()
 	if c.closing {
@@ -331,16 +327,16 @@ func (c *Replicator) Close() {
 	c.metrics.close()
 }
 
-// view is a table as the protocol needs it.
+// view presents a shard table with the member names that the protocol uses.
 type view struct {
 	table *topology.Table
-	names map[string]protocol.Member // of members that may hold copies, by id
+	names map[string]protocol.Member // process names of the members that may hold replicas, by member ID
 }
 
 func newView(t *topology.Table) *view {
 	v := &view{table: t, names: make(map[string]protocol.Member, len(t.Members))}
 	for i := range t.Members {
-		if m := &t.Members[i]; m.Roles&topology.Presence != 0 { // one that leaves still has what it had
+		if m := &t.Members[i]; m.Roles&topology.Presence != 0 { // includes leaving members, which still have their data
 			v.names[m.ID] = protocol.Member(m.Name())
 		}
 	}
@@ -366,8 +362,8 @@ func (v *view) members() []protocol.Member {
 	return list
 }
 
-// name is the member behind an id. One that is not known is called by its id:
-// it is answered, but nothing is believed of it.
+// name returns the process name for a member ID. For an unknown member it returns the ID itself: the machine answers
+// such a member, but does not rely on its claims.
 func (v *view) name(id string) protocol.Member {
 	if name, ok := v.names[id]; ok {
 		return name
@@ -375,7 +371,7 @@ func (v *view) name(id string) protocol.Member {
 	return protocol.Member(id)
 }
 
-// SetTable says who holds what from now on. It is called by one goroutine.
+// SetTable switches to a new shard table. Calls must not overlap.
 func (c *Replicator) SetTable(t *topology.Table) {
 	v := newView(t)
 	self := protocol.Member(c.cfg.Self.Name())
@@ -392,7 +388,7 @@ func (c *Replicator) SetTable(t *topology.Table) {
 	})
 }
 
-// Suspect says that a member does not answer, or answers again.
+// Suspect records that a member has stopped answering, or has resumed.
 func (c *Replicator) Suspect(id string, suspected bool) {
 	name, ok := c.view.Load().names[id]
 	if !ok {
@@ -404,8 +400,8 @@ func (c *Replicator) Suspect(id string, suspected bool) {
 	})
 }
 
-// MarkOutOfSync makes this node compare shards with everybody again, and read repair
-// their users until that is done.
+// MarkOutOfSync makes this node compare the shards with all members again. Until that is done, loading one of their
+// users triggers a read repair.
 func (c *Replicator) MarkOutOfSync(shards ...uint16) {
 	for _, s := range shards {
 		if s >= shard.Count {
@@ -418,7 +414,7 @@ func (c *Replicator) MarkOutOfSync(shards ...uint16) {
 	})
 }
 
-// MarkAllOutOfSync is MarkOutOfSync for every shard: after this process stood still, say.
+// MarkAllOutOfSync is MarkOutOfSync for every shard. Call it after the process was paused.
 func (c *Replicator) MarkAllOutOfSync() {
 	c.step(func(m *protocol.Machine, now time.Time) {
 		c.readRepairs.invalidate()
@@ -426,16 +422,15 @@ func (c *Replicator) MarkAllOutOfSync() {
 	})
 }
 
-// InSync says whether this node surely has all that any member has of a
-// shard.
+// InSync reports whether this node owns a shard and is known to have all data that any member has for it.
 func (c *Replicator) InSync(shard uint16) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.machine.InSync(shard)
 }
 
-// durability is the size of the smallest set of a shard that the member owns.
-// All sets have one size: as many as there are, up to topology.Replicas.
+// durability returns the number of replicas of the shards that a member owns, or 0 if it owns none. All replica sets
+// have the same size, so checking one shard is enough.
 func (v *view) durability(id string) int {
 	if v.table.Shards(id) == 0 {
 		return 0
@@ -449,10 +444,9 @@ func (v *view) durability(id string) int {
 	return 0
 }
 
-// Disk is the store under a Replicator: *persistence.Store, or one in memory.
-// Its methods are documented there.
+// Disk is the local store of a Replicator. *persistence.Store implements it and documents the methods.
 type Disk interface {
-	Commit(c persistence.Commit, done func(error)) // numbers c.Feed before it returns, unless it refuses
+	Commit(c persistence.Commit, done func(error)) // assigns c.Feed its number before returning, unless it refuses c
 	Merge(cs []persistence.Commit, feed []persistence.FeedEntry, done func(changed []bool, err error))
 	Load(u presence.UserID, done func(persistence.Loaded, error))
 	LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error))
@@ -469,7 +463,7 @@ type Disk interface {
 	CommitPolicy(p presence.Policy, done func(error))
 	Policies() ([]presence.Policy, error)
 	Writable() bool
-	Large(u presence.UserID) bool      // others are not to wait for what is stored of this user
-	Backlogged(u presence.UserID) bool // a change of this user would wait too long
+	Large(u presence.UserID) bool      // reports whether u has so much data that it should be written alone
+	Backlogged(u presence.UserID) bool // reports whether a commit for u would wait too long
 	OnLoss(f func(shard uint16))
 }

@@ -12,21 +12,21 @@ import (
 	"rollcall/wheel"
 )
 
-// gapTime is how long an entry is awaited. By then the store has logged it without
-// its predecessor, under another number.
+// gapTime is how long feedGaps waits for a missing entry. By then the store has logged the entry without its
+// predecessor, under another number.
 const gapTime = 3 * time.Minute
 
-// feedGaps tracks the feed entries that came in a delta and are not in this node's log.
+// feedGaps tracks the feed entries that arrived in a delta but are not in this node's log yet.
 //
-// The store logs the entries of one origin and shard in order. It sets aside an entry that
-// comes before its predecessor, and every later one, and retries them only once a minute.
-// The delta is acknowledged all the same, so its sender sees no reason for a repair. The
-// receiver therefore compares the shard with the sender until a pull has brought these entries.
+// The store logs the entries of one origin and shard in order. If an entry arrives before its predecessor, the store
+// sets it and all later ones aside, and retries them only once a minute. The delta is still acknowledged, so its sender
+// sees no need for a repair. The receiver therefore compares the shard with the sender until a pull has fetched the
+// missing entries.
 //
-// It is guarded by Replicator.mu.
+// feedGaps is guarded by Replicator.mu.
 type feedGaps struct {
-	logged  [shard.Count]persistence.FeedEnd // an entry known to be in the log; its successor needs no lookup
-	awaited map[uint16][]awaitedEntry        // by shard, the newest of each origin
+	logged  [shard.Count]persistence.FeedEnd // per shard, an entry known to be logged; its successor needs no lookup
+	awaited map[uint16][]awaitedEntry        // per shard, the newest missing entry of each origin
 }
 
 type awaitedEntry struct {
@@ -35,7 +35,7 @@ type awaitedEntry struct {
 	until time.Time
 }
 
-// setAside takes a delta that was stored, and reports whether its feed entry is missing from the log.
+// setAside reports whether the feed entry of a stored delta is missing from the log, and if so starts to wait for it.
 func (g *feedGaps) setAside(disk Disk, delta *mergeJob, now time.Time) bool {
 	e, number := delta.commit.Feed, delta.shard
 	if e == nil || e.Seq == 0 {
@@ -63,8 +63,8 @@ func (g *feedGaps) await(number uint16, e awaitedEntry) {
 	g.awaited[number] = append(list, e)
 }
 
-// open reports whether the log still lacks an entry of a shard that a member has sent.
-// It forgets the entries that are no longer awaited.
+// open reports whether the log still lacks an entry that the member sent for a shard. It also forgets the entries that
+// have arrived or timed out.
 func (g *feedGaps) open(disk Disk, from protocol.Member, number uint16, now time.Time) bool {
 	list, ok := g.awaited[number]
 	if !ok {
@@ -80,24 +80,23 @@ func (g *feedGaps) open(disk Disk, from protocol.Member, number uint16, now time
 	return slices.ContainsFunc(list, func(a awaitedEntry) bool { return a.from == from })
 }
 
-// reaches reports whether a log with these ends contains an entry.
+// reaches reports whether entry is in a log, given the log's last entry for each origin.
 func reaches(ends []persistence.FeedEnd, entry persistence.FeedEnd) bool {
 	return slices.ContainsFunc(ends, func(end persistence.FeedEnd) bool {
 		return end.Origin == entry.Origin && end.Seq >= entry.Seq
 	})
 }
 
-// feedSync are the members whose logs of changes this node is known to have,
-// since the members are these. Data that one of them had and gave away earlier may
-// still be with another, so nothing is said of any before all were compared.
+// feedSync tells the store up to which position it has each other node's change log. It reports nothing until all
+// members have been compared under the current shard table, because one member's earlier changes may have moved to
+// another.
 type feedSync struct {
 	table       uint64
-	notCompared map[protocol.Member]bool   // not compared yet
-	marks       map[protocol.Member]uint64 // of the others, while some are open
+	notCompared map[protocol.Member]bool   // members that have not been fully compared yet
+	marks       map[protocol.Member]uint64 // log positions of the compared members, held back until all are compared
 }
 
-// reset follows another table. Knowledge of the logs holds for the shards
-// that this node was to hold.
+// reset starts over if the shard table has changed, and tells the store which shards this node now holds.
 func (c *feedSync) reset(disk Disk, t *topology.Table, self string, members []protocol.Member, name protocol.Member) {
 	if c.notCompared != nil && c.table == t.Hash() {
 		return
@@ -117,7 +116,7 @@ func (c *feedSync) reset(disk Disk, t *topology.Table, self string, members []pr
 	disk.FeedHolds(holds)
 }
 
-// complete notes that all of a peer's log is here up to a mark.
+// complete records that this node has a peer's log up to o.Mark. Once that is true for all peers, it tells the store.
 func (c *feedSync) complete(disk Disk, o protocol.Complete) {
 	delete(c.notCompared, o.Peer)
 	c.marks[o.Peer] = o.Mark
@@ -132,19 +131,19 @@ func (c *feedSync) complete(disk Disk, o protocol.Complete) {
 	clear(c.marks)
 }
 
-// diskFullCheck is how often a disk that was full is looked at.
+// diskFullCheck is the interval between checks whether a full disk has space again.
 const diskFullCheck = time.Second
 
-// diskFull remembers what a full disk has not taken, and has it compared when there
-// is space again. A change that another node's full disk has not taken enters the feed of
-// each that has it by itself: these compare it too.
+// diskFull remembers the shards whose writes a full disk refused, and marks them out of sync once there is space again.
+// It does the same for shards that received an unnumbered feed entry: the sender's disk was full, so each receiver
+// numbered the entry itself.
 type diskFull struct {
 	replicator *Replicator
 	timer      wheel.Timer
 
 	// Guarded by Replicator.mu.
 	missed  shard.Set
-	checkAt time.Time // when the disk is looked at; zero: nothing was missed
+	checkAt time.Time // time of the next check; zero if no shard is in missed
 }
 
 func (l *diskFull) init(c *Replicator) {
@@ -152,14 +151,14 @@ func (l *diskFull) init(c *Replicator) {
 	l.timer.Target = (*ticks)(c)
 }
 
-// noteError takes the answer of the disk for a shard; called with Replicator.mu held.
+// noteError remembers the shard if err means that the disk is full. The caller must hold Replicator.mu.
 func (l *diskFull) noteError(shard uint16, err error, now time.Time) {
 	if errors.Is(err, persistence.ErrStorageLow) {
 		l.compareSoon(shard, now)
 	}
 }
 
-// compareSoon has a shard compared soon; called with Replicator.mu held.
+// compareSoon remembers a shard and schedules a check. The caller must hold Replicator.mu.
 func (l *diskFull) compareSoon(shard uint16, now time.Time) {
 	l.missed.Add(shard)
 	if l.checkAt.IsZero() {
@@ -172,7 +171,7 @@ func (l *diskFull) arm(now time.Time) {
 	l.replicator.cfg.Wheel.Schedule(&l.timer, l.checkAt)
 }
 
-// check compares what was missed if the disk has space again.
+// check marks the remembered shards out of sync if the disk has space again, and otherwise schedules another check.
 func (l *diskFull) check(now time.Time) {
 	writable := l.replicator.cfg.Disk.Writable()
 	l.replicator.step(func(m *protocol.Machine, _ time.Time) {

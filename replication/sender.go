@@ -15,21 +15,21 @@ import (
 	"rollcall/replication/protocol"
 )
 
-// Bounds of what is sent to one member.
+// Limits on the messages to other members. All but the last apply to each member.
 const (
-	batchDeltas = 256 // in one message
+	batchDeltas = 256 // deltas in one message
 	batchAcks   = 4096
-	maxDeltas   = 16 << 10 // that wait
+	maxDeltas   = 16 << 10 // queued deltas
 	maxBytes    = 16 << 20
 	maxAcks     = 64 << 10
 	maxOthers   = 4096
-	maxMembers  = 1024 // that something waits for
+	maxMembers  = 1024 // members that have an outbox
 )
 
 var errNoWay = errors.New("replication: there is no way to other members yet")
 
-// sender holds what is to be sent, per member. One goroutine sends: what is
-// queued while it hands one batch over is the next.
+// sender queues outgoing messages per member. A single goroutine sends them, so messages that are queued during one
+// send form the next batch.
 type sender struct {
 	wake chan struct{}
 
@@ -40,20 +40,20 @@ type sender struct {
 	closed   bool
 }
 
-// outbox is what waits for one member.
+// outbox holds the queued messages for one member.
 type outbox struct {
 	id      string
-	queued  bool // in dirty
+	queued  bool // the outbox is in sender.ready
 	removed bool
 
 	deltas  [][]byte
-	ids     []uint64 // of deltas
-	bytes   int      // of deltas
-	awaited bool     // one of deltas is not spare
+	ids     []uint64 // IDs of the queued deltas
+	bytes   int      // total size of the queued deltas
+	awaited bool     // a commit waits for one of the deltas, so they are not all spare
 	stored  []uint64
 	refused []uint64
 	others  []proto.Message
-	noRoom  []uint64 // deltas that there was no room for
+	noRoom  []uint64 // IDs of the deltas that did not fit into the outbox
 }
 
 func (s *sender) init() {
@@ -87,7 +87,7 @@ func (s *sender) ended() bool {
 	return s.closed
 }
 
-// retain forgets what waits for those who are no members.
+// retain discards the outboxes of nodes that are not members of t.
 func (s *sender) retain(t *topology.Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +99,8 @@ func (s *sender) retain(t *topology.Table) {
 	}
 }
 
-// queue is what waits for a member; called with mu held. It is sent soon.
+// queue returns a member's outbox and schedules it for sending. It reports false if no outbox can be created. The
+// caller must hold s.mu.
 func (s *sender) queue(id string) (*outbox, bool) {
 	o, ok := s.outboxes[id]
 	if !ok {
@@ -117,8 +118,8 @@ func (s *sender) queue(id string) (*outbox, bool) {
 	return o, true
 }
 
-// delta queues an encoded delta, in as many pieces as it has. One that there is no
-// room for, or that could not be encoded, counts as refused by the member.
+// delta queues the pieces of an encoded delta. A delta that does not fit, or could not be encoded, counts as refused by
+// the member.
 func (s *sender) delta(to string, pieces []piece, spare bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +143,7 @@ func (s *sender) delta(to string, pieces []piece, spare bool) {
 	}
 }
 
-// ack queues the answer to a delta.
+// ack queues the acknowledgement or refusal of a received delta.
 func (s *sender) ack(to string, id uint64, stored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +157,7 @@ func (s *sender) ack(to string, id uint64, stored bool) {
 	}
 }
 
-// other queues any other message, and says whether there was room.
+// other queues messages that are neither deltas nor acknowledgements. It reports whether they fit.
 func (s *sender) other(to string, ms ...proto.Message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,16 +169,16 @@ func (s *sender) other(to string, ms ...proto.Message) bool {
 	return true
 }
 
-// batch is what is handed over for one member in one go.
+// batch is a group of messages that are sent to one member together.
 type batch struct {
 	to       string
-	messages []proto.Message // deltas last
-	ids      []uint64        // of the deltas
-	bytes    int             // of them
+	messages []proto.Message // the message with the deltas comes last
+	ids      []uint64        // IDs of the deltas
+	bytes    int             // total size of the deltas
 	dropped  []uint64
 }
 
-// next takes the next batch; false when nothing waits.
+// next removes and returns the next batch. It reports false if nothing is queued.
 func (s *sender) next() (p batch, send func(string, proto.Message) error, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -224,7 +225,7 @@ func (o *outbox) take() batch {
 	return p
 }
 
-// cut takes the first n, or all. The rest may go on growing in place.
+// cut splits off the first n elements, or all if there are fewer. Appending to either result does not affect the other.
 func cut[T any](list []T, n int) (first, rest []T) {
 	if len(list) <= n {
 		return list, nil
@@ -232,7 +233,7 @@ func cut[T any](list []T, n int) (first, rest []T) {
 	return list[:n:n], list[n:]
 }
 
-// flush sends until nothing waits.
+// flush sends batches until all outboxes are empty.
 func (c *Replicator) flush() {
 	for {
 		p, send, ok := c.sender.next()
@@ -256,7 +257,7 @@ func (c *Replicator) flush() {
 	}
 }
 
-// countDropped makes deltas that were not sent count as refused.
+// countDropped reports deltas that could not be sent to the machine, as if the member had refused them.
 func (c *Replicator) countDropped(to string, ids []uint64) {
 	if len(ids) == 0 {
 		return
@@ -270,8 +271,8 @@ func (c *Replicator) countDropped(to string, ids []uint64) {
 	})
 }
 
-// onAck takes the answer to a delta, or to a part of one: a member has stored what
-// it has stored all parts of. Called with mu held.
+// onAck passes a member's answer to a delta on to the machine. A split delta counts as stored only if the member
+// refused none of its pieces. The caller must hold c.mu.
 func (c *Replicator) onAck(m *protocol.Machine, now time.Time, from protocol.Member, id uint64, stored bool) {
 	if cm, ok := c.byPart[id]; ok {
 		if !stored {

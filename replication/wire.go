@@ -21,8 +21,8 @@ import (
 // bitmapBytes is the length of an encoded set of shards.
 const bitmapBytes = shard.Count / 8
 
-// toWire is a message of the machine as it crosses between nodes; nil for those
-// that are sent otherwise.
+// toWire converts a machine's message to its protobuf form. It returns nil for the kinds that need data from this node
+// and are built elsewhere.
 func toWire(m protocol.Message) proto.Message {
 	switch m := m.(type) {
 	case protocol.Fetch:
@@ -50,7 +50,7 @@ func toWire(m protocol.Message) proto.Message {
 	return nil
 }
 
-// fromWire reads the messages that need nothing of this node.
+// fromWire converts the protobuf messages that need no further processing. It returns nil, nil for any other type.
 func fromWire(m proto.Message) (protocol.Message, error) {
 	switch m := m.(type) {
 	case *messages.Fetch:
@@ -81,7 +81,7 @@ func fromWire(m proto.Message) (protocol.Message, error) {
 	return nil, nil
 }
 
-// toBitmap brings shards, and the roots beside them, into the order of shards.
+// toBitmap encodes shards as a bitmap, and reorders their digests in roots by ascending shard number to match.
 func toBitmap(shards []uint16, roots []uint64) ([]byte, []uint64) {
 	if len(shards) == 0 {
 		return nil, nil
@@ -106,7 +106,7 @@ func toBitmap(shards []uint16, roots []uint64) ([]byte, []uint64) {
 	return b, sorted
 }
 
-// fromSet lists the shards of a bitmap by rising number.
+// fromSet decodes a bitmap into shard numbers in ascending order.
 func fromSet(b []byte) ([]uint16, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -135,28 +135,28 @@ func fromBitmap(b []byte, roots []uint64) ([]uint16, error) {
 	return shards, err
 }
 
-// Bounds of what another node may send of one user.
+// Limits on one user's data in a message from another node.
 const (
 	maxElements = 64 << 10
 	maxText     = 8 << 10 // bytes of text in a state
 )
 
-// errInvalid is why a message of another node was not taken.
+// errInvalid is the error for a malformed message from another node.
 var errInvalid = errors.New("replication: a message of another node is not valid")
 
 func fromCommit(c *persistence.Commit) *messages.UserCopy {
 	m := c.Message()
 	m.History = c.History
-	if f := c.Feed; f != nil { // the copy says the rest
+	if f := c.Feed; f != nil { // the entry's user, state and version are those of the copy
 		m.Feed = &messages.FeedEntry{Origin: f.Origin, Seq: f.Seq, Prev: f.Prev, At: f.At.UnixMilli()}
 	}
 	return m
 }
 
-// checker reads what other nodes send, at one moment.
+// checker decodes and validates data from other nodes. It rejects versions that are too far in the future.
 type checker struct {
 	now    time.Time
-	latest int64 // unix ms that another clock may show
+	latest int64 // the latest acceptable time in a version, in Unix milliseconds
 }
 
 func newChecker(now time.Time) checker { return checker{now, now.Add(presence.MaxAhead).UnixMilli()} }
@@ -168,7 +168,7 @@ func (k checker) version(v uint64) (presence.Version, error) {
 	return presence.Version(v), nil
 }
 
-// commit reads a copy of a user, or a part of one.
+// commit decodes and validates a user's copy, or one piece of it.
 func (k checker) commit(m *messages.UserCopy) (c persistence.Commit, err error) {
 	if len(m.GetElements()) > maxElements {
 		return c, fmt.Errorf("%w: %d elements", errInvalid, len(m.Elements))
@@ -206,8 +206,8 @@ func (k checker) commit(m *messages.UserCopy) (c persistence.Commit, err error) 
 	return c, nil
 }
 
-// delta decodes a change. One that the first release has sent a byte short is
-// completed; of one that cannot be read at most the id is there.
+// delta decodes a delta. The first release sent some deltas one byte short, and those are completed first. If decoding
+// fails, delta still returns the ID if it can be read, so that the delta can be refused.
 func (k checker) delta(b []byte) (id uint64, copied *messages.UserCopy, err error) {
 	if shortrecord.IsShort(b) {
 		if whole, ok := shortrecord.Delta(b, k.now); ok {
@@ -234,8 +234,7 @@ func (k checker) element(e *presence.Element) error {
 
 func numbered(f *messages.FeedEntry) bool { return f.GetOrigin() != 0 && f.GetSeq() > f.GetPrev() }
 
-// feed reads one entry of a shard that stands alone. One without a user is a
-// marker; its version is the shard.
+// feed decodes a feed entry of a page. An entry without a user is a marker, whose version field holds the shard number.
 func (k checker) feed(m *messages.FeedEntry, shard uint16) (f persistence.FeedEntry, err error) {
 	f = persistence.FeedEntry{Origin: m.GetOrigin(), Seq: m.GetSeq(), Prev: m.GetPrev(), At: time.UnixMilli(m.GetAt())}
 	if !numbered(m) {

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// confirmTime is how long a commit waits for other members, and once more for
-	// members that store others meanwhile.
+	// confirmTime is how long a commit waits for its replicas. The wait is doubled if a missing replica is busy storing
+	// other commits.
 	confirmTime = 2 * time.Second
 	maxCommits  = 1 << 17
 )
 
-// writeState is how far the local write of a commit is.
+// writeState is the progress of a commit's local write.
 type writeState uint8
 
 const (
@@ -23,26 +23,26 @@ const (
 	refused
 )
 
-// commit is one under way.
+// commit is the state of one pending Machine.Commit call.
 type commit struct {
-	id, delta uint64 // delta: id of the deltas, another one in each view
+	id, delta uint64 // delta is the ID in its Delta messages, which changes with each view
 	shard     uint16
 	user      User
 	data      any
 	set       []*peer
-	acked     uint8 // bits of set: have it on the disk; this member's is written
-	answered  uint8 // bits of set: have answered, or need not
+	acked     uint8 // bit i: set[i] has the commit on disk
+	answered  uint8 // bit i: set[i] has answered, or is this member
 	write     writeState
 	done      bool
-	extended  bool              // its time was doubled
-	timeout   deadline[*commit] // in no line any more: its time is over
+	extended  bool              // the timeout has already been extended once
+	timeout   deadline[*commit] // in no queue once the commit has timed out
 }
 
 type commits struct {
 	byID    map[uint64]*commit
-	byDelta map[uint64]*commit // those with other ids
+	byDelta map[uint64]*commit // commits whose delta ID differs from their own ID
 	waiting deadlines[*commit]
-	missed  shard.Set // with a commit that others stored and the disk here refused; it outlasts views
+	missed  shard.Set // shards with a commit that only other disks stored; kept across views
 }
 
 func (c *commits) init() {
@@ -58,9 +58,9 @@ func (c *commits) ofDelta(id uint64) *commit {
 	return c.byDelta[id]
 }
 
-// Commit begins to store data: Write here and a Delta to each other member of
-// the shard's set. Done ends it. The id is the caller's: below 1<<63, and never
-// used before, by an earlier process of this node neither.
+// Commit starts to store data. It outputs a Write for this member, a Delta for each other member of the shard's replica
+// set, and eventually Done. The caller chooses id, which must be below 1<<63 and never used before, not even by an
+// earlier process of this node.
 func (m *Machine) Commit(now time.Time, id uint64, shard uint16, user User, data any) {
 	m.at(now)
 	set := m.view.set(shard)
@@ -87,7 +87,7 @@ func (m *Machine) Commit(now time.Time, id uint64, shard uint16, user User, data
 	}
 }
 
-// quorum is how many members of a set must have a commit.
+// quorum returns how many members of a replica set of the given size must store a commit.
 func (m *Machine) quorum(set int) int {
 	if m.cfg.Ack == 0 {
 		return max(set, m.cfg.Min)
@@ -95,8 +95,8 @@ func (m *Machine) quorum(set int) int {
 	return max(min(m.cfg.Ack, set), m.cfg.Min)
 }
 
-// check ends a commit that enough members have, and forgets one that nothing
-// more will happen to.
+// check outputs Done once a commit has reached its quorum or has failed, and forgets the commit when no more answers
+// are expected.
 func (m *Machine) check(c *commit) {
 	copies, counted := 0, 0
 	for i := range c.set {
@@ -118,7 +118,7 @@ func (m *Machine) check(c *commit) {
 	case counted >= m.quorum(len(c.set)):
 		c.done = true
 		m.put(Done{ID: c.id, Copies: copies})
-	case over, all && c.write == refused && counted == 0: // everybody has refused it
+	case over, all && c.write == refused && counted == 0: // timed out, or refused by all replicas
 		c.done = true
 		m.put(Done{ID: c.id, Err: ErrUnconfirmed, Copies: copies})
 	}
@@ -127,8 +127,8 @@ func (m *Machine) check(c *commit) {
 	}
 }
 
-// forget lets members of the set that have not got the commit compare. This is
-// the moment for it: what this disk has of it is there.
+// forget removes a commit, and tells the replicas that did not acknowledge it to compare the shard. The local write has
+// finished by now, so a comparison will find the commit if this disk took it.
 func (m *Machine) forget(c *commit) {
 	for i, p := range c.set {
 		if c.acked&(1<<i) == 0 {
@@ -166,7 +166,7 @@ func (m *Machine) onCommitWritten(id uint64, ok bool) {
 	m.check(c)
 }
 
-// onMissed is called when another member has something that the disk here has refused.
+// onMissed marks a shard as stale because another member has data that the local disk refused.
 func (m *Machine) onMissed(from Member, shard uint16) {
 	if p := m.view.byName[from]; p != nil && m.holds(shard) {
 		m.markStale(p, shard)
@@ -174,15 +174,15 @@ func (m *Machine) onMissed(from Member, shard uint16) {
 	}
 }
 
-// onOwnMissed is onMissed for a commit of this member. Members that lack the commit expect
-// it from this one, so passOnMissed tells them when it is here.
+// onOwnMissed is onMissed for one of this member's own commits. Replicas that lack the commit expect to get it from
+// this member, so passOnMissed notifies them once it has been recovered.
 func (m *Machine) onOwnMissed(from Member, shard uint16) {
 	m.commits.missed.Add(shard)
 	m.onMissed(from, shard)
 }
 
-// passOnMissed has the set compare a shard, once this member has recovered the commits
-// that its disk refused.
+// passOnMissed tells a shard's replicas to compare it, once this member has recovered the commits that its disk
+// refused.
 func (m *Machine) passOnMissed(shard uint16) {
 	if !m.commits.missed.Has(shard) || m.view.stalePeers[shard] > 0 {
 		return
@@ -212,7 +212,7 @@ func (m *Machine) onAck(from Member, a Ack) {
 	m.check(c)
 }
 
-// expireCommits ends those whose time is over.
+// expireCommits ends the commits that have timed out, or extends their timeout once.
 func (m *Machine) expireCommits() {
 	for m.commits.due() <= m.elapsed {
 		c := m.commits.waiting.first.item
@@ -226,8 +226,8 @@ func (m *Machine) expireCommits() {
 	}
 }
 
-// isStoring tells whether a member that has not got the commit yet has stored another
-// one within the last half of its time: it has much to do.
+// isStoring reports whether a replica that has not answered yet stored another commit within the last confirmTime/2.
+// Such a replica is busy, not dead.
 func (m *Machine) isStoring(c *commit) bool {
 	for i, p := range c.set {
 		answered := c.answered&(1<<i) != 0
@@ -241,8 +241,8 @@ func (m *Machine) isStoring(c *commit) bool {
 	return false
 }
 
-// resetCommits places the commits under way in a new view: members of the set
-// that have not got them get them again, one that has left it does not count.
+// resetCommits adapts the pending commits to a new view. They are sent again to the replicas that have not acknowledged
+// them, and acknowledgements from former replicas no longer count.
 func (m *Machine) resetCommits() {
 	ids := make([]uint64, 0, len(m.commits.byID))
 	for id := range m.commits.byID {
@@ -289,8 +289,8 @@ func (m *Machine) onDelta(from Member, d *Delta) {
 	m.startMerge(merge{kind: mergeDelta, shard: d.Shard, from: from, id: d.ID}, d.Data)
 }
 
-// onDeltaMerged answers a delta. One that does not come from the owner comes from
-// another view, or from a backup: the replica set there may differ.
+// onDeltaMerged acknowledges or refuses a delta. If it did not come from the owner, its sender is a backup or has
+// another view, and may have missed some replicas. Those are told to compare the shard.
 func (m *Machine) onDeltaMerged(a *merge, ok bool) {
 	m.send(a.from, Ack{ID: a.id, OK: ok})
 	if !ok {

@@ -10,26 +10,25 @@ import (
 const (
 	// dropWait is how long a view must have lasted before a shard is dropped.
 	dropWait       = 5 * time.Second
-	extraRoundTime = time.Second     // of a round: an answer is about the moment
-	extraRoundWait = 2 * time.Second // between rounds
+	extraRoundTime = time.Second     // timeout of a round; short, because answers become outdated
+	extraRoundWait = 2 * time.Second // initial delay between rounds
 	extraRoundMax  = 30 * time.Second
-	maxDrops       = 64 // under way
+	maxDrops       = 64 // limit on concurrent drops
 )
 
-// extraReplicas is what this member has and is not to hold. It asks all who are to
-// hold it, at one time, whether they have all of it; if all say yes it drops
-// it. They may not rely on each other in a circle: a member that says yes is in the set
-// by the same view, and drops nothing of it before it has been in another view
-// for longer than an answer counts.
+// extraReplicas tracks the shards that this member stores although it is not in their replica sets. In each round it
+// asks all replicas whether they have all of a shard's data, and drops the shard if all confirm. Members cannot drop in
+// reliance on each other: one that confirms is a replica in the same view, and drops the shard only after it has been
+// in another view for longer than a round lasts.
 type extraReplicas struct {
-	nextRound   time.Duration // never: nothing is known to be there
+	nextRound   time.Duration // never, if no extra replica is known
 	backoff     time.Duration
-	round       uint64 // under way; 0: none
+	round       uint64 // ID of the running round; 0 if there is none
 	roundEnds   time.Duration
-	roots       map[uint16]uint64 // of the shards asked for
+	roots       map[uint16]uint64 // digests of the shards in the running round
 	confirmed   map[uint16][]*peer
 	dropping    shard.Set
-	pulledUntil [shard.Count]time.Duration // until when a member that asks for pages may go on
+	pulledUntil [shard.Count]time.Duration // per shard, until when a peer's pull protects it from being dropped
 }
 
 func (s *extraReplicas) init() {
@@ -43,13 +42,13 @@ func (s *extraReplicas) due() time.Duration {
 	return s.nextRound
 }
 
-// cancel forgets what was asked in another view.
+// cancel abandons the running round after a view change, and schedules the next one.
 func (s *extraReplicas) cancel(now time.Duration) {
 	s.round, s.roots, s.confirmed = 0, nil, nil
 	s.nextRound, s.backoff = now+dropWait, extraRoundWait
 }
 
-// found says that something was stored that is not to be held here.
+// found schedules a round, because data was stored for a shard that this member does not hold.
 func (s *extraReplicas) found(now time.Duration) { s.nextRound = min(s.nextRound, now+dropWait) }
 
 func (m *Machine) countExtra() (n int) {
@@ -69,7 +68,7 @@ func (m *Machine) tickExtra() {
 	if s.due() > m.elapsed {
 		return
 	}
-	if s.round != 0 { // what has not been answered is asked again
+	if s.round != 0 { // the round timed out; unconfirmed shards are retried in the next one
 		s.round, s.roots, s.confirmed = 0, nil, nil
 		s.nextRound = m.elapsed + m.jitter(s.backoff)
 		s.backoff = min(2*s.backoff, extraRoundMax)
@@ -78,8 +77,8 @@ func (m *Machine) tickExtra() {
 	m.askExtra()
 }
 
-// askExtra begins a round. If there is nothing to ask for, none follows until
-// something is found.
+// askExtra starts a round. If there is no extra replica, no further round runs until found is called or the view
+// changes.
 func (m *Machine) askExtra() {
 	s := &m.extra
 	s.nextRound = never
@@ -124,8 +123,8 @@ func (m *Machine) askExtra() {
 	}
 }
 
-// onExtraReplicas says of which shards all is here. The others are pulled, so that
-// the answer is another one next time.
+// onExtraReplicas confirms the shards for which this member has all of the sender's data. It pulls the others, so that
+// it can confirm them in a later round.
 func (m *Machine) onExtraReplicas(from Member, q *ExtraReplicas) {
 	p := m.view.byName[from]
 	if p == nil || q.Table != m.view.table || len(q.Shards) != len(q.Roots) || len(q.Shards) > shard.Count {

@@ -9,57 +9,55 @@ import (
 	"rollcall/shard"
 )
 
-// Errors with which a commit ends.
+// Errors with which a commit can fail.
 var (
 	ErrUnconfirmed = errors.New("protocol: too few nodes have confirmed in time: the outcome is not known")
 	ErrTooFew      = errors.New("protocol: fewer nodes are there than must hold a copy")
 	ErrBusy        = errors.New("protocol: too much is under way: nothing was begun")
 )
 
-// Digests tells what the store has. Both must be quick.
+// Digests gives the machine access to summaries of the store. Both methods must be fast.
 type Digests interface {
-	// Root is the digest of a shard, 0 for an empty one; false while it is not
-	// known yet.
+	// Root returns the digest of a shard, which is 0 if the shard is empty. known is false until the digest has been
+	// computed.
 	Root(shard uint16) (root uint64, known bool)
-	// Mark is a number of this node's own log of changes: none at or below it is
-	// still to come.
+	// Mark returns a position in this node's own change log up to which all entries have been written.
 	Mark() uint64
 }
 
-// Config of a Machine.
+// Config configures a Machine.
 type Config struct {
-	Ack     int // members that must have a commit before it ends; 0: all of its set
-	Min     int // members that must be there for a commit to be tried
+	Ack     int // replicas that must store a commit before it succeeds; 0 means all
+	Min     int // commits are refused while a shard has fewer replicas than this
 	Digests Digests
-	Seed    uint64 // of jitter and of ids; another one for each process
+	Seed    uint64 // seeds jitter and IDs; must differ for each process
 
-	shards uint16 // fewer than shard.Count in tests
+	shards uint16 // number of shards; tests use fewer than shard.Count
 	bugs   bugs
 }
 
-// bugs are mistakes that the simulator must find.
+// bugs switches on deliberate faults, with which tests check that the simulator finds them.
 type bugs struct {
-	ackEarly      bool // a commit ends before another member has it
-	dropEarly     bool // a shard is dropped without asking
-	noReadRepair  bool // a new owner asks nobody
-	anyTable      bool // answers of members in another view count
-	ownerOnly     bool // a backup asks no more members than an owner does
-	noIncarnation bool // a member that was in another view meanwhile is not compared anew
+	ackEarly      bool // a commit succeeds before another member has it
+	dropEarly     bool // a shard is dropped without asking its replica set
+	noReadRepair  bool // a new owner skips read repair
+	anyTable      bool // answers from members in another view are accepted
+	ownerOnly     bool // a backup's read repair skips members, as only an owner's may
+	noIncarnation bool // a member that returns from another view is not compared again
 }
 
-// Machine is one member's part of the protocol. Every input takes the time,
-// which may jump: only its going forward counts. The outputs of an input
-// are fetched by Take. One caller at a time.
+// Machine is one member's state in the protocol. Every input takes the current time; backward jumps are ignored. After
+// each input, call Take to get the outputs. A Machine is not safe for concurrent use.
 type Machine struct {
 	cfg     Config
 	random  *rand.Rand
 	nextID  uint64
 	outputs []Output
 
-	now          time.Time     // as the last input said
-	elapsed      time.Duration // how much it has gone forward since New
-	wake         time.Duration // when something of peers, pulls or extra replicas is due
-	wakeOutdated bool          // wake is to be found anew
+	now          time.Time     // the time given with the last input
+	elapsed      time.Duration // total forward movement of now since New; deadlines use this scale
+	wake         time.Duration // the earliest deadline of the peers, pulls and extra replicas
+	wakeOutdated bool          // wake must be recomputed
 
 	view        *view
 	commits     commits
@@ -71,14 +69,13 @@ type Machine struct {
 
 const (
 	never = time.Duration(1<<63 - 1)
-	// machineID marks ids that the machine gave.
+	// machineID is the bit that distinguishes the machine's own IDs from those of its caller.
 	machineID = 1 << 63
-	// maxMerges bounds the writes of deltas under way. The sender of more is
-	// refused.
+	// maxMerges limits the pending merges. Further deltas are refused.
 	maxMerges = 1 << 16
 )
 
-// New makes a machine that knows nobody: give it a view.
+// New returns a Machine without members. Call SetView before using it.
 func New(c Config, now time.Time) *Machine {
 	if c.shards == 0 {
 		c.shards = shard.Count
@@ -93,7 +90,7 @@ func New(c Config, now time.Time) *Machine {
 	return m
 }
 
-// id is one that was never given before, not by an earlier process either.
+// id returns a new ID. IDs start at a random value, so that they differ from those of earlier processes.
 func (m *Machine) id() uint64 {
 	m.nextID = (m.nextID + 1) | machineID
 	return m.nextID
@@ -108,21 +105,20 @@ func (m *Machine) put(o Output) {
 
 func (m *Machine) send(to Member, msg Message) { m.put(Send{to, msg}) }
 
-// Take returns what is to be done since the last Take. The slice is the
-// caller's.
+// Take returns the outputs produced since the last call. The caller owns the slice.
 func (m *Machine) Take() []Output {
 	out := m.outputs
 	m.outputs = nil
 	return out
 }
 
-// jitter is a time of about d, by a fifth more or less.
+// jitter returns a random duration within 20 % of d.
 func (m *Machine) jitter(d time.Duration) time.Duration {
 	return d - d/5 + time.Duration(m.random.Int64N(int64(2*d/5)+1))
 }
 
-// at takes the time of an input. Work that is due by then is done first, so
-// that nothing that comes too late is taken for an answer in time.
+// at advances the clock to the time of an input. It handles expired deadlines first, so that a late answer is never
+// treated as timely.
 func (m *Machine) at(now time.Time) {
 	if d := now.Sub(m.now); d > 0 {
 		m.elapsed += d
@@ -133,11 +129,10 @@ func (m *Machine) at(now time.Time) {
 	}
 }
 
-// Tick does what is due. Call it at Next; earlier and later ones do no harm.
+// Tick handles expired deadlines. Call it at the time that Next returns; extra or late calls are harmless.
 func (m *Machine) Tick(now time.Time) { m.at(now) }
 
-// Next is when Tick is wanted, by the time of the last input; zero: not before
-// another input.
+// Next returns the time at which Tick should be called, or the zero time if there is no deadline.
 func (m *Machine) Next() time.Time {
 	due := m.due()
 	if due == never {
@@ -157,7 +152,7 @@ func (m *Machine) due() time.Duration {
 	return min(m.wake, m.commits.due(), m.readRepairs.due())
 }
 
-// work does all that is due.
+// work handles all expired deadlines.
 func (m *Machine) work() {
 	m.wakeOutdated = true
 	m.expireCommits()
@@ -169,12 +164,12 @@ func (m *Machine) work() {
 	m.tickExtra()
 }
 
-// merge is a write of what another member sent, or a drop.
+// merge is a pending Merge or Drop output.
 type merge struct {
 	kind  mergeKind
 	shard uint16
 	from  Member
-	id    uint64 // of the delta
+	id    uint64 // the sender's ID of the delta, for its Ack
 	fetch *fetch
 	pull  *pull
 }
@@ -194,8 +189,8 @@ func (m *Machine) startMerge(a merge, data any) {
 	m.put(Merge{ID: id, From: a.from, Shard: a.shard, Data: data})
 }
 
-// Wrote ends the Write, the Merge or the Drop with this id: what it brought is
-// on the disk, or was refused. Each of them must be ended, once.
+// Wrote reports whether the Write, Merge or Drop with this ID succeeded. It must be called exactly once for each of
+// them.
 func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	m.at(now)
 	if id < machineID {
@@ -207,7 +202,7 @@ func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 		return
 	}
 	delete(m.merges, id)
-	if ok && !m.holds(a.shard) { // the view may have changed meanwhile
+	if ok && !m.holds(a.shard) { // this member is not, or no longer, a replica of the shard
 		m.extra.found(m.elapsed)
 		m.wakeOutdated = true
 	}
@@ -224,9 +219,8 @@ func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	}
 }
 
-// Receive takes a message of another member. Invalid parts are left out. A member that
-// the view does not know is answered, but what it says of what it has does not
-// count.
+// Receive handles a message from another member and ignores its invalid parts. A member that is not in the view gets
+// answers, but its claims about its own data are not used.
 func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 	m.at(now)
 	switch msg := msg.(type) {
@@ -260,18 +254,18 @@ func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 	m.wakeOutdated = true
 }
 
-// Status counts what is under way. At rest all are zero.
+// Status counts the operations in progress. All counts are zero when the machine is idle and in sync.
 type Status struct {
-	Commits       int // that have not ended, or wait for the last members
-	ReadRepairs   int // that have not ended, or wait for late members
-	Merges        int // writes of what others sent, and drops
-	Pulls         int // shards that are being filled from another member, or wait for it
-	OutOfSync     int // shards to be held here of which another member may know more
-	ExtraReplicas int // shards kept until others have all of them
-	ToNotify      int // shards of which others are to be told that they may have missed something
+	Commits       int // commits that are pending, or still wait for their last replicas
+	ReadRepairs   int // read repairs that are pending, or still accept late answers
+	Merges        int // pending merges and drops
+	Pulls         int // shards that are being pulled or are queued for it
+	OutOfSync     int // local shards for which another member may have newer data
+	ExtraReplicas int // shards kept only until their replica set has all their data
+	ToNotify      int // shards for which a MaybeStale message is pending
 }
 
-// Status counts anew: it is not for every input.
+// Status returns the current counts. It scans all shards, so do not call it for every input.
 func (m *Machine) Status() Status {
 	s := Status{
 		Commits: len(m.commits.byID), ReadRepairs: len(m.readRepairs.byFetch), Merges: len(m.merges),
@@ -289,29 +283,29 @@ func (m *Machine) Status() Status {
 	return s
 }
 
-// View is what membership says at one moment.
+// View is a snapshot of the cluster's membership and shard assignment.
 type View struct {
-	Table   uint64                      // hash of the shard table, the same on members that assign shards alike
-	Self    Member                      //
-	Members []Member                    // live ones that may hold copies, this one among them
-	Sets    func(shard uint16) []Member // who is to hold a shard, the owner first; empty: nobody. At most eight count
+	Table   uint64 // hash of the shard table; equal on members with the same assignment
+	Self    Member
+	Members []Member                    // live members that may hold replicas, including this one
+	Sets    func(shard uint16) []Member // returns a shard's replica set, owner first; at most eight are used
 }
 
 const maxSet = 8
 
-// view is what the machine makes of a View.
+// view is the machine's indexed form of a View.
 type view struct {
 	table       uint64
-	incarnation uint64 // of this stay in it
+	incarnation uint64 // grows with each SetView change, even when an earlier view returns
 	self        *peer
-	peers       []*peer // the others
+	peers       []*peer // all members except this one
 	byName      map[Member]*peer
-	sets        [][]*peer // by shard; this member is among them
-	mine        shard.Set // shards whose sets this member is in
-	stalePeers  []int32   // by shard: peers towards which it is not caught up, if it is one of mine
+	sets        [][]*peer // replica sets by shard; they may contain self
+	mine        shard.Set // shards whose replica sets contain this member
+	stalePeers  []int32   // per shard in mine, the number of peers that this member is not caught up with
 }
 
-// set is empty for a shard that nobody is to hold, or that there is not.
+// set returns a shard's replica set. It is empty if the shard is unassigned or its number is invalid.
 func (v *view) set(shard uint16) []*peer {
 	if int(shard) < len(v.sets) {
 		return v.sets[shard]
@@ -319,7 +313,7 @@ func (v *view) set(shard uint16) []*peer {
 	return nil
 }
 
-// owner is nil for a shard that nobody is to hold.
+// owner returns a shard's owner, or nil if the shard is unassigned.
 func (v *view) owner(shard uint16) *peer {
 	if set := v.set(shard); len(set) > 0 {
 		return set[0]
@@ -329,10 +323,9 @@ func (v *view) owner(shard uint16) *peer {
 
 func (v *view) outside(p *peer, shard uint16) bool { return !slices.Contains(v.set(shard), p) }
 
-// SetView takes what membership says from now on. If it differs from before,
-// this member compares all that it is to hold with every other again, whoever
-// came or went: what was proven counts for one view only. Sets is called once
-// for every shard and not kept.
+// SetView switches to a new view. If it differs from the current one, this member compares all its shards with every
+// other member again, because being caught up is valid for one view only. v.Sets is called once for each shard and is
+// not retained.
 func (m *Machine) SetView(now time.Time, v View) {
 	m.at(now)
 	old := m.view
@@ -405,17 +398,16 @@ func (v *view) appendSet(all []*peer, names []Member) []*peer {
 	return all
 }
 
-// holds says whether this member is to hold a shard.
+// holds reports whether this member is in a shard's replica set.
 func (m *Machine) holds(number uint16) bool { return number < shard.Count && m.view.mine.Has(number) }
 
-// InSync says whether this member owns a shard and surely has all of it that
-// any live member had. Then its own copy of a user is enough.
+// InSync reports whether this member owns a shard and is caught up with every live member for it. If so, reads of the
+// shard's users need only the local copy.
 func (m *Machine) InSync(shard uint16) bool {
 	return m.view.owner(shard) == m.view.self && m.view.stalePeers[shard] == 0
 }
 
-// Suspect says that a member does not answer, or answers again. A suspected one
-// is neither asked nor pulled from.
+// Suspect records that a member has stopped answering, or has resumed. Read repairs and pulls skip suspected members.
 func (m *Machine) Suspect(now time.Time, member Member, suspected bool) {
 	m.at(now)
 	p := m.view.byName[member]
@@ -432,7 +424,7 @@ func (m *Machine) Suspect(now time.Time, member Member, suspected bool) {
 	m.startPulls()
 }
 
-// MarkOutOfSync forgets that this member has what others have of shards.
+// MarkOutOfSync forgets that this member is caught up on the shards, so that they are compared with all peers again.
 func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	m.at(now)
 	m.wakeOutdated = true
@@ -445,10 +437,9 @@ func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	}
 }
 
-// Compare has a shard compared with a member in the next round, and pulled if it differs.
-// Unlike MarkOutOfSync it voids no proof and no answer under way, so it may be called for
-// every delta. It does nothing while the shard is being pulled from the member: the caller
-// checks again when a page is stored.
+// Compare schedules a shard for the next round with a member, and for a pull if it differs. Unlike MarkOutOfSync, it
+// leaves the caught-up state and pending answers valid, so it may be called for every delta. It does nothing while the
+// shard is being pulled from that member; the caller checks again when a page is stored.
 func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
 	m.at(now)
 	p := m.view.byName[member]
@@ -456,11 +447,11 @@ func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
 		return
 	}
 	p.toCompare.Add(shard)
-	p.differedOnce.Add(shard) // the difference is known not to be a change on its way
+	p.differedOnce.Add(shard) // pull at the first difference, which is known to be real
 	m.wakeOutdated = true
 }
 
-// MarkAllOutOfSync is MarkOutOfSync for every shard: this process was stopped for a while.
+// MarkAllOutOfSync is MarkOutOfSync for every shard. Call it after the process was paused.
 func (m *Machine) MarkAllOutOfSync(now time.Time) {
 	m.at(now)
 	m.wakeOutdated = true
@@ -471,16 +462,16 @@ func (m *Machine) MarkAllOutOfSync(now time.Time) {
 	}
 }
 
-// deadlines holds things in the order in which they were added, which is that of
-// their deadlines.
+// deadlines is a linked FIFO queue of timeouts. Only the first entry is checked for expiry, so entries should be added
+// in order of their deadlines.
 type deadlines[T any] struct{ first, last *deadline[T] }
 
-// deadline is the place of a thing in a line.
+// deadline is an entry of a deadlines queue.
 type deadline[T any] struct {
 	at         time.Duration
 	item       T
 	prev, next *deadline[T]
-	queue      *deadlines[T] // nil: none
+	queue      *deadlines[T] // nil if the entry is in no queue
 }
 
 func (l *deadlines[T]) add(k *deadline[T], at time.Duration) {
@@ -493,7 +484,7 @@ func (l *deadlines[T]) add(k *deadline[T], at time.Duration) {
 	l.last = k
 }
 
-// remove takes a link out of the line that it is in, if any.
+// remove takes the entry out of its queue, if it is in one.
 func (k *deadline[T]) remove() {
 	l := k.queue
 	if l == nil {

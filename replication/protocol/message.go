@@ -1,53 +1,51 @@
 package protocol
 
-// Member names one process of a node. A restarted node is another member: it
-// may have lost its disk.
+// Member names one process of a node. A restarted node is a different member, because it may have lost its disk.
 type Member string
 
-// User names a user. The machine does not look inside.
+// User is an opaque name for a user.
 type User string
 
-// Message is what machines say to each other. Fields of type any are the
-// runtime's own: the machine passes them on.
+// Message is a message between the machines of two members. Fields of type any belong to the runtime; the machine only
+// passes them on.
 type Message interface{ message() }
 
 type (
-	// Delta is a commit on its way to another holder. Ack answers it.
+	// Delta carries a commit to another replica, which answers with Ack.
 	Delta struct {
-		ID    uint64 // of the sender
+		ID    uint64 // chosen by the sender
 		Shard uint16
 		User  User
 		Data  any
 	}
-	// Ack says that a delta is on the disk, or was refused.
+	// Ack reports that a delta was stored on disk (OK is true) or refused.
 	Ack struct {
 		ID uint64
 		OK bool
 	}
-	// Fetch asks for all of a user. Copy answers it.
+	// Fetch requests all data of a user. The answer is a Copy.
 	Fetch struct {
 		ID    uint64
 		Shard uint16
 		User  User
 	}
-	// Copy is all that a member has of a user; OK is false if it could not read it.
+	// Copy is all data that a member has for a user. OK is false if the member could not read it.
 	Copy struct {
 		ID   uint64
 		Data any
 		OK   bool
 	}
-	// Roots are the digests of shards at the sender. Differs answers them.
+	// Roots carries the sender's digests of some shards. The answer is Differs.
 	Roots struct {
-		Round  uint64 // of the sender; the answer repeats it
-		View   uint64 // of the sender: a greater one each time that it enters a view
+		Round  uint64 // chosen by the sender and repeated in the answer
+		View   uint64 // the sender's view incarnation, which grows each time it enters a view
 		Table  uint64
 		Shards []uint16
 		Roots  []uint64
 	}
-	// Differs lists the shards of which the sender has something, and something
-	// else than was said in Roots. Of those in Unknown it does not know its digest
-	// yet. If Table is another than in Roots, it says nothing more than that. Mark
-	// is the sender's Digests.Mark, read before the digests.
+	// Differs lists the shards for which the sender has data whose digest differs from the one in Roots. Unknown lists
+	// the shards whose digests it has not computed yet. If Table differs from that in Roots, the lists are meaningless.
+	// Mark is the sender's Digests.Mark, read before the digests.
 	Differs struct {
 		Round   uint64
 		View    uint64
@@ -57,41 +55,39 @@ type (
 		Roots   []uint64
 		Unknown []uint16
 	}
-	// Pull asks for what the receiver has of a shard and the sender has not. Page
-	// answers it.
+	// Pull requests the data of a shard that the receiver has and the sender lacks. The answer is a Page.
 	Pull struct {
 		ID    uint64
 		Table uint64
 		Shard uint16
-		Have  any // what the sender has: the runtime fills it in
-		After any // nil: from the beginning
+		Have  any // a summary of the sender's data, filled in by the runtime
+		After any // the previous page's Next, or nil for the first page
 	}
-	// Page is a part of the answer. Root is the digest when it was read.
+	// Page is one part of the answer to a Pull. Root is the shard's digest at the time the page was read.
 	Page struct {
 		ID    uint64
 		Shard uint16
 		Root  uint64
 		Data  any
-		Next  any // where to go on; nil: this was the last
+		Next  any // the cursor for the next page, or nil on the last page
 		OK    bool
 	}
-	// ExtraReplicas are the digests of shards that the sender has and is not to hold.
-	// CaughtUp answers it.
+	// ExtraReplicas carries the digests of shards that the sender still stores although it is not in their replica
+	// sets. The answer is CaughtUp.
 	ExtraReplicas struct {
-		Round  uint64 // of the sender; the answer repeats it
+		Round  uint64 // chosen by the sender and repeated in the answer
 		Table  uint64
 		Shards []uint16
 		Roots  []uint64
 	}
-	// CaughtUp lists the shards of an ExtraReplicas that the sender is to hold, and of
-	// which it has on its disk all that there was at the digest said.
+	// CaughtUp lists the shards of an ExtraReplicas message for which the sender is a replica and has stored all data
+	// that the given digest covered.
 	CaughtUp struct {
 		Round  uint64
 		Table  uint64
 		Shards []uint16
 	}
-	// MaybeStale says that the receiver may have missed something of these shards
-	// that the sender has.
+	// MaybeStale warns the receiver that it may lack data that the sender has for these shards.
 	MaybeStale struct{ Shards []uint16 }
 )
 
@@ -107,59 +103,58 @@ func (ExtraReplicas) message() {}
 func (CaughtUp) message()      {}
 func (MaybeStale) message()    {}
 
-// Output is something for the runtime to do. The order of outputs means
-// nothing but this: what Write and Merge bring is on the disk before Wrote
-// says so.
+// Output is an action for the runtime to perform. Outputs may run in any order, but the data of a Write or Merge must
+// be on disk before the runtime calls Wrote for it.
 type Output interface{ output() }
 
 type (
-	// Send sends a message. It may be lost.
+	// Send sends a message to a member. The message may be lost.
 	Send struct {
 		To      Member
 		Message Message
 	}
-	// Write stores a commit of this node. Wrote(ID) answers it.
+	// Write stores one of this node's commits. The runtime reports the result by calling Wrote with ID.
 	Write struct {
 		ID   uint64
 		User User
 		Data any
 	}
-	// Merge merges what another member has into the store: a delta, a copy of a
-	// user, or a page. Wrote(ID) answers it.
+	// Merge merges a delta, a user's copy or a page from another member into the store. The runtime reports the result
+	// by calling Wrote with ID.
 	Merge struct {
 		ID    uint64
 		From  Member
 		Shard uint16
 		Data  any
 	}
-	// Done ends a Commit or a ReadRepair.
+	// Done reports the result of a Commit or a ReadRepair.
 	Done struct {
 		ID          uint64
 		Err         error // ErrUnconfirmed, ErrTooFew, ErrBusy or nil; always nil for a ReadRepair
-		Copies      int   // members that had a commit on their disks when it ended
-		Provisional bool  // a ReadRepair: some member was not heard, or what it has could not be stored
-		NoAnswer    bool  // a ReadRepair: no member was heard, of those that may know more
-		Incomplete  bool  // NoAnswer, and one of them has said nothing of the shard in this view: what all have acknowledged may be missing
+		Copies      int   // number of members that had the commit on disk when it ended
+		Provisional bool  // for a ReadRepair: some member did not answer, or its answer could not be stored
+		NoAnswer    bool  // for a ReadRepair: none of the members that may have newer data answered
+		Incomplete  bool  // NoAnswer, and this member is not caught up with one of them, so acknowledged commits may be missing
 	}
-	// ServeFetch reads a user and sends Copy to the member that asked.
+	// ServeFetch tells the runtime to read a user and send a Copy to the requesting member.
 	ServeFetch struct {
 		To   Member
 		ID   uint64
 		User User
 	}
-	// ServePull reads a page of a shard and sends Page to the member that asked.
+	// ServePull tells the runtime to read a page of a shard and send it to the requesting member.
 	ServePull struct {
 		To   Member
 		Pull Pull
 	}
-	// Complete says that everything a peer had logged up to Mark is in the store,
-	// for all shards that this member and the peer both hold.
+	// Complete reports that the store has everything that a peer had logged up to Mark, for all shards that both
+	// members hold.
 	Complete struct {
 		Peer Member
 		Mark uint64
 	}
-	// Drop removes a shard from the store, if its digest is still this. Wrote(ID)
-	// answers it, whether it was removed or not.
+	// Drop deletes a shard from the store if its digest still equals Root. The runtime calls Wrote with ID whether or
+	// not it deleted the shard.
 	Drop struct {
 		ID    uint64
 		Shard uint16

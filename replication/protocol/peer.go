@@ -6,51 +6,50 @@ import (
 	"rollcall/shard"
 )
 
-// Times of comparing.
+// Timing of digest comparisons. A round is one Roots message and its answer; a sweep compares all shards.
 const (
 	sweepEvery  = 60 * time.Second
-	roundTime   = time.Second            // how long an answer to Roots is waited for; doubles up to roundMax while none comes in time
-	roundWait   = 500 * time.Millisecond // before the next round, when one brought nothing
-	roundMax    = 5 * time.Second        // to which the wait doubles
-	roundPace   = 50 * time.Millisecond  // between rounds at least
-	notifyWait  = 200 * time.Millisecond // from the reason for a MaybeStale to its sending
-	notifyAgain = time.Second            // doubles up to roundMax
+	roundTime   = time.Second            // timeout of a round; doubles up to roundMax after each timeout
+	roundWait   = 500 * time.Millisecond // initial delay after a round that made no progress
+	roundMax    = 5 * time.Second        // upper limit of the delays and timeouts that double
+	roundPace   = 50 * time.Millisecond  // minimum time between the starts of two rounds
+	notifyWait  = 200 * time.Millisecond // delay before the first MaybeStale is sent
+	notifyAgain = time.Second            // delay before MaybeStale is repeated; doubles up to roundMax
 )
 
-// peer is another member in the current view. Of each shard of this member's
-// sets it is in one of four states: compared (in none of todo and pulling), to
-// be compared, asked for in the round under way, to be pulled.
+// peer is this member's state for another member of the current view. With each peer, each of this member's shards is
+// in one of four states: compared, waiting to be compared, part of the running round, or waiting to be pulled.
 type peer struct {
 	name        Member
 	suspected   bool
-	incarnation uint64 // of its stay in this view, 0: not known
-	knowsView   bool   // it knows that this member is in this view
+	incarnation uint64 // the peer's view incarnation; 0 if unknown
+	knowsView   bool   // the peer has answered a round, so it knows that this member is in this view
 
-	lastStored time.Duration // when a commit was last on its disk
+	lastStored time.Duration // when the peer last confirmed storing a commit
 
-	caughtUp     shard.Set // what p had of these, after it was in this view, is on the disk here
-	toCompare    shard.Set // to be compared
-	pulling      shard.Set // differ, are being pulled or wait for it
-	differedOnce shard.Set // caught up, and differed in the last round: a change may have been on its way
+	caughtUp     shard.Set // shards for which the local disk has all that the peer had at some time in this view
+	toCompare    shard.Set // shards that wait for a round, or are in the running one
+	pulling      shard.Set // shards that differ and are being pulled or queued for it
+	differedOnce shard.Set // caught-up shards that differed once, perhaps only by a commit in flight
 
-	round        uint64 // under way; 0: none
+	round        uint64 // ID of the running round; 0 if there is none
 	asked        Roots
-	changedSince shard.Set     // of asked: the answer does not count
+	changedSince shard.Set     // shards marked stale during the running round, whose answer is ignored
 	roundBegan   time.Duration // when the last round began
-	roundAt      time.Duration // when the next round is to begin, or the one under way is given up
+	roundAt      time.Duration // when the next round starts, or the running one times out
 	roundBackoff time.Duration
-	roundTimeout time.Duration // with the next round; 0: roundTime
-	sweepAt      time.Duration // when all is to be compared again
+	roundTimeout time.Duration // timeout of the next round; 0 means roundTime
+	sweepAt      time.Duration // when the next sweep starts
 
-	sweeping    bool   // not yet through since all was to be compared
-	feedMark    uint64 // what p said in the first answer since then
+	sweeping    bool   // a sweep has started and not finished
+	feedMark    uint64 // Differs.Mark of the peer's first answer in the current sweep
 	hasFeedMark bool
 
-	maybeStale    shard.Set     // p is to be told that it may have missed something
-	notifyAt      time.Duration // when it is to be told
+	maybeStale    shard.Set     // shards for which the peer must be sent MaybeStale
+	notifyAt      time.Duration // when MaybeStale is sent next
 	notifyBackoff time.Duration
 
-	caughtUpTo []uint64 // per shard that p is not to hold: the digest up to which all is here; nil: none
+	caughtUpTo []uint64 // for each of the peer's extra replicas, the digest that this member has caught up to; may be nil
 }
 
 func (p *peer) due() time.Duration {
@@ -67,11 +66,11 @@ func (p *peer) due() time.Duration {
 	return due
 }
 
-// wantsRound says whether a round is wanted: at least one in each view, so that p
-// hears of this member's coming.
+// wantsRound reports whether a round with p is needed. Each view has at least one, so that p learns that this member
+// has entered the view.
 func (p *peer) wantsRound() bool { return !p.knowsView || p.toCompare.Len() > 0 }
 
-// compareSoon lets the next round begin, unless one is under way.
+// compareSoon brings the next round forward, unless a round is running.
 func (p *peer) compareSoon(now time.Duration) {
 	if p.round == 0 {
 		p.roundAt = max(now, min(p.roundAt, p.roundBegan+roundPace))
@@ -79,7 +78,7 @@ func (p *peer) compareSoon(now time.Duration) {
 	}
 }
 
-// sweep begins to compare all that this member is to hold with a peer.
+// sweep starts to compare all of this member's shards with a peer.
 func (m *Machine) sweep(p *peer) {
 	p.toCompare = m.view.mine
 	p.sweepAt = 0
@@ -110,14 +109,14 @@ func (m *Machine) tickPeer(p *peer) {
 	m.sendMaybeStale(p)
 }
 
-// backOff lets the next round wait longer than the last.
+// backOff schedules the next round and doubles the delay for the one after it.
 func (m *Machine) backOff(p *peer) {
 	p.roundAt = m.elapsed + m.jitter(p.roundBackoff)
 	p.roundBackoff = min(2*p.roundBackoff, roundMax)
 }
 
-// startRound asks whether p has something else of the shards that are to be
-// compared. Those of which no digest is known here yet wait.
+// startRound sends p the digests of the shards that wait to be compared. Shards whose digests are not known yet, or
+// that are being dropped, wait for a later round.
 func (m *Machine) startRound(p *peer) {
 	n := p.toCompare.Len()
 	asked := Roots{View: m.view.incarnation, Table: m.view.table, Shards: make([]uint16, 0, n), Roots: make([]uint64, 0, n)}
@@ -138,7 +137,7 @@ func (m *Machine) startRound(p *peer) {
 	m.send(p.name, asked)
 }
 
-// onRoots answers with what differs here.
+// onRoots answers a round with the shards whose local digests differ.
 func (m *Machine) onRoots(from Member, r *Roots) {
 	d := Differs{Round: r.Round, View: m.view.incarnation, Table: m.view.table}
 	if len(r.Shards) != len(r.Roots) || len(r.Shards) > shard.Count {
@@ -173,9 +172,9 @@ func (m *Machine) onRoots(from Member, r *Roots) {
 	}
 }
 
-// noteIncarnation notes in which stay in this view p is. If it has been in another view
-// meanwhile, it may have got there what nothing here tells of. Whatever it said
-// in an earlier stay does not count: met returns false then.
+// noteIncarnation records p's view incarnation. If it has grown, p was in another view meanwhile and may have received
+// commits there, so all shards are marked stale. It reports false for a message from an earlier incarnation, which the
+// caller should ignore.
 func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 	switch {
 	case serial < p.incarnation:
@@ -189,7 +188,7 @@ func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 	return true
 }
 
-// onDiffers ends a round.
+// onDiffers ends a round: shards with equal digests are caught up, and the others are queued for a pull.
 func (m *Machine) onDiffers(from Member, d *Differs) {
 	p := m.view.byName[from]
 	if p == nil || p.round == 0 || d.Round != p.round {
@@ -238,7 +237,7 @@ func (m *Machine) onDiffers(from Member, d *Differs) {
 	m.tickPulls()
 }
 
-// markCaughtUp notes that all that p had of a shard is here.
+// markCaughtUp records that this member has all data that p had for shard s.
 func (m *Machine) markCaughtUp(p *peer, s uint16) {
 	p.toCompare.Remove(s)
 	p.differedOnce.Remove(s)
@@ -256,8 +255,8 @@ func (p *peer) noteCaughtUpTo(s uint16, root uint64) {
 	p.caughtUpTo[s] = root
 }
 
-// markStale notes that p may have something of a shard of this member's that is
-// not here. Answers under way do not count.
+// markStale records that p may have data for shard s that this member lacks. A running round or pull for the shard no
+// longer proves otherwise.
 func (m *Machine) markStale(p *peer, s uint16) {
 	if p.caughtUp.Has(s) {
 		p.caughtUp.Remove(s)
@@ -276,7 +275,7 @@ func (m *Machine) markStale(p *peer, s uint16) {
 	p.compareSoon(m.elapsed)
 }
 
-// endSweep says so when a sweep is through.
+// endSweep outputs Complete if the sweep with p has finished.
 func (m *Machine) endSweep(p *peer) {
 	if !p.sweeping || !p.hasFeedMark || p.toCompare.Len() > 0 || p.pulling.Len() > 0 {
 		return
@@ -285,7 +284,7 @@ func (m *Machine) endSweep(p *peer) {
 	m.put(Complete{Peer: p.name, Mark: p.feedMark})
 }
 
-// notifyStale lets another member that is to hold a shard compare it with this one.
+// notifyStale schedules a MaybeStale message, so that another replica of the shard compares it with this member.
 func (m *Machine) notifyStale(name Member, shard uint16) {
 	p := m.view.byName[name]
 	if p == nil || p.maybeStale.Has(shard) || m.view.outside(p, shard) {
@@ -298,7 +297,7 @@ func (m *Machine) notifyStale(name Member, shard uint16) {
 	m.wakeOutdated = true
 }
 
-// sendMaybeStale repeats what p is to be told until p compares.
+// sendMaybeStale sends p the pending MaybeStale message if it is due. It is repeated until p compares those shards.
 func (m *Machine) sendMaybeStale(p *peer) {
 	if p.maybeStale.Len() == 0 || p.notifyAt > m.elapsed {
 		return

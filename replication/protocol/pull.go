@@ -9,30 +9,30 @@ import (
 
 const (
 	maxPulls = 4
-	pageTime = 3 * time.Second // how long a page is waited for
-	pullWait = time.Second     // after a failure
-	// pullGuard is how long after a Pull a shard is not dropped: longer than a
-	// member waits for a page.
+	pageTime = 3 * time.Second // timeout for one page
+	pullWait = time.Second     // delay after a failed pull
+	// pullGuard is how long a shard is protected from being dropped after another member pulled from it. It must exceed
+	// pageTime.
 	pullGuard = 10 * time.Second
 )
 
-// pull fills a shard from another member, page by page.
+// pull is a running transfer of one shard from another member, page by page.
 type pull struct {
 	id       uint64
 	peer     *peer
 	shard    uint16
-	gotFirst bool   // the first page is there
-	root     uint64 // of the first page
+	gotFirst bool   // the first page has arrived
+	root     uint64 // the peer's digest when it read the first page
 	next     any
 	merging  bool
-	outdated bool          // p has got something since that this pull may miss
-	deadline time.Duration // of the page
+	outdated bool          // the peer has received data since, which this pull may miss
+	deadline time.Duration // when the requested page times out
 }
 
 type pulls struct {
 	active   []*pull
-	nextPeer int           // of the peers
-	resumeAt time.Duration // none begins before: the disk has refused something
+	nextPeer int           // round-robin index into view.peers
+	resumeAt time.Duration // no pull starts before this time; set after the disk refused a page
 }
 
 func (l *pulls) due(m *Machine) time.Duration {
@@ -78,8 +78,7 @@ func (m *Machine) tickPulls() {
 	m.startPulls()
 }
 
-// startPulls begins pulls in turn from all who have something, as many as may
-// be under way. A shard is pulled from one member at a time.
+// startPulls starts up to maxPulls pulls, taking the peers in turn. A shard is pulled from one peer at a time.
 func (m *Machine) startPulls() {
 	idle := 0
 	for len(m.pulls.active) < maxPulls && idle < len(m.view.peers) && m.pulls.resumeAt <= m.elapsed {
@@ -113,8 +112,8 @@ func (m *Machine) sendPull(q *pull) {
 	m.send(q.peer.name, Pull{ID: q.id, Table: m.view.table, Shard: q.shard, After: q.next})
 }
 
-// onPull serves a page. A member in another view is not served: this one may
-// have dropped what it had when they compared.
+// onPull serves a page, unless the requesting member is in another view. In that case this member may have dropped the
+// data that it had when the two compared digests.
 func (m *Machine) onPull(from Member, p *Pull) {
 	if p.Shard >= shard.Count || p.Table != m.view.table && !m.cfg.bugs.anyTable {
 		m.send(from, Page{ID: p.ID, Shard: p.Shard})
@@ -163,8 +162,8 @@ func (m *Machine) onPageMerged(q *pull, ok bool) {
 	}
 }
 
-// endPull takes a pull for over. After a failure both compare again: the other
-// may be in another view by now.
+// endPull removes a finished or failed pull. After a failure the shard is compared again, because the peer may be in
+// another view by now.
 func (m *Machine) endPull(q *pull, ok bool) {
 	m.pulls.active = slices.DeleteFunc(m.pulls.active, func(o *pull) bool { return o == q })
 	p, s := q.peer, q.shard
@@ -190,8 +189,8 @@ func (m *Machine) endPull(q *pull, ok bool) {
 	m.startPulls()
 }
 
-// recompare lets other members from which a shard was to be pulled wait: they
-// most likely have the same that has come from one.
+// recompare makes the other peers that shard s was to be pulled from compare it again first. They most likely have the
+// same data that was just pulled.
 func (m *Machine) recompare(from *peer, s uint16) {
 	for _, p := range m.view.peers {
 		if p == from || !p.pulling.Has(s) {

@@ -10,27 +10,26 @@ import (
 const (
 	// readRepairTime is how long a read repair waits for the members that it asked.
 	readRepairTime = 500 * time.Millisecond
-	// insistentTime is the same for a user of whom nothing is known here and nobody
-	// was heard.
+	// insistentTime replaces readRepairTime when suspected members are asked too.
 	insistentTime = 2 * time.Second
-	// lateTime is how long answers that come after that are still taken.
+	// lateTime is how long answers are still merged after a read repair has ended.
 	lateTime       = 10 * time.Second
 	maxReadRepairs = 1 << 16
 )
 
-// fetch is the asking of members for one user.
+// fetch is the state of one read repair: a request to several members for one user.
 type fetch struct {
-	id           uint64 // of its messages
-	caller       uint64 // of the caller; 0: Done is out, or another fetch is to bring it
+	id           uint64 // the ID in its Fetch messages
+	caller       uint64 // the ID for Done; 0 once Done was output or a newer fetch has taken over
 	shard        uint16
 	user         User
-	waiting      []*peer // have not answered
-	merging      int     // answers that are being written
-	askSuspected bool    // waits for one answer also of those that are suspected
-	answered     bool    // somebody has said what it knows, or had said so before
+	waiting      []*peer // members that have not answered
+	merging      int     // number of answers that are being written to disk
+	askSuspected bool    // suspected members are asked too, and awaited until any member answers
+	answered     bool    // a member has answered, or this member was already caught up with one
 	provisional  bool
-	incomplete   bool             // one that says nothing was not heard in this view either
-	timeout      deadline[*fetch] // by deadline, in readRepairs.waiting or readRepairs.late
+	incomplete   bool             // a member failed to answer, and this member is not caught up with it
+	timeout      deadline[*fetch] // its entry in readRepairs.waiting or readRepairs.late
 }
 
 type readRepairs struct {
@@ -43,14 +42,13 @@ func (g *readRepairs) init() { g.byFetch = map[uint64]*fetch{} }
 
 func (g *readRepairs) due() time.Duration { return min(g.waiting.due(), g.late.due()) }
 
-// ReadRepair asks every member that may know more of a user than this one. Done
-// ends it, at the latest after half a second. The id is as that of Commit. A
-// member that does not own the shard by its own view asks the whole set: what
-// the owner has committed since the last comparison may have missed it.
+// ReadRepair fetches a user from every member that may have newer data, and outputs Done within half a second. id
+// follows the same rules as in Commit. A member that does not own the shard asks the whole replica set, because it may
+// have missed the owner's commits since the last comparison.
 //
-// Where Done says NoAnswer, and the store here has nothing of the user, it is not
-// known whether there is anything: askSuspected asks those that are suspected too, and
-// waits up to two seconds for one of all to answer.
+// If Done has NoAnswer set and the local store has nothing for the user, it is unknown whether the user exists. The
+// caller can then retry with askSuspected, which also asks suspected members and waits up to two seconds for any
+// answer.
 func (m *Machine) ReadRepair(now time.Time, id uint64, number uint16, user User, askSuspected bool) {
 	m.at(now)
 	if number >= shard.Count || len(m.readRepairs.byFetch) >= maxReadRepairs || m.cfg.bugs.noReadRepair {
@@ -85,8 +83,7 @@ func (m *Machine) startFetch(f *fetch, deadline time.Duration) {
 	m.checkFetch(f)
 }
 
-// checkFetch ends a read repair when all has come, and forgets it when nothing more
-// will.
+// checkFetch ends a read repair when all awaited answers are stored, and forgets it when no more can arrive.
 func (m *Machine) checkFetch(f *fetch) {
 	insists := f.askSuspected && !f.answered
 	if f.merging > 0 || slices.ContainsFunc(f.waiting, func(p *peer) bool { return insists || !p.suspected }) {
@@ -102,7 +99,7 @@ func (m *Machine) checkFetch(f *fetch) {
 	delete(m.readRepairs.byFetch, f.id)
 }
 
-// endReadRepair puts Done out. Missing answers may still come.
+// endReadRepair outputs Done, unless that has already happened. Late answers may still arrive.
 func (m *Machine) endReadRepair(f *fetch) {
 	f.timeout.remove()
 	if f.caller == 0 {
@@ -138,7 +135,7 @@ func (m *Machine) onCopy(from Member, c Copy) {
 	m.checkFetch(f)
 }
 
-// fail notes that a member does not say what it has.
+// fail records that member p did not provide its copy.
 func (f *fetch) fail(p *peer) {
 	f.provisional = true
 	f.incomplete = f.incomplete || !p.caughtUp.Has(f.shard)
@@ -164,13 +161,13 @@ func (m *Machine) expireReadRepairs() {
 	}
 }
 
-// awaitLate ends the read repair of a fetch, and keeps the fetch for late answers.
+// awaitLate ends a read repair, but keeps its fetch for lateTime so that late answers are still merged.
 func (m *Machine) awaitLate(f *fetch) {
 	m.endReadRepair(f)
 	m.readRepairs.late.add(&f.timeout, m.elapsed+lateTime)
 }
 
-// stopWaitingFor ends the waiting for a member that is suspected.
+// stopWaitingFor ends the read repairs that were waiting only for p, which is now suspected.
 func (m *Machine) stopWaitingFor(p *peer) {
 	for k := m.readRepairs.waiting.first; k != nil; {
 		f := k.item
@@ -181,8 +178,8 @@ func (m *Machine) stopWaitingFor(p *peer) {
 	}
 }
 
-// resetReadRepairs asks anew in a new view: the members to ask have changed, and what
-// was answered before may lack what came since.
+// resetReadRepairs restarts the pending read repairs in a new view. The members to ask have changed, and earlier
+// answers may be outdated.
 func (m *Machine) resetReadRepairs() {
 	var again []*fetch
 	for k := m.readRepairs.waiting.first; k != nil; k = k.next {
