@@ -14,39 +14,39 @@ import (
 )
 
 const (
-	// answerTimeout is how long a node may take to answer, beyond what it waits.
+	// answerTimeout is how long a node may take to answer, in addition to the long poll.
 	answerTimeout = 2 * time.Second
-	// longPoll is how long a node waits for something to come.
+	// longPoll is how long a node holds a request open while it has no new change.
 	longPoll = time.Second
-	// checkInterval is how often a follower looks at the members.
+	// checkInterval is how often a follower checks whether the members have changed.
 	checkInterval = 500 * time.Millisecond
-	// maxUntaken bounds the changes of all logs that a follower has not taken yet.
+	// maxUntaken limits the changes, across all logs, that have been requested but not yet delivered.
 	maxUntaken = 16 * pageSize
 )
 
-// follower reads the logs of several nodes together. Each is asked for one page
-// at a time, and for the next when that was handed over.
+// follower reads the logs of several nodes together. It requests one page at a time from each log, and the next only
+// after that page was delivered.
 type follower struct {
 	n         *Server
 	f         *Follow
 	latest    *latestVersions
 	plan      logPlan
 	logs      []*cursor
-	canonical bool   // of logs, if fresh
-	fresh     bool   // no shard has moved since canonical was found out
-	text      []byte // of logs as they were, if only places have changed since
+	canonical bool   // cached result of isCanonical for logs; valid while fresh is true
+	fresh     bool   // no shard has moved between logs since canonical was computed
+	text      []byte // cached encoding of logs; nil if more than their places has changed
 
-	answers  chan logAnswer // with room for all that are asked at once
-	upToDate bool           // Each was told that there is nothing more
+	answers  chan logAnswer // buffered for all requests that can be pending at once
+	upToDate bool           // Each has been called with nil since the last change
 	beat     time.Time
 }
 
-// cursor is a part with what is asked of its node.
+// cursor is the follower's place in one log, with its pending request.
 type cursor struct {
 	logPart
-	asked     *persistence.FeedQuery // under way
-	unplanned bool                   // its shards stayed because of that
-	caughtUp  bool                   // there was nothing more
+	asked     *persistence.FeedQuery // the pending request, or nil
+	unplanned bool                   // replan skipped this cursor because of the pending request
+	caughtUp  bool                   // the last page reached the end of the log
 }
 
 type logAnswer struct {
@@ -55,8 +55,7 @@ type logAnswer struct {
 	err  error
 }
 
-// followCluster reads the logs of those who own the users; errSwitch when this
-// node's own is enough.
+// followCluster reads the logs of the users' owners. It returns errSwitch once the local log is sufficient.
 func (n *Server) followCluster(ctx context.Context, f *Follow, latest *latestVersions) error {
 	w := &follower{n: n, f: f, latest: latest, answers: make(chan logAnswer, 4*maxLogs)}
 	w.plan.self = n.peers.Node.ID
@@ -81,7 +80,7 @@ func (n *Server) followCluster(ctx context.Context, f *Follow, latest *latestVer
 	}
 }
 
-// open finds the logs of the position to go on from.
+// open creates the cursors for the position from which the follower starts.
 func (w *follower) open() error {
 	t := w.n.peers.Node.Table()
 	after := w.f.After
@@ -121,8 +120,8 @@ func (w *follower) open() error {
 	return nil
 }
 
-// turn decides whose logs are read, asks for what is wanted and says that there
-// is nothing more. It tells whether the follower has all that it asked for.
+// turn runs one round: it chooses the logs to read, requests pages, and notifies the caller if all logs are caught up.
+// It reports whether a follower that is not Live has finished.
 func (w *follower) turn() (done bool, err error) {
 	now := w.n.peers.Node.Now()
 	if t := w.n.peers.Node.Table(); w.plan.due(t, now) {
@@ -150,8 +149,8 @@ func (w *follower) turn() (done bool, err error) {
 	return false, w.f.Each(nil)
 }
 
-// localOnly says whether this node's own log is all that is read, and leaves the
-// position to go on from in it.
+// localOnly reports whether the follower reads only the local log and that log covers all users. If so, it stores the
+// position for followLocal in w.f.After.
 func (w *follower) localOnly() bool {
 	c := w.logs[0]
 	if len(w.logs) != 1 || c.from != persistence.FeedAfter || c.asked != nil || memberOf(c.node) != w.plan.self || !w.n.complete() {
@@ -161,8 +160,8 @@ func (w *follower) localOnly() bool {
 	return true
 }
 
-// replan moves shards to the nodes that are to be read for them, but for those
-// of which a page is under way.
+// replan moves each shard to the log from which it should now be read. Cursors with a pending request are left for
+// later.
 func (w *follower) replan(t *topology.Table, now time.Time) error {
 	if t.Hash() != w.plan.hash {
 		w.plan.hash, w.plan.changed = t.Hash(), w.n.peers.Node.AssignedAt()
@@ -194,8 +193,8 @@ func (w *follower) replan(t *topology.Table, now time.Time) error {
 	return w.plan.check(t, answered, now)
 }
 
-// mergeLogs joins logs of one node that stand at the same place and, where there are
-// too many, those that do not: what lies between comes again.
+// mergeLogs joins cursors that are at the same place in the same node's log. If there are more than maxLogs cursors, it
+// also joins those at different places, and the changes between them are delivered again.
 func (w *follower) mergeLogs() {
 	for i := 0; i < len(w.logs); i++ {
 		for j := len(w.logs) - 1; j > i; j-- {
@@ -217,8 +216,8 @@ func (w *follower) mergeLogs() {
 	}
 }
 
-// nextLog is where the next log of the same node stands that is further; wait
-// says that another is less far, and comes first.
+// nextLog returns the place of the nearest cursor ahead of c in the same node's log, or 0. wait is true if another
+// cursor in that log is behind c and must catch up first.
 func (w *follower) nextLog(c *cursor) (until uint64, wait bool) {
 	if !c.placed() {
 		return 0, false
@@ -235,7 +234,7 @@ func (w *follower) nextLog(c *cursor) (until uint64, wait bool) {
 	return until, false
 }
 
-// ask asks every node for the next page that is not under way.
+// ask requests the next page for each cursor that has no pending request and need not wait.
 func (w *follower) ask(now time.Time) {
 	starting := slices.ContainsFunc(w.logs, func(c *cursor) bool { return c.from == persistence.FeedNewest })
 	room := cap(w.answers)
@@ -283,11 +282,11 @@ func (w *follower) send(c *cursor, until uint64, look time.Duration) {
 	})
 }
 
-// take hands over a page and moves on in its log.
+// take handles a node's answer: it advances the cursor and delivers the page's changes.
 func (w *follower) take(a *logAnswer) error {
 	c, q := a.of, a.of.asked
 	c.asked = nil
-	if c.unplanned { // before it is asked again: a quiet log is asked nearly always
+	if c.unplanned { // replan now, because an idle log almost always has a long poll pending
 		c.unplanned, w.plan.nextCheck = false, time.Time{}
 	}
 	var part persistence.FeedPart
@@ -337,7 +336,7 @@ func (w *follower) take(a *logAnswer) error {
 	return w.deliver(before, at, part.Changes)
 }
 
-// meet joins a log with the one of the same node up to whose place it was read.
+// meet joins c with the other cursor of the same log whose place, until, c has now reached.
 func (w *follower) meet(c *cursor, until uint64) {
 	for i, o := range w.logs {
 		if o != c && o.node == c.node && o.placed() && o.at == until && o.asked == nil {
@@ -348,7 +347,7 @@ func (w *follower) meet(c *cursor, until uint64) {
 	}
 }
 
-// snapshot is where the follower stands.
+// snapshot returns an immutable copy of the follower's current places in all logs.
 func (w *follower) snapshot() *logs {
 	l := &logs{tenant: w.f.Tenant, parts: make([]logPart, len(w.logs))}
 	for i, c := range w.logs {
@@ -370,11 +369,11 @@ func (w *follower) snapshot() *logs {
 	return l
 }
 
-// deliver hands changes over. The position of each but the last is in the log
-// that they came from, the last one's is where the follower stands now.
+// deliver passes a page's changes to Each. The position of each change is the snapshot before, advanced in the cursor
+// with index at. The last change gets the follower's current position.
 func (w *follower) deliver(before *logs, at int, items []persistence.FeedItem) error {
 	if len(before.parts) > maxLogs {
-		return errUnreachable // a member goes, and another has come
+		return errUnreachable // too many logs for a position, while one member replaces another
 	}
 	changes := make([]Change, len(items))
 	for i := range items {

@@ -12,17 +12,15 @@ import (
 )
 
 const (
-	// catchUpTime is how long a shard is still read where it was after the members
-	// have changed, if that is possible: a new holder has the earlier
-	// changes only when the nodes have compared.
+	// catchUpTime is how long after a change of members a shard is still read from its old node, if possible. A new
+	// replica has the earlier changes only after the nodes have compared their data.
 	catchUpTime = 150 * time.Second
-	// retrySilent is how long a node is left alone that did not answer.
+	// retrySilent is how long a follower avoids a node that did not answer.
 	retrySilent = 5 * time.Second
-	// stuckTime is how long a follower waits where nobody who holds some users
-	// answers.
+	// stuckTime is how long a follower keeps trying while no replica of some shard answers.
 	stuckTime = 10 * time.Second
-	// marksFor is how long a node that is no member is named in tokens, in
-	// positions: longer than the feed is kept.
+	// marksFor is how long a position keeps the mark of a former member, in log position units. It exceeds the feed's
+	// retention.
 	marksFor = uint64(96*time.Hour/time.Millisecond) << 20
 )
 
@@ -30,14 +28,14 @@ func byNode(a, b persistence.FeedMark) int { return cmp.Compare(a.Node, b.Node) 
 
 func sameNode(a, b persistence.FeedMark) bool { return a.Node == b.Node }
 
-// joinMarks has of each node the higher mark.
+// joinMarks returns the marks of the nodes in a or b, with the higher mark for a node in both.
 func joinMarks(a, b []persistence.FeedMark) []persistence.FeedMark {
 	all := append(slices.Clone(a), b...)
 	slices.SortFunc(all, func(a, b persistence.FeedMark) int { return cmp.Or(byNode(a, b), -cmp.Compare(a.Seen, b.Seen)) })
 	return slices.CompactFunc(all, sameNode)
 }
 
-// meetMarks has the nodes that both have, with the lower mark.
+// meetMarks returns the lower mark of each node that is in both a and b.
 func meetMarks(a, b []persistence.FeedMark) (both []persistence.FeedMark) {
 	for _, m := range a {
 		if i, ok := slices.BinarySearchFunc(b, m, byNode); ok {
@@ -47,15 +45,14 @@ func meetMarks(a, b []persistence.FeedMark) (both []persistence.FeedMark) {
 	return both
 }
 
-// useless says whether a mark is of a node that is no member and whose feed no
-// longer reaches back to it, as far as can be told at a position of today.
+// useless reports whether m belongs to a former member and is older than marksFor. today is a current log position.
 func useless(t *topology.Table, m persistence.FeedMark, today uint64) bool {
 	_, member := t.Member(memberOf(m.Node))
 	return !member && m.Seen+marksFor < today
 }
 
-// moved is the place in another node's log for some shards of a part: where the
-// reader knows the other log up to, or, where it knows nothing, its beginning.
+// moved returns a part that continues some of p's shards in the log of the node to. It starts at p's mark for that
+// node, or at the beginning of the log if there is none.
 func (p *logPart) moved(to uint64, shards shard.Set) logPart {
 	next := logPart{node: to, from: p.from, shards: shards, marks: p.marks}
 	if p.placed() {
@@ -69,24 +66,24 @@ func (p *logPart) moved(to uint64, shards shard.Set) logPart {
 	return next
 }
 
-// merge adds the shards of another part of the same node. The part stays where it stands.
+// merge adds the shards of q, another part of the same node's log. p's place does not change.
 func (p *logPart) merge(q *logPart) {
 	p.shards.Join(&q.shards)
 	p.marks = meetMarks(p.marks, q.marks)
 }
 
-// logPlan decides whose logs a follower reads.
+// logPlan decides from which node's log a follower reads each shard.
 type logPlan struct {
 	self      string
-	silent    map[string]time.Time // members that did not answer, until when they are left alone
-	hash      uint64               // of the table that was followed last
-	changed   time.Time            // since when this node has it
-	stuck     time.Time            // since when nobody answers for some shard; zero: somebody does
-	complete  bool                 // every shard is read where it is to be
-	nextCheck time.Time            // when to look again while not
+	silent    map[string]time.Time // members that did not answer, and until when to avoid them
+	hash      uint64               // hash of the shard table that was last planned for
+	changed   time.Time            // when that table's assignment took effect on this node
+	stuck     time.Time            // since when no replica of some shard has answered; zero otherwise
+	complete  bool                 // every shard is read from its preferred node
+	nextCheck time.Time            // when to plan again, while complete is false
 }
 
-// due says whether there is something to decide.
+// due reports whether the follower must plan again. It also ends the back-offs that have expired.
 func (l *logPlan) due(t *topology.Table, now time.Time) bool {
 	due := t.Hash() != l.hash || !l.complete && !now.Before(l.nextCheck)
 	for id, until := range l.silent {
@@ -101,7 +98,7 @@ func (l *logPlan) due(t *topology.Table, now time.Time) bool {
 	return due
 }
 
-// backOff leaves a member alone for a while.
+// backOff avoids a member for retrySilent.
 func (l *logPlan) backOff(id string, now time.Time) {
 	if l.silent == nil {
 		l.silent = map[string]time.Time{}
@@ -110,8 +107,8 @@ func (l *logPlan) backOff(id string, now time.Time) {
 	l.complete, l.nextCheck = false, now
 }
 
-// first is who is best read for a shard; false where nobody who holds it
-// answers.
+// first returns the preferred member to read a shard from: this node if all is true, otherwise the first replica that
+// is not silent. It reports false if there is none.
 func (l *logPlan) first(t *topology.Table, all bool, shard uint16) (topology.Member, bool) {
 	if all {
 		return t.Member(l.self)
@@ -130,7 +127,8 @@ func (l *logPlan) first(t *topology.Table, all bool, shard uint16) (topology.Mem
 
 func (l *logPlan) isSilent(id string) bool { return !l.silent[id].IsZero() }
 
-// reader is who is to be read for a shard that a part has. here is the member of the part.
+// reader returns the store from which to read one of p's shards, and false if no replica answers. here is the ID of the
+// member that p reads now.
 func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, here string, now time.Time) (uint64, bool) {
 	best, ok := l.first(t, all, shard)
 	if !ok || best.ID == here {
@@ -149,7 +147,7 @@ func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, 
 		return to, true
 	}
 	var newest uint64
-	for _, m := range t.ReplicaSet(shard) { // the best known log repeats least
+	for _, m := range t.ReplicaSet(shard) { // the highest mark causes the fewest repeated changes
 		id, valid := storeOf(m.ID)
 		if seen, ok := p.mark(id); valid && ok && seen > newest && !l.isSilent(m.ID) {
 			newest, to = seen, id
@@ -158,7 +156,7 @@ func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, 
 	return to, true
 }
 
-// begin gives all shards to who is to be read for them.
+// begin returns the initial parts, with each shard assigned to its preferred node.
 func (l *logPlan) begin(t *topology.Table, from persistence.FeedFrom) []logPart {
 	all := t.HoldsAll(l.self)
 	var parts []logPart
@@ -172,10 +170,10 @@ func (l *logPlan) begin(t *topology.Table, from persistence.FeedFrom) []logPart 
 	return parts
 }
 
-// give puts a shard into the part of a node. A new part begins at from.
+// give adds a shard to a node's part. If there is no such part, it appends one that starts at from.
 func give(parts []logPart, node uint64, from persistence.FeedFrom, shard uint16) []logPart {
 	i := 0
-	for i < len(parts) && parts[i].node != node { // by index: a part is large to copy
+	for i < len(parts) && parts[i].node != node { // by index, to avoid copying the large parts
 		i++
 	}
 	if i == len(parts) {
@@ -185,7 +183,8 @@ func give(parts []logPart, node uint64, from persistence.FeedFrom, shard uint16)
 	return parts
 }
 
-// split gives the parts that a part becomes: the first one is what stays.
+// split divides p's shards among the nodes from which they should now be read. The part that stays with p's node, if
+// any, comes first. It reports false if some shard has no replica that answers.
 func (l *logPlan) split(t *topology.Table, p *logPart, now time.Time) ([]logPart, bool) {
 	all, here, answered := t.HoldsAll(l.self), memberOf(p.node), true
 	var groups []logPart
@@ -207,7 +206,8 @@ func (l *logPlan) split(t *topology.Table, p *logPart, now time.Time) ([]logPart
 	return parts, answered
 }
 
-// check is the error of a follower that cannot go on by a table.
+// check returns an error if the follower cannot continue: there are too many owners, or some shard has been unreadable
+// for stuckTime.
 func (l *logPlan) check(t *topology.Table, answered bool, now time.Time) error {
 	owners := 0
 	for i := range t.Members {
@@ -228,5 +228,5 @@ func (l *logPlan) check(t *topology.Table, answered bool, now time.Time) error {
 	return nil
 }
 
-// errUnreachable refuses a feed of which a part cannot be read anywhere.
+// errUnreachable is returned when some part of the feed cannot be read from any node.
 var errUnreachable = messages.ErrMoved.With("no node that holds some of the users answers: go on with the same token").After(time.Second)

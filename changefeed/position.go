@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// maxLogs bounds the logs that are read together, and so the nodes that keep
-	// users in a cluster whose feed can be followed.
+	// maxLogs limits the logs that one follower reads together. The feed of a cluster with more presence nodes cannot
+	// be followed.
 	maxLogs = 64
-	// maxLogNodes bounds the nodes that one position names.
+	// maxLogNodes limits the nodes named in one position.
 	maxLogNodes = 2 * maxLogs
 
 	positionVersion = 3
@@ -32,43 +32,41 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Position is where a reader stands in a tenant's feed. Its text is what clients
-// keep; the zero Position stands before the first change ever.
+// Position is a reader's place in a tenant's feed. Clients keep its String form. The zero Position is before the first
+// change ever made.
 type Position struct {
-	one  persistence.Token // in one log that has everything
-	many *logs             // in several
-	part int               // of many, which stands at at; negative: none
+	one  persistence.Token // the place in a single log that covers all users
+	many *logs             // the places in several logs; if set, one is unused
+	part int               // index of the part of many whose place is replaced by at; negative if none
 	at   uint64
-	ends persistence.FeedFrom // FeedOldest or FeedNewest: nowhere yet
+	ends persistence.FeedFrom // FeedOldest or FeedNewest for FromStart and FromNow; otherwise 0
 }
 
-// FromNow and FromStart are where readers without a position begin: after the
-// newest change, and before the oldest that is kept.
+// FromNow and FromStart are the starting points for readers without a position: after the newest change, and before the
+// oldest retained change.
 var (
 	FromNow   = Position{ends: persistence.FeedNewest}
 	FromStart = Position{ends: persistence.FeedOldest}
 )
 
-// logs are places in the logs of several nodes, which have all shards together.
-// It is not changed once made.
+// logs is an immutable set of places in several nodes' logs, which together cover all shards.
 type logs struct {
 	tenant    presence.TenantID
 	parts     []logPart
-	canonical bool   // every shard is read from who owns it among the parts' nodes
-	text      []byte // what encode gives, for the positions of all changes of a page
+	canonical bool   // each shard is in the part of its owner according to ownersOf
+	text      []byte // cached result of encode, shared by the positions of a page's changes
 }
 
-// logPart is a place in the log of one node, for some shards. There may be
-// several of one node.
+// logPart is a place in one node's log for some shards. A node may have several parts.
 type logPart struct {
-	node   uint64 // identity of its store
+	node   uint64 // the ID of the node's store
 	from   persistence.FeedFrom
 	at     uint64
-	marks  []persistence.FeedMark // of other nodes, by rising node
+	marks  []persistence.FeedMark // how far other nodes' logs are known, sorted by node
 	shards shard.Set
 }
 
-// mark is the position up to which the reader knows a node's log.
+// mark returns the position up to which the reader has seen another node's log.
 func (p *logPart) mark(node uint64) (uint64, bool) {
 	i, ok := slices.BinarySearchFunc(p.marks, node, func(m persistence.FeedMark, node uint64) int { return cmp.Compare(m.Node, node) })
 	if !ok {
@@ -77,12 +75,12 @@ func (p *logPart) mark(node uint64) (uint64, bool) {
 	return p.marks[i].Seen, true
 }
 
-// placed says whether the part has a position yet.
+// placed reports whether p.at is set. If not, the part starts at one end of the log.
 func (p *logPart) placed() bool {
 	return p.from == persistence.FeedAfter || p.from == persistence.FeedSeen
 }
 
-// memberOf is the member whose store has an identity, storeOf the reverse.
+// memberOf returns the member ID for a store ID. storeOf is its inverse.
 func memberOf(store uint64) string { return "n" + strconv.FormatUint(store, 36) }
 
 func storeOf(member string) (uint64, bool) {
@@ -93,7 +91,7 @@ func storeOf(member string) (uint64, bool) {
 	return n, err == nil && n != 0
 }
 
-// ownersOf are the owners of all shards if these nodes are there.
+// ownersOf returns the shard table of a cluster that consists of the parts' nodes.
 func ownersOf(parts []logPart) *topology.Table {
 	list := make([]topology.Member, len(parts))
 	for i := range parts {
@@ -102,7 +100,8 @@ func ownersOf(parts []logPart) *topology.Table {
 	return topology.NewTable(0, list)
 }
 
-// isCanonical tells whether the nodes of the parts say which shards each has.
+// isCanonical reports whether each part has exactly the shards that ownersOf assigns to its node. The encoding can then
+// omit the shards.
 func isCanonical(parts []logPart) bool {
 	t := ownersOf(parts)
 	if len(t.Members) != len(parts) {
@@ -122,7 +121,7 @@ func isCanonical(parts []logPart) bool {
 	return true
 }
 
-// String is what ParsePosition reads; empty for a position that is nowhere yet.
+// String encodes p for ParsePosition. It returns "" for FromNow, FromStart and the zero Position.
 func (p Position) String() string {
 	if p.many == nil {
 		return p.one.String()
@@ -134,7 +133,7 @@ func (p Position) String() string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
 }
 
-// setPlace changes where a part stands in what encode gave.
+// setPlace overwrites one part's place in text, which encode produced.
 func setPlace(text []byte, part int, from persistence.FeedFrom, at uint64) {
 	nodes := int(text[positionHead-1])
 	place := text[positionHead+16*nodes+1+part*(partHead+bitBytes(nodes))+1:]
@@ -142,13 +141,12 @@ func setPlace(text []byte, part int, from persistence.FeedFrom, at uint64) {
 	binary.BigEndian.PutUint64(place[1:], at)
 }
 
-// bitBytes is how many bytes have a bit for each of n.
+// bitBytes returns the number of bytes needed for n bits.
 func bitBytes(n int) int { return (n + 7) / 8 }
 
-// encode is [version][tenant][count] and of each node [number][mark], [count] and
-// of each part [node][from][at][a bit for each node that it has a mark of], and
-// who has which shards. Of a node there is one mark, the lowest, as a mark for each
-// part would make the text grow with the square of the nodes.
+// encode returns the binary form of l: the version, the tenant, the counted list of nodes (ID, mark), the counted list
+// of parts (node index, from, at, bitmap of the nodes it has marks for), and the assignment of shards to parts. Each
+// node has only one mark, the lowest; with one per part the size would grow quadratically.
 func (l *logs) encode() []byte {
 	nodes := nodesOf(l.parts)
 	b := append([]byte{positionVersion}, l.tenant[:]...)
@@ -167,9 +165,8 @@ func (l *logs) encode() []byte {
 	return appendShards(append(b, 1), l.parts)
 }
 
-// nodesOf are the nodes that parts name, by rising number, with the lowest mark of
-// each, or 0: those that are read and, as many as there is room for, those of which
-// the most is known.
+// nodesOf returns the nodes that the parts read or have marks for, sorted by ID, each with its lowest mark or 0. If
+// there are more than maxLogNodes, it omits the unread nodes with the lowest marks.
 func nodesOf(parts []logPart) []persistence.FeedMark {
 	var read, known []persistence.FeedMark
 	for i := range parts {
@@ -210,8 +207,7 @@ func (p *logPart) append(b []byte, nodes []persistence.FeedMark) []byte {
 	return b
 }
 
-// appendShards writes of every shard the number of its part, the lowest bits of
-// all first.
+// appendShards encodes each shard's part index as a series of shard bitmaps, one per bit, lowest bit first.
 func appendShards(b []byte, parts []logPart) []byte {
 	for bit := range bits.Len(uint(len(parts) - 1)) {
 		var set shard.Set
@@ -225,7 +221,7 @@ func appendShards(b []byte, parts []logPart) []byte {
 	return b
 }
 
-// ParsePosition reads exactly what String writes; all else is
+// ParsePosition decodes the result of Position.String. For any other input it returns an error that wraps
 // persistence.ErrToken.
 func ParsePosition(s string) (Position, error) {
 	one, err := persistence.ParseToken(s)
@@ -253,8 +249,8 @@ func ParsePosition(s string) (Position, error) {
 	return Position{many: l, part: -1}, nil
 }
 
-// positionReader takes a position apart. A missing part reads as zero: the
-// caller writes it again and compares.
+// positionReader decodes a position. Missing bytes read as zero; ParsePosition detects that by encoding the result
+// again and comparing.
 type positionReader struct{ rest []byte }
 
 func (r *positionReader) take(n int) []byte {
@@ -324,7 +320,7 @@ func (r *positionReader) part(p *logPart, nodes []persistence.FeedMark) bool {
 	return true
 }
 
-// shards fills in which shards each part has.
+// shards reads the assignment of shards to l's parts and reports whether it is valid.
 func (r *positionReader) shards(l *logs) bool {
 	switch r.byte() {
 	case 0:
@@ -352,8 +348,7 @@ func (r *positionReader) shards(l *logs) bool {
 	return false
 }
 
-// derive gives every part the shards that its node owns among those of the
-// parts; false if two are of one node.
+// derive assigns the shards of a canonical position to its parts. It reports false if two parts have the same node.
 func (l *logs) derive() bool {
 	t := ownersOf(l.parts)
 	if len(t.Members) != len(l.parts) {

@@ -17,26 +17,25 @@ import (
 )
 
 const (
-	// maxReads bounds the reads of this node's log for others at one time,
-	// maxWaits those and the followers that wait for something to come.
+	// maxReads limits the concurrent disk reads for Serve. maxWaits limits all requests in progress, including long
+	// polls.
 	maxReads, maxWaits = 64, 4096
-	// pageBytes bounds one page.
+	// pageBytes limits the size of one page.
 	pageBytes = 64 << 10
-	// maxLongPoll bounds how long a read waits for something to come.
+	// maxLongPoll limits how long a read waits for a new change.
 	maxLongPoll = 5 * time.Second
-	// maxMarks bounds the marks of one page.
+	// maxMarks limits the number of marks in one page.
 	maxMarks = 64
 )
 
-// Peers is what a server needs to read the logs of other nodes.
+// Peers gives a Server access to the other nodes.
 type Peers struct {
 	Node    *cluster.Node
 	Panics  *panics.Log
-	Dropped func() // counts an answer that makes no sense
+	Dropped func() // counts an invalid answer
 }
 
-// Join lets followers read the logs of other nodes. It is called once, before the first
-// Follow and the first Serve.
+// Join lets followers read the logs of other nodes. Call it once, before the first Follow or Serve.
 func (n *Server) Join(p Peers) { n.peers = &p }
 
 // Register makes node pass requests for its log to Serve. Call it after Join and before the node joins others.
@@ -44,7 +43,7 @@ func (n *Server) Register(node *cluster.Node) {
 	cluster.Handle(node, func(_ string, m *messages.FeedRead, reply func(proto.Message)) { n.Serve(m, reply) })
 }
 
-// Close refuses other nodes and waits until what they asked has ended.
+// Close makes Serve refuse new requests, and waits for those in progress.
 func (n *Server) Close() {
 	n.mu.Lock()
 	n.closed = true
@@ -53,7 +52,7 @@ func (n *Server) Close() {
 	n.serving.Wait()
 }
 
-// Serve reads this node's log for another node, or for itself. It does not wait.
+// Serve answers a request for a page of this node's log, from another node or this one. It does not block.
 func (n *Server) Serve(m *messages.FeedRead, reply func(proto.Message)) {
 	q, err := parseQuery(m)
 	if err == nil {
@@ -72,7 +71,8 @@ func (n *Server) Serve(m *messages.FeedRead, reply func(proto.Message)) {
 	}()
 }
 
-// begin takes one of the places of those who read for others, or wait.
+// begin admits a request, unless the server is closed or already has maxWaits requests. If it returns nil, end must be
+// called.
 func (n *Server) begin() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,15 +94,14 @@ func (n *Server) end() {
 	n.serving.Done()
 }
 
-// tryRead is read, or a refusal where that panics.
+// tryRead calls read and turns a panic into a page with an error.
 func (n *Server) tryRead(ctx context.Context, q persistence.FeedQuery) (page *messages.FeedPage) {
 	page = &messages.FeedPage{Error: messages.StatusOf(messages.ErrInternal)}
 	defer n.peers.Panics.One("the change feed")
 	return n.read(ctx, q)
 }
 
-// read gives what there is after a position, and waits for it while the context
-// lasts.
+// read returns the changes after q's position. If there are none, it waits for one until ctx ends.
 func (n *Server) read(ctx context.Context, q persistence.FeedQuery) *messages.FeedPage {
 	for {
 		part, err := n.readOnce(q)
@@ -157,10 +156,10 @@ func toMessage(p *persistence.FeedPart) *messages.FeedPage {
 	return m
 }
 
-// errInvalidPage is said of a page that no node should send.
+// errInvalidPage is the error for a malformed page from another node.
 var errInvalidPage = messages.ErrInternal.With("a node has sent a page of the feed that makes no sense")
 
-// parsePage reads a page for a query; what does not answer it is errInvalidPage.
+// parsePage decodes the answer to q. It returns errInvalidPage if the page is malformed or does not match q.
 func parsePage(m *messages.FeedPage, q *persistence.FeedQuery) (p persistence.FeedPart, err error) {
 	if m.Resync {
 		return p, persistence.ErrResync

@@ -1,12 +1,11 @@
-// Package changefeed reads the change feed for those who follow a tenant's users.
+// Package changefeed serves the change feed: the stream of visible presence changes of a tenant's users.
 //
-// Each node keeps a log of the visible changes of its users, which package persistence
-// writes. Where one node holds every user a follower reads that one log; otherwise a
-// follower reads the logs of the users' owners together, and its position names a place in
-// each. Live updates to watchers do not pass here.
+// Each node keeps a log of its users' visible changes, which package persistence writes. If one node holds every user,
+// a follower reads that node's log. Otherwise it reads the logs of the users' owners together, and its position has a
+// place in each. Live updates to watchers do not go through this package.
 //
-// Promise: a follower that goes on from the position of the last change that it was given,
-// at any node, is given every later change at least once, or is told to begin anew.
+// A follower that resumes from the position of the last change it received, at any node, gets every later change at
+// least once, or gets ErrResync.
 package changefeed
 
 import (
@@ -20,8 +19,7 @@ import (
 	"rollcall/presence"
 )
 
-// Log is this node's log of visible changes. *persistence.Store is the real one; tests put
-// a failing one before it.
+// Log is this node's log of visible changes. *persistence.Store implements it.
 type Log interface {
 	Changes(t presence.TenantID, after persistence.Token, limit int) ([]persistence.Change, persistence.Token, error)
 	FeedWait(ctx context.Context, t presence.TenantID, after persistence.Token) error
@@ -31,34 +29,32 @@ type Log interface {
 	FeedArrived(ctx context.Context, t presence.TenantID, after uint64) error
 }
 
-// ErrResync says that changes may be missing between a follower's token and
-// what the feed still holds: read the present state and go on from the end.
+// ErrResync means that changes after a follower's position may be missing from the feed. The follower must read the
+// current state and continue from the end of the feed.
 var ErrResync = persistence.ErrResync
 
-// ErrTooManyNodes says that more nodes keep users than a follower can read
-// together.
+// ErrTooManyNodes means that the cluster has more presence nodes than a follower can read together.
 var ErrTooManyNodes = errors.New("changefeed: more than 64 nodes keep users: their changes cannot be followed together")
 
-// Server reads the change feed for the followers of tenants. A follower takes its own
-// time: the server holds its position and at most a page of each node. Where this node
-// holds every user it reads its own log, otherwise those of the users' owners.
+// Server reads the change feed for tenants' followers. Each follower reads at its own pace; the server buffers only its
+// position and at most one page per node.
 type Server struct {
 	log       Log
 	perTenant int
-	peers     *Peers // nil: this node is alone
+	peers     *Peers // nil until Join is called
 
-	ctx     context.Context // of what is read for others; ends with Close
+	ctx     context.Context // context of the reads that Serve runs; cancelled by Close
 	cancel  context.CancelFunc
 	serving sync.WaitGroup
-	reads   chan struct{} // for others, under way
+	reads   chan struct{} // semaphore that limits Serve's concurrent disk reads
 
 	mu        sync.Mutex
 	followers map[presence.TenantID]int
-	waits     int // of others, for such a read and for something to come
+	waits     int // number of Serve requests in progress, including long polls
 	closed    bool
 }
 
-// New allows each tenant so many followers at once.
+// New returns a Server that allows up to perTenant concurrent followers for each tenant.
 func New(log Log, perTenant int) *Server {
 	n := &Server{
 		log: log, perTenant: perTenant, reads: make(chan struct{}, maxReads), followers: make(map[presence.TenantID]int),
@@ -67,7 +63,7 @@ func New(log Log, perTenant int) *Server {
 	return n
 }
 
-// pageSize is how many changes a follower is handed at once at most.
+// pageSize is the largest number of changes passed to a follower in one call.
 const pageSize = 256
 
 // Change is one visible change of a user's presence.
@@ -75,34 +71,36 @@ type Change struct {
 	User     presence.UserID
 	State    presence.State
 	Version  presence.Version
-	Late     bool     // it comes after a newer one of the same user
-	Position Position // just after it
+	Late     bool     // a newer change of the same user was delivered before this one
+	Position Position // the position just after this change
 }
 
-// Follow is what one follower asks for.
+// Follow describes one follower's request.
 type Follow struct {
 	Tenant presence.TenantID
 	After  Position
-	Live   bool          // go on with what is still to come
-	Beat   time.Duration // when Live: how often Each is called with nothing while there is nothing, first at once
+	Live   bool          // keep waiting for new changes after catching up
+	Beat   time.Duration // if Live, the interval at which Each is called with nil while idle
 	Each   func([]Change) error
 
-	// CaughtUp, if set, is given the position whenever there is nothing newer: before Each is
-	// called with nothing, and at the end.
+	// CaughtUp, if set, is called with the current position whenever there is no newer change: before each call of Each
+	// with nil, and before a request that is not Live ends.
 	CaughtUp func(Position)
 }
 
-// errSwitch ends one way of reading where the other has become right.
+// errSwitch tells Follow to switch between reading the local log and reading the cluster's logs.
 var errSwitch = errors.New("changefeed: read the other way")
 
-// Follow hands over the changes after a position, in the caller's goroutine,
-// until there is no more or, when Live, until the context ends. Versions of one
-// user rise but for those that are Late: another node took it at a time when two
-// served the user, or it is told again after a change of nodes. That is known as
-// long as the user is among the last 4,096 that changed. It returns Each's first error,
-// ErrResync when changes may be missing, persistence.ErrToken for a position of
-// another tenant, ErrOverloaded when the tenant has too many followers, ErrMoved
-// when nobody who holds some users answers, and ErrTooManyNodes.
+// Follow passes the changes after f.After to f.Each, in the caller's goroutine. It returns when there are no more or,
+// if f.Live is set, when ctx ends. A live follower gets a call with nil as soon as it has caught up.
+//
+// A user's versions increase, except for changes marked Late. Those occur when two nodes served the user at once, or
+// when changes are repeated after the members changed. Late is reliable while the user is among the last 4,096 that
+// changed.
+//
+// Follow returns the first error of Each, ErrResync if changes may be missing, persistence.ErrToken for a position of
+// another tenant, ErrOverloaded if the tenant has too many followers, ErrMoved if no replica of some users answers, or
+// ErrTooManyNodes.
 func (n *Server) Follow(ctx context.Context, f Follow) error {
 	if !n.enter(f.Tenant) {
 		return messages.ErrOverloaded.With("the tenant has as many followers as may be at once")
@@ -122,13 +120,12 @@ func (n *Server) Follow(ctx context.Context, f Follow) error {
 	}
 }
 
-// complete says whether this node's log has the changes of all users.
+// complete reports whether this node's log has the changes of all users.
 func (n *Server) complete() bool {
 	return n.peers == nil || n.peers.Node.Table().HoldsAll(n.peers.Node.ID)
 }
 
-// followLocal reads this node's log; errSwitch when that has not everything any
-// more.
+// followLocal reads this node's log. It returns errSwitch once that log no longer covers all users.
 func (n *Server) followLocal(ctx context.Context, f *Follow, latest *latestVersions) error {
 	switch f.After.ends {
 	case persistence.FeedNewest:
@@ -174,12 +171,11 @@ func changesIn(page []persistence.Change) []Change {
 	return out
 }
 
-// completeInterval is how often it is looked whether this node's log is still whole.
+// completeInterval is how often a waiting follower checks that the local log still covers all users.
 const completeInterval = time.Second
 
-// wait returns when there is something after the position, or this node's log
-// may not be whole any more. It calls Each at once, so that the follower knows
-// that it is up to date, and then every Beat.
+// wait blocks until there is a change after the follower's position, or the local log no longer covers all users. It
+// calls Each with nil at once, to signal that the follower is up to date, and then every Beat.
 func (n *Server) wait(ctx context.Context, f *Follow) error {
 	for next := time.Now(); n.complete(); {
 		if !time.Now().Before(next) {
@@ -221,16 +217,15 @@ func (n *Server) leave(t presence.TenantID) {
 	}
 }
 
-// latestUsers bounds one generation of latestVersions; there are two.
+// latestUsers is the capacity of each of the two maps in latestVersions.
 const latestUsers = 4096
 
-// latestVersions remembers the newest version handed over of the users that changed last.
+// latestVersions remembers the newest delivered version of each recently changed user.
 type latestVersions struct {
 	recent, older map[presence.UserID]presence.Version
 }
 
-// filter leaves the changes that were not handed over just before, in the same
-// memory, and says which are late.
+// filter removes the changes whose version was just delivered, and marks older ones as Late. It reuses page's memory.
 func (l *latestVersions) filter(page []Change) []Change {
 	kept := page[:0]
 	for _, c := range page {
