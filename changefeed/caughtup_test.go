@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A follower that was given no change yet has a position, from which every node goes on.
-func TestPositionWithoutAChange(t *testing.T) {
-	for _, nodes := range []int{3, 5} { // one log has everything, and none has
+// A follower that has received no change yet still has a position, from which any node can continue.
+func TestFollowerHasAPositionBeforeItsFirstChange(t *testing.T) {
+	for _, nodes := range []int{3, 5} { // with 3 nodes every log covers all users; with 5 none does
 		inFeedNet(t, nodes, func(n *feedNet) {
 			time.Sleep(2 * time.Minute) // the nodes compare their logs
 			all, users, at := n.someNodes(), usersOf(10), FromNow

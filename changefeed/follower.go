@@ -153,7 +153,7 @@ func (w *follower) turn() (done bool, err error) {
 // position for followLocal in w.f.After.
 func (w *follower) localOnly() bool {
 	c := w.logs[0]
-	if len(w.logs) != 1 || c.from != persistence.FeedAfter || c.asked != nil || memberOf(c.node) != w.plan.self || !w.n.complete() {
+	if len(w.logs) != 1 || c.from != persistence.FeedAfter || c.asked != nil || topology.IDOf(c.node) != w.plan.self || !w.n.complete() {
 		return false
 	}
 	w.f.After = Position{one: persistence.TokenOf(w.f.Tenant, c.node, c.at, c.marks)}
@@ -247,7 +247,7 @@ func (w *follower) ask(now time.Time) {
 		if room == 0 {
 			return
 		}
-		if c.asked != nil || w.plan.isSilent(memberOf(c.node)) || starting && c.from != persistence.FeedNewest {
+		if c.asked != nil || w.plan.isSilent(topology.IDOf(c.node)) || starting && c.from != persistence.FeedNewest {
 			continue
 		}
 		until, wait := w.nextLog(c)
@@ -277,7 +277,7 @@ func (w *follower) send(c *cursor, until uint64, look time.Duration) {
 		Tenant: w.f.Tenant[:], From: uint32(c.from), At: c.at, Until: until, Shards: c.shards.Bytes(),
 		Limit: uint32(limit), WaitMs: uint32(look.Milliseconds()),
 	}
-	w.n.peers.Node.AskNode(memberOf(c.node), m, look+answerTimeout, func(page any, err error) {
+	w.n.peers.Node.AskNode(topology.IDOf(c.node), m, look+answerTimeout, func(page any, err error) {
 		w.answers <- logAnswer{c, page, err}
 	})
 }
@@ -301,14 +301,14 @@ func (w *follower) take(a *logAnswer) error {
 	switch {
 	case errors.Is(err, persistence.ErrResync):
 		return ErrResync
-	case errors.Is(err, messages.ErrClosing) && memberOf(c.node) == w.plan.self:
+	case errors.Is(err, messages.ErrClosing) && topology.IDOf(c.node) == w.plan.self:
 		return messages.ErrClosing
 	case err != nil:
 		if errors.Is(err, errInvalidPage) {
 			w.n.peers.Dropped()
 		}
 		c.caughtUp = false
-		w.plan.backOff(memberOf(c.node), w.n.peers.Node.Now())
+		w.plan.backOff(topology.IDOf(c.node), w.n.peers.Node.Now())
 		return nil
 	}
 	var before *logs

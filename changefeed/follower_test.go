@@ -17,7 +17,7 @@ import (
 	"rollcall/shard"
 )
 
-// A reader at any node is told every change of every user.
+// A reader at any node gets every change of every user.
 func TestFeedOfFiveNodes(t *testing.T) { readEverywhere(t, 5) }
 func TestFeedOfTwentyNodes(t *testing.T) {
 	norace.Only(t)
@@ -46,11 +46,10 @@ func readEverywhere(t *testing.T, nodes int) {
 	})
 }
 
-var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedThroughAnyHistory")
+var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedIsCompleteThroughMembershipChanges")
 
-// Whatever becomes of the nodes, one at a time: a reader that goes from node to
-// node with its token is told everything.
-func TestFeedThroughAnyHistory(t *testing.T) {
+// Nodes join, leave and fail, one at a time. A reader that moves between nodes with its token gets every change.
+func TestFeedIsCompleteThroughMembershipChanges(t *testing.T) {
 	playFeed(t, *feedLogSeed, norace.Size(120, 30))
 }
 
@@ -126,7 +125,7 @@ func (n *feedNet) happen(rnd *rand.Rand, users []presence.UserID) {
 	}
 }
 
-// deafen loses what one node tells another of changes, for a while.
+// deafen drops the replicated changes from one node to another for a while.
 func (n *feedNet) deafen(from, to string, d time.Duration) {
 	until := time.Now().Add(d)
 	n.Lose(func(f, t string, e *messages.Envelope) bool {
@@ -134,7 +133,7 @@ func (n *feedNet) deafen(from, to string, d time.Duration) {
 	})
 }
 
-// wander follows at one node after the other until it is told to stop.
+// wander follows the feed at one node after another until it is stopped.
 func (r *feedTale) wander(rnd *rand.Rand, stop chan struct{}) {
 	for {
 		select {
@@ -152,7 +151,7 @@ func (r *feedTale) wander(rnd *rand.Rand, stop chan struct{}) {
 	}
 }
 
-// spread has every user say something, twice.
+// spread publishes two changes for every user.
 func (n *feedNet) spread(users []presence.UserID) {
 	for _, busy := range []bool{true, false} {
 		for i, u := range users {
@@ -163,8 +162,8 @@ func (n *feedNet) spread(users []presence.UserID) {
 	}
 }
 
-// Of two places in one log the one that is less far is read up to the other.
-func TestFeedOfTwoPlacesInOneLog(t *testing.T) {
+// Of two cursors in one log, the one behind is read up to the other.
+func TestTwoCursorsInOneLogMeet(t *testing.T) {
 	inFeedNet(t, 5, func(n *feedNet) {
 		p := n.someNodes()[0]
 		n.spread(n.ownUsers(8))
@@ -197,7 +196,7 @@ func TestFeedOfTwoPlacesInOneLog(t *testing.T) {
 			}
 		}
 		var publishing sync.WaitGroup
-		publishing.Go(func() { // a place is told with a change: one is needed after the two have met
+		publishing.Go(func() { // positions come only with changes, so one is needed after the cursors meet
 			time.Sleep(20 * time.Second)
 			n.spread(n.ownUsers(8))
 		})
@@ -212,9 +211,9 @@ func TestFeedOfTwoPlacesInOneLog(t *testing.T) {
 	})
 }
 
-// From a node that is gone and knew no other's log all comes again, and where
-// something was removed the reader is told to begin anew.
-func TestFeedFromALogThatNobodyKnows(t *testing.T) {
+// If a reader's node is gone and had no marks for other logs, all changes are repeated. If some were already removed,
+// the reader gets ErrResync.
+func TestPositionInAnUnknownLogRepeatsOrResyncs(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		p := n.someNodes()[0]
 		n.spread(usersOf(20))
@@ -301,8 +300,8 @@ func TestFeedOfAClusterThatGrowsAndShrinks(t *testing.T) {
 	})
 }
 
-// A follower hears at once that it is up to date, and then at every beat.
-func TestFeedOfSeveralNodesGivesSignsOfLife(t *testing.T) {
+// A follower learns at once that it is up to date, and again at every beat.
+func TestFeedOfSeveralNodesSendsHeartbeats(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		var beats []time.Duration
 		begun := time.Now()
@@ -321,8 +320,7 @@ func TestFeedOfSeveralNodesGivesSignsOfLife(t *testing.T) {
 	})
 }
 
-// Who follows hears soon of what changes while a node hands over: the quiet log of
-// that one has nothing of it.
+// A follower promptly gets the changes made during a handoff, although the leaving node's idle log does not have them.
 func TestFeedWhileANodeLeaves(t *testing.T) {
 	inFeedNet(t, 5, func(n *feedNet) {
 		r := n.reader(FromNow)
@@ -344,7 +342,7 @@ func TestFeedWhileANodeLeaves(t *testing.T) {
 	})
 }
 
-// Who waits for a change takes nothing from others who follow.
+// Followers that wait for a change do not hold up the others.
 func TestManyFollowersOfSeveralNodes(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		var reading sync.WaitGroup

@@ -39,11 +39,11 @@ func userAt(t presence.TenantID, name string) presence.UserID {
 	return presence.UserID{Tenant: t, MRI: "8:" + name}
 }
 
-// feedNet is a cluster of one process in virtual time, whose feed is followed.
+// feedNet is a cluster within one process, in virtual time, whose feed is followed.
 type feedNet struct {
 	testnet.Net
 	t         *testing.T
-	names     []string // of the members, as they joined
+	names     []string // member IDs, in the order of joining
 	feeds     map[string]*feedNode
 	announced map[announced]bool // visible changes that were acknowledged
 
@@ -98,7 +98,7 @@ func (n *feedNet) start(dir string, incarnation uint64) *feedNode {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	id := memberOf(p.disk.Node())
+	id := topology.IDOf(p.disk.Node())
 	p.self = topology.Member{ID: id, Addr: id + ":1", Incarnation: incarnation, Roles: topology.Gateway | topology.Presence}
 	p.replicator, err = replication.New(replication.Config{
 		Disk: p.disk, Node: p.disk.Node(), Self: p.self, Ack: 2, Wheel: p.wheel, Now: time.Now, Log: log, Registerer: registry,
@@ -122,7 +122,7 @@ func (n *feedNet) start(dir string, incarnation uint64) *feedNode {
 	return p
 }
 
-// end closes a node that was killed, or is left at the end.
+// end closes a node that was killed, or is still running when the test ends.
 func (n *feedNet) end(p *feedNode) {
 	p.server.Close()
 	p.System.Close()
@@ -133,7 +133,7 @@ func (n *feedNet) end(p *feedNode) {
 	}
 }
 
-// members tells all who live who is there; leaving names one that goes, or nobody.
+// members gives all live nodes the member list. leaving names a leaving member, or is empty.
 func (n *feedNet) members(leaving string) {
 	var list []topology.Member
 	for _, p := range n.feeds {
@@ -151,7 +151,7 @@ func (n *feedNet) members(leaving string) {
 	}
 }
 
-// settle waits until no shard is on its way.
+// settle waits until no shard is being handed off.
 func (n *feedNet) settle() {
 	n.t.Helper()
 	for range 3000 {
@@ -168,14 +168,14 @@ func (n *feedNet) settle() {
 	n.t.Fatal("never settled")
 }
 
-// agree tells all who live of each other, and waits until no shard is on its way.
+// agree gives all live nodes the same member list, and waits until no shard is being handed off.
 func (n *feedNet) agree() {
 	n.renew()
 	n.members("")
 	n.settle()
 }
 
-// renew says where readers may go.
+// renew updates the list of nodes that readers may use.
 func (n *feedNet) renew() {
 	list := n.someNodes()
 	n.mu.Lock()
@@ -183,7 +183,7 @@ func (n *feedNet) renew() {
 	n.mu.Unlock()
 }
 
-// leave has a node hand over what it has and go.
+// leave makes a node hand off its shards and stop.
 func (n *feedNet) leave(p *feedNode) {
 	n.forget(p)
 	n.renew()
@@ -195,7 +195,7 @@ func (n *feedNet) leave(p *feedNode) {
 	n.settle()
 }
 
-// crash ends a process for good; the others are told by agree.
+// crash stops a process permanently. Call agree to tell the others.
 func (n *feedNet) crash(p *feedNode) {
 	n.forget(p)
 	n.renew()
@@ -212,7 +212,7 @@ func (n *feedNet) gone(p *feedNode) {
 	delete(n.feeds, p.self.ID)
 }
 
-// say makes a visible change through a node, and notes it.
+// say publishes a visible change through a node and records it.
 func (n *feedNet) say(p *feedNode, u presence.UserID, busy bool) bool {
 	session := presence.Session{Availability: presence.Away, Activity: presence.ActAway}
 	if busy {
@@ -234,7 +234,7 @@ func (n *feedNet) say(p *feedNode, u presence.UserID, busy bool) bool {
 	return true
 }
 
-// feedTale is a reader that goes from node to node.
+// feedTale is a reader that moves from node to node.
 type feedTale struct {
 	n                              *feedNet
 	mu                             sync.Mutex
@@ -242,7 +242,7 @@ type feedTale struct {
 	from                           Position
 	seen                           map[announced]bool
 	best                           map[presence.UserID]presence.Version
-	back                           int // versions that went back within one answer and did not say so
+	back                           int // versions that decreased within one answer without being marked Late
 	hops, resyncs, others, longest int
 }
 
@@ -290,7 +290,7 @@ func (r *feedTale) read(p *feedNode, live bool, d time.Duration) error {
 	return err
 }
 
-// missing are acknowledged changes that the reader was not told.
+// missing returns the acknowledged changes that the reader did not get.
 func (r *feedTale) missing() (list []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -302,7 +302,7 @@ func (r *feedTale) missing() (list []string) {
 	return list
 }
 
-// someNodes are the live nodes in the order in which they joined.
+// someNodes returns the live nodes in the order in which they joined.
 func (n *feedNet) someNodes() (list []*feedNode) {
 	for _, name := range n.names {
 		list = append(list, n.feeds[name])
@@ -310,7 +310,7 @@ func (n *feedNet) someNodes() (list []*feedNode) {
 	return list
 }
 
-// userOn is a user that a node owns.
+// userOn returns a user that a node owns.
 func (n *feedNet) userOn(id, name string) presence.UserID {
 	table := n.feeds[id].Table()
 	for i := 0; ; i++ {
@@ -321,7 +321,7 @@ func (n *feedNet) userOn(id, name string) presence.UserID {
 	}
 }
 
-// ownUsers are so many users of each node: every log hears of some.
+// ownUsers returns the same number of users for each node, so that every log gets changes.
 func (n *feedNet) ownUsers(each int) (list []presence.UserID) {
 	for _, id := range n.names {
 		for i := range each {

@@ -18,8 +18,8 @@ const (
 	pageDelay = 200 * time.Millisecond
 )
 
-// Five nodes are parted three against two, and users write on both sides and while the nodes
-// meet again. A reader at any node has all changes soon, although it reads the logs of replicas.
+// Five nodes are partitioned three against two. Users write on both sides and while the partition heals. A reader at
+// any node soon has all changes, although it reads replicas' logs.
 func TestFeedCatchesUpAfterAPartition(t *testing.T) {
 	inFeedNet(t, 5, (*feedNet).playPartition)
 }
@@ -74,7 +74,7 @@ func membersOf(nodes []*feedNode) (list []topology.Member) {
 	return list
 }
 
-// part cuts two groups of nodes apart, and has each take the other for dead.
+// part partitions two groups of nodes and makes each consider the other dead.
 func (n *feedNet) part(one, other []*feedNode) {
 	inOne := func(id string) bool {
 		return slices.ContainsFunc(one, func(p *feedNode) bool { return p.self.ID == id })

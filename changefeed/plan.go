@@ -47,7 +47,7 @@ func meetMarks(a, b []persistence.FeedMark) (both []persistence.FeedMark) {
 
 // useless reports whether m belongs to a former member and is older than marksFor. today is a current log position.
 func useless(t *topology.Table, m persistence.FeedMark, today uint64) bool {
-	_, member := t.Member(memberOf(m.Node))
+	_, member := t.Member(topology.IDOf(m.Node))
 	return !member && m.Seen+marksFor < today
 }
 
@@ -186,7 +186,7 @@ func give(parts []logPart, node uint64, from persistence.FeedFrom, shard uint16)
 // split divides p's shards among the nodes from which they should now be read. The part that stays with p's node, if
 // any, comes first. It reports false if some shard has no replica that answers.
 func (l *logPlan) split(t *topology.Table, p *logPart, now time.Time) ([]logPart, bool) {
-	all, here, answered := t.HoldsAll(l.self), memberOf(p.node), true
+	all, here, answered := t.HoldsAll(l.self), topology.IDOf(p.node), true
 	var groups []logPart
 	for shard := range p.shards.All() {
 		to, ok := l.reader(t, all, shard, p, here, now)
@@ -229,4 +229,4 @@ func (l *logPlan) check(t *topology.Table, answered bool, now time.Time) error {
 }
 
 // errUnreachable is returned when some part of the feed cannot be read from any node.
-var errUnreachable = messages.ErrMoved.With("no node that holds some of the users answers: go on with the same token").After(time.Second)
+var errUnreachable = messages.ErrMoved.With("no replica of some users answers: retry with the same token").After(time.Second)

@@ -17,7 +17,7 @@ import (
 	"rollcall/shard"
 )
 
-func TestMovesToAnotherLog(t *testing.T) {
+func TestMovedPartStartsAtItsMark(t *testing.T) {
 	var of shard.Set
 	of.Add(3)
 	p := logPart{node: 1, from: persistence.FeedAfter, at: 50, marks: []persistence.FeedMark{{Node: 2, Seen: 20}, {Node: 3, Seen: 30}}}
@@ -44,12 +44,12 @@ func TestMovesToAnotherLog(t *testing.T) {
 func planned(nodes int) (*topology.Table, *logPlan) {
 	var list []topology.Member
 	for i := range nodes {
-		list = append(list, topology.Member{ID: memberOf(uint64(i + 1)), Roles: topology.Presence})
+		list = append(list, topology.Member{ID: topology.IDOf(uint64(i + 1)), Roles: topology.Presence})
 	}
 	return topology.NewTable(1, list), &logPlan{self: "gateway"}
 }
 
-func TestWhoIsRead(t *testing.T) {
+func TestPlanChoosesTheNodeToRead(t *testing.T) {
 	table, plan := planned(5)
 	now := time.Unix(1000, 0)
 	plan.changed = now
@@ -60,7 +60,7 @@ func TestWhoIsRead(t *testing.T) {
 	}
 	check := func(what string, p *logPart, when time.Time, want uint64, answered bool) {
 		t.Helper()
-		if got, ok := plan.reader(table, false, 7, p, memberOf(p.node), when); got != want || ok != answered {
+		if got, ok := plan.reader(table, false, 7, p, topology.IDOf(p.node), when); got != want || ok != answered {
 			t.Errorf("%s: %d, %v; want %d", what, got, ok, want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestWhoIsRead(t *testing.T) {
 	}
 }
 
-func TestFeedThatCannotBeRead(t *testing.T) {
+func TestUnreadableFeedIsAnError(t *testing.T) {
 	now := time.Unix(1000, 0)
 	table, plan := planned(maxLogs + 1)
 	if err := plan.check(table, true, now); !errors.Is(err, ErrTooManyNodes) {
@@ -97,7 +97,7 @@ func TestFeedThatCannotBeRead(t *testing.T) {
 	if err := plan.check(table, true, now); err != nil {
 		t.Errorf("as many nodes as may be: %v", err)
 	}
-	nobody := topology.NewTable(0, nil) // of a node that joins
+	nobody := topology.NewTable(0, nil) // the table of a node that is still joining
 	if err := plan.check(nobody, false, now); err != nil {
 		t.Errorf("a node that joins, at first: %v", err)
 	}
@@ -106,7 +106,7 @@ func TestFeedThatCannotBeRead(t *testing.T) {
 	}
 }
 
-func TestGarbageIsNotReadFor(t *testing.T) {
+func TestInvalidReadRequestsAreRefused(t *testing.T) {
 	n := New(&scriptedFeed{ends: persistence.ErrResync}, 1)
 	n.Join(Peers{Panics: panics.New(slog.New(slog.DiscardHandler), nil, nil)})
 	defer n.Close()
@@ -150,7 +150,7 @@ func TestGarbageIsNotReadFor(t *testing.T) {
 	}
 }
 
-func TestPagesThatAreNoAnswer(t *testing.T) {
+func TestPagesThatDoNotMatchTheQueryAreRefused(t *testing.T) {
 	q := &persistence.FeedQuery{Tenant: home, From: persistence.FeedAfter, At: 10}
 	q.Shards[alice.Shard()/64] |= 1 << (alice.Shard() % 64)
 	good := func() *messages.FeedPage {
@@ -185,8 +185,8 @@ func TestPagesThatAreNoAnswer(t *testing.T) {
 	}
 }
 
-// Places in one log are joined where that leaves nothing out without a word.
-func TestPlacesThatAreJoined(t *testing.T) {
+// Cursors in one log are joined only in ways that cannot silently skip a change.
+func TestJoiningCursorsSkipsNoChange(t *testing.T) {
 	const after, seen, whole, oldest = persistence.FeedAfter, persistence.FeedSeen, persistence.FeedWhole, persistence.FeedOldest
 	type place struct {
 		from persistence.FeedFrom
@@ -194,7 +194,7 @@ func TestPlacesThatAreJoined(t *testing.T) {
 	}
 	for _, c := range []struct {
 		a, b place
-		many bool // more logs than may be
+		many bool // there are more than maxLogs logs
 		want []place
 	}{
 		{place{after, 5}, place{seen, 5}, false, []place{{after, 5}}},

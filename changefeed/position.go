@@ -80,9 +80,7 @@ func (p *logPart) placed() bool {
 	return p.from == persistence.FeedAfter || p.from == persistence.FeedSeen
 }
 
-// memberOf returns the member ID for a store ID. storeOf is its inverse.
-func memberOf(store uint64) string { return "n" + strconv.FormatUint(store, 36) }
-
+// storeOf returns the store ID within a member ID. It is the inverse of topology.IDOf.
 func storeOf(member string) (uint64, bool) {
 	if member == "" || member[0] != 'n' {
 		return 0, false
@@ -95,7 +93,7 @@ func storeOf(member string) (uint64, bool) {
 func ownersOf(parts []logPart) *topology.Table {
 	list := make([]topology.Member, len(parts))
 	for i := range parts {
-		list[i] = topology.Member{ID: memberOf(parts[i].node), Roles: topology.Presence}
+		list[i] = topology.Member{ID: topology.IDOf(parts[i].node), Roles: topology.Presence}
 	}
 	return topology.NewTable(0, list)
 }
@@ -108,7 +106,7 @@ func isCanonical(parts []logPart) bool {
 		return false
 	}
 	for i := range parts {
-		id := memberOf(parts[i].node)
+		id := topology.IDOf(parts[i].node)
 		if t.Shards(id) != parts[i].shards.Len() {
 			return false
 		}
@@ -244,7 +242,7 @@ func ParsePosition(s string) (Position, error) {
 		l.text = l.encode()
 	}
 	if !ok || !bytes.Equal(l.text, body) {
-		return Position{}, fmt.Errorf("%w: its logs", persistence.ErrToken)
+		return Position{}, fmt.Errorf("%w: invalid log positions", persistence.ErrToken)
 	}
 	return Position{many: l, part: -1}, nil
 }
@@ -356,7 +354,7 @@ func (l *logs) derive() bool {
 	}
 	of := make(map[string]*logPart, len(l.parts))
 	for i := range l.parts {
-		of[memberOf(l.parts[i].node)] = &l.parts[i]
+		of[topology.IDOf(l.parts[i].node)] = &l.parts[i]
 	}
 	for shard := range uint16(len(l.parts[0].shards) * 64) {
 		owner, _ := t.Owner(shard)

@@ -9,7 +9,7 @@ import (
 	"rollcall/shard"
 )
 
-// logsOf are parts of so many nodes as their owners have them.
+// logsOf returns the parts for a number of nodes, each with the shards that it owns.
 func logsOf(nodes int, marks bool) *logs {
 	l := &logs{tenant: home}
 	for i := range nodes {
@@ -25,13 +25,13 @@ func logsOf(nodes int, marks bool) *logs {
 	return l
 }
 
-// written is a position after all that logs have, which may have been changed.
+// written encodes logs again, after a test has changed them, and returns their position.
 func written(l *logs) Position {
 	l.text = l.encode()
 	return Position{many: l, part: -1}
 }
 
-// mixed has two parts of one node.
+// mixed returns logs in which one node has two parts.
 func mixed() *logs {
 	l := logsOf(3, true)
 	q := l.parts[1]
@@ -48,7 +48,7 @@ func mixed() *logs {
 	return l
 }
 
-func TestPositionsComeBack(t *testing.T) {
+func TestPositionsSurviveEncoding(t *testing.T) {
 	for name, l := range map[string]*logs{"five": logsOf(5, true), "most": logsOf(maxLogs, true), "mixed": mixed(), "unmarked": logsOf(4, false)} {
 		s := written(l).String()
 		back, err := ParsePosition(s)
@@ -72,7 +72,7 @@ func TestPositionsComeBack(t *testing.T) {
 	}
 }
 
-func TestPositionsThatAreNone(t *testing.T) {
+func TestInvalidPositionsAreRefused(t *testing.T) {
 	good := written(mixed()).String()
 	for name, spoil := range map[string]func(*logs){
 		"no part":              func(l *logs) { l.parts = nil },
@@ -127,9 +127,8 @@ func FuzzParsePosition(f *testing.F) {
 	})
 }
 
-// Of what several parts know of a node the least goes into the text: from there on
-// nothing is missing. Beyond the nodes that fit those are named of which the most is
-// known.
+// A position keeps each node's lowest mark, from which no change is missed. If not all nodes fit, it keeps those with
+// the highest marks.
 func TestPositionKeepsTheLowestMark(t *testing.T) {
 	l := logsOf(3, false)
 	l.parts[0].marks = []persistence.FeedMark{{Node: 1, Seen: 50}, {Node: 2, Seen: 9}}

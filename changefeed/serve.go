@@ -80,7 +80,7 @@ func (n *Server) begin() error {
 	case n.closed:
 		return messages.ErrClosing
 	case n.waits >= maxWaits:
-		return messages.ErrOverloaded.With("the node reads its feed for as many others as it may")
+		return messages.ErrOverloaded.With("the node is serving too many reads of its feed")
 	}
 	n.waits++
 	n.serving.Add(1)
@@ -157,7 +157,7 @@ func toMessage(p *persistence.FeedPart) *messages.FeedPage {
 }
 
 // errInvalidPage is the error for a malformed page from another node.
-var errInvalidPage = messages.ErrInternal.With("a node has sent a page of the feed that makes no sense")
+var errInvalidPage = messages.ErrInternal.With("a node sent an invalid page of the feed")
 
 // parsePage decodes the answer to q. It returns errInvalidPage if the page is malformed or does not match q.
 func parsePage(m *messages.FeedPage, q *persistence.FeedQuery) (p persistence.FeedPart, err error) {

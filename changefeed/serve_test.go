@@ -14,19 +14,19 @@ import (
 	"rollcall/shard"
 )
 
-// brittleLog panics on what others read.
+// brittleLog panics in reads for other nodes.
 type brittleLog struct{ Log }
 
 func (brittleLog) FeedRead(persistence.FeedQuery) (persistence.FeedPart, error) { panic("as told") }
 
-// What one follower asks for ends no node: it is refused.
-func TestPanicOverOneReadIsItsOwn(t *testing.T) {
+// A request that causes a panic is refused, and the node keeps running.
+func TestPanicAffectsOnlyOneRead(t *testing.T) {
 	var counted atomic.Int64
 	n := New(brittleLog{}, 1)
 	n.Join(Peers{Panics: panics.New(slog.New(slog.DiscardHandler), func() { counted.Add(1) }, nil)})
 	defer n.Close()
 	all := shard.Set{}
-	for range 2 * maxReads { // none of them keeps its place
+	for range 2 * maxReads { // each failed read must release its slot
 		got := make(chan proto.Message, 1)
 		n.Serve(&messages.FeedRead{Tenant: home[:], Shards: all.Bytes(), Limit: 1}, func(m proto.Message) { got <- m })
 		if err := (<-got).(*messages.FeedPage).Error.Err(); !errors.Is(err, messages.ErrInternal) {

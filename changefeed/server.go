@@ -89,7 +89,7 @@ type Follow struct {
 }
 
 // errSwitch tells Follow to switch between reading the local log and reading the cluster's logs.
-var errSwitch = errors.New("changefeed: read the other way")
+var errSwitch = errors.New("changefeed: switch between local and cluster reading")
 
 // Follow passes the changes after f.After to f.Each, in the caller's goroutine. It returns when there are no more or,
 // if f.Live is set, when ctx ends. A live follower gets a call with nil as soon as it has caught up.
@@ -103,7 +103,7 @@ var errSwitch = errors.New("changefeed: read the other way")
 // ErrTooManyNodes.
 func (n *Server) Follow(ctx context.Context, f Follow) error {
 	if !n.enter(f.Tenant) {
-		return messages.ErrOverloaded.With("the tenant has as many followers as may be at once")
+		return messages.ErrOverloaded.With("the tenant has too many concurrent followers")
 	}
 	defer n.leave(f.Tenant)
 	latest := latestVersions{}

@@ -14,10 +14,10 @@ import (
 	"rollcall/presence"
 )
 
-// scriptedFeed hands out pages, then waits until it is told that there is more.
+// scriptedFeed returns its pages, then waits for a signal that there are more.
 type scriptedFeed struct {
 	pages [][]persistence.Change
-	ends  error // after the last page; nil: nothing more yet
+	ends  error // returned after the last page; nil means no more changes yet
 	more  chan struct{}
 }
 
@@ -57,7 +57,7 @@ func changesOf(versions ...presence.Version) (out []persistence.Change) {
 	return out
 }
 
-func TestFollowerGetsAllInOrderAndSignsOfLife(t *testing.T) {
+func TestFollowerGetsAllChangesInOrderAndHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &scriptedFeed{pages: [][]persistence.Change{changesOf(1, 2), changesOf(3)}, more: make(chan struct{})}
 		n := New(f, 1)
@@ -95,8 +95,8 @@ func TestFollowerGetsAllInOrderAndSignsOfLife(t *testing.T) {
 	})
 }
 
-// A change from the other side of a partition, or one that comes twice.
-func TestFollowerSeesVersionsRise(t *testing.T) {
+// This covers a change from the other side of a partition, and a repeated one.
+func TestRepeatedChangesAreDroppedAndOlderOnesMarkedLate(t *testing.T) {
 	pages := [][]persistence.Change{changesOf(2, 3, 3, 1), changesOf(2), changesOf(5, 4)}
 	pages[1] = append(pages[1], persistence.Change{User: bob, Version: 1})
 	var got, late []presence.Version

@@ -8,8 +8,7 @@ import (
 	"rollcall/persistence"
 )
 
-// One who asks now and then goes over to the log of a new owner when that has had
-// its time, as one who stays does.
+// A polling reader moves to a new owner's log after catchUpTime, as a live follower does.
 func TestPollingReaderFollowsTheOwners(t *testing.T) {
 	inFeedNet(t, 5, func(n *feedNet) {
 		r := n.reader(FromStart)
@@ -39,7 +38,7 @@ func TestPollingReaderFollowsTheOwners(t *testing.T) {
 	})
 }
 
-// Nodes that are gone for days are not named for ever.
+// Tokens stop naming nodes that have been gone for days.
 func TestTokensForgetNodes(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		p := n.someNodes()[0]

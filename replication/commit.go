@@ -23,7 +23,7 @@ const (
 )
 
 // errBacklogged refuses a commit for a user whose earlier writes are still queued for the disk.
-var errBacklogged = messages.ErrOverloaded.With("this was not done: too much waits for the disk, try again shortly")
+var errBacklogged = messages.ErrOverloaded.With("the change was not made: too many writes are waiting for the disk, try again shortly")
 
 // commit is the state of one pending Replicator.Commit call.
 type commit struct {
@@ -110,7 +110,7 @@ func (cm *commit) store() {
 			cm.stored(messages.ErrInternal)
 		}
 	}()
-	defer cm.replicator.panics.One("a change for the disk")
+	defer cm.replicator.panics.One("writing a commit")
 	cm.replicator.cfg.Disk.Commit(cm.Commit, cm.stored)
 	given = true
 }
@@ -233,7 +233,7 @@ func (e *finished) callBack(c *Replicator) {
 
 // callBack runs one callback and recovers from a panic in it, so that the remaining callbacks still run.
 func (c *Replicator) callBack(tell func()) {
-	defer c.panics.One("an answer")
+	defer c.panics.One("a replication callback")
 	tell()
 }
 

@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// openDisk is a real store, which ends with the test.
+// openDisk opens a real store, which is closed when the test ends.
 func openDisk(t testing.TB, noSync bool) *persistence.Store {
 	t.Helper()
 	s, err := persistence.Open(persistence.Config{
@@ -29,7 +29,7 @@ func openDisk(t testing.TB, noSync bool) *persistence.Store {
 	return s
 }
 
-// realThree are three nodes over real stores, joined by function calls.
+// realThree starts three nodes with real stores, connected by function calls.
 func realThree(t testing.TB, noSync bool, c Config) (*network, [3]*node) {
 	t.Helper()
 	n := newNetwork(t)
@@ -43,7 +43,7 @@ func realThree(t testing.TB, noSync bool, c Config) (*network, [3]*node) {
 	return n, list
 }
 
-func TestOverRealStores(t *testing.T) {
+func TestReplicationWithRealStores(t *testing.T) {
 	n, list := realThree(t, true, Config{Ack: 2})
 	table := n.meet()
 	n.waitInSync(settleTime)
@@ -102,7 +102,7 @@ func BenchmarkReplicated(b *testing.B) {
 func benchmarkCommits(b *testing.B, n *network, owner func(presence.UserID) *node) {
 	const (
 		population = 10_000
-		flight     = 2_000 // commits under way
+		flight     = 2_000 // pending commits
 	)
 	type target struct {
 		u     presence.UserID
@@ -146,7 +146,7 @@ func benchmarkCommits(b *testing.B, n *network, owner func(presence.UserID) *nod
 	}
 }
 
-// cpu is what this process has used of all cores.
+// cpu returns the CPU time that this process has used on all cores.
 func cpu(t testing.TB) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -155,7 +155,7 @@ func cpu(t testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// session is what a client's publish changes.
+// session returns the change that a client's publish causes.
 func session(u presence.UserID) persistence.Commit {
 	cm := note(u, "")
 	cm.State.Note = presence.Note{}

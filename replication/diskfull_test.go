@@ -8,8 +8,7 @@ import (
 	"rollcall/presence"
 )
 
-// What the others have taken in place of a full disk is read at the owner, too.
-func TestFullDiskReadsWhatOthersHave(t *testing.T) {
+func TestOwnerWithAFullDiskReadsFromOtherReplicas(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -51,9 +50,9 @@ func TestFullDiskReadsWhatOthersHave(t *testing.T) {
 	})
 }
 
-// A change that the owner's full disk has not taken enters the feed at each of the
-// others by itself: they tell each other, so that all have the same in the end.
-func TestAfterAFullDiskAllHaveTheSameFeed(t *testing.T) {
+// Each of the other replicas numbers a change that the owner's full disk refused. They then compare, so that all feeds
+// end up equal.
+func TestFeedsConvergeAfterAFullDisk(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()

@@ -119,7 +119,7 @@ func (g *gapTest) wantLog(count int) {
 }
 
 // A delta that overtakes the page with its predecessor is acknowledged, but cannot be logged yet.
-func TestFeedEntryThatOvertakesAPage(t *testing.T) {
+func TestFeedEntryThatOvertakesAPageIsLogged(t *testing.T) {
 	playGap(t, func(g *gapTest) {
 		g.writerDisk.onPage(func(page int, read persistence.Part) persistence.Part {
 			if page <= 2 {
@@ -133,7 +133,7 @@ func TestFeedEntryThatOvertakesAPage(t *testing.T) {
 }
 
 // A delta is sent before the sender's disk has it, so a later page may still lack it.
-func TestFeedEntryThatItsSenderStoresLate(t *testing.T) {
+func TestFeedEntryThatItsSenderStoresLateIsLogged(t *testing.T) {
 	playGap(t, func(g *gapTest) {
 		g.writeUnheard()
 		before, err := g.writerDisk.Disk.Differing(g.user.Shard(), nil, presence.UserID{}, nil, pageBytes)
@@ -152,8 +152,8 @@ func TestFeedEntryThatItsSenderStoresLate(t *testing.T) {
 	})
 }
 
-// Two deltas that change places are both acknowledged, so their sender sees no reason for a comparison.
-func TestFeedEntriesThatChangePlaces(t *testing.T) {
+// Two reordered deltas are both acknowledged, so their sender sees no reason for a comparison.
+func TestReorderedFeedEntriesAreLoggedInOrder(t *testing.T) {
 	playGap(t, func(g *gapTest) {
 		var held []proto.Message
 		g.writer.sender.connect(func(_ string, m proto.Message) error {

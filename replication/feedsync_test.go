@@ -8,8 +8,8 @@ import (
 	"rollcall/replication/protocol"
 )
 
-// Nothing is said of a peer's log before all were compared since the members
-// changed: what it gave away may be with another.
+// No peer's log counts as complete until all peers have been compared under the current table, because its entries may
+// have moved to another peer.
 func TestLogsAreCompleteWhenAllWereCompared(t *testing.T) {
 	disk := storetest.New(1, nil)
 	var list []topology.Member

@@ -10,8 +10,8 @@ import (
 	"rollcall/wheel"
 )
 
-// A member that leaves has no shards any more, but what nobody else has.
-func TestWhoLeavesIsAskedUntilOthersHaveAll(t *testing.T) {
+// A leaving member has no shards, but may still have the only copy of some data.
+func TestLeavingMemberIsAskedUntilOthersHaveItsData(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		nodes := three(n, Config{Ack: 1})
 		table := n.meet()
@@ -48,7 +48,7 @@ func TestWhoLeavesIsAskedUntilOthersHaveAll(t *testing.T) {
 	})
 }
 
-func TestLoadsDoNotWaitForWhoIsSilent(t *testing.T) {
+func TestLoadsDoNotWaitForASilentMember(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -81,9 +81,8 @@ func TestLoadsDoNotWaitForWhoIsSilent(t *testing.T) {
 	})
 }
 
-// A node whose disk is new and that hears nobody for a moment does not say that a
-// user is unknown.
-func TestNothingIsKnownBeforeSomebodyHasSpoken(t *testing.T) {
+// A node with a new disk must not report a user as unknown just because no member answers for a moment.
+func TestEmptyNodeWaitsForAnAnswerBeforeReportingAUserUnknown(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -112,7 +111,7 @@ func TestNothingIsKnownBeforeSomebodyHasSpoken(t *testing.T) {
 	})
 }
 
-func TestLoadsOfOneUserShareAGather(t *testing.T) {
+func TestLoadsOfOneUserShareAReadRepair(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -139,7 +138,7 @@ func TestLoadsOfOneUserShareAGather(t *testing.T) {
 	})
 }
 
-func TestForeignChangesAreTold(t *testing.T) {
+func TestChangesFromOtherNodesAreReported(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 0})
 		table := n.meet()
@@ -161,7 +160,7 @@ func TestForeignChangesAreTold(t *testing.T) {
 	})
 }
 
-func TestPeersSayUpToWhereTheirFeedIsHere(t *testing.T) {
+func TestStoreLearnsHowFarPeersFeedsAreComplete(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		nodes := three(n, Config{Ack: 0})
 		table := n.meet()

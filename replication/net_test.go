@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// network joins nodes in this process. Every message is encoded, and arrives
-// in order after a millisecond, unless the way is cut.
+// network connects nodes within this process. Every message is encoded and arrives in order after a millisecond, unless
+// the link is cut.
 type network struct {
 	t       testing.TB
 	running sync.WaitGroup
@@ -38,7 +38,7 @@ type network struct {
 
 type letter struct {
 	at  time.Time
-	msg proto.Message // of the type
+	msg proto.Message // an example of the message's type
 	b   []byte
 }
 
@@ -57,13 +57,13 @@ type node struct {
 
 func newNetwork(t testing.TB) *network {
 	clock.Lock()
-	clock.Clock = presence.Clock{} // virtual time begins anew with each test
+	clock.Clock = presence.Clock{} // virtual time restarts with each test
 	clock.Unlock()
 	n := &network{t: t, delay: time.Millisecond, nodes: map[string]*node{}, links: map[[2]string]chan letter{}, cut: map[[2]string]bool{}}
 	return n
 }
 
-// close ends all nodes, then the ways between them.
+// close stops all nodes and then their links.
 func (n *network) close() {
 	n.mu.Lock()
 	nodes := n.nodes
@@ -81,7 +81,7 @@ func (n *network) close() {
 	n.running.Wait()
 }
 
-// maxMessage is what a real way to other nodes takes.
+// maxMessage is the size limit of a real link between nodes.
 const maxMessage = 3 << 20
 
 func (n *network) send(from, to string, m proto.Message) error {
@@ -134,7 +134,7 @@ func (n *network) carry(way [2]string, link chan letter) {
 	}
 }
 
-// sever cuts both ways between a node and all others, or mends them.
+// sever cuts or restores all links of a node, in both directions.
 func (n *network) sever(id string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -155,7 +155,7 @@ func setLow(d Disk, low bool) { d.(*storetest.Store).SetWritable(!low) }
 
 func idOfStore(store uint64) string { return "n" + strconv.FormatUint(store, 36) }
 
-// start begins a process of a node over a disk. It is told of no other.
+// start starts a node's process on a disk. The node knows no other member yet.
 func (n *network) start(store uint64, disk Disk, c Config) *node {
 	n.t.Helper()
 	w := wheel.New(0, 0)
@@ -199,7 +199,7 @@ func (one *node) stop() {
 	one.wheel.Close()
 }
 
-// meet tells all nodes of each other.
+// meet gives all nodes the same member list.
 func (n *network) meet() *topology.Table {
 	n.mu.Lock()
 	var list []topology.Member
@@ -216,13 +216,13 @@ func (n *network) meet() *topology.Table {
 	return t
 }
 
-// owner is the node that a user belongs to.
+// owner returns the node that owns a user.
 func (n *network) owner(t *topology.Table, u presence.UserID) *node {
 	m, _ := t.Owner(u.Shard())
 	return n.nodes[m.ID]
 }
 
-// holders are the nodes that are to hold a user, its owner first.
+// holders returns a user's replicas, the owner first.
 func (n *network) holders(t *topology.Table, u presence.UserID) (set []*node) {
 	for _, m := range t.ReplicaSet(u.Shard()) {
 		set = append(set, n.nodes[m.ID])
@@ -241,7 +241,7 @@ var clock struct {
 	presence.Clock
 }
 
-// note is a commit that puts a note on a user.
+// note returns a commit that sets a user's note.
 func note(u presence.UserID, text string) persistence.Commit {
 	clock.Lock()
 	v := clock.Next(time.Now())
@@ -274,7 +274,7 @@ func (one *node) load(u presence.UserID) (l persistence.Loaded, err error) {
 	return l, err
 }
 
-// text is the note of a user on a node's disk.
+// text returns a user's note as stored on the node's disk.
 func (one *node) text(u presence.UserID) string {
 	cm, _, err := one.disk.Copy(u)
 	if err != nil {
@@ -301,7 +301,7 @@ func until(t testing.TB, most time.Duration, what string, ok func() bool) time.D
 	return time.Since(begin)
 }
 
-// waitInSync waits until every node has all that the others have.
+// waitInSync waits until no node lacks data that another one has.
 func (n *network) waitInSync(most time.Duration) time.Duration {
 	n.t.Helper()
 	return until(n.t, most, "all nodes are in sync", func() bool {
@@ -316,7 +316,7 @@ func (n *network) waitInSync(most time.Duration) time.Duration {
 	})
 }
 
-// alike fails where the holders of users differ, or others have something.
+// alike fails the test if the users' replicas differ, or if any other node stores them.
 func (n *network) alike(t *topology.Table, users []presence.UserID) {
 	n.t.Helper()
 	for _, u := range users {

@@ -339,7 +339,7 @@ func (c *Replicator) drop(o protocol.Drop) {
 		})
 		err := <-ended
 		if err != nil {
-			c.cfg.Log.Warn("a shard that others hold could not be removed", "shard", o.Shard, "err", err)
+			c.cfg.Log.Warn("an extra replica of a shard could not be removed", "shard", o.Shard, "err", err)
 		}
 		dropped = err == nil
 	}) {
@@ -363,7 +363,7 @@ func (c *Replicator) PacePulls(wait func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c.pullPacer = pullPacer{waiting: make(chan func(), maxPacedPulls), stop: stop}
 	c.running.Go(func() {
-		defer c.panics.All("the pace of repairs")
+		defer c.panics.All("pacing pulls")
 		for {
 			select {
 			case start := <-c.pullPacer.waiting:

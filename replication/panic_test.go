@@ -8,7 +8,7 @@ import (
 	"rollcall/presence"
 )
 
-// brittleDisk panics on some of the reads for others.
+// brittleDisk panics in some of the reads that serve other nodes.
 type brittleDisk struct {
 	Disk
 	left int
@@ -36,13 +36,13 @@ func (d *brittleDisk) Commit(c persistence.Commit, done func(error)) {
 	d.Disk.Commit(c, done)
 }
 
-// A user whose record makes this node panic costs nobody else anything: others are
-// read, changed and copied, and what was lost comes later.
-func TestPanicOverOneUserIsItsOwn(t *testing.T) {
+// A record that causes a panic affects no other user: the others are still read, changed and replicated, and lost data
+// is repaired later.
+func TestPanicAffectsOnlyOneUser(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, &brittleDisk{newDisk(1), 2}, Config{Ack: 2})
 		for i := range 10 {
-			if _, err := one.commit(note(userN(i), "before")); (err != nil) != (i == 5) { // told at once, not after a time
+			if _, err := one.commit(note(userN(i), "before")); (err != nil) != (i == 5) { // fails at once, not after a timeout
 				t.Fatalf("user %d: %v", i, err)
 			}
 		}

@@ -57,7 +57,7 @@ func (r *readers) close() {
 }
 
 func (r *readers) run(bulk bool) {
-	defer r.panics.All("the queue of reads")
+	defer r.panics.All("a replication reader")
 	for {
 		job := r.take(bulk)
 		if job == nil {
@@ -68,7 +68,7 @@ func (r *readers) run(bulk bool) {
 }
 
 func (r *readers) do(job func()) {
-	defer r.panics.One("reading")
+	defer r.panics.One("a replication read")
 	job()
 }
 

@@ -219,7 +219,7 @@ func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected 
 // joinAll calls join for each found copy. It turns a panic into an error.
 func (c *Replicator) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
 	err = messages.ErrInternal
-	defer c.panics.One("what other nodes have of a user")
+	defer c.panics.One("merging the copies of a user")
 	for i := range found {
 		join(l, &found[i])
 	}

@@ -70,7 +70,7 @@ func (c *Replicator) countInvalid(from string, err error) {
 	} else {
 		c.metrics.invalid.Inc()
 	}
-	c.warnings.Warn(from, "a message about copies was not taken", "err", err)
+	c.warnings.Warn(from, "an invalid replication message was rejected", "err", err)
 }
 
 // deliver passes messages from one member to the machine.
@@ -290,5 +290,5 @@ func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed
 
 // warnRefused logs that the local disk cannot store a user received from another member.
 func (c *Replicator) warnRefused(from protocol.Member, u presence.UserID, why error) {
-	c.warnings.Warn(nodeID(from), "a user whom this node has sent cannot be stored here", "user", u, "err", why)
+	c.warnings.Warn(nodeID(from), "a user received from another node cannot be stored", "user", u, "err", why)
 }

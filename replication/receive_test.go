@@ -3,6 +3,7 @@ package replication
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// sampleMessages are one of each message that Receive takes.
+// sampleMessages returns one valid message of each type that Receive accepts.
 func sampleMessages() []proto.Message {
 	u := userN(1)
 	cm := note(u, "x")
@@ -50,7 +51,7 @@ func sampleMessages() []proto.Message {
 	}
 }
 
-// newAlone is a node that knows of two others, to which nothing goes.
+// newAlone returns a node that knows two other members, whose messages are discarded.
 func newAlone(t testing.TB) *Replicator {
 	t.Helper()
 	self := topology.Member{ID: idOfStore(1), Incarnation: 1, Roles: topology.Presence}
@@ -94,11 +95,14 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-func TestReceiveTakesItsOwnMessagesOnly(t *testing.T) {
+func TestReceiveAcceptsOnlyReplicationMessages(t *testing.T) {
 	c := newAlone(t)
 	for _, m := range sampleMessages() {
 		if !c.Receive(idOfStore(2), m) {
 			t.Errorf("%T was not taken", m)
+		}
+		if !slices.ContainsFunc(messageTypes, func(x proto.Message) bool { return proto.MessageName(x) == proto.MessageName(m) }) {
+			t.Errorf("%T is missing from messageTypes, so Register would not route it", m)
 		}
 	}
 	if c.Receive(idOfStore(2), &messages.Ping{}) {
@@ -106,8 +110,8 @@ func TestReceiveTakesItsOwnMessagesOnly(t *testing.T) {
 	}
 }
 
-// What is not valid is refused as a whole: nothing of it reaches the store.
-func TestGarbageIsRefused(t *testing.T) {
+// An invalid message is refused as a whole: no part of it reaches the store.
+func TestInvalidMessagesAreRefused(t *testing.T) {
 	u, now := userN(1), time.Now()
 	good := func() *messages.UserCopy {
 		cm := note(u, "x")
@@ -158,7 +162,7 @@ func TestGarbageIsRefused(t *testing.T) {
 	}
 }
 
-func TestSetsOfShardsCrossTheWire(t *testing.T) {
+func TestShardSetsSurviveEncoding(t *testing.T) {
 	m := protocol.Roots{Table: 7, Shards: []uint16{4095, 0, 77}, Roots: []uint64{1, 2, 3}}
 	back, err := fromWire(toWire(m))
 	got, ok := back.(protocol.Roots)

@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// refusingStore is a disk that cannot take one user.
+// refusingStore is a disk that refuses one user.
 type refusingStore struct {
 	*storetest.Store
 	bad presence.UserID
@@ -43,9 +43,9 @@ func (p refusingStore) Commit(c persistence.Commit, done func(error)) {
 	p.Store.Commit(c, done)
 }
 
-// A user whom no disk can take is refused, with the reason and without waiting;
-// whoever is in the same message or page is not concerned.
-func TestAUserWhoCannotBeStoredConcernsNobodyElse(t *testing.T) {
+// A user that no disk can store is refused at once, with the reason. Other users in the same message or page are
+// unaffected.
+func TestUnstorableUserDoesNotAffectOthers(t *testing.T) {
 	for name, why := range map[string]error{"too large": persistence.ErrTooBig, "unreadable": persistence.ErrUnreadable} {
 		t.Run(name, func(t *testing.T) { refuseOne(t, why) })
 	}
@@ -89,9 +89,8 @@ func refuseOne(t *testing.T, why error) {
 	})
 }
 
-// A record that a disk could not read comes from another node before anybody is
-// told what is known of the user, although the shard was in sync.
-func TestWhatADiskHasLostIsFetchedBeforeItIsServed(t *testing.T) {
+// An unreadable record is fetched from another node before the user is served, even though the shard was in sync.
+func TestLostRecordIsFetchedBeforeItIsServed(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -115,8 +114,8 @@ func TestWhatADiskHasLostIsFetchedBeforeItIsServed(t *testing.T) {
 	})
 }
 
-// Who is alone starts such a user anew.
-func TestWhatADiskHasLostAlone(t *testing.T) {
+// A node without other members starts such a user from scratch.
+func TestSingleNodeTreatsALostRecordAsEmpty(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
 		n.meet()
@@ -130,8 +129,7 @@ func TestWhatADiskHasLostAlone(t *testing.T) {
 	})
 }
 
-// What could not be encoded is refused at once, and nobody waits for it.
-func TestAChangeThatCouldNotBeEncoded(t *testing.T) {
+func TestUnencodableChangeIsRefusedAtOnce(t *testing.T) {
 	var s sender
 	s.init()
 	s.delta("a", []piece{{id: 7}}, false)

@@ -84,7 +84,7 @@ func New(c Config) (*Replicator, error) {
 		return nil, errors.New("replication: the configuration needs Disk, Wheel, Now and Self")
 	}
 	if c.Ack < 0 || c.Ack > topology.Replicas || c.Min < 0 || c.Min > topology.Replicas {
-		return nil, errors.New("replication: a user is held by three nodes: Ack and Min must be 0 to 3")
+		return nil, errors.New("replication: Ack and Min must be 0 to 3, because a user has three replicas")
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -225,7 +225,7 @@ func (c *Replicator) carryOut(t pendingWork) {
 // other users still run.
 func (c *Replicator) do(o protocol.Output, group []mergeJob) (grown []mergeJob) {
 	grown = group
-	defer c.panics.One("what is to be done for one user")
+	defer c.panics.One("an output of the replication protocol")
 	switch o := o.(type) {
 	case protocol.Send:
 		c.send(&o)
@@ -252,7 +252,7 @@ func (t *ticks) Fire(*wheel.Timer, time.Time) {
 
 // run is the Replicator's main goroutine. It sends queued messages and delivers timer ticks to the machine.
 func (c *Replicator) run() {
-	defer c.panics.All("the queue to other nodes")
+	defer c.panics.All("the replication sender")
 	for range c.sender.wake {
 		c.work()
 		if c.sender.ended() {
@@ -262,7 +262,7 @@ func (c *Replicator) run() {
 }
 
 func (c *Replicator) work() {
-	defer c.panics.One("its work")
+	defer c.panics.One("a replication tick or send")
 	if c.tickDue.Swap(false) {
 		c.step(func(m *protocol.Machine, now time.Time) {
 			c.timerAt = time.Time{}

@@ -21,7 +21,7 @@ func users(n int) (list []presence.UserID) {
 	return list
 }
 
-func TestOneNodeAlone(t *testing.T) {
+func TestSingleNodeCommitsAndLoads(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		a := n.start(1, newDisk(1), Config{Ack: 2})
 		copies, err := a.commit(note(userN(1), "alone"))
@@ -105,7 +105,7 @@ func TestChangesOfOneShardEnterTheFeedInOrder(t *testing.T) {
 	})
 }
 
-func TestOneOfThreeDoesNotAnswer(t *testing.T) {
+func TestCommitsSucceedWhileOneOfThreeIsSilent(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		config Config
@@ -136,7 +136,7 @@ func TestOneOfThreeDoesNotAnswer(t *testing.T) {
 	}
 }
 
-func TestTooFewNodes(t *testing.T) {
+func TestCommitFailsWithTooFewNodes(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		a := n.start(1, newDisk(1), Config{Ack: 2, Min: 2})
 		copies, err := a.commit(note(userN(1), "x"))
@@ -151,7 +151,7 @@ func TestTooFewNodes(t *testing.T) {
 	})
 }
 
-// nextOwner is who owns a user when its owner is gone.
+// nextOwner returns the node that takes over a user when its owner is gone.
 func nextOwner(t *topology.Table, u presence.UserID) topology.Member {
 	owner, _ := t.Owner(u.Shard())
 	rest := slices.DeleteFunc(slices.Clone(t.Members), func(m topology.Member) bool { return m.ID == owner.ID })
@@ -159,8 +159,8 @@ func nextOwner(t *topology.Table, u presence.UserID) topology.Member {
 	return next
 }
 
-// The owner dies. Who comes next may have missed what was acknowledged.
-func TestNextOwnerAsksForWhatItMissed(t *testing.T) {
+// The owner dies, and its successor may have missed acknowledged commits.
+func TestNextOwnerFetchesMissedCommits(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -180,9 +180,9 @@ func TestNextOwnerAsksForWhatItMissed(t *testing.T) {
 	})
 }
 
-// The owner's activation lives when one of its lists is read. What is found then
-// of the rest of the user is news to it, and nothing would tell it later.
-func TestWhatIsFoundWithAListIsTold(t *testing.T) {
+// A user's actor is active when one of its lists is read. If the read repair finds other changes of the user, the actor
+// must hear of them now, because nothing would tell it later.
+func TestChangesFoundWhileLoadingAListAreReported(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -205,7 +205,7 @@ func TestWhatIsFoundWithAListIsTold(t *testing.T) {
 	})
 }
 
-func TestNewNodeIsFilledAndOthersDrop(t *testing.T) {
+func TestNewNodeIsFilledAndExtraReplicasAreDropped(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -248,7 +248,7 @@ func TestWipedNodeIsFilledAgain(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		n.start(2, newDisk(2), Config{Ack: 2})
 		table = n.meet()
-		for _, u := range all[:20] { // gathered while the node is empty
+		for _, u := range all[:20] { // read repair, while the node is still empty
 			if l, err := n.owner(table, u).load(u); err != nil || l.State.Note.Content != "x" {
 				t.Fatalf("%s: %+v, %v", u, l, err)
 			}
@@ -258,7 +258,7 @@ func TestWipedNodeIsFilledAgain(t *testing.T) {
 	})
 }
 
-func TestFullDiskOfTheOwner(t *testing.T) {
+func TestCommitsSucceedWhileTheOwnersDiskIsFull(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -288,7 +288,7 @@ func TestFullDiskOfTheOwner(t *testing.T) {
 	})
 }
 
-func TestUserTooLargeForOneMessage(t *testing.T) {
+func TestUserLargerThanAMessageIsReplicated(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		a := n.start(1, newDisk(1), Config{})
 		u := userN(1)

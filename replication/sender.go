@@ -26,7 +26,7 @@ const (
 	maxMembers  = 1024 // members that have an outbox
 )
 
-var errNoWay = errors.New("replication: there is no way to other members yet")
+var errNotStarted = errors.New("replication: not connected to other members yet")
 
 // sender queues outgoing messages per member. A single goroutine sends them, so messages that are queued during one
 // send form the next batch.
@@ -58,7 +58,7 @@ type outbox struct {
 
 func (s *sender) init() {
 	s.wake, s.outboxes = make(chan struct{}, 1), map[string]*outbox{}
-	s.send = func(string, proto.Message) error { return errNoWay }
+	s.send = func(string, proto.Message) error { return errNotStarted }
 }
 
 func (s *sender) connect(send func(to string, m proto.Message) error) {

@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// full is a user with about as much as a record may hold.
+// full returns a user whose record is close to the maximum size.
 func full(u presence.UserID) persistence.Commit {
 	cm := note(u, "full")
 	entries := make([]presence.Entry, presence.MaxEntries)
@@ -31,7 +31,7 @@ func full(u presence.UserID) persistence.Commit {
 	return cm
 }
 
-// blocking is a commit of everything about a user who has blocked so many people.
+// blocking returns a commit of a whole user who has blocked the given number of people.
 func blocking(u presence.UserID, people int) persistence.Commit {
 	cm := note(u, "strict")
 	for i := range people {
@@ -44,8 +44,8 @@ func blocking(u presence.UserID, people int) persistence.Commit {
 	return cm
 }
 
-// The largest users reach the other nodes as any do: all at once, in one commit
-// that is larger than a message, and by the pages that fill a new node.
+// The largest users are replicated like any other: many at once, in a commit that is larger than a message, and in the
+// pages that fill a new node.
 func TestLargestUsersAreCopied(t *testing.T) {
 	norace.Only(t)
 	play(t, func(t *testing.T, n *network) {
@@ -79,9 +79,9 @@ func TestLargestUsersAreCopied(t *testing.T) {
 	})
 }
 
-// A commit whose first part a node has not stored does not count as stored there,
-// though it has taken the rest.
-func TestPartOfACommitThatIsRefused(t *testing.T) {
+// If a node refuses the first piece of a commit, the commit does not count as stored there, even though the node stored
+// the other pieces.
+func TestRefusedPieceVoidsTheAcknowledgement(t *testing.T) {
 	norace.Only(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
@@ -96,7 +96,7 @@ func TestPartOfACommitThatIsRefused(t *testing.T) {
 	})
 }
 
-// refusingDisk refuses as many writes of others as it is told to.
+// refusingDisk refuses a given number of merges.
 type refusingDisk struct {
 	Disk
 	refuse int
@@ -111,7 +111,7 @@ func (d *refusingDisk) Merge(cs []persistence.Commit, feed []persistence.FeedEnt
 	d.Disk.Merge(cs, feed, done)
 }
 
-// longAgo is a disk that has heard of very many processes and users.
+// longAgo is a disk that reports a very large number of feed origins and users.
 type longAgo struct{ Disk }
 
 func (d longAgo) FeedEnds(shard uint16) []persistence.FeedEnd {
@@ -127,8 +127,8 @@ func (d longAgo) Have(shard uint16) ([]byte, error) {
 	return append(have, make([]byte, 4<<20)...), err
 }
 
-// However much a node would have to say of what it has, it is told what it lacks.
-func TestPullOfANodeThatHasVeryMuch(t *testing.T) {
+// A node gets the data that it lacks even if the summary of its own data does not fit into a message.
+func TestPullWorksWithAnOversizedSummary(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 1})
 		n.meet()
@@ -143,7 +143,7 @@ func TestPullOfANodeThatHasVeryMuch(t *testing.T) {
 	})
 }
 
-// backloggedDisk is a disk that would take too long for a user.
+// backloggedDisk reports one user as backlogged.
 type backloggedDisk struct {
 	Disk
 	slow presence.UserID
@@ -152,7 +152,7 @@ type backloggedDisk struct {
 func (d backloggedDisk) Backlogged(u presence.UserID) bool { return u == d.slow }
 
 // A change that would wait too long is refused before any node has it.
-func TestChangeThatWouldWaitIsNotDone(t *testing.T) {
+func TestBackloggedChangeIsRefusedBeforeItIsSent(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		slow, quick := userN(1), userN(2)
 		one := n.start(1, backloggedDisk{newDisk(1), slow}, Config{Ack: 2})

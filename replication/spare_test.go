@@ -31,7 +31,7 @@ func (d spareDisk) Merge(cs []persistence.Commit, feed []persistence.FeedEntry, 
 	d.Disk.Merge(cs, feed, done)
 }
 
-func TestOnlyACopyThatNobodyWaitsForIsSpare(t *testing.T) {
+func TestOnlyACopyOutsideTheQuorumIsSpare(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes, committer int
 		config           Config

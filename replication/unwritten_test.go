@@ -8,7 +8,7 @@ import (
 	"rollcall/presence"
 )
 
-// lateDisk leaves it to the test when commits are written.
+// lateDisk lets the test decide when commits are written.
 type lateDisk struct {
 	Disk
 	writes chan func()
@@ -18,7 +18,7 @@ func (d lateDisk) Commit(c persistence.Commit, done func(error)) {
 	d.writes <- func() { d.Disk.Commit(c, done) }
 }
 
-func TestReadsSeeWhatOnlyOtherDisksHaveYet(t *testing.T) {
+func TestReadsSeeCommitsThatTheLocalDiskHasNotWrittenYet(t *testing.T) {
 	play(t, func(t *testing.T, n *network) {
 		disk := lateDisk{newDisk(1), make(chan func(), 1)}
 		owner := n.start(1, disk, Config{Ack: 2})

@@ -142,7 +142,7 @@ const (
 )
 
 // errInvalid is the error for a malformed message from another node.
-var errInvalid = errors.New("replication: a message of another node is not valid")
+var errInvalid = errors.New("replication: invalid message from another node")
 
 func fromCommit(c *persistence.Commit) *messages.UserCopy {
 	m := c.Message()

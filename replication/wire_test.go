@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestCommitsCrossTheWire(t *testing.T) {
+func TestCommitsSurviveEncoding(t *testing.T) {
 	now := time.UnixMilli(time.Now().UnixMilli())
 	u := userN(3)
 	whole := note(u, "x")
@@ -52,9 +52,8 @@ func TestCommitsCrossTheWire(t *testing.T) {
 	}
 }
 
-// A node of the first release sends a change with a location without type and place
-// a byte short.
-func TestAChangeThatWasSentShort(t *testing.T) {
+// The first release sends a delta one byte short if its location has neither a type nor a place.
+func TestShortDeltaOfTheFirstReleaseIsCompleted(t *testing.T) {
 	now := time.UnixMilli(time.Now().UnixMilli())
 	cm := note(userN(1), "x")
 	cm.Feed = &persistence.FeedEntry{Origin: 5, Seq: 9, Prev: 7, At: now, User: cm.User, State: cm.State, Version: cm.Version}

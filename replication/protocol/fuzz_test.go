@@ -16,7 +16,7 @@ func (r *fuzzInput) number() uint64 {
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// id is often one that the machine has given.
+// id returns an ID, often one that the machine has issued.
 func (r *fuzzInput) id(ids []uint64) uint64 {
 	n := r.number()
 	if len(ids) > 0 && n%4 > 0 {
@@ -79,7 +79,7 @@ func (r *fuzzInput) message(ids []uint64) Message {
 	return MaybeStale{r.shards()}
 }
 
-// idsOf are those that an output asks to be answered with.
+// idsOf returns the IDs that answers to an output must carry.
 func idsOf(out []Output) (ids, writes []uint64) {
 	for _, o := range out {
 		switch o := o.(type) {
@@ -107,8 +107,8 @@ func idsOf(out []Output) (ids, writes []uint64) {
 	return ids, writes
 }
 
-// FuzzReceive feeds a machine invalid messages between commits and read repairs. It must not
-// panic, do little for each message, and have nothing under way long after.
+// FuzzReceive feeds a machine invalid messages between commits and read repairs. It must not panic, must do little work
+// for each message, and must eventually have nothing pending.
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte{})
 	for i := range 11 {

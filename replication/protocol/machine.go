@@ -13,7 +13,7 @@ import (
 var (
 	ErrUnconfirmed = errors.New("protocol: too few nodes have confirmed in time: the outcome is not known")
 	ErrTooFew      = errors.New("protocol: fewer nodes are there than must hold a copy")
-	ErrBusy        = errors.New("protocol: too much is under way: nothing was begun")
+	ErrBusy        = errors.New("protocol: too many commits are pending: this one was not started")
 )
 
 // Digests gives the machine access to summaries of the store. Both methods must be fast.

@@ -14,7 +14,7 @@ type roots map[uint16]uint64
 func (r roots) Root(s uint16) (uint64, bool) { return r[s], true }
 func (r roots) Mark() uint64                 { return r[shard.Count] }
 
-// testMachine is one machine, called a, and what it puts out.
+// testMachine is one machine, named a, with its outputs.
 type testMachine struct {
 	*testing.T
 	m     *Machine
@@ -29,7 +29,7 @@ func newTestMachine(t *testing.T, c Config) *testMachine {
 	return s
 }
 
-// view lets the set of every shard be these members, in this order.
+// view gives every shard this replica set, in this order.
 func (s *testMachine) view(table uint64, members ...Member) []Output {
 	all := members
 	if len(members) == 0 || members[0] != "a" {
@@ -61,7 +61,7 @@ func (s *testMachine) pass(d time.Duration) (out []Output) {
 	return append(out, s.m.Take()...)
 }
 
-// sent are the messages of one kind to one member.
+// sent returns the messages of one type that were sent to one member.
 func sent[M Message](out []Output, to Member) (found []M) {
 	for _, o := range out {
 		if send, ok := o.(Send); ok && send.To == to {
@@ -82,7 +82,7 @@ func only[O Output](out []Output) (found []O) {
 	return found
 }
 
-// agree answers all that a asks of a member: nothing differs.
+// agree answers all of a's rounds with a member by reporting no difference.
 func (s *testMachine) agree(out []Output, table, view, mark uint64, who ...Member) (more []Output) {
 	for _, p := range who {
 		for _, r := range sent[Roots](out, p) {
@@ -115,8 +115,7 @@ func TestCommitEndsWithTheSecondCopy(t *testing.T) {
 	}
 }
 
-// A member that stores other commits has much to do and is waited for, one that is
-// silent is not.
+// A commit waits longer for a member that is storing other commits, but not for a silent one.
 func TestCommitWaitsForABusyMember(t *testing.T) {
 	for _, busy := range []bool{true, false} {
 		s := newTestMachine(t, Config{Ack: 2})
@@ -147,7 +146,7 @@ func TestCommitWaitsForABusyMember(t *testing.T) {
 	}
 }
 
-func TestCommitWithoutItsOwnDisk(t *testing.T) {
+func TestCommitSucceedsWithoutTheLocalDisk(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.agree(s.view(1, "a", "b", "c"), 1, 1, 0, "b", "c")
 	if !s.m.InSync(0) {
@@ -179,9 +178,8 @@ func TestCommitFails(t *testing.T) {
 	}
 }
 
-// The other's process has died and another one has come, perhaps without the
-// disk. What the first has said does not count.
-func TestAckOfAnEarlierProcess(t *testing.T) {
+// A member has restarted, perhaps without its disk, so the acknowledgement of its earlier process does not count.
+func TestAckOfAnEarlierProcessDoesNotCount(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.view(1, "a", "b#1")
 	s.m.Commit(s.now, 5, 0, "u", nil)
@@ -199,7 +197,7 @@ func TestAckOfAnEarlierProcess(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSameViewSettles(t *testing.T) {
+func TestOnlyAnswersFromTheSameViewCount(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	out := s.view(1, "a", "b")
 	early := sent[Roots](out, "b")
@@ -220,7 +218,7 @@ func TestOnlyTheSameViewSettles(t *testing.T) {
 	}
 }
 
-func TestMemberThatWasAwayIsComparedAnew(t *testing.T) {
+func TestMemberThatWasInAnotherViewIsComparedAgain(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.agree(s.view(1, "a", "b"), 1, 1, 0, "b")
 	s.hear("b", Roots{Round: 1, View: 2, Table: 1})
@@ -229,7 +227,7 @@ func TestMemberThatWasAwayIsComparedAnew(t *testing.T) {
 	}
 }
 
-func TestCompleteSaysTheFirstMark(t *testing.T) {
+func TestCompleteReportsTheFirstMarkOfASweep(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.roots[0] = 7
 	r := sent[Roots](s.view(1, "a", "b"), "b")[0]
@@ -243,7 +241,7 @@ func TestCompleteSaysTheFirstMark(t *testing.T) {
 	}
 }
 
-func TestDropNeedsAll(t *testing.T) {
+func TestDropNeedsConfirmationFromAllReplicas(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.roots[0] = 7
 	s.agree(s.view(1, "b", "c", "d"), 1, 1, 0, "b", "c", "d")
@@ -269,7 +267,7 @@ func TestDropNeedsAll(t *testing.T) {
 	}
 }
 
-func TestGatherOfAStandIn(t *testing.T) {
+func TestReadRepairOfANonOwnerAsksTheWholeSet(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.agree(s.view(1, "b", "a", "c"), 1, 1, 0, "b", "c")
 	s.m.Suspect(s.now, "b", true)
@@ -285,9 +283,8 @@ func TestGatherOfAStandIn(t *testing.T) {
 	}
 }
 
-// One that has nothing of a user, and hears nobody, does not know that there is
-// nothing.
-func TestInsistingOnAnAnswer(t *testing.T) {
+// A member that has no data for a user and gets no answer cannot conclude that the user does not exist.
+func TestReadRepairCanWaitForSuspectedMembers(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.view(1, "a", "b", "c")
 	s.m.Suspect(s.now, "b", true)
@@ -317,9 +314,9 @@ func TestInsistingOnAnAnswer(t *testing.T) {
 	}
 }
 
-// Whoever has compared with all others before these fell silent has what they had
-// acknowledged; whoever has not may lack it.
-func TestSilenceBlindsOnlyWhoHasNotCompared(t *testing.T) {
+// A member that compared with all others before they fell silent has all acknowledged commits. One that did not may
+// lack some.
+func TestReadIsIncompleteOnlyIfASilentMemberWasNotCompared(t *testing.T) {
 	for _, compared := range []bool{false, true} {
 		s := newTestMachine(t, Config{Ack: 2})
 		epoch := s.view(1, "b", "a", "c")

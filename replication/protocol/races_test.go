@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// What the simulator meets too seldom: messages that cross each other.
+// These tests cover messages that cross each other, which the simulator produces too rarely.
 
-func TestBehindDuringARound(t *testing.T) {
+func TestMaybeStaleDuringARoundVoidsItsAnswer(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	out := s.view(1, "a", "b")
 	s.hear("b", MaybeStale{[]uint16{0}})
@@ -26,7 +26,7 @@ func TestBehindDuringARound(t *testing.T) {
 	}
 }
 
-// differ lets b have something of shard 0 and returns the pull.
+// differ makes b report a difference in shard 0 and returns the resulting pull.
 func (s *testMachine) differ(out []Output) Pull {
 	r := sent[Roots](out, "b")[0]
 	out = s.hear("b", Differs{Round: r.Round, View: 1, Table: 1, Shards: []uint16{0}, Roots: []uint64{9}})
@@ -37,7 +37,7 @@ func (s *testMachine) differ(out []Output) Pull {
 	return pulls[0]
 }
 
-// page answers a pull and ends the write.
+// page answers a pull and completes the page's write.
 func (s *testMachine) page(p Pull, next any) []Output {
 	out := s.hear("b", Page{ID: p.ID, Root: 9, Next: next, OK: true})
 	s.m.Wrote(s.now, only[Merge](out)[0].ID, true)
@@ -60,7 +60,7 @@ func TestPullGoesOnToTheLastPage(t *testing.T) {
 	}
 }
 
-func TestBehindDuringAPull(t *testing.T) {
+func TestMaybeStaleDuringAPullCausesAnotherComparison(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	p := s.differ(s.view(1, "a", "b"))
 	s.hear("b", MaybeStale{[]uint16{0}})
@@ -76,7 +76,7 @@ func TestBehindDuringAPull(t *testing.T) {
 
 // A member that is suspected when its turn comes is pulled from as soon as it
 // answers, though nothing else is due by then.
-func TestPullWaitsOutASuspicion(t *testing.T) {
+func TestPullStartsWhenASuspectedMemberAnswersAgain(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	r := sent[Roots](s.view(1, "a", "b"), "b")[0]
 	s.m.Suspect(s.now, "b", true)
@@ -90,7 +90,7 @@ func TestPullWaitsOutASuspicion(t *testing.T) {
 	}
 }
 
-// Where nodes get little of their processors an answer may take long each time.
+// On overloaded nodes, every answer may be slow.
 func TestSlowAnswersCount(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	out := s.view(1, "a", "b")
@@ -104,7 +104,7 @@ func TestSlowAnswersCount(t *testing.T) {
 	}
 }
 
-func TestLostPageComparesAnew(t *testing.T) {
+func TestLostPageCausesAnotherComparison(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	p := s.differ(s.view(1, "a", "b"))
 	out := s.pass(5 * time.Second)
@@ -125,7 +125,7 @@ func TestPullOfAnotherViewIsRefused(t *testing.T) {
 	}
 }
 
-// ask lets a, which is not to hold shard 0, ask all whether it may drop it.
+// ask makes a, which is not a replica of shard 0, ask the replicas whether it may drop the shard.
 func (s *testMachine) ask() ExtraReplicas {
 	s.roots[0] = 7
 	s.agree(s.view(1, "b", "c", "d"), 1, 1, 0, "b", "c", "d")
@@ -156,9 +156,8 @@ func TestNothingIsDroppedWhileItIsPulled(t *testing.T) {
 	s.allow(q)
 }
 
-// While a drop is under way a comes to hold the shard again. What will be
-// dropped does not count.
-func TestDropUnderWay(t *testing.T) {
+// a becomes a replica of the shard again while it is dropping it. The data that is being dropped does not count.
+func TestShardBeingDroppedIsNotCompared(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	drop := only[Drop](s.allow(s.ask()))
 	if len(drop) != 1 {
@@ -184,7 +183,7 @@ func TestDropUnderWay(t *testing.T) {
 	}
 }
 
-func TestExtraReplicaIsProven(t *testing.T) {
+func TestExtraReplicaIsConfirmedOnceItsDataIsHere(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.roots[0] = 7
 	s.m.SetView(s.now, View{Table: 1, Self: "a", Members: []Member{"a", "b"}, Sets: func(uint16) []Member {
@@ -211,7 +210,7 @@ func TestExtraReplicaIsProven(t *testing.T) {
 	}
 }
 
-func TestForeignDeltaIsTold(t *testing.T) {
+func TestDeltaFromANonOwnerNotifiesTheOtherReplicas(t *testing.T) {
 	for from, want := range map[Member][2]int{"b": {0, 0}, "c": {1, 0}, "stranger": {1, 1}} {
 		s := newTestMachine(t, Config{Ack: 2})
 		s.agree(s.view(1, "b", "a", "c"), 1, 1, 0, "b", "c")
@@ -224,9 +223,9 @@ func TestForeignDeltaIsTold(t *testing.T) {
 	}
 }
 
-// A member that has refused a commit compares when what this one has of it is
-// on its disk, not before, and is reminded until it does.
-func TestRefusalIsTold(t *testing.T) {
+// A member that refused a commit is told to compare once the commit is on this member's disk, not earlier, and is
+// reminded until it does.
+func TestMemberThatRefusedACommitIsToldToCompare(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.agree(s.view(1, "a", "b", "c"), 1, 1, 0, "b", "c")
 	s.m.Commit(s.now, 5, 0, "u", nil)
@@ -246,7 +245,7 @@ func TestRefusalIsTold(t *testing.T) {
 	}
 }
 
-func TestGatherInANewView(t *testing.T) {
+func TestReadRepairRestartsInANewView(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.view(1, "a", "b")
 	s.m.ReadRepair(s.now, 3, 0, "u", false)
@@ -264,7 +263,7 @@ func TestGatherInANewView(t *testing.T) {
 
 // Compare is called for every delta of a busy shard. It must neither void the answer that
 // leads to the pull, nor make the owner ask other members before it serves a user.
-func TestCompareVoidsNothing(t *testing.T) {
+func TestCompareKeepsTheShardInSync(t *testing.T) {
 	s := newTestMachine(t, Config{Ack: 2})
 	s.agree(s.view(1, "a", "b"), 1, 1, 0, "b")
 	s.m.Compare(s.now, "b", 0)

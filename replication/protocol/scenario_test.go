@@ -45,7 +45,7 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// scenario is some nodes that keep one shard.
+// scenario is a group of nodes that keep one shard.
 type scenario struct {
 	now   time.Time
 	nodes []*scenarioNode
@@ -70,10 +70,10 @@ type scenarioNode struct {
 	full    bool
 	m       *Machine
 	disk    versions
-	refused versions // by a full disk; a read shows them all the same
+	refused versions // refused by a full disk; reads still return them
 }
 
-// versions are users with the newest version that is known.
+// versions maps each user to the newest known version.
 type versions map[User]int
 
 func (v versions) merge(o versions) {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(800) // each seed leaves much behind
+	debug.SetGCPercent(800) // each seed produces much garbage
 	os.Exit(m.Run())
 }
 
@@ -50,11 +50,11 @@ func TestAnyHistory(t *testing.T) {
 }
 
 const (
-	players  = 2    // at once
+	players  = 2    // seeds that run in parallel
 	progress = 1000 // seeds between two lines of output
 )
 
-// report plays a seed again and tells how it went wrong.
+// report replays a failed seed and describes the failure.
 func report(t *testing.T, seed uint64, p seededBug) {
 	t.Helper()
 	w := play(seed, p, true)
