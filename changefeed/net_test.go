@@ -115,7 +115,7 @@ func (n *feedNet) start(dir string, incarnation uint64) *feedNode {
 	}
 	p.server = New(p.disk, 100)
 	p.server.Join(Peers{Node: p.Cluster(), Panics: p.RequestPanics(), Dropped: p.CountDropped})
-	p.ServeFeed(p.server.Serve)
+	p.server.Register(p.Cluster())
 	p.Cluster().Connect(n.Join(id, p.Cluster()))
 	n.feeds[id] = p
 	n.names = append(n.names, id)
