@@ -34,7 +34,7 @@ type commit struct {
 	startedAt  time.Time
 	done       func(int, error)
 
-	// Guarded by the shard's lock in Replicator.order.
+	// Guarded by the shard's lock in shardLocks.
 	encoded   []piece
 	encodedID uint64
 
@@ -97,9 +97,6 @@ func userOf(name protocol.User) (u presence.UserID) {
 	u.MRI = string(name[copy(u.Tenant[:], name):])
 	return u
 }
-
-// orderOf returns the lock that orders a shard's commits.
-func (c *Replicator) orderOf(shard uint16) *sync.Mutex { return &c.order[shard%orders] }
 
 // store passes the commit to the disk, which numbers its feed entry. The caller must hold the shard's order lock, and
 // must call onHandedOver after releasing it.
@@ -262,17 +259,21 @@ func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 	return finished{commit: cm, copies: d.Copies, err: err}, true
 }
 
+// shardLocks orders the commits of each shard. A shard's lock is held while its commits are numbered, passed to the
+// disk and queued for other nodes, so that all replicas get them in the same order. It is never held during a callback.
+type shardLocks [64]sync.Mutex
+
 // replicate passes this node's commits to the disk and queues them for the other replicas. Within a shard, all get them
 // in the same order.
-func (c *Replicator) replicate(outputs []protocol.Output) {
-	for _, cm := range c.writeAndQueue(outputs) {
+func (l *shardLocks) replicate(outputs []protocol.Output) {
+	for _, cm := range l.writeAndQueue(outputs) {
 		cm.onHandedOver()
 	}
 }
 
 // writeAndQueue is the part of replicate that runs under the order locks. It returns the commits that it passed to the
 // disk.
-func (c *Replicator) writeAndQueue(outputs []protocol.Output) (written []*commit) {
+func (l *shardLocks) writeAndQueue(outputs []protocol.Output) (written []*commit) {
 	var held *sync.Mutex
 	defer func() {
 		if held != nil {
@@ -280,7 +281,7 @@ func (c *Replicator) writeAndQueue(outputs []protocol.Output) (written []*commit
 		}
 	}()
 	hold := func(shard uint16) {
-		if order := c.orderOf(shard); order != held {
+		if order := &l[shard%uint16(len(l))]; order != held {
 			if held != nil {
 				held.Unlock()
 			}
@@ -300,21 +301,22 @@ func (c *Replicator) writeAndQueue(outputs []protocol.Output) (written []*commit
 		if s, ok := o.(protocol.Send); ok {
 			if d, ok := s.Message.(protocol.Delta); ok {
 				hold(d.Shard)
-				c.sendDelta(s.To, &d)
+				d.Data.(*commit).sendTo(nodeID(s.To), d.ID)
 			}
 		}
 	}
 	return written
 }
 
-func (c *Replicator) sendDelta(to protocol.Member, d *protocol.Delta) {
-	cm := d.Data.(*commit)
-	pieces, err := cm.delta(d.ID)
+// sendTo queues the commit for a member, as the delta with the given ID.
+func (cm *commit) sendTo(member string, id uint64) {
+	c := cm.replicator
+	pieces, err := cm.delta(id)
 	if err != nil {
 		c.cfg.Log.Error("a change could not be encoded for other nodes", "user", cm.User, "err", err)
-		pieces = []piece{{id: d.ID}} // the sender treats an empty piece as refused
+		pieces = []piece{{id: id}} // the sender treats an empty piece as refused
 	}
-	c.sender.delta(nodeID(to), pieces, c.isSpare(nodeID(to), d.Shard))
+	c.sender.delta(member, pieces, c.isSpare(member, cm.shard))
 }
 
 // isSpare reports whether a member is the last of a shard's replica set and is not needed for the quorum while the

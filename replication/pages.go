@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -16,7 +16,6 @@ import (
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication/protocol"
-	"rollcall/shard"
 )
 
 const (
@@ -95,29 +94,37 @@ func newestEnds(ends []persistence.FeedEnd) (ms []*messages.FeedEnd) {
 	return ms
 }
 
+// responder answers other members' requests for data. It reads the disk on the reader goroutines.
+type responder struct {
+	disk    Disk
+	log     *slog.Logger
+	readers *readers
+	post    func(to protocol.Member, ms ...proto.Message)
+}
+
 // servePull answers another member's Pull with a page read from the disk.
-func (c *Replicator) servePull(o protocol.ServePull) {
+func (r *responder) servePull(o protocol.ServePull) {
 	p := o.Pull
 	failed := &messages.Page{Id: p.ID, Shard: uint32(p.Shard), Failed: true}
 	h, ok := p.Have.(*pullState)
-	if !ok || !c.readers.later(func() {
+	if !ok || !r.readers.later(func() {
 		after, _ := p.After.(presence.UserID)
-		part, err := c.cfg.Disk.Differing(p.Shard, h.users, after, h.feedEnds, pageBytes)
+		part, err := r.disk.Differing(p.Shard, h.users, after, h.feedEnds, pageBytes)
 		if err != nil {
 			if !errors.Is(err, persistence.ErrUnread) {
-				c.cfg.Log.Error("a shard could not be read for another node", "shard", p.Shard, "err", err)
+				r.log.Error("a shard could not be read for another node", "shard", p.Shard, "err", err)
 			}
-			c.post(o.To, failed)
+			r.post(o.To, failed)
 			return
 		}
 		ms, err := fromPart(&p, &part)
 		if err != nil {
-			c.cfg.Log.Error("a shard could not be encoded for another node", "shard", p.Shard, "err", err)
+			r.log.Error("a shard could not be encoded for another node", "shard", p.Shard, "err", err)
 			ms = []proto.Message{failed}
 		}
-		c.post(o.To, ms...)
+		r.post(o.To, ms...)
 	}) {
-		c.post(o.To, failed)
+		r.post(o.To, failed)
 	}
 }
 
@@ -143,14 +150,14 @@ func fromPart(p *protocol.Pull, part *persistence.Part) (ms []proto.Message, err
 }
 
 // serveFetch answers another member's Fetch with the user's data from the disk.
-func (c *Replicator) serveFetch(o protocol.ServeFetch) {
+func (r *responder) serveFetch(o protocol.ServeFetch) {
 	u := userOf(o.User)
 	failed := &messages.Fetched{Id: o.ID}
-	if !c.readers.soon(func() {
-		cm, found, err := c.cfg.Disk.Copy(u)
+	if !r.readers.soon(func() {
+		cm, found, err := r.disk.Copy(u)
 		if err != nil {
-			c.cfg.Log.Error("a user could not be read for another node", "user", u, "err", err)
-			c.post(o.To, failed)
+			r.log.Error("a user could not be read for another node", "user", u, "err", err)
+			r.post(o.To, failed)
 			return
 		}
 		if !found {
@@ -158,13 +165,13 @@ func (c *Replicator) serveFetch(o protocol.ServeFetch) {
 		}
 		before, last, err := pieces(fromCommit(&cm))
 		if err != nil {
-			c.cfg.Log.Error("a user could not be encoded for another node", "user", u, "err", err)
-			c.post(o.To, failed)
+			r.log.Error("a user could not be encoded for another node", "user", u, "err", err)
+			r.post(o.To, failed)
 			return
 		}
-		c.post(o.To, append(before, &messages.Fetched{Id: o.ID, Copy: last})...)
+		r.post(o.To, append(before, &messages.Fetched{Id: o.ID, Copy: last})...)
 	}) {
-		c.post(o.To, failed)
+		r.post(o.To, failed)
 	}
 }
 
@@ -203,60 +210,6 @@ func inPieces(m *messages.UserCopy) []*messages.UserCopy {
 type page struct {
 	commits []persistence.Commit
 	feed    []persistence.FeedEntry
-}
-
-// onPage decodes a page on a reader goroutine, because pages are large and not urgent.
-func (c *Replicator) onPage(from string, m *messages.Page) {
-	if !c.readers.later(func() {
-		p, err := c.readPage(m)
-		if err != nil {
-			c.countInvalid(from, err)
-			p = protocol.Page{ID: m.Id, Shard: p.Shard}
-		}
-		c.deliver(from, p)
-	}) {
-		c.deliver(from, protocol.Page{ID: m.Id, Shard: uint16(m.Shard % shard.Count)})
-	}
-}
-
-func (c *Replicator) readPage(m *messages.Page) (protocol.Page, error) {
-	p := protocol.Page{ID: m.Id, Shard: uint16(m.Shard % shard.Count), Root: m.Root}
-	if m.Failed {
-		return p, nil
-	}
-	if m.Shard >= shard.Count {
-		return p, fmt.Errorf("%w: a page of shard %d", errInvalid, m.Shard)
-	}
-	check := newChecker(c.cfg.Now())
-	data := &page{
-		commits: make([]persistence.Commit, len(m.Copies)),
-		feed:    make([]persistence.FeedEntry, len(m.Feed)),
-	}
-	var err error
-	for i, one := range m.Copies {
-		if data.commits[i], err = check.commit(one); err != nil {
-			return p, err
-		}
-		if data.commits[i].User.Shard() != p.Shard {
-			return p, fmt.Errorf("%w: a user of another shard in a page", errInvalid)
-		}
-	}
-	for i, one := range m.Feed {
-		if data.feed[i], err = check.feed(one, p.Shard); err != nil {
-			return p, err
-		}
-	}
-	if m.More {
-		next := presence.UserID{}
-		if m.Next != nil {
-			if next, err = user(m.Next); err != nil {
-				return p, err
-			}
-		}
-		p.Next = next
-	}
-	p.OK, p.Data = true, data
-	return p, nil
 }
 
 // mergePage merges a page in small steps, so that commits can run in between. bad is the error of a user that an

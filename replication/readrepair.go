@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/messages"
+	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication/protocol"
@@ -154,29 +155,47 @@ func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loade
 	c.carryOut(todo)
 }
 
-// Load reads a user from the local disk. If this node may have missed commits, it first fetches the user from the other
-// replicas. done is called as in persistence.Store.Load.
+// Load reads a user from the local disk. If this node may have missed commits, it first fetches the user from the
+// other replicas. done is called as in persistence.Store.Load.
 func (c *Replicator) Load(u presence.UserID, done func(persistence.Loaded, error)) {
-	c.load(u, false, done)
+	c.users.load(u, false, done)
 }
 
-func (c *Replicator) load(u presence.UserID, askSuspected bool, done func(persistence.Loaded, error)) {
-	c.readRepair(u, askSuspected, func(others repairResult, err error) {
+// LoadWatch is like Load, but reads the watch list of one of u's endpoints.
+func (c *Replicator) LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error)) {
+	c.users.loadWatch(u, endpoint, false, done)
+}
+
+// Subscriptions is like Load, but reads u's webhook subscriptions.
+func (c *Replicator) Subscriptions(u presence.UserID, done func([]presence.Element, error)) {
+	c.users.subscriptions(u, false, done)
+}
+
+// userReader reads a user from the disk after a read repair, and merges in the copies that are not on the disk.
+// If it finds nothing and no member answered, it tries again with askSuspected set.
+type userReader struct {
+	disk       Disk
+	panics     *panics.Log
+	readRepair func(u presence.UserID, askSuspected bool, then loader)
+}
+
+func (ur *userReader) load(u presence.UserID, askSuspected bool, done func(persistence.Loaded, error)) {
+	ur.readRepair(u, askSuspected, func(others repairResult, err error) {
 		if err != nil {
 			done(persistence.Loaded{}, err)
 			return
 		}
-		c.cfg.Disk.Load(u, func(l persistence.Loaded, err error) {
+		ur.disk.Load(u, func(l persistence.Loaded, err error) {
 			if errors.Is(err, persistence.ErrQuarantined) { // the shard is now out of sync, so a retry repairs the user
-				c.load(u, askSuspected, done)
+				ur.load(u, askSuspected, done)
 				return
 			}
 			if err == nil {
-				err = c.joinAll(&l, others.found)
+				err = ur.joinAll(&l, others.found)
 			}
 			l.Incomplete = others.incomplete
 			if err == nil && !l.Found && others.noAnswer {
-				c.load(u, true, done)
+				ur.load(u, true, done)
 				return
 			}
 			done(l, err)
@@ -184,20 +203,15 @@ func (c *Replicator) load(u presence.UserID, askSuspected bool, done func(persis
 	})
 }
 
-// LoadWatch is like Load, but reads the watch list of one of u's endpoints.
-func (c *Replicator) LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error)) {
-	c.loadWatch(u, endpoint, false, done)
-}
-
-func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected bool, done func(presence.Element, bool, error)) {
-	c.readRepair(u, askSuspected, func(others repairResult, err error) {
+func (ur *userReader) loadWatch(u presence.UserID, endpoint string, askSuspected bool, done func(presence.Element, bool, error)) {
+	ur.readRepair(u, askSuspected, func(others repairResult, err error) {
 		if err != nil {
 			done(presence.Element{}, false, err)
 			return
 		}
-		c.cfg.Disk.LoadWatch(u, endpoint, func(e presence.Element, ok bool, err error) {
+		ur.disk.LoadWatch(u, endpoint, func(e presence.Element, ok bool, err error) {
 			if errors.Is(err, persistence.ErrQuarantined) {
-				c.loadWatch(u, endpoint, askSuspected, done)
+				ur.loadWatch(u, endpoint, askSuspected, done)
 				return
 			}
 			for i := range others.found {
@@ -208,7 +222,7 @@ func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected 
 				}
 			}
 			if err == nil && !ok && others.noAnswer {
-				c.loadWatch(u, endpoint, true, done)
+				ur.loadWatch(u, endpoint, true, done)
 				return
 			}
 			done(e, ok && err == nil, err)
@@ -216,10 +230,40 @@ func (c *Replicator) loadWatch(u presence.UserID, endpoint string, askSuspected 
 	})
 }
 
+func (ur *userReader) subscriptions(u presence.UserID, askSuspected bool, done func([]presence.Element, error)) {
+	ur.readRepair(u, askSuspected, func(others repairResult, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		ur.disk.Subscriptions(u, func(all []presence.Element, err error) {
+			var r presence.Record
+			for _, e := range all {
+				r.Merge(e)
+			}
+			for i := range others.found {
+				for _, e := range others.found[i].Elements {
+					if _, ok := e.Key.SubscriptionID(); ok {
+						r.Merge(e)
+					}
+				}
+			}
+			switch all = r.Elements(); {
+			case errors.Is(err, persistence.ErrQuarantined):
+				ur.subscriptions(u, askSuspected, done)
+			case err == nil && len(all) == 0 && others.noAnswer:
+				ur.subscriptions(u, true, done)
+			default:
+				done(all, err)
+			}
+		})
+	})
+}
+
 // joinAll calls join for each found copy. It turns a panic into an error.
-func (c *Replicator) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
+func (ur *userReader) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
 	err = messages.ErrInternal
-	defer c.panics.One("merging the copies of a user")
+	defer ur.panics.One("merging the copies of a user")
 	for i := range found {
 		join(l, &found[i])
 	}
@@ -236,39 +280,4 @@ func join(l *persistence.Loaded, c *persistence.Commit) {
 	if c.Version > l.Version {
 		l.State, l.Version, l.Wake, l.Found = c.State, c.Version, c.Wake, true
 	}
-}
-
-// Subscriptions is like Load, but reads u's webhook subscriptions.
-func (c *Replicator) Subscriptions(u presence.UserID, done func([]presence.Element, error)) {
-	c.subscriptions(u, false, done)
-}
-
-func (c *Replicator) subscriptions(u presence.UserID, askSuspected bool, done func([]presence.Element, error)) {
-	c.readRepair(u, askSuspected, func(others repairResult, err error) {
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		c.cfg.Disk.Subscriptions(u, func(all []presence.Element, err error) {
-			var r presence.Record
-			for _, e := range all {
-				r.Merge(e)
-			}
-			for i := range others.found {
-				for _, e := range others.found[i].Elements {
-					if _, ok := e.Key.SubscriptionID(); ok {
-						r.Merge(e)
-					}
-				}
-			}
-			switch all = r.Elements(); {
-			case errors.Is(err, persistence.ErrQuarantined):
-				c.subscriptions(u, askSuspected, done)
-			case err == nil && len(all) == 0 && others.noAnswer:
-				c.subscriptions(u, true, done)
-			default:
-				done(all, err)
-			}
-		})
-	})
 }

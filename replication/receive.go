@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster"
+	"rollcall/cluster/ratelog"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -39,15 +41,15 @@ func (c *Replicator) Receive(from string, m proto.Message) bool {
 	var err error
 	switch m := m.(type) {
 	case *messages.Deltas:
-		err = c.onDeltas(from, m)
+		err = c.receiver.onDeltas(from, m)
 	case *messages.DeltasStored:
 		err = c.onStored(from, m)
 	case *messages.Fetched:
-		err = c.onFetched(from, m)
+		err = c.receiver.onFetched(from, m)
 	case *messages.Pull:
-		err = c.onPull(from, m)
+		err = c.receiver.onPull(from, m)
 	case *messages.Page:
-		c.onPage(from, m)
+		c.receiver.onPage(from, m)
 	default:
 		var plain protocol.Message
 		if plain, err = fromWire(m); plain == nil && err == nil {
@@ -58,19 +60,9 @@ func (c *Replicator) Receive(from string, m proto.Message) bool {
 		}
 	}
 	if err != nil {
-		c.countInvalid(from, err)
+		c.receiver.countInvalid(from, err)
 	}
 	return true
-}
-
-// countInvalid counts and logs an invalid message from another node.
-func (c *Replicator) countInvalid(from string, err error) {
-	if errors.Is(err, presence.ErrClockAhead) {
-		c.metrics.ahead.Inc()
-	} else {
-		c.metrics.invalid.Inc()
-	}
-	c.warnings.Warn(from, "an invalid replication message was rejected", "err", err)
 }
 
 // deliver passes messages from one member to the machine.
@@ -81,37 +73,6 @@ func (c *Replicator) deliver(from string, ms ...protocol.Message) {
 			m.Receive(now, name, msg)
 		}
 	})
-}
-
-// onDeltas passes the valid deltas to the machine and refuses the invalid ones.
-func (c *Replicator) onDeltas(from string, m *messages.Deltas) (bad error) {
-	if len(m.Deltas) > maxReceived {
-		return errInvalid
-	}
-	check := newChecker(c.cfg.Now())
-	heard := make([]protocol.Message, 0, len(m.Deltas))
-	bytes := 0
-	for _, b := range m.Deltas {
-		id, copied, err := check.delta(b)
-		var cm persistence.Commit
-		if err == nil {
-			cm, err = check.commit(copied)
-		}
-		if err != nil {
-			bad = err
-			c.sender.ack(from, id, false)
-			continue
-		}
-		bytes += len(b)
-		cm.Spare = m.Spare
-		heard = append(heard, protocol.Delta{ID: id, Shard: cm.User.Shard(), User: nameUser(cm.User), Data: &cm})
-	}
-	c.metrics.deltasReceived.Add(float64(len(heard)))
-	c.metrics.bytesReceived.Add(float64(bytes))
-	if len(heard) > 0 {
-		c.deliver(from, heard...)
-	}
-	return bad
 }
 
 func (c *Replicator) onStored(from string, m *messages.DeltasStored) error {
@@ -132,24 +93,75 @@ func (c *Replicator) onStored(from string, m *messages.DeltasStored) error {
 	return nil
 }
 
+// receiver decodes and validates the messages of other members, and passes the valid ones to deliver.
+type receiver struct {
+	now      func() time.Time
+	deliver  func(from string, ms ...protocol.Message)
+	sender   *sender
+	readers  *readers
+	metrics  *metrics
+	warnings *ratelog.Log
+}
+
+// countInvalid counts and logs an invalid message from another node.
+func (r *receiver) countInvalid(from string, err error) {
+	if errors.Is(err, presence.ErrClockAhead) {
+		r.metrics.ahead.Inc()
+	} else {
+		r.metrics.invalid.Inc()
+	}
+	r.warnings.Warn(from, "an invalid replication message was rejected", "err", err)
+}
+
+// onDeltas passes the valid deltas to the machine and refuses the invalid ones.
+func (r *receiver) onDeltas(from string, m *messages.Deltas) (bad error) {
+	if len(m.Deltas) > maxReceived {
+		return errInvalid
+	}
+	check := newChecker(r.now())
+	heard := make([]protocol.Message, 0, len(m.Deltas))
+	bytes := 0
+	for _, b := range m.Deltas {
+		id, copied, err := check.delta(b)
+		var cm persistence.Commit
+		if err == nil {
+			cm, err = check.commit(copied)
+		}
+		if err != nil {
+			bad = err
+			r.sender.ack(from, id, false)
+			continue
+		}
+		bytes += len(b)
+		cm.Spare = m.Spare
+		heard = append(heard, protocol.Delta{ID: id, Shard: cm.User.Shard(), User: nameUser(cm.User), Data: &cm})
+	}
+	r.metrics.deltasReceived.Add(float64(len(heard)))
+	r.metrics.bytesReceived.Add(float64(bytes))
+	if len(heard) > 0 {
+		r.deliver(from, heard...)
+	}
+	return bad
+}
+
 // fetchedUser is another member's answer to a Fetch.
 type fetchedUser struct {
 	commit persistence.Commit
 	found  bool
 }
 
-func (c *Replicator) onFetched(from string, m *messages.Fetched) error {
+func (r *receiver) onFetched(from string, m *messages.Fetched) error {
 	if m.Copy == nil {
-		c.deliver(from, protocol.Copy{ID: m.Id})
+		r.deliver(from, protocol.Copy{ID: m.Id})
 		return nil
 	}
-	cm, err := newChecker(c.cfg.Now()).commit(m.Copy)
+	cm, err := newChecker(r.now()).commit(m.Copy)
 	if err != nil {
-		c.deliver(from, protocol.Copy{ID: m.Id})
+		r.deliver(from, protocol.Copy{ID: m.Id})
 		return err
 	}
 	found := len(cm.Elements) > 0 || cm.Version != 0
-	c.deliver(from, protocol.Copy{ID: m.Id, OK: true, Data: &fetchedUser{cm, found}})
+	r.deliver(from, protocol.Copy{ID: m.Id, OK: true, Data: &fetchedUser{cm, found}})
 	return nil
 }
 
@@ -159,7 +171,7 @@ type pullState struct {
 	feedEnds []persistence.FeedEnd
 }
 
-func (c *Replicator) onPull(from string, m *messages.Pull) error {
+func (r *receiver) onPull(from string, m *messages.Pull) error {
 	if m.Shard >= shard.Count || len(m.Have)%haveBytes != 0 || len(m.Ends) > maxEnds {
 		return errInvalid
 	}
@@ -179,8 +191,62 @@ func (c *Replicator) onPull(from string, m *messages.Pull) error {
 		h.feedEnds[i] = persistence.FeedEnd{Origin: e.GetOrigin(), Seq: e.GetSeq()}
 	}
 	p.Have = h
-	c.deliver(from, p)
+	r.deliver(from, p)
 	return nil
+}
+
+// onPage decodes a page on a reader goroutine, because pages are large and not urgent.
+func (r *receiver) onPage(from string, m *messages.Page) {
+	if !r.readers.later(func() {
+		p, err := r.readPage(m)
+		if err != nil {
+			r.countInvalid(from, err)
+			p = protocol.Page{ID: m.Id, Shard: p.Shard}
+		}
+		r.deliver(from, p)
+	}) {
+		r.deliver(from, protocol.Page{ID: m.Id, Shard: uint16(m.Shard % shard.Count)})
+	}
+}
+
+func (r *receiver) readPage(m *messages.Page) (protocol.Page, error) {
+	p := protocol.Page{ID: m.Id, Shard: uint16(m.Shard % shard.Count), Root: m.Root}
+	if m.Failed {
+		return p, nil
+	}
+	if m.Shard >= shard.Count {
+		return p, fmt.Errorf("%w: a page of shard %d", errInvalid, m.Shard)
+	}
+	check := newChecker(r.now())
+	data := &page{
+		commits: make([]persistence.Commit, len(m.Copies)),
+		feed:    make([]persistence.FeedEntry, len(m.Feed)),
+	}
+	var err error
+	for i, one := range m.Copies {
+		if data.commits[i], err = check.commit(one); err != nil {
+			return p, err
+		}
+		if data.commits[i].User.Shard() != p.Shard {
+			return p, fmt.Errorf("%w: a user of another shard in a page", errInvalid)
+		}
+	}
+	for i, one := range m.Feed {
+		if data.feed[i], err = check.feed(one, p.Shard); err != nil {
+			return p, err
+		}
+	}
+	if m.More {
+		next := presence.UserID{}
+		if m.Next != nil {
+			if next, err = user(m.Next); err != nil {
+				return p, err
+			}
+		}
+		p.Next = next
+	}
+	p.OK, p.Data = true, data
+	return p, nil
 }
 
 // storeID extracts the ID of a member's store from its name.

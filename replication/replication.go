@@ -38,24 +38,21 @@ type Config struct {
 	History    *history.Log          // receives the history records of commits stored here; may be nil
 }
 
-// orders is the number of locks in Replicator.order. It is a power of two.
-const orders = 64
-
 // Replicator runs the replication protocol for this node. Its methods are safe for concurrent use.
 type Replicator struct {
 	cfg            Config
 	metrics        *metrics
 	panics         *panics.Log
 	sender         sender
+	receiver       receiver
+	responder      responder
+	users          userReader
+	order          shardLocks
 	readers        readers
 	pullPacer      pullPacer
 	view           atomic.Pointer[view]
 	onRemoteChange func(persistence.Commit)
 	running        sync.WaitGroup
-
-	// Each shard maps to one of these locks. It is held while the shard's commits are numbered, passed to the disk and
-	// queued for other nodes, so that all replicas get them in the same order. Callbacks are never called with it held.
-	order [orders]sync.Mutex
 
 	mu          sync.Mutex // guards the fields below; never held during a callback or I/O
 	machine     *protocol.Machine
@@ -110,6 +107,9 @@ func New(c Config) (*Replicator, error) {
 		return nil, err
 	}
 	r.panics = panics.New(c.Log, r.metrics.panics.Inc, c.Fatal)
+	r.receiver = receiver{now: c.Now, deliver: r.deliver, sender: &r.sender, readers: &r.readers, metrics: r.metrics, warnings: r.warnings}
+	r.responder = responder{disk: c.Disk, log: c.Log, readers: &r.readers, post: r.post}
+	r.users = userReader{disk: c.Disk, panics: r.panics, readRepair: r.readRepair}
 	r.SetTable(table)
 	c.Disk.OnLoss(func(shard uint16) { r.MarkOutOfSync(shard) })
 	r.running.Go(r.run)
@@ -208,7 +208,7 @@ func (c *Replicator) collect(now time.Time) (t pendingWork) {
 
 // carryOut executes the machine's outputs and calls the callbacks of finished operations. The caller must hold no lock.
 func (c *Replicator) carryOut(t pendingWork) {
-	c.replicate(t.outputs)
+	c.order.replicate(t.outputs)
 	var group []mergeJob
 	for _, o := range t.outputs {
 		group = c.do(o, group)
@@ -232,9 +232,9 @@ func (c *Replicator) do(o protocol.Output, group []mergeJob) (grown []mergeJob) 
 	case protocol.Merge:
 		return c.merge(group, &o)
 	case protocol.ServeFetch:
-		c.serveFetch(o)
+		c.responder.serveFetch(o)
 	case protocol.ServePull:
-		c.servePull(o)
+		c.responder.servePull(o)
 	case protocol.Drop:
 		c.drop(o)
 	}

@@ -38,24 +38,28 @@ type commit struct {
 	timeout   deadline[*commit] // in no queue once the commit has timed out
 }
 
+// commits runs this member's pending commits.
 type commits struct {
+	*env
+	repair  repairer
+	extra   *extraReplicas
 	byID    map[uint64]*commit
 	byDelta map[uint64]*commit // commits whose delta ID differs from their own ID
 	waiting deadlines[*commit]
 	missed  shard.Set // shards with a commit that only other disks stored; kept across views
 }
 
-func (c *commits) init() {
-	c.byID, c.byDelta = map[uint64]*commit{}, map[uint64]*commit{}
+// repairer starts the repair of a shard after a commit has missed some of its replicas.
+type repairer interface {
+	notifyStale(replica Member, shard uint16) // the replica may lack data that this member has
+	onMissed(replica Member, shard uint16)    // this member lacks data that the replica has
 }
 
-func (c *commits) due() time.Duration { return c.waiting.due() }
-
-func (c *commits) ofDelta(id uint64) *commit {
+func (cs *commits) ofDelta(id uint64) *commit {
 	if id < machineID {
-		return c.byID[id]
+		return cs.byID[id]
 	}
-	return c.byDelta[id]
+	return cs.byDelta[id]
 }
 
 // Commit starts to store data. It outputs a Write for this member, a Delta for each other member of the shard's replica
@@ -88,16 +92,16 @@ func (m *Machine) Commit(now time.Time, id uint64, shard uint16, user User, data
 }
 
 // quorum returns how many members of a replica set of the given size must store a commit.
-func (m *Machine) quorum(set int) int {
-	if m.cfg.Ack == 0 {
-		return max(set, m.cfg.Min)
+func (cs *commits) quorum(set int) int {
+	if cs.cfg.Ack == 0 {
+		return max(set, cs.cfg.Min)
 	}
-	return max(min(m.cfg.Ack, set), m.cfg.Min)
+	return max(min(cs.cfg.Ack, set), cs.cfg.Min)
 }
 
 // check outputs Done once a commit has reached its quorum or has failed, and forgets the commit when no more answers
 // are expected.
-func (m *Machine) check(c *commit) {
+func (cs *commits) check(c *commit) {
 	copies, counted := 0, 0
 	for i := range c.set {
 		if c.acked&(1<<i) != 0 {
@@ -105,65 +109,64 @@ func (m *Machine) check(c *commit) {
 		}
 	}
 	copies = counted
-	if c.write == written && !slices.Contains(c.set, m.view.self) {
+	if c.write == written && !slices.Contains(c.set, cs.view.self) {
 		copies++
 	}
-	if m.cfg.bugs.ackEarly && c.write == written {
-		counted, copies = max(counted, m.quorum(len(c.set))), max(copies, m.quorum(len(c.set)))
+	if cs.cfg.bugs.ackEarly && c.write == written {
+		counted, copies = max(counted, cs.quorum(len(c.set))), max(copies, cs.quorum(len(c.set)))
 	}
 	over := c.timeout.queue == nil
 	all := c.answered == uint8(1<<len(c.set)-1)
 	switch {
 	case c.done:
-	case counted >= m.quorum(len(c.set)):
+	case counted >= cs.quorum(len(c.set)):
 		c.done = true
-		m.put(Done{ID: c.id, Copies: copies})
+		cs.put(Done{ID: c.id, Copies: copies})
 	case over, all && c.write == refused && counted == 0: // timed out, or refused by all replicas
 		c.done = true
-		m.put(Done{ID: c.id, Err: ErrUnconfirmed, Copies: copies})
+		cs.put(Done{ID: c.id, Err: ErrUnconfirmed, Copies: copies})
 	}
 	if c.done && c.write != writing && (all || over) {
-		m.forget(c)
+		cs.forget(c)
 	}
 }
 
 // forget removes a commit, and tells the replicas that did not acknowledge it to compare the shard. The local write has
 // finished by now, so a comparison will find the commit if this disk took it.
-func (m *Machine) forget(c *commit) {
+func (cs *commits) forget(c *commit) {
 	for i, p := range c.set {
 		if c.acked&(1<<i) == 0 {
-			m.notifyStale(p.name, c.shard)
+			cs.repair.notifyStale(p.name, c.shard)
 		}
 	}
 	c.timeout.remove()
-	delete(m.commits.byID, c.id)
+	delete(cs.byID, c.id)
 	if c.delta != c.id {
-		delete(m.commits.byDelta, c.delta)
+		delete(cs.byDelta, c.delta)
 	}
 }
 
-func (m *Machine) onCommitWritten(id uint64, ok bool) {
-	c := m.commits.byID[id]
+func (cs *commits) onWritten(id uint64, ok bool) {
+	c := cs.byID[id]
 	if c == nil || c.write != writing {
 		return
 	}
 	if ok {
-		c.write, m.view.self.lastStored = written, m.elapsed
-		if i := slices.Index(c.set, m.view.self); i >= 0 {
+		c.write, cs.view.self.lastStored = written, cs.elapsed
+		if i := slices.Index(c.set, cs.view.self); i >= 0 {
 			c.acked |= 1 << i
 		} else {
-			m.extra.found(m.elapsed)
-			m.wakeOutdated = true
+			cs.extra.found()
 		}
 	} else {
 		c.write = refused
 		for i, p := range c.set {
 			if c.acked&(1<<i) != 0 {
-				m.onOwnMissed(p.name, c.shard)
+				cs.onOwnMissed(p.name, c.shard)
 			}
 		}
 	}
-	m.check(c)
+	cs.check(c)
 }
 
 // onMissed marks a shard as stale because another member has data that the local disk refused.
@@ -176,97 +179,97 @@ func (m *Machine) onMissed(from Member, shard uint16) {
 
 // onOwnMissed is onMissed for one of this member's own commits. Replicas that lack the commit expect to get it from
 // this member, so passOnMissed notifies them once it has been recovered.
-func (m *Machine) onOwnMissed(from Member, shard uint16) {
-	m.commits.missed.Add(shard)
-	m.onMissed(from, shard)
+func (cs *commits) onOwnMissed(from Member, shard uint16) {
+	cs.missed.Add(shard)
+	cs.repair.onMissed(from, shard)
 }
 
 // passOnMissed tells a shard's replicas to compare it, once this member has recovered the commits that its disk
 // refused.
-func (m *Machine) passOnMissed(shard uint16) {
-	if !m.commits.missed.Has(shard) || m.view.stalePeers[shard] > 0 {
+func (cs *commits) passOnMissed(shard uint16) {
+	if !cs.missed.Has(shard) || cs.view.stalePeers[shard] > 0 {
 		return
 	}
-	m.commits.missed.Remove(shard)
-	for _, p := range m.view.set(shard) {
-		m.notifyStale(p.name, shard)
+	cs.missed.Remove(shard)
+	for _, p := range cs.view.set(shard) {
+		cs.repair.notifyStale(p.name, shard)
 	}
 }
 
-func (m *Machine) onAck(from Member, a Ack) {
-	c := m.commits.ofDelta(a.ID)
+func (cs *commits) onAck(from Member, a Ack) {
+	c := cs.ofDelta(a.ID)
 	if c == nil || c.delta != a.ID {
 		return
 	}
 	i := slices.IndexFunc(c.set, func(p *peer) bool { return p.name == from })
-	if i < 0 || c.set[i] == m.view.self || c.acked&(1<<i) != 0 {
+	if i < 0 || c.set[i] == cs.view.self || c.acked&(1<<i) != 0 {
 		return
 	}
 	c.answered |= 1 << i
 	if a.OK {
-		c.acked, c.set[i].lastStored = c.acked|1<<i, m.elapsed
+		c.acked, c.set[i].lastStored = c.acked|1<<i, cs.elapsed
 		if c.write == refused {
-			m.onOwnMissed(from, c.shard)
+			cs.onOwnMissed(from, c.shard)
 		}
 	}
-	m.check(c)
+	cs.check(c)
 }
 
-// expireCommits ends the commits that have timed out, or extends their timeout once.
-func (m *Machine) expireCommits() {
-	for m.commits.due() <= m.elapsed {
-		c := m.commits.waiting.first.item
+// expire ends the commits that have timed out, or extends their timeout once.
+func (cs *commits) expire() {
+	for cs.waiting.due() <= cs.elapsed {
+		c := cs.waiting.first.item
 		c.timeout.remove()
-		if !c.done && !c.extended && m.isStoring(c) {
+		if !c.done && !c.extended && cs.isStoring(c) {
 			c.extended = true
-			m.commits.waiting.add(&c.timeout, m.elapsed+confirmTime)
+			cs.waiting.add(&c.timeout, cs.elapsed+confirmTime)
 			continue
 		}
-		m.check(c)
+		cs.check(c)
 	}
 }
 
 // isStoring reports whether a replica that has not answered yet stored another commit within the last confirmTime/2.
 // Such a replica is busy, not dead.
-func (m *Machine) isStoring(c *commit) bool {
+func (cs *commits) isStoring(c *commit) bool {
 	for i, p := range c.set {
 		answered := c.answered&(1<<i) != 0
-		if p == m.view.self {
+		if p == cs.view.self {
 			answered = c.write != writing
 		}
-		if !answered && p.lastStored != 0 && m.elapsed-p.lastStored < confirmTime/2 {
+		if !answered && p.lastStored != 0 && cs.elapsed-p.lastStored < confirmTime/2 {
 			return true
 		}
 	}
 	return false
 }
 
-// resetCommits adapts the pending commits to a new view. They are sent again to the replicas that have not acknowledged
+// resendAll adapts the pending commits to a new view. They are sent again to the replicas that have not acknowledged
 // them, and acknowledgements from former replicas no longer count.
-func (m *Machine) resetCommits() {
-	ids := make([]uint64, 0, len(m.commits.byID))
-	for id := range m.commits.byID {
+func (cs *commits) resendAll() {
+	ids := make([]uint64, 0, len(cs.byID))
+	for id := range cs.byID {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
 	for _, id := range ids {
-		c := m.commits.byID[id]
-		m.resend(c)
-		m.check(c)
+		c := cs.byID[id]
+		cs.resend(c)
+		cs.check(c)
 	}
 }
 
-func (m *Machine) resend(c *commit) {
+func (cs *commits) resend(c *commit) {
 	was, acked := c.set, c.acked
-	c.set, c.acked, c.answered = m.view.set(c.shard), 0, 0
+	c.set, c.acked, c.answered = cs.view.set(c.shard), 0, 0
 	if c.delta != c.id {
-		delete(m.commits.byDelta, c.delta)
+		delete(cs.byDelta, c.delta)
 	}
-	c.delta = m.id()
-	m.commits.byDelta[c.delta] = c
+	c.delta = cs.id()
+	cs.byDelta[c.delta] = c
 	for i, p := range c.set {
 		bit := uint8(1) << i
-		if p == m.view.self {
+		if p == cs.view.self {
 			c.answered |= bit
 			if c.write == written {
 				c.acked |= bit
@@ -277,7 +280,7 @@ func (m *Machine) resend(c *commit) {
 			c.acked, c.answered = c.acked|bit, c.answered|bit
 			continue
 		}
-		m.send(p.name, Delta{ID: c.delta, Shard: c.shard, User: c.user, Data: c.data})
+		cs.send(p.name, Delta{ID: c.delta, Shard: c.shard, User: c.user, Data: c.data})
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 // reliance on each other: one that confirms is a replica in the same view, and drops the shard only after it has been
 // in another view for longer than a round lasts.
 type extraReplicas struct {
+	*env
 	nextRound   time.Duration // never, if no extra replica is known
 	backoff     time.Duration
 	round       uint64 // ID of the running round; 0 if there is none
@@ -31,10 +32,6 @@ type extraReplicas struct {
 	pulledUntil [shard.Count]time.Duration // per shard, until when a peer's pull protects it from being dropped
 }
 
-func (s *extraReplicas) init() {
-	s.nextRound, s.backoff = never, extraRoundWait
-}
-
 func (s *extraReplicas) due() time.Duration {
 	if s.round != 0 {
 		return s.roundEnds
@@ -43,68 +40,68 @@ func (s *extraReplicas) due() time.Duration {
 }
 
 // cancel abandons the running round after a view change, and schedules the next one.
-func (s *extraReplicas) cancel(now time.Duration) {
+func (s *extraReplicas) cancel() {
 	s.round, s.roots, s.confirmed = 0, nil, nil
-	s.nextRound, s.backoff = now+dropWait, extraRoundWait
+	s.nextRound, s.backoff = s.elapsed+dropWait, extraRoundWait
 }
 
 // found schedules a round, because data was stored for a shard that this member does not hold.
-func (s *extraReplicas) found(now time.Duration) { s.nextRound = min(s.nextRound, now+dropWait) }
+func (s *extraReplicas) found() {
+	s.nextRound, s.wakeOutdated = min(s.nextRound, s.elapsed+dropWait), true
+}
 
-func (m *Machine) countExtra() (n int) {
-	for s := range m.cfg.shards {
-		if m.view.mine.Has(s) {
+func (s *extraReplicas) count() (n int) {
+	for shard := range s.cfg.shards {
+		if s.view.mine.Has(shard) {
 			continue
 		}
-		if root, known := m.cfg.Digests.Root(s); known && root != 0 {
+		if root, known := s.cfg.Digests.Root(shard); known && root != 0 {
 			n++
 		}
 	}
 	return n
 }
 
-func (m *Machine) tickExtra() {
-	s := &m.extra
-	if s.due() > m.elapsed {
+func (s *extraReplicas) tick() {
+	if s.due() > s.elapsed {
 		return
 	}
 	if s.round != 0 { // the round timed out; unconfirmed shards are retried in the next one
 		s.round, s.roots, s.confirmed = 0, nil, nil
-		s.nextRound = m.elapsed + m.jitter(s.backoff)
+		s.nextRound = s.elapsed + s.jitter(s.backoff)
 		s.backoff = min(2*s.backoff, extraRoundMax)
 		return
 	}
-	m.askExtra()
+	s.startRound()
 }
 
-// askExtra starts a round. If there is no extra replica, no further round runs until found is called or the view
+// startRound starts a round. If there is no extra replica, no further round runs until found is called or the view
 // changes.
-func (m *Machine) askExtra() {
-	s := &m.extra
+func (s *extraReplicas) startRound() {
 	s.nextRound = never
 	questions := map[*peer]*ExtraReplicas{}
 	roots := map[uint16]uint64{}
-	for shard := range m.cfg.shards {
-		set := m.view.set(shard)
-		if m.view.mine.Has(shard) || len(set) == 0 {
+	for shard := range s.cfg.shards {
+		set := s.view.set(shard)
+		if s.view.mine.Has(shard) || len(set) == 0 {
 			continue
 		}
-		root, known := m.cfg.Digests.Root(shard)
-		if !known || root != 0 && (s.pulledUntil[shard] > m.elapsed || s.dropping.Has(shard)) {
-			s.nextRound = m.elapsed + m.jitter(extraRoundWait)
+		root, known := s.cfg.Digests.Root(shard)
+		if !known || root != 0 && (s.pulledUntil[shard] > s.elapsed || s.dropping.Has(shard)) {
+			s.nextRound = s.elapsed + s.jitter(extraRoundWait)
 			continue
 		}
 		if root == 0 {
 			continue
 		}
-		if m.cfg.bugs.dropEarly {
-			m.drop(shard, root)
+		if s.cfg.bugs.dropEarly {
+			s.drop(shard, root)
 			continue
 		}
 		roots[shard] = root
 		for _, p := range set {
 			if questions[p] == nil {
-				questions[p] = &ExtraReplicas{Table: m.view.table}
+				questions[p] = &ExtraReplicas{Table: s.view.table}
 			}
 			q := questions[p]
 			q.Shards, q.Roots = append(q.Shards, shard), append(q.Roots, root)
@@ -113,12 +110,12 @@ func (m *Machine) askExtra() {
 	if len(roots) == 0 {
 		return
 	}
-	s.round, s.roundEnds = m.id(), m.elapsed+extraRoundTime
+	s.round, s.roundEnds = s.id(), s.elapsed+extraRoundTime
 	s.roots, s.confirmed = roots, map[uint16][]*peer{}
-	for _, p := range m.view.peers {
+	for _, p := range s.view.peers {
 		if q := questions[p]; q != nil {
 			q.Round = s.round
-			m.send(p.name, *q)
+			s.send(p.name, *q)
 		}
 	}
 }
@@ -149,36 +146,35 @@ func (m *Machine) onExtraReplicas(from Member, q *ExtraReplicas) {
 	m.startPulls()
 }
 
-func (m *Machine) onCaughtUp(from Member, c *CaughtUp) {
-	s := &m.extra
-	p := m.view.byName[from]
-	if p == nil || s.round == 0 || c.Round != s.round || c.Table != m.view.table {
+func (s *extraReplicas) onCaughtUp(from Member, c *CaughtUp) {
+	p := s.view.byName[from]
+	if p == nil || s.round == 0 || c.Round != s.round || c.Table != s.view.table {
 		return
 	}
 	shards := shard.SetOf(c.Shards)
 	for shard := range shards.All() {
 		root, asked := s.roots[shard]
-		if !asked || m.view.outside(p, shard) || slices.Contains(s.confirmed[shard], p) {
+		if !asked || s.view.outside(p, shard) || slices.Contains(s.confirmed[shard], p) {
 			continue
 		}
 		s.confirmed[shard] = append(s.confirmed[shard], p)
-		if len(s.confirmed[shard]) < len(m.view.set(shard)) {
+		if len(s.confirmed[shard]) < len(s.view.set(shard)) {
 			continue
 		}
 		delete(s.roots, shard)
-		if s.pulledUntil[shard] <= m.elapsed && !s.dropping.Has(shard) && s.dropping.Len() < maxDrops {
-			m.drop(shard, root)
+		if s.pulledUntil[shard] <= s.elapsed && !s.dropping.Has(shard) && s.dropping.Len() < maxDrops {
+			s.drop(shard, root)
 			s.backoff = extraRoundWait
 		}
 	}
 	if len(s.roots) == 0 {
-		s.round, s.nextRound = 0, m.elapsed+extraRoundWait
+		s.round, s.nextRound = 0, s.elapsed+extraRoundWait
 	}
 }
 
-func (m *Machine) drop(shard uint16, root uint64) {
-	m.extra.dropping.Add(shard)
-	id := m.id()
-	m.merges[id] = merge{kind: dropShard, shard: shard}
-	m.put(Drop{ID: id, Shard: shard, Root: root})
+func (s *extraReplicas) drop(shard uint16, root uint64) {
+	s.dropping.Add(shard)
+	id := s.id()
+	s.merges[id] = merge{kind: dropShard, shard: shard}
+	s.put(Drop{ID: id, Shard: shard, Root: root})
 }

@@ -49,22 +49,26 @@ type bugs struct {
 // Machine is one member's state in the protocol. Every input takes the current time; backward jumps are ignored. After
 // each input, call Take to get the outputs. A Machine is not safe for concurrent use.
 type Machine struct {
-	cfg     Config
-	random  *rand.Rand
-	nextID  uint64
-	outputs []Output
+	env
+	now  time.Time     // the time given with the last input
+	wake time.Duration // the earliest deadline of the peers, pulls and extra replicas
 
-	now          time.Time     // the time given with the last input
-	elapsed      time.Duration // total forward movement of now since New; deadlines use this scale
-	wake         time.Duration // the earliest deadline of the peers, pulls and extra replicas
-	wakeOutdated bool          // wake must be recomputed
-
-	view        *view
 	commits     commits
 	readRepairs readRepairs
-	merges      map[uint64]merge
 	pulls       pulls
 	extra       extraReplicas
+}
+
+// env is the state that the parts of a Machine share: the clock, the view and the outputs.
+type env struct {
+	cfg          Config
+	random       *rand.Rand
+	nextID       uint64
+	elapsed      time.Duration // total forward movement of the time since New; deadlines use this scale
+	wakeOutdated bool          // Machine.wake must be recomputed
+	view         *view
+	outputs      []Output
+	merges       map[uint64]merge
 }
 
 const (
@@ -80,30 +84,29 @@ func New(c Config, now time.Time) *Machine {
 	if c.shards == 0 {
 		c.shards = shard.Count
 	}
-	m := &Machine{cfg: c, now: now, random: rand.New(rand.NewPCG(c.Seed, 4)), merges: map[uint64]merge{}}
+	m := &Machine{now: now, wake: never}
+	m.env = env{cfg: c, random: rand.New(rand.NewPCG(c.Seed, 4)), view: &view{self: &peer{}}, merges: map[uint64]merge{}}
 	m.nextID = m.random.Uint64() | machineID
-	m.view = &view{self: &peer{}}
-	m.commits.init()
-	m.readRepairs.init()
-	m.extra.init()
-	m.wake = never
+	m.commits = commits{env: &m.env, repair: m, extra: &m.extra, byID: map[uint64]*commit{}, byDelta: map[uint64]*commit{}}
+	m.readRepairs = readRepairs{env: &m.env, byFetch: map[uint64]*fetch{}}
+	m.extra = extraReplicas{env: &m.env, nextRound: never, backoff: extraRoundWait}
 	return m
 }
 
 // id returns a new ID. IDs start at a random value, so that they differ from those of earlier processes.
-func (m *Machine) id() uint64 {
-	m.nextID = (m.nextID + 1) | machineID
-	return m.nextID
+func (e *env) id() uint64 {
+	e.nextID = (e.nextID + 1) | machineID
+	return e.nextID
 }
 
-func (m *Machine) put(o Output) {
-	if m.outputs == nil {
-		m.outputs = make([]Output, 0, 8)
+func (e *env) put(o Output) {
+	if e.outputs == nil {
+		e.outputs = make([]Output, 0, 8)
 	}
-	m.outputs = append(m.outputs, o)
+	e.outputs = append(e.outputs, o)
 }
 
-func (m *Machine) send(to Member, msg Message) { m.put(Send{to, msg}) }
+func (e *env) send(to Member, msg Message) { e.put(Send{to, msg}) }
 
 // Take returns the outputs produced since the last call. The caller owns the slice.
 func (m *Machine) Take() []Output {
@@ -113,8 +116,8 @@ func (m *Machine) Take() []Output {
 }
 
 // jitter returns a random duration within 20 % of d.
-func (m *Machine) jitter(d time.Duration) time.Duration {
-	return d - d/5 + time.Duration(m.random.Int64N(int64(2*d/5)+1))
+func (e *env) jitter(d time.Duration) time.Duration {
+	return d - d/5 + time.Duration(e.random.Int64N(int64(2*d/5)+1))
 }
 
 // at advances the clock to the time of an input. It handles expired deadlines first, so that a late answer is never
@@ -149,19 +152,19 @@ func (m *Machine) due() time.Duration {
 			m.wake = min(m.wake, p.due())
 		}
 	}
-	return min(m.wake, m.commits.due(), m.readRepairs.due())
+	return min(m.wake, m.commits.waiting.due(), m.readRepairs.due())
 }
 
 // work handles all expired deadlines.
 func (m *Machine) work() {
 	m.wakeOutdated = true
-	m.expireCommits()
-	m.expireReadRepairs()
+	m.commits.expire()
+	m.readRepairs.expire()
 	for _, p := range m.view.peers {
 		m.tickPeer(p)
 	}
 	m.tickPulls()
-	m.tickExtra()
+	m.extra.tick()
 }
 
 // merge is a pending Merge or Drop output.
@@ -183,10 +186,10 @@ const (
 	dropShard
 )
 
-func (m *Machine) startMerge(a merge, data any) {
-	id := m.id()
-	m.merges[id] = a
-	m.put(Merge{ID: id, From: a.from, Shard: a.shard, Data: data})
+func (e *env) startMerge(a merge, data any) {
+	id := e.id()
+	e.merges[id] = a
+	e.put(Merge{ID: id, From: a.from, Shard: a.shard, Data: data})
 }
 
 // Wrote reports whether the Write, Merge or Drop with this ID succeeded. It must be called exactly once for each of
@@ -194,7 +197,7 @@ func (m *Machine) startMerge(a merge, data any) {
 func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	m.at(now)
 	if id < machineID {
-		m.onCommitWritten(id, ok)
+		m.commits.onWritten(id, ok)
 		return
 	}
 	a, found := m.merges[id]
@@ -203,14 +206,13 @@ func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	}
 	delete(m.merges, id)
 	if ok && !m.holds(a.shard) { // this member is not, or no longer, a replica of the shard
-		m.extra.found(m.elapsed)
-		m.wakeOutdated = true
+		m.extra.found()
 	}
 	switch a.kind {
 	case mergeDelta:
 		m.onDeltaMerged(&a, ok)
 	case mergeCopy:
-		m.onCopyMerged(a.fetch, ok)
+		m.readRepairs.onCopyMerged(a.fetch, ok)
 	case mergePage:
 		m.onPageMerged(a.pull, ok)
 	case dropShard:
@@ -228,13 +230,13 @@ func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 		m.onDelta(from, &msg)
 		return
 	case Ack:
-		m.onAck(from, msg)
+		m.commits.onAck(from, msg)
 		return
 	case Fetch:
 		m.put(ServeFetch{To: from, ID: msg.ID, User: msg.User})
 		return
 	case Copy:
-		m.onCopy(from, msg)
+		m.readRepairs.onCopy(from, msg)
 		return
 	case Roots:
 		m.onRoots(from, &msg)
@@ -247,7 +249,7 @@ func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 	case ExtraReplicas:
 		m.onExtraReplicas(from, &msg)
 	case CaughtUp:
-		m.onCaughtUp(from, &msg)
+		m.extra.onCaughtUp(from, &msg)
 	case MaybeStale:
 		m.onMaybeStale(from, &msg)
 	}
@@ -269,7 +271,7 @@ type Status struct {
 func (m *Machine) Status() Status {
 	s := Status{
 		Commits: len(m.commits.byID), ReadRepairs: len(m.readRepairs.byFetch), Merges: len(m.merges),
-		ExtraReplicas: m.countExtra(),
+		ExtraReplicas: m.extra.count(),
 	}
 	for _, n := range m.view.stalePeers {
 		if n > 0 {
@@ -337,12 +339,12 @@ func (m *Machine) SetView(now time.Time, v View) {
 	m.view = next
 	m.wakeOutdated = true
 	m.pulls.cancel()
-	m.extra.cancel(m.elapsed)
+	m.extra.cancel()
 	if m.cfg.bugs.dropEarly {
 		m.extra.nextRound = m.elapsed
 	}
-	m.resetCommits()
-	m.resetReadRepairs()
+	m.commits.resendAll()
+	m.readRepairs.restart()
 	for _, p := range m.view.peers {
 		m.sweep(p)
 	}
@@ -399,7 +401,7 @@ func (v *view) appendSet(all []*peer, names []Member) []*peer {
 }
 
 // holds reports whether this member is in a shard's replica set.
-func (m *Machine) holds(number uint16) bool { return number < shard.Count && m.view.mine.Has(number) }
+func (e *env) holds(number uint16) bool { return number < shard.Count && e.view.mine.Has(number) }
 
 // InSync reports whether this member owns a shard and is caught up with every live member for it. If so, reads of the
 // shard's users need only the local copy.
@@ -417,7 +419,7 @@ func (m *Machine) Suspect(now time.Time, member Member, suspected bool) {
 	p.suspected = suspected
 	m.wakeOutdated = true
 	if suspected {
-		m.stopWaitingFor(p)
+		m.readRepairs.stopWaitingFor(p)
 		return
 	}
 	p.compareSoon(m.elapsed)

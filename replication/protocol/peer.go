@@ -244,7 +244,7 @@ func (m *Machine) markCaughtUp(p *peer, s uint16) {
 	if !p.caughtUp.Has(s) {
 		p.caughtUp.Add(s)
 		m.view.stalePeers[s]--
-		m.passOnMissed(s)
+		m.commits.passOnMissed(s)
 	}
 }
 

@@ -32,13 +32,13 @@ type fetch struct {
 	timeout      deadline[*fetch] // its entry in readRepairs.waiting or readRepairs.late
 }
 
+// readRepairs runs the pending read repairs.
 type readRepairs struct {
+	*env
 	byFetch map[uint64]*fetch
 	waiting deadlines[*fetch]
 	late    deadlines[*fetch]
 }
-
-func (g *readRepairs) init() { g.byFetch = map[uint64]*fetch{} }
 
 func (g *readRepairs) due() time.Duration { return min(g.waiting.due(), g.late.due()) }
 
@@ -59,48 +59,48 @@ func (m *Machine) ReadRepair(now time.Time, id uint64, number uint16, user User,
 	if askSuspected {
 		wait = insistentTime
 	}
-	m.startFetch(&fetch{caller: id, shard: number, user: user, askSuspected: askSuspected}, m.elapsed+wait)
+	m.readRepairs.start(&fetch{caller: id, shard: number, user: user, askSuspected: askSuspected}, m.elapsed+wait)
 }
 
-func (m *Machine) startFetch(f *fetch, deadline time.Duration) {
-	f.id = m.id()
-	notOwner := m.view.owner(f.shard) != m.view.self && !m.cfg.bugs.ownerOnly
-	outside := !m.view.mine.Has(f.shard)
-	for _, p := range m.view.peers {
+func (g *readRepairs) start(f *fetch, deadline time.Duration) {
+	f.id = g.id()
+	notOwner := g.view.owner(f.shard) != g.view.self && !g.cfg.bugs.ownerOnly
+	outside := !g.view.mine.Has(f.shard)
+	for _, p := range g.view.peers {
 		switch {
-		case !outside && p.caughtUp.Has(f.shard) && (!notOwner || m.view.outside(p, f.shard)):
+		case !outside && p.caughtUp.Has(f.shard) && (!notOwner || g.view.outside(p, f.shard)):
 			f.answered = true
 		case p.suspected && !f.askSuspected:
 			f.fail(p)
 		default:
 			f.waiting = append(f.waiting, p)
-			m.send(p.name, Fetch{ID: f.id, Shard: f.shard, User: f.user})
+			g.send(p.name, Fetch{ID: f.id, Shard: f.shard, User: f.user})
 		}
 	}
 	f.timeout.item = f
-	m.readRepairs.byFetch[f.id] = f
-	m.readRepairs.waiting.add(&f.timeout, deadline)
-	m.checkFetch(f)
+	g.byFetch[f.id] = f
+	g.waiting.add(&f.timeout, deadline)
+	g.check(f)
 }
 
-// checkFetch ends a read repair when all awaited answers are stored, and forgets it when no more can arrive.
-func (m *Machine) checkFetch(f *fetch) {
+// check ends a read repair when all awaited answers are stored, and forgets it when no more can arrive.
+func (g *readRepairs) check(f *fetch) {
 	insists := f.askSuspected && !f.answered
 	if f.merging > 0 || slices.ContainsFunc(f.waiting, func(p *peer) bool { return insists || !p.suspected }) {
 		return
 	}
 	if len(f.waiting) > 0 {
 		if f.timeout.queue != nil && f.caller != 0 {
-			m.awaitLate(f)
+			g.awaitLate(f)
 		}
 		return
 	}
-	m.endReadRepair(f)
-	delete(m.readRepairs.byFetch, f.id)
+	g.end(f)
+	delete(g.byFetch, f.id)
 }
 
-// endReadRepair outputs Done, unless that has already happened. Late answers may still arrive.
-func (m *Machine) endReadRepair(f *fetch) {
+// end outputs Done, unless that has already happened. Late answers may still arrive.
+func (g *readRepairs) end(f *fetch) {
 	f.timeout.remove()
 	if f.caller == 0 {
 		return
@@ -110,12 +110,12 @@ func (m *Machine) endReadRepair(f *fetch) {
 	}
 	provisional := f.provisional || f.merging > 0
 	unheard := provisional && !f.answered
-	m.put(Done{ID: f.caller, Provisional: provisional, NoAnswer: unheard, Incomplete: unheard && f.incomplete})
+	g.put(Done{ID: f.caller, Provisional: provisional, NoAnswer: unheard, Incomplete: unheard && f.incomplete})
 	f.caller = 0
 }
 
-func (m *Machine) onCopy(from Member, c Copy) {
-	f := m.readRepairs.byFetch[c.ID]
+func (g *readRepairs) onCopy(from Member, c Copy) {
+	f := g.byFetch[c.ID]
 	if f == nil {
 		return
 	}
@@ -128,11 +128,11 @@ func (m *Machine) onCopy(from Member, c Copy) {
 	if c.OK {
 		f.answered = true
 		f.merging++
-		m.startMerge(merge{kind: mergeCopy, shard: f.shard, from: from, fetch: f}, c.Data)
+		g.startMerge(merge{kind: mergeCopy, shard: f.shard, from: from, fetch: f}, c.Data)
 		return
 	}
 	f.fail(p)
-	m.checkFetch(f)
+	g.check(f)
 }
 
 // fail records that member p did not provide its copy.
@@ -141,56 +141,56 @@ func (f *fetch) fail(p *peer) {
 	f.incomplete = f.incomplete || !p.caughtUp.Has(f.shard)
 }
 
-func (m *Machine) onCopyMerged(f *fetch, ok bool) {
+func (g *readRepairs) onCopyMerged(f *fetch, ok bool) {
 	f.merging--
 	if !ok {
 		f.provisional = true
 	}
-	m.checkFetch(f)
+	g.check(f)
 }
 
-func (m *Machine) expireReadRepairs() {
-	for m.readRepairs.waiting.due() <= m.elapsed {
-		m.awaitLate(m.readRepairs.waiting.first.item)
+func (g *readRepairs) expire() {
+	for g.waiting.due() <= g.elapsed {
+		g.awaitLate(g.waiting.first.item)
 	}
-	for m.readRepairs.late.due() <= m.elapsed {
-		f := m.readRepairs.late.first.item
+	for g.late.due() <= g.elapsed {
+		f := g.late.first.item
 		f.timeout.remove()
 		f.waiting = nil
-		m.checkFetch(f)
+		g.check(f)
 	}
 }
 
 // awaitLate ends a read repair, but keeps its fetch for lateTime so that late answers are still merged.
-func (m *Machine) awaitLate(f *fetch) {
-	m.endReadRepair(f)
-	m.readRepairs.late.add(&f.timeout, m.elapsed+lateTime)
+func (g *readRepairs) awaitLate(f *fetch) {
+	g.end(f)
+	g.late.add(&f.timeout, g.elapsed+lateTime)
 }
 
 // stopWaitingFor ends the read repairs that were waiting only for p, which is now suspected.
-func (m *Machine) stopWaitingFor(p *peer) {
-	for k := m.readRepairs.waiting.first; k != nil; {
+func (g *readRepairs) stopWaitingFor(p *peer) {
+	for k := g.waiting.first; k != nil; {
 		f := k.item
 		k = k.next
 		if slices.Contains(f.waiting, p) {
-			m.checkFetch(f)
+			g.check(f)
 		}
 	}
 }
 
-// resetReadRepairs restarts the pending read repairs in a new view. The members to ask have changed, and earlier
+// restart restarts the pending read repairs in a new view. The members to ask have changed, and earlier
 // answers may be outdated.
-func (m *Machine) resetReadRepairs() {
+func (g *readRepairs) restart() {
 	var again []*fetch
-	for k := m.readRepairs.waiting.first; k != nil; k = k.next {
+	for k := g.waiting.first; k != nil; k = k.next {
 		again = append(again, k.item)
 	}
 	for _, f := range again {
 		next := &fetch{caller: f.caller, shard: f.shard, user: f.user, askSuspected: f.askSuspected}
 		deadline := f.timeout.at
 		f.caller = 0
-		m.awaitLate(f)
-		m.checkFetch(f)
-		m.startFetch(next, deadline)
+		g.awaitLate(f)
+		g.check(f)
+		g.start(next, deadline)
 	}
 }
