@@ -17,11 +17,10 @@ import (
 	"rollcall/gateway/graph/internal/odata"
 )
 
-// Config of an API.
+// Config configures an API.
 type Config struct {
 	Front *front.Front // required
-	// Demo lets the demo directory answer /me and /users. Without it a node
-	// knows no people, only their presence.
+	// Demo serves /me and /users from the demo directory. Without it, a node has no user profiles, only presence.
 	Demo bool
 }
 
@@ -33,41 +32,41 @@ type API struct {
 	routes map[string]route
 	apps   throttle
 	large  places
-	asked  places // receivers that validate a subscription
+	asked  places // subscriptions that are waiting for their receivers to answer a validation request
 }
 
-// New makes the API. It is mounted without stripping the prefix.
+// New returns an API. Mount it without stripping the path prefix.
 func New(c Config) *API { return &API{front: c.Front, demo: c.Demo, routes: table()} }
 
-// answer is what a request comes to. A nil body is an empty one.
+// answer is the response to a request. A nil body is sent as an empty one.
 type answer struct {
 	status int
 	body   any
 	header map[string]string
 }
 
-// trace are the ids under which client and service find a request again.
+// trace holds the request-id and client-request-id that identify a request in logs.
 type trace struct{ request, client string }
 
-// call is one request, by itself or out of a batch.
+// call is one request, either standalone or part of a batch.
 type call struct {
 	context.Context
 	caller  *auth.Identity
 	trace   trace
 	now     time.Time
 	version string
-	base    string // the public address with the version
+	base    string // the public base URL, including the version
 	method  string
-	name    string        // the route's
-	id      string        // the one in the path, "" where it has none
-	query   string        // as it was sent
-	options odata.Options // of query, once the route is known
+	name    string        // the route's key in API.routes
+	id      string        // the {id} in the path, or "" if there is none
+	query   string        // the raw query string
+	options odata.Options // parsed from query once the route is known
 	ignored []string      // parts of the request that have no effect
-	prefer  string        // the header of that name
+	prefer  string        // the Prefer header
 	batched bool
-	bounds  front.Bounds         // of the body
-	large   bool                 // it has a place among the large ones
-	decode  func(into any) error // an absent body leaves into as it is
+	bounds  front.Bounds         // size limits for the body
+	large   bool                 // the call holds one of the caller's slots for large batches
+	decode  func(into any) error // decodes the body; an absent body leaves into unchanged
 }
 
 // ServeHTTP implements http.Handler.
@@ -89,7 +88,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	write(w, c.trace, ans)
 }
 
-// admit finds the version, the route's name and the caller.
+// admit parses the version and route from the path and authenticates the caller.
 func (a *API) admit(c *call, r *http.Request) error {
 	version, path, ok := splitVersion(r.URL.EscapedPath())
 	if !ok {
@@ -98,10 +97,10 @@ func (a *API) admit(c *call, r *http.Request) error {
 	c.version, c.base = version, a.front.Base+"/"+version
 	c.name, c.id = resolve(path)
 	if _, known := a.routes[c.name]; known {
-		r.Pattern = "/v1.0/" + c.name // the route in metrics, for both versions
+		r.Pattern = "/v1.0/" + c.name // the route label in metrics, the same for both versions
 	}
 	if c.name == metadataRoute {
-		return nil // for everybody
+		return nil // the metadata needs no token
 	}
 	caller, err := a.front.Authenticate(r)
 	c.caller = caller
@@ -156,7 +155,7 @@ func noMethod(r route) error {
 	return p
 }
 
-// clip bounds what an answer repeats of a request.
+// clip truncates request text to 64 bytes, for quoting it in a response.
 func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), 64)], "") }
 
 func (a *API) fail(c *call, err error) answer {
@@ -174,8 +173,8 @@ func (a *API) fail(c *call, err error) answer {
 	return ans
 }
 
-// write sends the answer. An empty one has no Content-Type: Graph's clients
-// tell by it whether there is something to parse.
+// write sends the response. An empty response has no Content-Type, because Graph's clients use that header to decide
+// whether to parse a body.
 func write(w http.ResponseWriter, t trace, ans answer) {
 	h := w.Header()
 	h.Set("request-id", t.request)
@@ -207,11 +206,11 @@ func write(w http.ResponseWriter, t trace, ans answer) {
 	h.Set("Content-Length", strconv.Itoa(text.size()))
 	w.WriteHeader(ans.status)
 	for _, part := range text {
-		_, _ = w.Write(part) // the caller is gone: nobody to tell
+		_, _ = w.Write(part) // an error means that the client has disconnected
 	}
 }
 
-// encoded is a body in JSON already, in parts.
+// encoded is a response body that is already encoded, as parts to be written in order.
 type encoded [][]byte
 
 func (e encoded) size() (n int) {
@@ -221,10 +220,10 @@ func (e encoded) size() (n int) {
 	return n
 }
 
-// maxTrace bounds the id that a client gives its request, in bytes.
+// maxTrace is the maximum length of a client-request-id, in bytes.
 const maxTrace = 128
 
-// traceOf keeps the id that a middleware gave the request, if any.
+// traceOf returns the ids of a request. It reuses the request-id that a middleware has set, if any.
 func traceOf(w http.ResponseWriter, r *http.Request) trace {
 	t := trace{request: w.Header().Get("request-id"), client: r.Header.Get("client-request-id")}
 	if t.request == "" {
@@ -240,7 +239,7 @@ func printable(s string) bool {
 	return s != "" && len(s) <= maxTrace && strings.IndexFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) < 0
 }
 
-// newID is a random UUID (RFC 9562, version 4).
+// newID returns a random UUID (RFC 9562, version 4).
 func newID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails

@@ -20,8 +20,7 @@ const (
 	maxBatch = 20
 )
 
-// batchBounds let each request of a batch be as large as it may be alone, up to
-// 1 MiB together: 20 times 650 ids are half of that.
+// batchBounds limits the body of a batch to 1 MiB. That is twice the size of 20 requests with 650 ids each.
 var batchBounds = front.Bounds{Bytes: 1 << 20, Values: maxBatch * (front.MaxValues + maxBatch)}
 
 // item is one request of a batch.
@@ -34,7 +33,7 @@ type item struct {
 	DependsOn []string          `json:"dependsOn"`
 }
 
-// itemAnswer is the answer to one of them.
+// itemAnswer is the response to one request of a batch.
 type itemAnswer struct {
 	ID      string            `json:"id"`
 	Status  int               `json:"status"`
@@ -42,8 +41,8 @@ type itemAnswer struct {
 	Body    any               `json:"body,omitempty"`
 }
 
-// batch answers each request by itself; the whole is 200 whatever they come
-// to. The answers are in the order of the requests.
+// batch serves each request of a $batch independently. The overall status is 200 even if requests fail. The responses
+// are in the order of the requests.
 func (a *API) batch(c *call) (answer, error) {
 	if c.batched {
 		return answer{}, &problem{
@@ -70,7 +69,8 @@ func (a *API) batch(c *call) (answer, error) {
 	return a.serveItems(c, in.Requests, order, before)
 }
 
-// serveItems keeps each answer as text: what it was made of may be larger.
+// serveItems serves the items in the given order. It encodes each response at once, because the JSON may take less
+// memory than the values behind it.
 func (a *API) serveItems(c *call, items []item, order []int, before [][]int) (answer, error) {
 	out := make([][]byte, len(items))
 	failed := make([]bool, len(items))
@@ -94,15 +94,15 @@ func (a *API) serveItems(c *call, items []item, order []int, before [][]int) (an
 	return answer{status: http.StatusOK, body: append(body, []byte("]}"))}, nil
 }
 
-// orderOf puts each request behind those it depends on, else as they came, and
-// says for each which those are.
+// orderOf returns the order in which to run the items: each after its dependencies, and otherwise as listed. before[i]
+// holds the indexes of the items that item i depends on.
 func orderOf(items []item) (order []int, before [][]int, err error) {
 	if len(items) == 0 || len(items) > maxBatch {
 		return nil, nil, bad("requests", "want 1 to %d requests", maxBatch)
 	}
 	for i, it := range items {
 		if it.ID == "" || named(items[:i], it.ID, exactly) >= 0 {
-			return nil, nil, bad("requests", "request %d has no id, or that of another one", i)
+			return nil, nil, bad("requests", "request %d has a missing or duplicate id", i)
 		}
 	}
 	before = make([][]int, len(items))
@@ -113,7 +113,7 @@ func orderOf(items []item) (order []int, before [][]int, err error) {
 				at = named(items, id, strings.EqualFold)
 			}
 			if at < 0 {
-				return nil, nil, bad("requests", "request %d depends on one that is not there", i)
+				return nil, nil, bad("requests", "request %d depends on a request that is not in the batch", i)
 			}
 			if !slices.Contains(before[i], at) {
 				before[i] = append(before[i], at)
@@ -123,22 +123,22 @@ func orderOf(items []item) (order []int, before [][]int, err error) {
 	for len(order) < len(items) {
 		i := ready(order, before)
 		if i < 0 {
-			return nil, nil, bad("requests", "requests depend on each other in a circle")
+			return nil, nil, bad("requests", "dependsOn forms a cycle")
 		}
 		order = append(order, i)
 	}
 	return order, before, nil
 }
 
-// named finds the request with an id, or -1. Graph's ids have no case, but a
-// client may have two that differ in nothing else.
+// named returns the index of the item with the given id, or -1. The comparison is a parameter because Graph's ids are
+// case-insensitive, yet a client may send two ids that differ only in case.
 func named(items []item, id string, same func(a, b string) bool) int {
 	return slices.IndexFunc(items, func(it item) bool { return same(it.ID, id) })
 }
 
 func exactly(a, b string) bool { return a == b }
 
-// ready is the first request that is not done and waits for none, or -1.
+// ready returns the first request that is not done and whose dependencies are all done, or -1.
 func ready(done []int, before [][]int) int {
 	for i, waits := range before {
 		missing := func(j int) bool { return !slices.Contains(done, j) }
@@ -181,7 +181,7 @@ func (a *API) serveItem(c *call, it *item, blocked bool) itemAnswer {
 	return out
 }
 
-// prepare finds the route of a request unless one that it depends on failed.
+// prepare resolves the item's route and query into sub. It fails if blocked, which means that a dependency has failed.
 func (it *item) prepare(sub *call, blocked bool) error {
 	if blocked {
 		return &problem{

@@ -11,8 +11,8 @@ import (
 	"rollcall/presence"
 )
 
-// user reads a user of the caller's tenant who has a GUID: Graph has no others. A name counts only
-// where the caller's issuer has names for users.
+// user parses a user id. The user must be in the caller's tenant and have a GUID, as all Graph users do. A name is
+// accepted only if the caller's issuer identifies users by name.
 func (c *call) user(id string) (presence.UserID, error) {
 	u, _, err := parse.User(id, c.caller.Tenant, c.caller.ByName)
 	if _, hasGUID := u.GUID(); err == nil && (!hasGUID || u.Tenant != c.caller.Tenant) {
@@ -21,13 +21,13 @@ func (c *call) user(id string) (presence.UserID, error) {
 	return u, err
 }
 
-// subject is the user that the path names.
+// subject returns the user that the path refers to.
 func (c *call) subject() (presence.UserID, error) {
 	if c.me() {
 		if c.caller.Application {
 			return presence.UserID{}, &problem{
 				status: http.StatusBadRequest, code: codeBadRequest, detail: messages.ErrBadRequest.Code,
-				text: "/me is only there for a user's token, not for an application's.",
+				text: "/me requires a user's token, not an application's.",
 			}
 		}
 		return c.caller.User, nil
@@ -60,8 +60,8 @@ func (c *call) mayRead(u presence.UserID) error {
 	return c.allowed(want)
 }
 
-// mayWrite applies Graph's permissions for changing a presence. A user's token
-// writes its own user only; for another one Graph is reported to answer 401.
+// mayWrite applies Graph's permissions for changing a presence. A user's token may change only that user's presence.
+// For another user the status is 401, which Graph is reported to return.
 func (c *call) mayWrite(u presence.UserID) error {
 	if c.caller.Application {
 		return c.allowed(auth.PresenceReadWriteAll)

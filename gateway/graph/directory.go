@@ -9,7 +9,7 @@ import (
 	"rollcall/messages"
 )
 
-// person is Graph's user, with the properties that it gives unasked.
+// person is Graph's user resource, with the properties that Graph returns by default.
 type person struct {
 	Context           string   `json:"@odata.context,omitempty"`
 	BusinessPhones    []string `json:"businessPhones"`
@@ -32,8 +32,8 @@ func personOf(p devissuer.Person) person {
 	}
 }
 
-// directory tells whether there is one, and whether the caller may look into
-// it: any permission about presence will do for made-up people.
+// directory returns an error unless the demo directory is enabled and the caller may read it. Its people are fictional,
+// so any presence scope is enough.
 func (a *API) directory(c *call) error {
 	if !a.demo {
 		return &problem{
@@ -61,7 +61,7 @@ func (a *API) getMe(c *call) (answer, error) {
 
 func (a *API) getUser(c *call) (answer, error) { return a.person(c, c.id) }
 
-// person finds somebody of the caller's tenant by id or user principal name.
+// person returns the profile of a user in the caller's tenant, found by id or user principal name.
 func (a *API) person(c *call, id string) (answer, error) {
 	if err := a.directory(c); err != nil {
 		return answer{}, err
@@ -97,7 +97,7 @@ func (a *API) listUsers(c *call) (answer, error) {
 	return c.list("users", people)
 }
 
-// getPhoto is about people who have none, whoever they are.
+// getPhoto always returns ImageNotFound: no user has a photo.
 func (a *API) getPhoto(*call) (answer, error) {
 	return answer{}, &problem{
 		status: http.StatusNotFound, code: codeNoImage, detail: front.ErrNotFound.Code,

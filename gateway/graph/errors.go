@@ -23,7 +23,7 @@ const (
 	codeFailedBefore   = "FailedDependency"
 )
 
-// codes names an error by its status where nothing more special is said.
+// codes maps an HTTP status to Graph's default error code for it.
 var codes = map[int]string{
 	http.StatusBadRequest:            codeBadRequest,
 	http.StatusUnauthorized:          "InvalidAuthenticationToken",
@@ -38,20 +38,19 @@ var codes = map[int]string{
 	http.StatusInsufficientStorage:   "InsufficientStorage",
 }
 
-// problem is an answer that is an error. detail is Rollcall's own code for it,
-// which says more than Graph's.
+// problem is an error response. code is Graph's error code, and detail is Rollcall's own, more specific code.
 type problem struct {
 	status int
 	code   string
 	text   string
 	detail string
 	retry  time.Duration
-	allow  string // the methods that a path takes, with 405
+	allow  string // the Allow header of a 405 response
 }
 
 func (p *problem) Error() string { return p.code + ": " + p.text }
 
-// bad refuses a field of the request; the text begins with its name.
+// bad returns a 400 error about a field of the request. Its message begins with the field's name.
 func bad(field, format string, args ...any) error {
 	return &problem{
 		status: http.StatusBadRequest, code: codeBadRequest,
@@ -59,15 +58,14 @@ func bad(field, format string, args ...any) error {
 	}
 }
 
-// within puts the field's name before a broken rule's text; err is not nil.
+// within prefixes the message of err, which must not be nil, with a field's name.
 func within(field string, err error) error {
 	p := problemOf(err)
 	p.text = field + ": " + p.text
 	return p
 }
 
-// problemOf finds the answer to any error. The text of an error that only the
-// log may show is not in it.
+// problemOf converts any error to a response. It leaves out the text of internal errors, which belongs only in the log.
 func problemOf(err error) *problem {
 	var p *problem
 	if errors.As(err, &p) {
@@ -78,8 +76,8 @@ func problemOf(err error) *problem {
 	return &problem{status: status, code: codes[status], text: e.Text, detail: e.Code, retry: e.RetryAfter}
 }
 
-// errorBody is Graph's error resource. Clients read code and the request ids;
-// innerError may hold a more special code.
+// errorBody is Graph's error resource. Clients read the code and the request ids; innerError may hold a more specific
+// code.
 type errorBody struct {
 	Error struct {
 		Code       string     `json:"code"`

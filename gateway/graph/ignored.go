@@ -9,11 +9,11 @@ import (
 	"rollcall/internal/unread"
 )
 
-// maxIgnored bounds the names in the header unread.Header.
+// maxIgnored is the maximum number of names that a response lists as ignored.
 const maxIgnored = 16
 
-// ignore notes parts of the request that have no effect and are no reason to refuse it. Programs
-// written for Graph send unknown fields, because Graph does not refuse them.
+// ignore records parts of the request that have no effect, so that the response can list them. They are not errors:
+// Graph accepts unknown fields, so programs written for it send them.
 func (c *call) ignore(names ...string) {
 	for _, name := range names {
 		if len(c.ignored) == maxIgnored {
@@ -25,7 +25,7 @@ func (c *call) ignore(names ...string) {
 	}
 }
 
-// withIgnored names in the answer what was ignored.
+// withIgnored adds a header to ans that lists the ignored parts of the request.
 func (c *call) withIgnored(ans answer) answer {
 	if len(c.ignored) == 0 {
 		return ans
@@ -37,13 +37,13 @@ func (c *call) withIgnored(ans answer) answer {
 	return ans
 }
 
-// lenient returns bounds under which a body's unknown fields are noted and never refused.
+// lenient returns a copy of b that records unknown body fields as ignored instead of rejecting them.
 func (c *call) lenient(b front.Bounds) front.Bounds {
 	b.Unknown = func(path string) { c.ignore(path) }
 	return b
 }
 
-// withUnknown lists in the answer the names of users who were never seen.
+// withUnknown adds a header to ans that lists user names that the service has never seen.
 func (ans answer) withUnknown(names []string) answer {
 	if len(names) == 0 {
 		return ans

@@ -17,7 +17,7 @@ import (
 
 const metadataRoute = "$metadata"
 
-// metadata describes in OData's terms what is served; @odata.context points to it.
+// metadata is the OData description of the API. @odata.context URLs point to it.
 //
 //go:embed metadata.xml
 var metadata []byte
@@ -25,17 +25,17 @@ var metadata []byte
 func (a *API) getMetadata(c *call) (answer, error) {
 	ans := answer{status: http.StatusOK, header: map[string]string{"Content-Type": "application/xml"}, body: encoded{metadata}}
 	if c.batched {
-		ans.body = metadata // base64, as all that is no JSON
+		ans.body = metadata // a batch carries a non-JSON body as base64
 	}
 	return ans, nil
 }
 
-// narrowingOptions choose the entities that a request is about. A program would act on others than it
-// means if one of these were ignored.
+// narrowingOptions are the query options that select entities. They must never be ignored, or a program would act on
+// the wrong entities.
 var narrowingOptions = []string{"$filter", "$search", "$apply"}
 
-// readOptions parses the query. An option that the request does not honour is refused if it is one of
-// narrowingOptions, and otherwise ignored.
+// readOptions parses the query. An option that the route does not support is rejected if it is one of narrowingOptions,
+// and ignored otherwise.
 func (c *call) readOptions() error {
 	options, others, err := odata.ParseQuery(c.query)
 	if err != nil {
@@ -68,11 +68,11 @@ func (c *call) readOptions() error {
 	return nil
 }
 
-// properties are those of one kind of entity.
+// properties describes the properties of one entity type that $select can name.
 type properties struct {
 	noun    string
-	fields  map[string][]int // the index of each property's field
-	partial bool             // Graph's entity has more, and clients select them: those are ignored
+	fields  map[string][]int // maps a property name to the index of its struct field
+	partial bool             // Graph's entity has more properties than ours, so unknown names in $select are ignored
 }
 
 var (
@@ -91,7 +91,7 @@ func fieldsOf[T any]() map[string][]int {
 	return fields
 }
 
-// selection are the fields of the properties that $select names; nil is all.
+// selection maps the properties named by $select to their struct field indexes. A nil selection selects all properties.
 type selection map[string][]int
 
 func (c *call) selection(of properties) (selection, error) {
@@ -116,7 +116,7 @@ func (c *call) selection(of properties) (selection, error) {
 	return s, nil
 }
 
-// of returns the selected properties of an entity, whose first field is its @odata.context.
+// of returns the selected properties of entity, a struct whose first field must be its @odata.context.
 func (s selection) of(entity any) any {
 	if s == nil {
 		return entity
@@ -139,7 +139,7 @@ type collection struct {
 	Value   []any  `json:"value"`
 }
 
-// list answers with the entities that $skip and $top ask for. kind is their name in the metadata.
+// list returns the page of all that $skip and $top select. kind is the collection's name in the OData metadata.
 func (c *call) list(kind string, all []any) (answer, error) {
 	skip, err := c.number("$skip", 0)
 	if err != nil {
@@ -178,8 +178,8 @@ func (c *call) number(option string, absent int) (int, error) {
 	return n, nil
 }
 
-// filteredIDs are the ids that $filter names. One literal may hold several GUIDs with commas
-// between them. Any other comma is part of a name.
+// filteredIDs returns the ids listed in $filter. A literal that consists of comma-separated GUIDs is split. In any
+// other literal, a comma is part of a name.
 func filteredIDs(tenant presence.TenantID, options odata.Options) (ids []string, err error) {
 	literals, err := odata.FilterIDs(options["$filter"])
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"rollcall/presence"
 )
 
-// resource is Graph's presence.
+// resource is Graph's presence resource.
 type resource struct {
 	Context       string         `json:"@odata.context,omitempty"`
 	ID            string         `json:"id"`
@@ -51,8 +51,8 @@ type workLocation struct {
 	Place  *string `json:"placeId"`
 }
 
-// resourceOf writes a snapshot under the id that was asked for. Fields that only the
-// owner may see are absent from the snapshots of others.
+// resourceOf converts a snapshot to a presence resource with the id as the client wrote it. It hides nothing:
+// owner-only fields are already absent from a snapshot read by another user.
 func resourceOf(id string, s actors.Snapshot) resource {
 	r := resource{
 		ID: id, Availability: s.State.Availability.String(), Activity: s.State.Activity.OrPlain(s.State.Availability).String(),
@@ -75,16 +75,15 @@ func resourceOf(id string, s actors.Snapshot) resource {
 	return r
 }
 
-// locationOf has the names in lower camel case: they are enumerations in
-// Graph, and its clients read those exactly. Availability and activity are
-// plain strings there.
+// locationOf returns the work location of s. Its values are in lower camel case because Graph defines them as
+// enumerations, which clients match exactly. Availability and activity, in contrast, are plain strings in Graph.
 func locationOf(s presence.State) workLocation {
 	return workLocation{camel(s.Location.Type.String()), camel(s.LocationSource.String()), present(s.Location.PlaceID)}
 }
 
 func camel(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
-// present is null for what is not there.
+// present returns a pointer to s, or nil (JSON null) if s is empty.
 func present(s string) *string {
 	if s == "" {
 		return nil
@@ -127,8 +126,8 @@ func (a *API) getPresence(c *call) (answer, error) {
 	return answer{status: http.StatusOK, body: selected.of(r)}.withUnknown(slices.Collect(maps.Values(names))), nil
 }
 
-// unknown is the entry of an id that cannot be a user's, so that one bad id does not
-// fail the others, and that of a name that was never seen.
+// unknown is the presence returned for a name that was never seen. It is also returned for an invalid id in a list, so
+// that one bad id does not fail the whole request.
 var unknown = actors.Snapshot{State: presence.State{}.Seen(presence.Unknown)}
 
 func (a *API) getPresencesByUserID(c *call) (answer, error) {
@@ -144,8 +143,8 @@ func (a *API) getPresencesByUserID(c *call) (answer, error) {
 	return a.presences(c, in.IDs, "Collection(microsoft.graph.presence)")
 }
 
-// filterPresences reads the presences that $filter names. Without one it would
-// be everybody's, which nobody may ask for.
+// filterPresences returns the presences of the users listed in $filter. The filter is required: no caller may list all
+// presences.
 func (a *API) filterPresences(c *call) (answer, error) {
 	if err := c.allowed(auth.PresenceReadAll); err != nil {
 		return answer{}, err
@@ -160,7 +159,7 @@ func (a *API) filterPresences(c *call) (answer, error) {
 	return a.presences(c, ids, "communications/presences")
 }
 
-// presences reads many; kind is their name in the metadata.
+// presences returns a collection with one presence per id. kind is the collection's name in the OData metadata.
 func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	selected, err := c.selection(presenceProperties)
 	if err != nil {
@@ -197,7 +196,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	return ans.withUnknown(slices.Sorted(maps.Values(names))), err
 }
 
-// users are those among the ids that can exist, each once.
+// users parses ids, skipping duplicates and invalid ids.
 func (c *call) users(ids []string) ([]presence.UserID, error) {
 	if ids == nil {
 		return nil, bad("ids", "a list of user ids is required")

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// renewSubscription changes the end, the notificationUrl or the certificate of a subscription.
+// renewSubscription changes the expiry, the notificationUrl or the certificate of a subscription.
 func (a *API) renewSubscription(c *call) (answer, error) {
 	selected, err := c.selection(subscriptionProperties)
 	if err != nil {
@@ -33,7 +33,7 @@ func (a *API) renewSubscription(c *call) (answer, error) {
 	}
 	c.ignoreEmptied(emptied, stored)
 	if in.URL != "" && in.URL != stored.URL {
-		// A receiver may take longer than a request that is being read.
+		// Validating the receiver may outlast the server's read timeout, which cancels the request's context.
 		c.Context, r.URL = context.WithoutCancel(c.Context), in.URL
 		if err := a.validate(c, u, &presence.Subscription{URL: r.URL}); err != nil {
 			return answer{}, err
@@ -45,10 +45,11 @@ func (a *API) renewSubscription(c *call) (answer, error) {
 	return c.subscribed(u, e, http.StatusOK, selected), nil
 }
 
-// omitted is the value of a field before decoding. No JSON text has it, since it is not UTF-8.
+// omitted is stored in a field before decoding, to detect that the body lacks the field. It is not valid UTF-8, so no
+// JSON string decodes to it.
 const omitted = "\xff"
 
-// decodeRenewal reads the body of a PATCH, and names the fields that it has with an empty value or null.
+// decodeRenewal decodes the body of a PATCH. emptied lists the fields that the body sets to "" or null.
 func (c *call) decodeRenewal() (in subscribing, emptied []string, err error) {
 	in = subscribing{URL: omitted, ClientState: new(omitted), Lifecycle: new(omitted), Certificate: new(omitted)}
 	err = c.decode(&in)
@@ -69,7 +70,7 @@ func (c *call) decodeRenewal() (in subscribing, emptied []string, err error) {
 	return in, emptied, err
 }
 
-// ignoreEmptied names the emptied fields that have a value, since a PATCH cannot remove one.
+// ignoreEmptied reports the emptied fields that have a stored value as ignored, since a PATCH cannot remove a value.
 func (c *call) ignoreEmptied(emptied []string, s *presence.Subscription) {
 	stored := map[string]string{
 		"notificationUrl": s.URL, "clientState": s.ClientState, "lifecycleNotificationUrl": s.Lifecycle, "encryptionCertificate": s.Certificate,
@@ -77,7 +78,7 @@ func (c *call) ignoreEmptied(emptied []string, s *presence.Subscription) {
 	c.ignore(slices.DeleteFunc(emptied, func(name string) bool { return stored[name] == "" })...)
 }
 
-// renewal checks the new end and the new certificate.
+// renewal validates the new expiry and the new certificate of a PATCH.
 func (c *call) renewal(in *subscribing) (r actors.Renewal, err error) {
 	if in.Expires == "" && in.URL == "" && value(in.Certificate) == "" {
 		return r, bad("expirationDateTime", "is required, unless notificationUrl or encryptionCertificate is given")
@@ -96,9 +97,9 @@ func (c *call) renewal(in *subscribing) (r actors.Renewal, err error) {
 	return r, err
 }
 
-// checkUnchanged looks for new values in fields that cannot be changed; an empty value counts as absent.
-// They are named as ignored, because clients often renew with a subscription that they have built anew,
-// and a refusal would let it expire. Only other users are refused: their changes would never come.
+// checkUnchanged checks a PATCH for new values in immutable fields; an empty value counts as absent. Such fields are
+// reported as ignored, because clients often renew with a rebuilt subscription, and an error would let it expire. Only
+// a different set of users is an error, since the client would never be notified about them.
 func (c *call) checkUnchanged(in *subscribing, s *presence.Subscription) error {
 	differs := func(given *string, stored string) bool { return value(given) != "" && *given != stored }
 	if differs(&in.Resource, s.Resource) && !c.sameUsers(in.Resource, s.Resource) {
@@ -129,8 +130,8 @@ func (c *call) sameUsers(a, b string) bool {
 	return errA == nil && errB == nil && slices.Equal(first, second)
 }
 
-// renew changes a subscription that own has returned. The user's actor cannot check the client by
-// itself: it takes an empty application for any, and some tokens name no client.
+// renew changes a subscription, which must come from a.own. The user's actor cannot check ownership itself: it treats
+// an empty application id as matching any, and some tokens have no client id.
 func (a *API) renew(c *call, u presence.UserID, own presence.Element, r actors.Renewal) (presence.Element, error) {
 	r.ID, _ = own.Key.SubscriptionID()
 	r.Application = c.caller.App
@@ -138,7 +139,7 @@ func (a *API) renew(c *call, u presence.UserID, own presence.Element, r actors.R
 	return e, a.front.Actor(err)
 }
 
-// reauthorize has nothing to change: the permissions of each moment count.
+// reauthorize succeeds without changing the subscription, because the current permissions always apply.
 func (a *API) reauthorize(c *call) (answer, error) { return a.changeOwn(c, actors.Renewal{}) }
 
 func (a *API) unsubscribe(c *call) (answer, error) { return a.changeOwn(c, actors.Renewal{End: true}) }

@@ -9,7 +9,8 @@ import (
 	"rollcall/presence"
 )
 
-// parseResource splits the resource of a subscription. It is not part of a URL, so a + is not a blank.
+// parseResource splits the resource of a subscription into route name, id and query options. The resource is not part
+// of a URL, so a + is not decoded as a space.
 func parseResource(resource string) (name, id string, options odata.Options, err error) {
 	path, query, _ := strings.Cut(resource, "?")
 	name, id = resolve(path)
@@ -19,7 +20,8 @@ func parseResource(resource string) (name, id string, options odata.Options, err
 	return name, id, options, err
 }
 
-// checkResourceOptions applies the rule of readOptions to the query of a resource.
+// checkResourceOptions checks the query options in a subscription's resource. As in readOptions, an unsupported option
+// is rejected if it selects entities, and ignored otherwise.
 func (c *call) checkResourceOptions(resource string) error {
 	name, _, options, err := parseResource(resource)
 	if err != nil {
@@ -43,7 +45,7 @@ func (c *call) checkResourceOptions(resource string) error {
 	return nil
 }
 
-// resourceIDs are the users in the resource of a subscription, as the subscriber wrote them.
+// resourceIDs returns the user ids in the resource of a subscription, as the subscriber wrote them.
 func resourceIDs(tenant presence.TenantID, resource string) ([]string, error) {
 	name, id, options, err := parseResource(resource)
 	if err != nil {
@@ -62,9 +64,9 @@ func resourceIDs(tenant presence.TenantID, resource string) ([]string, error) {
 	return nil, bad("resource", "want communications/presences/{id} or communications/presences?$filter=id in ('{id}',...)")
 }
 
-// UserNames are the names by which the resource of a tenant's subscription calls users.
+// UserNames returns the users that a subscription's resource refers to by name, with those names.
 func UserNames(tenant presence.TenantID, resource string) map[presence.UserID]string {
-	ids, _ := resourceIDs(tenant, resource) // me/presence names nobody
+	ids, _ := resourceIDs(tenant, resource) // fails for me/presence, which contains no names
 	names := make(map[presence.UserID]string)
 	for _, id := range ids {
 		if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {

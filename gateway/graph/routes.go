@@ -7,13 +7,12 @@ import (
 	"rollcall/gateway/graph/internal/odata"
 )
 
-// handler answers one kind of request.
 type handler func(*API, *call) (answer, error)
 
-// route is what a path takes, by method.
+// route maps the HTTP methods of one path to their handlers.
 type route map[string]handler
 
-// handler of a method. HEAD is GET whose body net/http keeps back.
+// handler returns the handler for a method. HEAD uses the GET handler; net/http discards the body.
 func (r route) handler(method string) (handler, bool) {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -22,8 +21,7 @@ func (r route) handler(method string) (handler, bool) {
 	return h, ok
 }
 
-// table has all paths below the version, in lower case, with {id} where the id
-// stands.
+// table returns all routes. A key is the lower-case path after the version, with {id} in place of the id.
 func table() map[string]route {
 	t := map[string]route{
 		batchRoute:                            {http.MethodPost: (*API).batch},
@@ -70,7 +68,7 @@ var (
 	collectionOptions = []string{"$select", "$top", "$skip", "$count"}
 )
 
-// supportedOptions are the query options that each request honours, beside $format.
+// supportedOptions lists the query options that each route supports in addition to $format.
 var supportedOptions = map[string][]string{
 	"GET me/presence":                          entityOptions,
 	"GET users/{id}/presence":                  entityOptions,
@@ -86,10 +84,10 @@ var supportedOptions = map[string][]string{
 	"PATCH subscriptions/{id}": entityOptions,
 }
 
-// versions of the API; all of them are the same here.
+// versions are the accepted API versions. They behave identically.
 var versions = []string{"v1.0", "beta"}
 
-// splitVersion takes the version off a path.
+// splitVersion splits a path into the API version and the rest.
 func splitVersion(path string) (version, rest string, ok bool) {
 	version, rest, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	for _, v := range versions {
@@ -100,16 +98,14 @@ func splitVersion(path string) (version, rest string, ok bool) {
 	return "", "", false
 }
 
-// maxSegments is more than any route has.
+// maxSegments limits how many path segments resolve reads. Every route has fewer.
 const maxSegments = 6
 
-// qualifier may stand before the name of an action, as OData has it and many
-// SDKs write it.
+// qualifier is an optional prefix of an action's name. OData defines it, and many SDKs send it.
 const qualifier = "microsoft.graph."
 
-// resolve finds the route's name of a percent-encoded path below the version, and the id in it.
-// Graph compares names without regard to case and takes an id in brackets too,
-// users('id') for users/id.
+// resolve returns the route name and the id for a percent-encoded path without the version. Like Graph, it ignores the
+// case of names and accepts users('id') for users/id.
 func resolve(path string) (name, id string) {
 	var key []string
 	for rest, more := strings.Trim(path, "/"), true; more && len(key) < maxSegments; {
@@ -134,7 +130,7 @@ func resolve(path string) (name, id string) {
 	return strings.Join(key, "/"), id
 }
 
-// isID tells whether an id follows the segments.
+// isID reports whether the path segment that follows key is an id.
 func isID(key []string) bool {
 	switch len(key) {
 	case 1:

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// maxSubscribed is how long a subscription lives without being renewed; a clock that is
-	// ahead by less than clockSlack does not make it too long.
+	// maxSubscribed is the longest lifetime of a subscription without a renewal. An expiry up to clockSlack later is
+	// shortened instead of rejected, since the client's clock may be ahead.
 	maxSubscribed  = time.Hour
 	clockSlack     = time.Minute
-	maxClientState = 128 // characters; also of a certificate's id
+	maxClientState = 128 // maximum characters in clientState and in encryptionCertificateId
 )
 
-// subscribing is what a subscriber says of a subscription.
+// subscribing is the request body that creates or renews a subscription.
 type subscribing struct {
 	Resource      string  `json:"resource"`
 	ChangeType    string  `json:"changeType"`
@@ -40,13 +40,13 @@ type subscribing struct {
 	Certificate   *string `json:"encryptionCertificate"`
 	CertificateID *string `json:"encryptionCertificateId"`
 	TLS           string  `json:"latestSupportedTlsVersion"`
-	// A node cannot honour these. They are read in order to be refused, or named as ignored.
+	// These fields are not supported. They are decoded only to be rejected or reported as ignored.
 	QueryOptions *string `json:"notificationQueryOptions"`
 	URLAppID     *string `json:"notificationUrlAppId"`
 	ContentType  *string `json:"notificationContentType,omitempty"`
 }
 
-// subscription is Graph's.
+// subscription is Graph's subscription resource.
 type subscription struct {
 	Context string `json:"@odata.context,omitempty"`
 	ID      string `json:"id"`
@@ -55,8 +55,8 @@ type subscription struct {
 	Creator     string  `json:"creatorId"`
 }
 
-// subscriptionOf writes one. Its clientState is a secret between the subscriber and the
-// receiver: a list of subscriptions leaves it out.
+// subscriptionOf converts a stored subscription to Graph's resource. clientState is a secret between subscriber and
+// receiver, so it is included only if secrets is true.
 func subscriptionOf(u presence.UserID, e presence.Element, secrets bool) subscription {
 	s := e.Value.(presence.Watch).Subscription
 	id, _ := e.Key.SubscriptionID()
@@ -75,10 +75,11 @@ func subscriptionOf(u presence.UserID, e presence.Element, secrets bool) subscri
 	return out
 }
 
-// subscriber refuses who may have no subscriptions.
+// subscriber returns the user who owns the caller's subscriptions. It fails if webhooks are disabled or the caller
+// lacks the scope.
 func (a *API) subscriber(c *call) (presence.UserID, error) {
 	if a.front.Webhooks == nil {
-		return presence.UserID{}, &problem{status: http.StatusNotImplemented, code: codeNotImplemented, text: "This node tells nobody of changes.", detail: front.ErrNotFound.Code}
+		return presence.UserID{}, &problem{status: http.StatusNotImplemented, code: codeNotImplemented, text: "Change notifications are disabled on this node.", detail: front.ErrNotFound.Code}
 	}
 	return front.Viewer(c.caller), c.allowed(auth.PresenceReadAll)
 }
@@ -104,7 +105,7 @@ func (a *API) subscribe(c *call) (answer, error) {
 	if err := a.front.TakeTargets(c.caller, w.Targets); err != nil {
 		return answer{}, err
 	}
-	// A receiver may take longer than a request that is being read.
+	// Validating the receiver may outlast the server's read timeout, which cancels the request's context.
 	c.Context = context.WithoutCancel(c.Context)
 	if err := a.validate(c, u, w.Subscription); err != nil {
 		return answer{}, err
@@ -113,7 +114,7 @@ func (a *API) subscribe(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, a.front.Actor(err)
 	}
-	for _, s := range found { // in the order of the targets
+	for _, s := range found { // found is in the order of w.Targets
 		w.Subscription.Known = append(w.Subscription.Known, presence.Known{
 			Version: s.Version, Availability: s.State.Availability, Activity: s.State.Activity,
 		})
@@ -122,7 +123,7 @@ func (a *API) subscribe(c *call) (answer, error) {
 		return answer{}, a.front.Actor(err)
 	}
 	ans := c.subscribed(u, e, http.StatusCreated, selected)
-	ids, _ := resourceIDs(c.caller.Tenant, in.Resource) // me/presence names nobody
+	ids, _ := resourceIDs(c.caller.Tenant, in.Resource) // fails for me/presence, which contains no names
 	return ans.withUnknown(slices.Sorted(maps.Values(unseen.Names(c, a.front.Actors, c.caller, ids, found...)))), nil
 }
 
@@ -132,7 +133,7 @@ func (c *call) subscribed(u presence.UserID, e presence.Element, status int, sel
 	return answer{status: status, body: selected.of(out)}
 }
 
-// wanted checks a new subscription.
+// wanted validates a request for a new subscription and returns the element to store.
 func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 	for _, f := range []struct{ name, value string }{
 		{"changeType", in.ChangeType}, {"notificationUrl", in.URL}, {"resource", in.Resource}, {"expirationDateTime", in.Expires},
@@ -177,7 +178,7 @@ func checkChangeType(kinds string) error {
 	return nil
 }
 
-// checkDelivery refuses ways of delivery that a node does not have.
+// checkDelivery rejects or ignores the delivery options that are not supported.
 func (c *call) checkDelivery(in *subscribing) error {
 	if value(in.URLAppID) != "" {
 		c.ignore("notificationUrlAppId") // it is for validationTokens, which a node does not send
@@ -196,8 +197,8 @@ func (c *call) checkDelivery(in *subscribing) error {
 	return nil
 }
 
-// encryption returns the certificate for which data is to be encrypted, or none if the
-// subscriber wants no data.
+// encryption returns the certificate with which to encrypt resource data, or empty strings if includeResourceData is
+// false.
 func (c *call) encryption(in *subscribing) (der, id string, err error) {
 	if der, id, err = certificate(in); err == nil && in.Data != nil && !*in.Data {
 		c.ignore("encryptionCertificate", "encryptionCertificateId")
@@ -213,7 +214,7 @@ func value(s *string) string {
 	return *s
 }
 
-// certificate reads the one for which data is encrypted.
+// certificate validates and returns the request's encryption certificate and its id.
 func certificate(in *subscribing) (der, id string, err error) {
 	if value(in.Certificate) == "" {
 		return "", "", bad("encryptionCertificate", "is required with includeResourceData")
@@ -228,7 +229,7 @@ func certificate(in *subscribing) (der, id string, err error) {
 	return der, id, err
 }
 
-// until reads the end of a subscription, in UTC if it does not say otherwise.
+// until parses and validates the expiry of a subscription. A time without an offset is in UTC.
 func (c *call) until(text string) (time.Time, error) {
 	at, err := parse.Reference{Now: c.now, Zone: time.UTC}.Time(text)
 	most := c.now.Add(maxSubscribed)
@@ -245,7 +246,7 @@ func (c *call) until(text string) (time.Time, error) {
 	return at, nil
 }
 
-// watched are the users whose presences a resource names, sorted.
+// watched returns the users that a subscription's resource refers to, sorted.
 func (c *call) watched(resource string) ([]presence.UserID, error) {
 	path, _, _ := strings.Cut(resource, "?")
 	if name, _ := resolve(path); name == "me/presence" && !c.caller.Application {
@@ -264,13 +265,14 @@ func (c *call) watched(resource string) ([]presence.UserID, error) {
 	targets := make([]presence.UserID, len(ids))
 	for i, id := range ids {
 		if targets[i], err = c.user(id); err != nil {
-			return nil, bad("resource", "%q is no user's GUID", clip(id))
+			return nil, bad("resource", "%q is not a user's GUID", clip(id))
 		}
 	}
 	return presence.NewWatch(targets).Targets, nil
 }
 
-// validate asks both receivers whether they want to be told.
+// validate sends Graph's validation request to the notification URL and, if set, the lifecycle URL. It fails unless
+// each receiver confirms.
 func (a *API) validate(c *call, u presence.UserID, s *presence.Subscription) error {
 	if err := a.asked.enter(u); err != nil {
 		return errAsked
@@ -302,11 +304,11 @@ func (a *API) validate(c *call, u presence.UserID, s *presence.Subscription) err
 }
 
 var errAsked = &messages.Error{
-	Code: "rate_limited", Text: "4 subscriptions of this caller wait for their receivers' answers: wait for them", RetryAfter: time.Second,
+	Code: "rate_limited", Text: "this caller already has 4 subscriptions awaiting validation: retry when one has finished", RetryAfter: time.Second,
 }
 
-// mine are the caller's subscriptions: an application sees its own, also those that it has
-// made for the user who has signed in.
+// mine returns the caller's subscriptions. With a user's token, these are only the subscriptions that the calling
+// application has created for that user.
 func (a *API) mine(c *call) (presence.UserID, []presence.Element, error) {
 	u, err := a.subscriber(c)
 	if err != nil {

@@ -13,8 +13,7 @@ import (
 // application and tenant.
 var rate = limit.Rate{Count: 1500, Per: 30 * time.Second, Burst: 1500}
 
-// maxApps bounds the buckets that are kept. Only an application with a valid
-// token gets one.
+// maxApps limits the number of token buckets in a throttle. Only an application with a valid token gets a bucket.
 const maxApps = 10_000
 
 var errThrottled = &messages.Error{Code: "rate_limited", Text: "more than 1500 requests in 30 seconds of this application in this tenant"}
@@ -24,14 +23,13 @@ type app struct {
 	id     string
 }
 
-// throttle bounds the requests of each application in each tenant. It is safe
-// for concurrent use.
+// throttle rate-limits the requests of each application in each tenant. It is safe for concurrent use.
 type throttle struct {
 	mu      sync.Mutex
 	buckets map[app]*limit.Bucket
 }
 
-// admit takes one request, or says with the error when to come back.
+// admit counts one request. Over the limit, it returns an error with the time to wait.
 func (t *throttle) admit(a app, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -45,8 +43,8 @@ func (t *throttle) admit(a app, now time.Time) error {
 	return nil
 }
 
-// add makes room by forgetting applications that have had their full allowance
-// back, and if there is none, any one.
+// add creates the bucket of an application. At maxApps it first evicts the buckets that have refilled completely or, if
+// there are none, an arbitrary one.
 func (t *throttle) add(a app, now time.Time) *limit.Bucket {
 	if len(t.buckets) >= maxApps {
 		for k, b := range t.buckets {
@@ -69,15 +67,15 @@ func (t *throttle) add(a app, now time.Time) *limit.Bucket {
 	return b
 }
 
-// maxLarge is how many batches over 64 KiB one caller may have under way.
+// maxLarge is how many batches over 64 KiB one caller may have in progress. It also limits a caller's concurrent
+// subscription validations.
 const maxLarge = 4
 
 var errLarge = &messages.Error{
 	Code: "rate_limited", Text: "4 batches of more than 64 KiB are under way for this caller: wait for an answer", RetryAfter: time.Second,
 }
 
-// places count the large batches under way of each caller. They are safe for
-// concurrent use.
+// places limits each caller to maxLarge concurrent operations. It is safe for concurrent use.
 type places struct {
 	mu    sync.Mutex
 	taken map[presence.UserID]int

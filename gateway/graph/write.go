@@ -16,8 +16,8 @@ import (
 	"rollcall/presence"
 )
 
-// publish turns a source into the change of the path's user, through the same
-// rules as every other surface.
+// publish publishes s for the user in the path, with the same validation as the native API. ok is the HTTP status on
+// success. The adjust functions may modify the publish before it is sent.
 func (a *API) publish(c *call, ok int, s front.Source, adjust ...func(*actors.Publish)) (answer, error) {
 	u, err := c.subject()
 	if err != nil {
@@ -34,12 +34,12 @@ func (a *API) publish(c *call, ok int, s front.Source, adjust ...func(*actors.Pu
 		f(&p)
 	}
 	usage.From(c).Published(u)
-	unknown := unseen.List(c, a.front.Actors, c.caller, c.id) // before the publish makes the user known
+	unknown := unseen.List(c, a.front.Actors, c.caller, c.id) // check first, because the publish makes the user known
 	_, err = a.front.Actors.Publish(c, u, p)
 	return answer{status: ok}.withUnknown(unknown), a.front.Actor(err)
 }
 
-// params reads an action's body once it is known that the caller may act.
+// params checks that the caller may write the presence of the user in the path, then decodes the body.
 func (c *call) params(into any) error {
 	u, err := c.subject()
 	if err == nil {
@@ -51,7 +51,7 @@ func (c *call) params(into any) error {
 	return err
 }
 
-// state is what setPresence and setUserPreferredPresence take alike.
+// state holds the parameters common to setPresence and setUserPreferredPresence.
 type state struct {
 	Availability string `json:"availability"`
 	Activity     string `json:"activity"`
@@ -73,19 +73,19 @@ func (s state) source(kind, key string) front.Source {
 	return front.Source{Source: kind, Key: key, Availability: s.Availability, Activity: s.Activity, Duration: s.Duration}
 }
 
-// check names the field that is wrong. legal says which pairs may be set,
-// lasts how long.
+// check validates s and returns an error that names the invalid field. legal checks the pair of availability and
+// activity, and lasts checks the duration.
 func (s state) check(
 	legal func(presence.Availability, presence.Activity) error,
 	lasts func(presence.Availability, time.Duration) (time.Duration, error),
 ) error {
 	a, err := presence.ParseAvailability(s.Availability)
 	if err != nil {
-		return bad("availability", "is missing or none that Graph knows; %s", parse.LegalPairs(legal))
+		return bad("availability", "is missing or not a value that Graph defines; %s", parse.LegalPairs(legal))
 	}
 	act, err := presence.ParseActivity(s.Activity)
 	if err != nil {
-		return bad("activity", "is missing or none that Graph knows; %s", parse.LegalPairs(legal))
+		return bad("activity", "is missing or not a value that Graph defines; %s", parse.LegalPairs(legal))
 	}
 	if err := legal(a, act); err != nil {
 		return within("activity", messages.ErrBadPair.With(
@@ -179,14 +179,14 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 	if err := c.params(&in); err != nil {
 		return answer{}, err
 	}
-	if in.Status == nil { // null
+	if in.Status == nil { // an explicit null clears the message
 		return a.publish(c, http.StatusOK, front.Source{Source: "note", Clear: true})
 	}
 	m := in.Status.Message
 	if m == nil {
 		return answer{}, bad("statusMessage", "needs a message; null or an empty content clears it")
 	}
-	if m.Content == "" { // which removes the message, unless the text is under another name
+	if m.Content == "" { // empty content clears the message, so make sure that the text is not in a misnamed field
 		if err := in.Lost("statusMessage.message.content"); err != nil {
 			return answer{}, err
 		}
@@ -209,7 +209,7 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 	})
 }
 
-// until is the end of a status message in unix ms, 0 for none.
+// until returns the expiry of a status message in Unix milliseconds, or 0 if m is nil.
 func (m *moment) until(now time.Time) (int64, error) {
 	if m == nil {
 		return 0, nil
@@ -221,12 +221,12 @@ func (m *moment) until(now time.Time) (int64, error) {
 		return 0, p
 	}
 	if !at.After(now) || at.UTC().Year() > maxYear {
-		return 0, bad("statusMessage.expiryDateTime", "must lie in the future, and before the year %d", maxYear+1)
+		return 0, bad("statusMessage.expiryDateTime", "must be in the future and before the year %d", maxYear+1)
 	}
 	return at.UnixMilli(), nil
 }
 
-// maxYear is the last that an RFC 3339 time can name.
+// maxYear is the last year that RFC 3339 can represent.
 const maxYear = 9999
 
 func (a *API) setManualLocation(c *call) (answer, error) {
@@ -237,7 +237,8 @@ func (a *API) setAutomaticLocation(c *call) (answer, error) {
 	return a.setLocation(c, presence.Automatic)
 }
 
-// setLocation is for the day: Graph clears locations "for the current date".
+// setLocation sets a work location until the end of the caller's day, since Graph's locations apply "for the current
+// date".
 func (a *API) setLocation(c *call, layer presence.Layer) (answer, error) {
 	var in struct {
 		Type  string `json:"workLocationType"`
@@ -266,7 +267,7 @@ func (a *API) clearLocation(c *call) (answer, error) {
 	return a.clearLayers(c, presence.Manual, presence.Automatic)
 }
 
-// clearLayers is one change, whatever the number of layers.
+// clearLayers clears the given layers of the work location in a single publish.
 func (a *API) clearLayers(c *call, layers ...presence.Layer) (answer, error) {
 	if err := c.params(&struct{}{}); err != nil {
 		return answer{}, err

@@ -7,17 +7,17 @@ import (
 	"rollcall/internal/parse"
 )
 
-// maxDateTime is in bytes.
+// maxDateTime is the maximum length of a dateTime string, in bytes.
 const maxDateTime = 64
 
-// moment is Graph's dateTimeTimeZone.
+// moment is Graph's dateTimeTimeZone resource.
 type moment struct {
 	DateTime string `json:"dateTime"`
 	TimeZone string `json:"timeZone"`
 }
 
-// parse gives the moment's time. dateTime has no offset of its own; one with an
-// offset or a Z, which clients send although they should not, means that offset.
+// parse returns the time that m denotes. DateTime should have no UTC offset, but some clients send an offset or a Z,
+// which then overrides TimeZone.
 func (m moment) parse(now time.Time) (time.Time, error) {
 	if len(m.DateTime) > maxDateTime {
 		return time.Time{}, bad("dateTime", "longer than %d bytes", maxDateTime)
@@ -33,11 +33,11 @@ func (m moment) parse(now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// preferredZone is how a request of Graph names its time zone, in the header Prefer.
+// preferredZone matches the time zone in a request's Prefer header.
 var preferredZone = regexp.MustCompile(`(?i)\boutlook\.timezone\s*=\s*(?:"([^"]*)"|([^\s",;]+))`)
 
-// dayEnds is the end of the caller's day; 24 hours from now where the request names
-// no time zone that there is.
+// dayEnds returns the next midnight in the caller's time zone, or 24 hours from now if the request has no valid time
+// zone.
 func (c *call) dayEnds() time.Time {
 	if m := preferredZone.FindStringSubmatch(c.prefer); m != nil {
 		if zone, err := parse.Zone(m[1] + m[2]); err == nil {
@@ -49,7 +49,7 @@ func (c *call) dayEnds() time.Time {
 	return c.now.Add(24 * time.Hour)
 }
 
-// momentOf writes unix ms in UTC.
+// momentOf converts Unix milliseconds to a moment in UTC.
 func momentOf(ms int64) *moment {
 	return &moment{DateTime: time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.0000000"), TimeZone: "UTC"}
 }

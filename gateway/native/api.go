@@ -18,7 +18,7 @@ import (
 	"rollcall/messages"
 )
 
-// API is the native protocol's surface.
+// API is the http.Handler of the native protocol.
 type API struct {
 	front   *front.Front
 	feed    *changefeed.Server
@@ -27,18 +27,18 @@ type API struct {
 	closes  closes
 	tickets *tickets.Office
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
 	mu       sync.Mutex
 	open     map[connection]arrival
-	arrived  int64 // the time of the last arrival
-	refusing bool  // new connections
+	arrived  int64 // arrival time of the newest connection, in Unix microseconds
+	refusing bool  // new connections are refused
 	closed   bool
-	live     sync.WaitGroup // sockets and streams
+	live     sync.WaitGroup // counts the open sockets, event streams and feeds
 }
 
-// New makes the surface; Close ends its connections.
+// New returns an API. Call Close to end its connections.
 func New(f *front.Front, feed *changefeed.Server) *API {
 	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[connection]arrival)}
 	a.closes = newCloses(f.Registerer)
@@ -70,7 +70,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	return a
 }
 
-// ServeHTTP answers everything under /v1/ and /trouter/.
+// ServeHTTP serves all paths under /v1/ and /trouter/.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := a.reportIgnored(w, r); err != nil {
 		front.WriteError(w, err)
@@ -79,7 +79,8 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	front.Route(a.mux, w, r)
 }
 
-// origin admits the pages of this node and those that the operator has named.
+// origin reports whether a web page of the given origin may open a WebSocket. Pages served by this node may, and so may
+// the origins that the operator has allowed.
 func (a *API) origin(origin, host string) bool {
 	u, err := url.Parse(origin)
 	if err != nil || u.Host == "" {
@@ -88,16 +89,15 @@ func (a *API) origin(origin, host string) bool {
 	return strings.EqualFold(u.Host, host) || a.front.Admits(origin)
 }
 
-// Refuse keeps new sockets, event streams and followed feeds away; those that
-// are there stay.
+// Refuse makes the API reject new sockets, event streams and change feeds. Open connections are not affected.
 func (a *API) Refuse() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refusing = true
 }
 
-// enter counts a connection that lives on after its request; ErrClosing while
-// the node goes away. Each is followed by one leave.
+// enter counts a new long-lived connection, or returns ErrClosing if the node is shutting down. Each successful call
+// must be paired with a call to leave or give.
 func (a *API) enter() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -108,7 +108,7 @@ func (a *API) enter() error {
 	return nil
 }
 
-// register makes Close and operators reach a connection that has entered.
+// register adds an admitted connection to a.open, where Close and the admin API can find it.
 func (a *API) register(c connection, r *http.Request) {
 	from := newArrival(r, a.front.Now())
 	a.mu.Lock()
@@ -127,8 +127,8 @@ func (a *API) leave(c connection) {
 	a.live.Done()
 }
 
-// admit takes a place for a new connection, or answers why there is none. give
-// gives it back. greeted is that of awaitTurn.
+// admit reserves a slot for a new connection. If it cannot, it writes the error response and ok is false. The caller
+// must call greeted once the client's hello has been handled.
 func (a *API) admit(w http.ResponseWriter, r *http.Request) (slot front.ConnSlot, greeted func(), ok bool) {
 	err := a.enter()
 	if err == nil {
@@ -151,21 +151,20 @@ func (a *API) give(slot front.ConnSlot) {
 
 const (
 	leastSpread = time.Second
-	// mostSpread leaves time to connect within a short grace: a client that comes
-	// back later was offline meanwhile.
+	// mostSpread is the longest reconnect delay. It is short enough for a client to reconnect within a short grace
+	// period; a client that returns later is shown as offline in between.
 	mostSpread = 5 * time.Second
 )
 
-// spread is over what time n clients that lose the node together come back: no
-// faster than it takes new sockets, if that is not too long.
+// spread returns the period over which n disconnected clients should spread their reconnects, so that they stay within
+// the handshake rate limit. The result is between leastSpread and mostSpread.
 func (a *API) spread(n int) time.Duration {
 	r := a.front.Conns.Limits().Handshakes
 	return min(max(r.Per*time.Duration(n)/time.Duration(max(r.Count, 1)), leastSpread), mostSpread)
 }
 
-// Close tells every connection that the node goes away, and to come back to the
-// same address, and waits until they have ended, which they do within seconds
-// whatever the clients do.
+// Close tells every client that the node is shutting down and that it should reconnect to the same address. It waits
+// until all connections have ended, which takes a few seconds at most, even if clients do not respond.
 func (a *API) Close() {
 	a.mu.Lock()
 	a.refusing, a.closed = true, true
@@ -182,10 +181,10 @@ func (a *API) Close() {
 	a.live.Wait()
 }
 
-// Panics counts the socket callbacks that panicked: bugs.
+// Panics returns the number of socket callbacks that have panicked. Each is a bug.
 func (a *API) Panics() uint64 { return a.sockets.Panics() }
 
-// requestTimeout bounds what one HTTP request waits for actors.
+// requestTimeout limits how long an HTTP request waits for actors.
 const requestTimeout = 10 * time.Second
 
 func (a *API) context(r *http.Request) (context.Context, context.CancelFunc) {

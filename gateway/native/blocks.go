@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// serveBlocks lists whom the caller has blocked.
+// serveBlocks lists the users whom the caller has blocked.
 func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
 	id, err := a.user(r, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
 	if err != nil {
@@ -35,8 +35,8 @@ func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
 	}{names})
 }
 
-// serveBlock adds a user to the caller's block list, or takes one off. The block of a name that was
-// never seen is stored too, since its user may come later, but the answer warns of it.
+// serveBlock adds a user to the caller's block list, or removes one. A name that the service has never seen can be
+// blocked too, since that user may sign in later, but the response then has a warning.
 func (a *API) serveBlock(w http.ResponseWriter, r *http.Request) {
 	id, err := a.user(r, auth.PresenceReadWrite)
 	var u presence.UserID
@@ -71,13 +71,13 @@ func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, e
 	case len(users) == 0:
 		return none, messages.ErrBadID.With("name a user")
 	case users[0] == id.User:
-		return none, messages.ErrBadRequest.With("nobody can block themselves")
+		return none, messages.ErrBadRequest.With("users cannot block themselves")
 	}
 	m := presence.Mutation{Op: presence.Put, Key: presence.BlockKey(users[0]), Value: presence.Block{}}
 	if r.Method == http.MethodDelete {
 		m = presence.Mutation{Op: presence.Clear, Key: m.Key}
 	} else if users[0].Application() {
-		return none, messages.ErrBadID.With("people can be blocked, applications cannot: their rights are the administrator's")
+		return none, messages.ErrBadID.With("applications cannot be blocked: an administrator controls their access")
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
@@ -86,14 +86,14 @@ func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, e
 	return users[0], err
 }
 
-// user authenticates a request that only a user can make.
+// user authenticates a request that requires a user's token, not an application's, with one of the scopes.
 func (a *API) user(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err
 	}
 	if id.Application {
-		return nil, messages.ErrForbidden.With("this is a user's own, an application has none")
+		return nil, messages.ErrForbidden.With("this request needs a user's token, not an application's")
 	}
 	return id, front.Require(id, scopes)
 }

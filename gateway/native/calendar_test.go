@@ -51,7 +51,7 @@ func TestCalendarWithAReminder(t *testing.T) {
 
 	c.send(map[string]any{"type": "publish", "source": "calendar", "entries": entries}) // without an id only errors are answered
 	m := c.until("what was left out", func(m message) bool { return m.Type == "error" })
-	if m.Code != "bad_request" || m.Message != "the rest is taken, but not entries[0]: has no length" {
+	if m.Code != "bad_request" || m.Message != "the publish was accepted except for entries[0]: has no length" {
 		t.Errorf("%+v", m)
 	}
 	if a := c.do(10, map[string]any{"type": "publish", "source": "calendar", "clear": true}); a.Refused != nil {

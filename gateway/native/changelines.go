@@ -12,38 +12,39 @@ import (
 	"rollcall/presence"
 )
 
-// changesQuiet is how long changes of other users cause no line for the reader of a list.
+// changesQuiet is the shortest interval between checkpoint or heartbeat lines for a reader who follows only some users.
+// Without it, every change of another user would cause a line.
 const changesQuiet = 5 * time.Second
 
-// lines is the body of a change feed under way.
+// lines writes the response body of a change feed, one JSON object per line.
 type lines struct {
 	meter       *usage.Meter
 	w           http.ResponseWriter
 	rc          *http.ResponseController
 	now         func() time.Time
-	users       map[presence.UserID]string // with the names that the reader has used; nil: all
-	checkpoints bool                       // positions are sent without a change, too
+	users       map[presence.UserID]string // the requested users and the names the reader used for them; nil means all users
+	checkpoints bool                       // send the feed's position even when there is no change to send
 
 	begun    bool
-	reached  *changefeed.Position // nil: not known yet
-	token    string               // that was sent last
+	reached  *changefeed.Position // the feed's current position; nil until it is known
+	token    string               // the position token that was sent last
 	sentAt   time.Time
-	upToDate bool  // an empty line has followed the last change
-	err      error // of writing
+	upToDate bool  // an empty line has been sent since the last change
+	err      error // the last write error
 }
 
-// follow makes the lines the receiver of a feed.
+// follow sets the callbacks of f so that the feed is written to l.
 func (l *lines) follow(f *changefeed.Follow) {
 	f.Each = l.write
 	if l.checkpoints {
 		f.CaughtUp = func(p changefeed.Position) { l.reached = &p }
 	}
 	if l.users != nil {
-		f.Beat -= changesQuiet // it may count from a line that was left out
+		f.Beat -= changesQuiet // the heartbeat interval may start at a line that write has suppressed
 	}
 }
 
-// begin sets the head, once.
+// begin writes the response header, unless it has been written already.
 func (l *lines) begin() {
 	if l.begun {
 		return
@@ -54,8 +55,8 @@ func (l *lines) begin() {
 	l.w.WriteHeader(http.StatusOK)
 }
 
-// write sends changes, or an empty line as a sign of life, and waits until the
-// reader has room: a slow one waits for itself alone.
+// write sends changes, or an empty line as a heartbeat if there are none. It blocks until the reader accepts the data,
+// so a slow reader delays only its own feed.
 func (l *lines) write(changes []changefeed.Change) error {
 	l.begin()
 	b, now := l.appendChanges(nil, changes), l.now()
@@ -100,7 +101,8 @@ func (l *lines) appendChanges(b []byte, changes []changefeed.Change) []byte {
 	return b
 }
 
-// appendCheckpoint adds a line with the position alone, if the reader wants it and lacks it.
+// appendCheckpoint appends a line that holds only the feed's position, if the reader asked for checkpoints and has not
+// received this position yet.
 func (l *lines) appendCheckpoint(b []byte) []byte {
 	if l.reached == nil || l.reached.String() == l.token {
 		return b
@@ -121,10 +123,10 @@ func (l *lines) send(b []byte) {
 	}
 }
 
-// last ends a feed that cannot go on.
+// last sends err as the final line of the feed.
 func (l *lines) last(err error) {
 	b, _ := json.Marshal(struct {
 		Error front.ErrorBody `json:"error"`
-	}{front.Body(front.Refusal(err))}) // strings and a number
+	}{front.Body(front.Refusal(err))}) // cannot fail: it holds only strings and a number
 	l.send(append(b, '\n'))
 }

@@ -21,7 +21,7 @@ import (
 	"rollcall/presence"
 )
 
-// Heartbeat of a followed feed, and how long its reader may take nothing.
+// The heartbeat interval of a live change feed, and the timeout for each write to its reader.
 const (
 	changesBeat    = 25 * time.Second
 	changesTimeout = 10 * time.Second
@@ -29,8 +29,8 @@ const (
 
 const feedType = "application/x-ndjson"
 
-// serveChanges writes a tenant's feed, one change a line, and with follow goes
-// on with what comes.
+// serveChanges writes a tenant's change feed, one change per line. With follow=true it keeps the response open and
+// sends new changes as they happen.
 func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	lines := &lines{w: w, meter: usage.From(r.Context()), rc: http.NewResponseController(w), now: a.front.Now}
 	id, f, err := a.follow(r)
@@ -52,7 +52,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	greeted() // the request is the hello
+	greeted() // a feed has no hello frame to wait for
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(a.ctx, func() { cancel(nil) })()
@@ -64,12 +64,12 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	right.begin(reading(cancel), a.front.Wheel, id.Expires)
 	right.live(id)
 	defer right.end()
-	lines.meter.Open() // until the request ends
+	lines.meter.Open() // closed when the request ends
 	lines.follow(&f)
 	err = a.feed.Follow(ctx, f)
 	switch {
 	case lines.err != nil:
-	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), ctx.Err()): // by its token or an operator
+	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), ctx.Err()): // the token expired or was revoked, or an operator closed the feed
 		lines.begin()
 		lines.last(context.Cause(ctx))
 	case ctx.Err() != nil:
@@ -83,7 +83,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// reading ends a feed together with the token that it was asked for with.
+// reading implements leased for a change feed. It cancels the feed when the reader's token expires.
 type reading context.CancelCauseFunc
 
 func (reading) late()                  {}
@@ -128,7 +128,8 @@ func boolParameter(q url.Values, name string) (bool, error) {
 	return on, nil
 }
 
-// feedUsers are the users whose changes a request asks for, with their names; nil is all of the tenant.
+// feedUsers returns the users whose changes a request asks for, with their names. A nil map means all users of the
+// tenant.
 func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identity) (map[presence.UserID]string, error) {
 	if r.Method != http.MethodPost && !r.URL.Query().Has("user") {
 		return nil, nil
@@ -141,7 +142,7 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	wanted := make(map[presence.UserID]string, len(users))
 	for _, u := range users {
 		if u.Tenant != id.Tenant {
-			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %s is of another tenant, and not in this one's feed: watch them instead", u))
+			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %s belongs to another tenant and is not in this tenant's feed: watch the user instead", u))
 		}
 		wanted[u] = names[u]
 	}

@@ -10,8 +10,8 @@ import (
 	"rollcall/messages"
 )
 
-// closes counts WebSockets that have ended, by close code. A client may send any of two thousand
-// codes, so only those of the protocol have a series.
+// closes counts closed WebSockets by close code. A client may send any of two thousand codes, so only the codes of the
+// protocol get their own time series.
 type closes struct {
 	known map[uint16]prometheus.Counter
 	other prometheus.Counter
@@ -23,7 +23,7 @@ func newCloses(r prometheus.Registerer) closes {
 		Help: "WebSockets that have ended, by the close code of the side that closed first. 1006: without a close frame.",
 	}, []string{"code"})
 	if before, ok := errors.AsType[prometheus.AlreadyRegisteredError](r.Register(all)); ok {
-		all = before.ExistingCollector.(*prometheus.CounterVec) // of another API on the same Front
+		all = before.ExistingCollector.(*prometheus.CounterVec) // another API on the same Front has registered it
 	}
 	c := closes{known: map[uint16]prometheus.Counter{}, other: all.WithLabelValues("other")}
 	codes := []uint16{wsconn.CodeGoingAway, wsconn.CodeNoStatus, wsconn.CodeAbnormal}

@@ -14,13 +14,13 @@ import (
 	"rollcall/messages"
 )
 
-// frames holds buffers for frames under construction; the outbox copies them.
+// frames pools the buffers in which outgoing frames are encoded. The outbox copies each frame.
 var frames = sync.Pool{New: func() any { return new([]byte) }}
 
 // keepBuffer is the largest buffer that goes back into the pool, in bytes.
 const keepBuffer = 128 << 10
 
-// built hands a frame, built in a pooled buffer, to use.
+// built calls build to encode a frame into a pooled buffer, then passes the frame to use, which must not retain it.
 func built(build func(b []byte) []byte, use func(b []byte) error) error {
 	p := frames.Get().(*[]byte)
 	*p = build((*p)[:0])
@@ -31,8 +31,8 @@ func built(build func(b []byte) []byte, use func(b []byte) error) error {
 	return err
 }
 
-// queue puts a frame into the outbox. A client that lets it overflow is too
-// slow.
+// queue encodes a frame and adds it to the socket's outbox. If the outbox is full, it closes the connection as a slow
+// consumer.
 func (s *stream) queue(build func(b []byte) []byte) {
 	err := built(build, func(b []byte) error {
 		s.meter.Add(usage.Bytes, len(b))
@@ -48,7 +48,7 @@ func (s *stream) send(build func(b []byte) []byte) {
 	s.ws.Flush()
 }
 
-// Welcome is of actors.Conn.
+// Welcome implements actors.Conn.
 func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
 		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
@@ -60,13 +60,13 @@ func (s *stream) Welcome(a actors.Attached) {
 	s.warn(s.queue)
 }
 
-// SendBatch is of actors.Conn.
+// SendBatch implements actors.Conn.
 func (s *stream) SendBatch(seq uint64, updates []*actors.Update) {
 	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
 }
 
-// Answer is of actors.Conn.
+// Answer implements actors.Conn.
 func (s *stream) Answer(id uint64, a actors.Answer) {
 	r := s.remarks.take(id)
 	if r.refused != nil {
@@ -80,38 +80,39 @@ func (s *stream) Answer(id uint64, a actors.Answer) {
 	}
 }
 
-// Flush is of actors.Conn.
+// Flush implements actors.Conn.
 func (s *stream) Flush() { s.ws.Flush() }
 
-// Ping is of actors.Conn.
+// Ping implements actors.Conn.
 func (s *stream) Ping() { s.ws.Ping() }
 
-// LastHeard is of actors.Conn.
+// LastHeard implements actors.Conn.
 func (s *stream) LastHeard() time.Time { return s.ws.LastHeard() }
 
-// Closing lets the endpoint give up its place before the socket has ended.
+// Closing reports whether the socket has begun to close. The endpoint can then be evicted without waiting for the close
+// to finish.
 func (s *stream) Closing() bool { return s.ws.Closing() }
 
-// Move is of actors.Conn.
+// Move implements actors.Conn.
 func (s *stream) Move(h actors.Hint) {
 	s.queue(func(b []byte) []byte { return s.codec.notice(b, goingAway(h)) })
 }
 
-// Close is of actors.Conn.
+// Close implements actors.Conn.
 func (s *stream) Close(r actors.CloseReason) {
 	c := reasons[r]
 	s.ws.Close(c.code, c.text)
 }
 
 func (s *stream) goAway(h actors.Hint) {
-	if s.welcomed.Load() { // nothing comes before the welcome
+	if s.welcomed.Load() { // no frame may be sent before the welcome
 		s.Move(h)
 	}
 	s.Close(actors.CloseGoingAway)
 }
 
 func (s *stream) late() {
-	if s.api.front.Actors.PausedWithin(helloWithin) { // the hello may wait in the socket
+	if s.api.front.Actors.PausedWithin(helloWithin) { // the client may have sent a hello that the paused node has not read yet
 		s.ws.Close(messages.CloseGoingAway, "the node was paused before it read a hello")
 		return
 	}
@@ -120,12 +121,12 @@ func (s *stream) late() {
 
 func (s *stream) expiring(d time.Duration) {
 	s.warning.Store(int64(d))
-	if s.welcomed.Load() { // nothing comes before the welcome
+	if s.welcomed.Load() { // otherwise Welcome sends the warning, since no frame may precede it
 		s.warn(s.send)
 	}
 }
 
-// warn sends the warning that the token ends, if one is due.
+// warn sends the token_expiring notice, if one is pending.
 func (s *stream) warn(write func(build func(b []byte) []byte)) {
 	if d := s.warning.Swap(0); d != 0 {
 		write(func(b []byte) []byte { return s.codec.notice(b, expiringIn(time.Duration(d))) })
@@ -134,7 +135,7 @@ func (s *stream) warn(write func(build func(b []byte) []byte)) {
 
 func (s *stream) expired() { s.ws.Close(messages.CloseToken, auth.ErrExpired.Code) }
 
-// reasons are the endpoint's, as the wire has them.
+// reasons maps an endpoint's close reasons to WebSocket close codes and texts.
 var reasons = map[actors.CloseReason]struct {
 	code uint16
 	text string
@@ -147,7 +148,8 @@ var reasons = map[actors.CloseReason]struct {
 	actors.CloseEnded:      {wsconn.CodeNormal, "bye"},
 }
 
-// closeCode is how a connection ends whose hello was refused.
+// closeCode returns the WebSocket close code for an error code that ends the connection, such as that of a refused
+// hello.
 func closeCode(code string) uint16 {
 	switch front.Status(code) {
 	case http.StatusUnauthorized:

@@ -17,29 +17,30 @@ import (
 	"rollcall/presence"
 )
 
-// The kinds of connections.
+// Values of Connection.Kind.
 const (
 	KindWebSocket = "websocket"
 	KindEvents    = "events"
 	KindFeed      = "feed"
 )
 
-// maxClient bounds what is kept of a client's name and version, in bytes.
+// maxClient is the maximum stored length of a client's name and version, in bytes.
 const maxClient = 160
 
 const closedByOperator = "closed_by_operator"
 
-// connection is a socket, an event stream or the reader of a feed. No method blocks.
+// connection is a WebSocket, an event stream or a change feed. Its methods do not block.
 type connection interface {
-	// goAway tells the client to connect elsewhere.
+	// goAway closes the connection and tells the client to reconnect.
 	goAway(h actors.Hint)
 	// expel ends the connection with a close code.
 	expel(code uint16, reason string)
-	// describe leaves out what is in the arrival. Before the hello there is no Identity.
+	// describe returns the connection's details, except for the fields that arrival holds. Identity is nil before the
+	// hello.
 	describe() Connection
 }
 
-// arrival is all that is kept of a connection for operators: 32 bytes.
+// arrival records when and from where a connection was opened, for the admin API. It takes 32 bytes.
 type arrival struct {
 	at      int64 // unix µs, unique on this node
 	address [16]byte
@@ -47,26 +48,26 @@ type arrival struct {
 }
 
 func newArrival(r *http.Request, now time.Time) arrival {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // or else it is shown as ::
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is shown as ::
 	client := cmp.Or(r.URL.Query().Get("client"), r.UserAgent())
 	return arrival{now.UnixMicro(), from.Addr().As16(), unique.Make(strings.ToValidUTF8(client[:min(len(client), maxClient)], ""))}
 }
 
-// Connection is an open connection as operators see it.
+// Connection describes an open connection for the admin API.
 type Connection struct {
 	Kind     string
 	Identity *auth.Identity
-	Key      actors.EndpointKey // a feed has no ID
+	Key      actors.EndpointKey // Key.ID is empty for a change feed
 	Device   presence.Device
-	Since    time.Time // no two of a node have the same microsecond
+	Since    time.Time // when it was opened; unique among the node's connections
 	Address  netip.Addr
-	Client   string // the client's own text
+	Client   string // name and version, as reported by the client
 
 	conn connection
 	api  *API
 }
 
-// Close ends the connection. Without reconnect the client is told not to come back.
+// Close ends the connection. If reconnect is false, the client is told not to reconnect.
 func (c *Connection) Close(reconnect bool) {
 	defer c.api.unlist(c.conn)
 	if reconnect {
@@ -76,15 +77,15 @@ func (c *Connection) Close(reconnect bool) {
 	c.conn.expel(messages.CloseForbidden, closedByOperator)
 }
 
-// unlist hides a connection that was told to end. Its socket may stay open for some seconds, until
-// the client has read the reason.
+// unlist removes a closing connection from the list that Connections returns. Its socket may stay open for a few
+// seconds, until the client has read the close reason.
 func (a *API) unlist(c connection) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.open, c)
 }
 
-// Connections lists those that have shown a token, in any order.
+// Connections returns the authenticated connections, in no particular order.
 func (a *API) Connections() []Connection {
 	type entry struct {
 		conn connection
@@ -107,7 +108,7 @@ func (a *API) Connections() []Connection {
 	return list
 }
 
-// EndRevoked ends those of the connections whose tokens are revoked, and counts them.
+// EndRevoked closes each listed connection whose token is revoked, and returns how many it closed.
 func (a *API) EndRevoked(list []Connection) (ended int) {
 	for i := range list {
 		if a.endIfRevoked(list[i].conn) {
@@ -117,8 +118,8 @@ func (a *API) EndRevoked(list []Connection) (ended int) {
 	return ended
 }
 
-// endIfRevoked is also called whenever a connection has got a token: the revocation may have
-// come between the token's check and now.
+// endIfRevoked closes c if its token is revoked, and reports whether it did. It is also called each time a connection
+// accepts a token, because a revocation may have arrived since the token was verified.
 func (a *API) endIfRevoked(c connection) bool {
 	id := c.describe().Identity
 	if id == nil || a.front.Verifier.Revoked(id) == nil {
@@ -133,13 +134,13 @@ func (s *stream) expel(code uint16, reason string) { s.ws.Close(code, reason) }
 
 func (s *stream) describe() Connection {
 	id := s.lease.identity()
-	if id == nil { // key and device may be being written
+	if id == nil { // the hello may be writing key and device right now, so do not read them
 		return Connection{}
 	}
 	return Connection{Kind: KindWebSocket, Identity: id, Key: s.key, Device: s.device}
 }
 
-// expel drops the ticket, with which a browser would come back by itself.
+// expel also revokes the stream's ticket. Otherwise the browser would use it to reconnect automatically.
 func (e *events) expel(code uint16, reason string) {
 	e.ticket.Revoke()
 	e.end(code, reason)
@@ -149,7 +150,7 @@ func (e *events) describe() Connection {
 	return Connection{Kind: KindEvents, Identity: e.id, Key: e.key, Device: e.device}
 }
 
-// feedReader is a request for the change feed.
+// feedReader implements connection for a change feed request.
 type feedReader struct {
 	id     *auth.Identity
 	cancel context.CancelCauseFunc

@@ -20,8 +20,8 @@ import (
 	"rollcall/presence"
 )
 
-// events is one stream of server-sent events: the actors.Conn of an endpoint
-// whose client cannot hold a socket. The client speaks by plain requests.
+// events is a stream of server-sent events, for clients that cannot use a WebSocket. It implements actors.Conn. The
+// client sends its own messages as ordinary HTTP requests.
 type events struct {
 	api     *API
 	out     *wsconn.Stream
@@ -30,14 +30,14 @@ type events struct {
 	key     actors.EndpointKey
 	id      *auth.Identity
 	names   *userNames
-	session string       // for the ids of events; set by Welcome
-	lastSeq uint64       // of its request's Last-Event-ID
-	lease   lease        // of the token from Welcome on: nothing comes before that
-	ticket  *tickets.Use // that opened it; nil: a token did
-	own     *watching    // nil: the client watches and acknowledges by requests
-	brief   bool         // the client did not name its endpoint: nothing is kept for it
+	session string       // prefix of the event ids; set by Welcome
+	lastSeq uint64       // batch number from the request's Last-Event-ID header
+	lease   lease        // tracks the token's expiry only after Welcome, since no notice may precede the welcome
+	ticket  *tickets.Use // the ticket that opened the stream; nil if a token did
+	own     *watching    // nil if the client sends its watches and acknowledgements as separate requests
+	brief   bool         // the client named no endpoint, so its endpoint ends with the stream
 	device  presence.Device
-	write   order.Write // of its request, which may replace the endpoint's list
+	write   order.Write // orders the request's watch list among other writes to the endpoint
 }
 
 const eventType = "text/event-stream"
@@ -50,7 +50,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, err)
 		return
 	}
-	if r.Method == http.MethodHead { // asks whether there is a stream, and must not replace one
+	if r.Method == http.MethodHead { // HEAD must not open a stream, which would replace the endpoint's current one
 		w.Header().Set("Content-Type", eventType)
 		return
 	}
@@ -59,7 +59,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		e.ticket.Release()
 		return
 	}
-	greeted() // the request is the hello
+	greeted() // an event stream has no hello frame to wait for
 	out, err := wsconn.HijackStream(w, r, http.Header{"Content-Type": {eventType}})
 	if err != nil {
 		e.ticket.Release()
@@ -75,7 +75,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 	go e.serve(attach)
 }
 
-// readRequest reads what a hello says from a request.
+// readRequest authenticates the request and reads the parameters that a WebSocket client would send in its hello.
 func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	a, q, last := e.api, r.URL.Query(), r.Header.Get("Last-Event-ID")
 	if err := e.authenticate(r, q.Get("ticket"), last); err != nil {
@@ -91,12 +91,12 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 		}
 	}
 	request := inbound.FromContext(r.Context())
-	request.Remote = request.Remote && !e.brief // a stream with an endpoint of its own replaces nothing
+	request.Remote = request.Remote && !e.brief // a new, random endpoint has no earlier writes to be ordered against
 	if e.write, err = a.front.Actors.NewWrite(request); err != nil {
 		return at, err
 	}
 	at.Opened = time.UnixMilli(e.write.Stamp.Version.Millis())
-	at.CountList = e.own == nil // a request with a list replaces the stored one
+	at.CountList = e.own == nil // no need to count the stored watch list if the request replaces it
 	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return at, err
@@ -104,14 +104,14 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	if last != "" && e.own == nil {
 		session, seq, _ := strings.Cut(last, "/")
 		if at.Ack, err = strconv.ParseUint(seq, 10, 64); err != nil {
-			return at, messages.ErrBadID.With("Last-Event-ID is not one of this service")
+			return at, messages.ErrBadID.With("Last-Event-ID was not issued by this service")
 		}
 		at.Session, e.lastSeq = session, at.Ack
 	}
 	return at, nil
 }
 
-// authenticate finds the caller by a ticket, or else by the request's token. last is the id of the
+// authenticate identifies the caller by the ticket or, if there is none, by the request's token. last is the id of the
 // last event that the client has read.
 func (e *events) authenticate(r *http.Request, ticket, last string) (err error) {
 	f := e.api.front
@@ -133,7 +133,7 @@ func (e *events) authenticate(r *http.Request, ticket, last string) (err error) 
 	return f.Verifier.Revoked(e.id)
 }
 
-// serve attaches the stream and waits for its end.
+// serve attaches the stream to its endpoint and blocks until the stream ends.
 func (e *events) serve(attach actors.Attach) {
 	defer e.api.leave(e)
 	defer e.slot.Release()
@@ -163,14 +163,14 @@ func (e *events) serve(attach actors.Attach) {
 	}
 }
 
-// fail ends a stream that could not begin.
+// fail sends an error event and closes the stream.
 func (e *events) fail(err error) {
 	e.meter.Add(usage.Refusals, 1)
 	e.event("error", "", plain(front.Body(front.Refusal(e.api.front.Actor(err)))))
 	e.out.Close()
 }
 
-// event queues one event. A client that lets the outbox overflow is too slow.
+// event queues one event. If the outbox is full, the client is too slow and the stream is closed.
 func (e *events) event(name, id string, data []byte) {
 	e.meter.Add(usage.Bytes, len(data))
 	err := built(func(b []byte) []byte {
@@ -185,24 +185,24 @@ func (e *events) event(name, id string, data []byte) {
 	}
 }
 
-// Welcome is of actors.Conn.
+// Welcome implements actors.Conn.
 func (e *events) Welcome(a actors.Attached) {
 	e.session = a.Session
 	id := ""
-	if e.ticket != nil { // a client that has seen nothing else must be able to come back
+	if e.ticket != nil { // give the welcome an id, so that the client can reuse its ticket even if no batch follows
 		e.ticket.Bind(a.Session)
 		if id = a.Session + "/0"; a.Resumed {
 			id = a.Session + "/" + strconv.FormatUint(e.lastSeq, 10)
 		}
 	}
 	if e.own != nil {
-		_ = e.out.Queue(e.own.retry()) // with the next line at the latest it is found out
+		_ = e.out.Queue(e.own.retry()) // if this fails, so does the next event, which closes the stream
 	}
 	e.event("welcome", id, plain(newWelcome(e.api.front, e.key, &a, e.id.UserName)))
 	e.lease.live(e.id)
 }
 
-// SendBatch is of actors.Conn.
+// SendBatch implements actors.Conn.
 func (e *events) SendBatch(seq uint64, updates []*actors.Update) {
 	e.meter.Add(usage.Deliveries, len(updates))
 	_ = built(func(b []byte) []byte {
@@ -214,39 +214,39 @@ func (e *events) SendBatch(seq uint64, updates []*actors.Update) {
 	e.own.note(seq)
 }
 
-// Answer is of actors.Conn. All that a stream asks for is the list of its request.
+// Answer implements actors.Conn. An event stream's only requests are those that set its initial watch list.
 func (e *events) Answer(id uint64, a actors.Answer) {
 	if e.own != nil {
 		e.own.answered(e, id, a)
 	}
 }
 
-// Flush is of actors.Conn.
+// Flush implements actors.Conn.
 func (e *events) Flush() {
 	e.out.Flush()
 	e.own.flushed()
 }
 
-// Ping is of actors.Conn: a comment, which finds a connection that is gone.
+// Ping implements actors.Conn. It sends a comment line, because a write detects a dead connection.
 func (e *events) Ping() {
-	_ = e.out.Queue([]byte(":\n\n")) // a full outbox is as good a test
+	_ = e.out.Queue([]byte(":\n\n")) // a full outbox already has data to write
 	e.out.Flush()
 }
 
-// LastHeard is of actors.Conn. The client cannot speak here: it counts as heard of when
-// its system takes what it is sent.
+// LastHeard implements actors.Conn. The client cannot send on an event stream, so it counts as alive whenever its TCP
+// stack acknowledges data.
 func (e *events) LastHeard() time.Time { return e.out.LastHeard() }
 
-// Move is of actors.Conn.
+// Move implements actors.Conn.
 func (e *events) Move(h actors.Hint) { e.event("notice", "", plain(goingAway(h))) }
 
-// Close is of actors.Conn.
+// Close implements actors.Conn.
 func (e *events) Close(r actors.CloseReason) {
 	c := reasons[r]
 	e.end(c.code, c.text)
 }
 
-// end says why in the words of a close frame, which event streams lack.
+// end sends a close event with a WebSocket close code and reason, then closes the stream.
 func (e *events) end(code uint16, text string) {
 	e.event("close", "", plain(struct {
 		Code   uint16 `json:"code"`

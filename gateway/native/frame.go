@@ -26,7 +26,7 @@ const (
 	typeBye      = "bye"
 )
 
-// frame is any frame of a client. Only the fields of its type count.
+// frame is a decoded client frame of any type. Only the fields that belong to its Type are used.
 type frame struct {
 	Type     string   `json:"type"`
 	ID       uint64   `json:"id"`
@@ -46,10 +46,10 @@ type frame struct {
 	SentAt   uint64   `json:"sentAt"`
 	front.Source
 
-	misspelled error // a name that stands for one of these fields
+	misspelled error // set if the frame has a misspelled or misplaced field name
 }
 
-// Fields are those that count for the type of frame.
+// Fields returns the names of the JSON fields that the frame's type uses.
 func (f *frame) Fields() []string {
 	var own string
 	switch f.Type {
@@ -71,8 +71,9 @@ func (f *frame) Fields() []string {
 	return append(strings.Fields(own), "type", "id", "sentAt")
 }
 
-// swapped refuses a field of another type of frame where this type's own is
-// missing, and an unknown one where the frame would then change nothing.
+// swapped returns an error if the client seems to have used the wrong name for a field. That is the case if the
+// expected field is missing and the frame has a field of another frame type instead, or if a watch or unwatch has an
+// unknown field and would change nothing.
 func (f *frame) swapped() error {
 	for _, w := range []struct {
 		kind, own    string
@@ -109,19 +110,19 @@ type welcome struct {
 	UserName   string `json:"userName,omitempty"`
 	PingMS     int64  `json:"pingMs"`
 	MaxMessage int    `json:"maxMessage"`
-	WatchRate  int    `json:"watchRate,omitempty"` // of a socket: watch frames a second that do not count as frames
+	WatchRate  int    `json:"watchRate,omitempty"` // WebSocket only: watch frames per second that are exempt from the frame rate limit
 	LazyAcks   bool   `json:"lazyAcks,omitempty"`
 	Time       uint64 `json:"time"`
 }
 
-// maxMessage bounds a client's message, in bytes.
+// maxMessage is the maximum size of a client's message, in bytes.
 const maxMessage = 16 << 10
 
 // maxTokenMessage leaves room for the largest token in a hello or token frame.
 const maxTokenMessage = auth.MaxToken + 1<<10
 
-// notice warns of something that will end the connection. URL and DelayMS say
-// where and when to come back; without a URL it is where the client is now.
+// notice warns the client that the connection is about to end. URL and DelayMS specify where and when to reconnect. An
+// empty URL means the current address.
 type notice struct {
 	Code    string `json:"code"`
 	AfterMS int64  `json:"afterMs"`
@@ -137,8 +138,8 @@ func goingAway(h actors.Hint) notice {
 	return notice{Code: messages.ErrClosing.Code, URL: h.URL, DelayMS: h.Delay.Milliseconds()}
 }
 
-// codec is one encoding of the protocol. Encoders append a whole frame to b. now is the
-// cluster's time in unix microseconds, which is left out if it is 0.
+// codec is an encoding of the protocol, JSON or protobuf. Each encoding method appends a whole frame to b. now is the
+// cluster's time in Unix microseconds, and is omitted from the frame if it is 0.
 type codec interface {
 	op() wsconn.Op
 	decode(payload []byte, into *frame) error

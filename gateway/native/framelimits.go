@@ -10,24 +10,25 @@ import (
 	"rollcall/messages"
 )
 
-// Limits of the frames of one connection.
+// Rate limits for the frames of one connection.
 var (
 	frameRate = limit.Rate{Count: 120, Per: time.Minute, Burst: 30}
-	ackRate   = limit.Rate{Count: 20, Per: time.Second, Burst: 20} // more count as frames
-	// A list that scrolls changes its watches many times a second. More count as frames.
+	ackRate   = limit.Rate{Count: 20, Per: time.Second, Burst: 20} // further acks count against frameRate
+	// A client that scrolls through a list changes its watches many times a second. Watch frames above this rate count
+	// against frameRate.
 	watchRate = limit.Rate{Count: 20, Per: time.Second, Burst: 20}
-	// The burst covers the pings that wait in a socket while the node is paused.
+	// WebSocket pings and pongs. The burst allows for pings that pile up in the socket while the node is paused.
 	controlRate = limit.Rate{Count: 5, Per: time.Second, Burst: 100}
 )
 
 const (
-	maxBadFrames = 3  // bad frames in a minute: the last one ends the connection
-	maxOverRate  = 10 // frames over the rate in a minute
+	maxBadFrames = 3  // this many unreadable frames in a minute end the connection
+	maxOverRate  = 10 // this many rate-limited frames in a minute end the connection
 	helloWithin  = 5 * time.Second
 	expiryNotice = 30 * time.Second
 )
 
-// frameLimits count what a connection has sent lately. They are used by its reader alone.
+// frameLimits holds the rate limiting state of one connection. Only the connection's reader uses it.
 type frameLimits struct {
 	frames, acks limit.Bucket
 	watches      limit.Bucket
@@ -36,8 +37,7 @@ type frameLimits struct {
 	overRate     violations
 }
 
-// violations are the moments of the last minute at which something happened that
-// should not, oldest first.
+// violations holds the times at which a client broke a rule during the last minute, oldest first.
 type violations []time.Time
 
 func (v *violations) add(now time.Time) int {
@@ -46,8 +46,8 @@ func (v *violations) add(now time.Time) int {
 	return len(*v)
 }
 
-// admit counts a frame. A refusal is what to tell the client; after too many
-// the connection ends.
+// admit counts a frame against the rate limits. Over the limit, it returns an error for the client, or a CloseError if
+// that has happened too often.
 func (l *frameLimits) admit(kind string, now time.Time) error {
 	switch kind {
 	case typeAck:
@@ -78,7 +78,7 @@ func (l *frameLimits) admitControl(now time.Time) error {
 	return nil
 }
 
-// broken counts a frame that could not be read.
+// broken counts a frame that could not be decoded. It returns err, or a CloseError after too many such frames.
 func (l *frameLimits) broken(err error, now time.Time) error {
 	if l.badFrames.add(now) >= maxBadFrames {
 		return &wsconn.CloseError{Code: wsconn.CodePolicy, Reason: "three bad frames in a minute"}

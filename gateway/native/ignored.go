@@ -12,8 +12,8 @@ import (
 	"rollcall/messages"
 )
 
-// routeReads has what each route reads of a request, in the form of unread.Parts. Other routes read
-// neither a query nor a body.
+// routeReads lists the query parameters that each route reads, and whether it reads a body, in the notation of
+// unread.Parts. Routes that are not listed read neither.
 var routeReads = map[string][]string{
 	"GET /v1/stream":      {"client"},
 	"GET /v1/events":      {"client", "ticket", "endpoint", "device", "watch..."},
@@ -28,8 +28,8 @@ var routeReads = map[string][]string{
 	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", unread.Body},
 }
 
-// reportIgnored lists in the answer's header what the route will not read. It refuses a malformed
-// query, of which a route would read only a part.
+// reportIgnored sets a response header that lists the parts of the request that the route ignores. It rejects a
+// malformed query, because the route would silently read only part of it.
 func (a *API) reportIgnored(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.RawQuery == "" && r.ContentLength == 0 {
 		return nil
@@ -46,20 +46,21 @@ func (a *API) reportIgnored(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// remarks are what the answer to a request or a frame says about it.
+// remarks are notes about a successful request or frame that are returned with its answer.
 type remarks struct {
-	refused  []string // entries of a calendar
+	refused  []string // calendar entries that were rejected
 	Ignored  []string `json:"ignored,omitempty"` // fields without an effect
 	Unknown  []string `json:"unknown,omitempty"` // names of users that were never seen
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// remarksOn returns the remarks about a request whose body has been decoded, and which names users.
+// remarksOn returns the ignored parts of a request, and the names among users that the service has never seen. Call it
+// after the body has been decoded.
 func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identity, users ...string) remarks {
 	return remarks{Ignored: unread.Reported(w), Unknown: unseen.List(r.Context(), a.front.Actors, id, users...)}
 }
 
-// appendTo puts the remarks into the JSON object at the end of b. A binary welcome has no place for them.
+// appendTo adds the remarks to the JSON object at the end of b. It leaves a binary frame unchanged.
 func (r remarks) appendTo(b []byte, op wsconn.Op) []byte {
 	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown)+len(r.Warnings) == 0 {
 		return b
@@ -74,7 +75,8 @@ type pendingRemarks struct{ byID atomic.Pointer[sync.Map] }
 // welcomeID is the key of the remarks for the welcome. No other answer has this id.
 const welcomeID = 0
 
-// add is called only by the connection's reader, before the frame is handed on.
+// add stores remarks for the frame with the given id. Only the connection's reader calls it, before it passes the frame
+// to the endpoint.
 func (p *pendingRemarks) add(id uint64, more remarks) {
 	if len(more.refused)+len(more.Ignored)+len(more.Unknown)+len(more.Warnings) == 0 {
 		return
@@ -96,7 +98,8 @@ func (p *pendingRemarks) take(id uint64) remarks {
 	return remarks{}
 }
 
-// noteIgnored keeps the fields of a JSON frame that have no effect, if the frame will get an answer.
+// noteIgnored records the fields of a JSON frame that have no effect, so that the answer can list them. It skips frames
+// that get no answer.
 func (s *stream) noteIgnored(f *frame) {
 	id := f.ID
 	switch {

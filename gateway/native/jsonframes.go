@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// jsonCodec is the subprotocol rollcall.v1.json.
+// jsonCodec implements the subprotocol rollcall.v1.json.
 type jsonCodec struct{ names *userNames }
 
 func (jsonCodec) op() wsconn.Op { return wsconn.Text }
@@ -28,13 +28,13 @@ func (jsonCodec) decode(payload []byte, into *frame) error {
 		err = into.swapped()
 	}
 	if errors.Is(err, messages.ErrBadRequest) {
-		into.misspelled, err = err, nil // the frame is sound
+		into.misspelled, err = err, nil // a wrong field name does not count as an unreadable frame
 	}
 	return err
 }
 
-// plainAck reads an acknowledgement in the form in which nearly all come. Every
-// other form goes the long way and means the same.
+// plainAck is a fast path that parses an acknowledgement in its most common form, without the JSON decoder. For any
+// other payload ok is false.
 func plainAck(payload []byte) (seq uint64, ok bool) {
 	rest, ok := bytes.CutPrefix(payload, []byte(`{"type":"ack","seq":`))
 	if !ok {
@@ -62,8 +62,7 @@ func (c jsonCodec) batch(b []byte, seq uint64, viewer presence.TenantID, updates
 	return append(appendBatch(b, seq, viewer, updates, c.names), '}')
 }
 
-// appendBatch appends the members of a batch from what the updates have
-// rendered already.
+// appendBatch appends the "seq" and "items" members of a batch, reusing the JSON that each update has cached.
 func appendBatch(b []byte, seq uint64, viewer presence.TenantID, updates []*actors.Update, names *userNames) []byte {
 	b = append(b, `"seq":`...)
 	b = strconv.AppendUint(b, seq, 10)
@@ -87,7 +86,7 @@ func (jsonCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []b
 		Time       uint64   `json:"time,omitempty"`
 		remarks
 	}{ID: id, Time: now, Refused: a.Refused, Durability: a.Copies, remarks: r}
-	if a.Version != 0 || a.Copies != 0 { // a user who has never shown anything has the version 0
+	if a.Version != 0 || a.Copies != 0 { // a user who never had a visible presence has version 0, even after a stored publish
 		d.Version = presence.Version(a.Version).String()
 	}
 	if a.OfWatch {
@@ -109,8 +108,8 @@ func (jsonCodec) notice(b []byte, n notice) []byte { return appendTyped(b, "noti
 
 func (jsonCodec) pong(b []byte) []byte { return append(b, `{"type":"pong"}`...) }
 
-// appendTyped appends an object with its type in front. v is a struct with at
-// least one member that is always there.
+// appendTyped appends v as a JSON object with a leading "type" member. v must be a struct that encodes to at least one
+// member.
 func appendTyped(b []byte, kind string, v any) []byte {
 	b = append(b, `{"type":"`...)
 	b = append(b, kind...)
@@ -118,8 +117,8 @@ func appendTyped(b []byte, kind string, v any) []byte {
 	return append(b, plain(v)[1:]...)
 }
 
-// plain is v in JSON. The structs here hold strings, numbers and booleans and
-// nothing that can fail to encode.
+// plain returns v as JSON. It panics on an error, which cannot occur for this package's structs of strings, numbers and
+// booleans.
 func plain(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {

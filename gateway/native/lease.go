@@ -8,8 +8,8 @@ import (
 	"rollcall/wheel"
 )
 
-// lease is how long a connection may stay: until its first frame is due, then
-// until its token ends. It has the connection's one timer.
+// lease limits the lifetime of a connection: first to the deadline for its hello, then to the expiry of its token. It
+// owns the connection's only timer.
 type lease struct {
 	timer wheel.Timer
 	wheel *wheel.Wheel
@@ -23,11 +23,11 @@ type lease struct {
 
 // leased is a connection with a lease. Its methods must not block.
 type leased interface {
-	// late says that no hello came in time.
+	// late is called if no hello arrived in time.
 	late()
-	// expiring says that the token ends after d.
+	// expiring is called when the token will expire in d.
 	expiring(d time.Duration)
-	// expired says that it has ended.
+	// expired is called when the token has expired.
 	expired()
 }
 
@@ -43,7 +43,7 @@ func (l *lease) identity() *auth.Identity {
 	return l.id
 }
 
-// live starts or extends the lease to the end of id's token.
+// live starts or extends the lease, so that it lasts until id's token expires.
 func (l *lease) live(id *auth.Identity) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +60,8 @@ func (l *lease) end() {
 	l.wheel.Stop(&l.timer)
 }
 
-// Fire is called by the wheel.
+// Fire is called by the timer wheel. It enforces the hello deadline, warns that the token will expire, or reports that
+// it has.
 func (l *lease) Fire(_ *wheel.Timer, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,9 +70,9 @@ func (l *lease) Fire(_ *wheel.Timer, now time.Time) {
 	case l.id == nil:
 		l.conn.late()
 	case !now.Before(l.id.Expires):
-		l.wheel.Schedule(&l.timer, now.Add(expiryNotice)) // again, should this panic
+		l.wheel.Schedule(&l.timer, now.Add(expiryNotice)) // retry later in case expired panics
 		l.conn.expired()
-	case now.Before(l.id.Expires.Add(-expiryNotice)): // extended meanwhile
+	case now.Before(l.id.Expires.Add(-expiryNotice)): // the token was refreshed after the timer was set
 		l.wheel.Schedule(&l.timer, l.id.Expires.Add(-expiryNotice))
 	default:
 		l.wheel.Schedule(&l.timer, l.id.Expires)

@@ -9,11 +9,12 @@ import (
 	"rollcall/messages"
 )
 
-// maxTurnWait is how long a new connection waits for the cluster's backlog. Clients give a
-// handshake 15 s, and the server gives a request 10 s.
+// maxTurnWait is how long a new connection may wait while the cluster is busy. It is shorter than the clients'
+// handshake timeout (15 s) and the server's request timeout (10 s).
 const maxTurnWait = 8 * time.Second
 
-// awaitTurn is actors.System.AdmitLogin with a limit, and with the errors that a client gets.
+// awaitTurn waits up to maxTurnWait until the cluster has capacity for another login. Its errors can be sent to the
+// client. Call greeted once the connection's hello has been handled.
 func (a *API) awaitTurn(ctx context.Context) (greeted func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"rollcall/presence"
 )
 
-// servePresence reads users: named in the query, or in the body of a POST where
-// a URL would be too long.
+// servePresence returns the presence of the users listed in the query or, for lists too long for a URL, in the body of
+// a POST.
 func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 	items, err := a.read(w, r)
 	if err != nil {
@@ -27,7 +27,7 @@ func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 // readItem is a user's presence in the answer to a read.
 type readItem struct {
 	messages.ItemJSON
-	Unknown bool `json:"unknown,omitempty"` // the user was called by name and has never been seen
+	Unknown bool `json:"unknown,omitempty"` // the user was requested by name and has never been seen
 }
 
 func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
@@ -60,8 +60,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	return items, nil
 }
 
-// asked are the users that a request names, in its query or in the body of a POST,
-// and its list as it was written.
+// asked returns the users that a request lists in its query or POST body, both as ids and as the client wrote them.
 func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, []string, error) {
 	names, how := r.URL.Query()["user"], "with the parameter user, as ?user=alice&user=bob"
 	if r.Method == http.MethodPost {
@@ -83,7 +82,7 @@ func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (
 	return users, names, err
 }
 
-// readable checks the scopes of a read: one's own, or everybody's.
+// readable checks that the token may read the users' presence. Reading anyone but the caller needs a wider scope.
 func readable(id *auth.Identity, users []presence.UserID) error {
 	for _, u := range users {
 		if u != id.User {

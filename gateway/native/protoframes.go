@@ -12,12 +12,12 @@ import (
 	"rollcall/presence"
 )
 
-// protoCodec is the subprotocol rollcall.v1.proto.
+// protoCodec implements the subprotocol rollcall.v1.proto.
 type protoCodec struct{ names *userNames }
 
 func (protoCodec) op() wsconn.Op { return wsconn.Binary }
 
-// errBadFrame is a binary frame that is no ClientFrame.
+// errBadFrame is returned for a binary frame that is not a valid ClientFrame.
 var errBadFrame = front.ErrBadJSON.With("the frame is not a ClientFrame")
 
 func (protoCodec) decode(payload []byte, f *frame) error {
@@ -52,11 +52,10 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	return nil
 }
 
-// maxDuration is longer than any source may last, and fits.
+// maxDuration caps a client's duration so that it cannot overflow time.Duration. No source may last this long.
 const maxDuration = 10_000 * 24 * time.Hour
 
-// source gives a binary publish the words of the JSON one, so that there is one
-// reading of both.
+// source converts a protobuf publish to the form of a JSON publish, so that the same code validates both.
 func source(m *messages.SourcePublish) front.Source {
 	s := front.Source{
 		Source: m.GetSource(), Key: m.GetKey(), Clear: m.GetClear(),
@@ -69,7 +68,7 @@ func source(m *messages.SourcePublish) front.Source {
 	case ms > 0:
 		s.Lasting = time.Duration(min(ms, maxDuration.Milliseconds())) * time.Millisecond
 	case ms < 0:
-		s.Duration = presence.FormatDuration(0) // which is refused
+		s.Duration = presence.FormatDuration(0) // validation rejects a zero duration, so a negative one fails too
 	}
 	for _, e := range m.GetCalendar().GetEntries() {
 		s.Entries = append(s.Entries, front.Entry{
@@ -87,7 +86,7 @@ func (protoCodec) welcome(b []byte, w *welcome) []byte {
 	}}})
 }
 
-// Field numbers of messages/wire.proto that batches are put together with.
+// Field numbers from messages/wire.proto, for assembling batches from items that are already encoded.
 const (
 	fieldFrameBatch = 5
 	fieldBatchSeq   = 1

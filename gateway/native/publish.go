@@ -13,8 +13,8 @@ import (
 	"rollcall/presence"
 )
 
-// servePublish takes a source over HTTP. One of a client lives with the
-// endpoint that it names.
+// servePublish handles a publish over HTTP. A "client" source must name an endpoint, and its lifetime is tied to that
+// endpoint.
 func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
 	var said remarks
 	s, refused, err := a.publish(w, r, &said)
@@ -24,13 +24,14 @@ func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
 		Version    string   `json:"version"`
-		Durability int      `json:"durability"` // nodes that have stored it
+		Durability int      `json:"durability"` // number of nodes that have stored the publish
 		Refused    []string `json:"refused,omitempty"`
 		remarks
 	}{s.Version.String(), s.Copies, refused, said})
 }
 
-// publish gives what was left out of the source, too, and fills in the other remarks.
+// publish performs the request's publish. It returns the resulting snapshot and the rejected calendar entries, and
+// stores the other remarks in said.
 func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s actors.Snapshot, refused []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"rollcall/presence"
 )
 
-// settings are what people decide about themselves.
+// settings are a user's privacy settings.
 type settings struct {
-	LastSeen *bool `json:"lastSeen"` // others are shown when the user was there last
+	LastSeen *bool `json:"lastSeen"` // whether others may see when the user was last present
 }
 
-// serveSettings answers with the caller's settings, after a PUT with the new ones.
+// serveSettings returns the caller's settings. A PUT changes them first.
 func (a *API) serveSettings(w http.ResponseWriter, r *http.Request) {
 	s, err := a.settings(w, r)
 	if err != nil {

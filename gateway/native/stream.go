@@ -22,14 +22,13 @@ import (
 	"rollcall/presence"
 )
 
-// The subprotocols; a client that offers none speaks JSON.
+// The WebSocket subprotocols. A client that offers neither gets JSON.
 const (
 	protocolJSON  = "rollcall.v1.json"
 	protocolProto = "rollcall.v1.proto"
 )
 
-// stream is one WebSocket connection, from its hello to its end. It is the
-// actors.Conn of its endpoint.
+// stream is one WebSocket connection. It implements actors.Conn for its endpoint.
 type stream struct {
 	api   *API
 	ws    *wsconn.Conn
@@ -37,23 +36,23 @@ type stream struct {
 	slot  front.ConnSlot
 	meter usage.Meter
 
-	// Touched by the reading goroutine alone.
+	// These fields are used only by the goroutine that reads the socket.
 	limits  frameLimits
-	link    *actors.Link // nil until the hello was taken
-	opened  int64        // unix ms of the cluster's time, before the client got the answer to its handshake
-	greeted func()       // that of API.awaitTurn; nil after the hello
+	link    *actors.Link // nil until the hello has been accepted
+	opened  int64        // cluster time just before the handshake was answered, in Unix ms
+	greeted func()       // returned by API.awaitTurn; nil after the hello
 
-	key      actors.EndpointKey // set before the endpoint knows the connection
+	key      actors.EndpointKey // set before the connection is attached to the endpoint
 	device   presence.Device
 	names    userNames
 	lease    lease
 	welcomed atomic.Bool
-	dated    atomic.Bool  // the client sends the times of its writes, and needs the cluster's in answers
-	warning  atomic.Int64 // ns until the token ends; 0: nothing to say
+	dated    atomic.Bool  // the client sends sentAt, so answers must include the cluster's time
+	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
 	remarks  pendingRemarks
 }
 
-// serveStream makes the request a socket and lets net/http go.
+// serveStream upgrades the request to a WebSocket. It returns at once, so that net/http's goroutine can exit.
 func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	slot, greeted, ok := a.admit(w, r)
 	if !ok {
@@ -108,7 +107,7 @@ func (s *stream) onControl(size int) error {
 	return s.limits.admitControl(s.api.front.Now())
 }
 
-// received holds frames for reuse: nothing keeps one after it was handled.
+// received pools decoded frames. A frame must not be retained after it has been handled.
 var received = sync.Pool{New: func() any { return new(frame) }}
 
 // onMessage handles one frame. An error ends the connection.
@@ -146,7 +145,7 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 
 func (s *stream) refusal(err error) *messages.Error {
 	s.meter.Add(usage.Refusals, 1)
-	if errors.Is(err, messages.ErrNoSession) { // only activity needs a session; the owner's text is its storage key
+	if errors.Is(err, messages.ErrNoSession) { // only an activity frame causes this; replace the actor's text, which is a storage key
 		return messages.ErrNoSession.With("the device has not published a session, or it has ended: publish the source client first")
 	}
 	return front.Refusal(s.api.front.Actor(err))
@@ -185,9 +184,9 @@ func (s *stream) handle(f *frame) error {
 	case typeBye:
 		return s.link.Stamped(w).Bye(f.ID)
 	case typeHello:
-		return messages.ErrBadRequest.With("hello was said already")
+		return messages.ErrBadRequest.With("the connection has already sent a hello")
 	}
-	return messages.ErrBadRequest.With("the type of the frame is not known")
+	return messages.ErrBadRequest.With("unknown frame type")
 }
 
 func (s *stream) publish(f *frame, w order.Write) error {
@@ -201,13 +200,13 @@ func (s *stream) publish(f *frame, w order.Write) error {
 	if err := s.publishFor(user, f.ID, w, p); err != nil {
 		return err
 	}
-	if len(f.Refused) > 0 && f.ID == 0 { // only errors are answered
-		return messages.ErrBadRequest.With("the rest is taken, but not " + strings.Join(f.Refused, "; "))
+	if len(f.Refused) > 0 && f.ID == 0 { // a frame without an id gets no done frame, so report this as an error
+		return messages.ErrBadRequest.With("the publish was accepted except for " + strings.Join(f.Refused, "; "))
 	}
 	return nil
 }
 
-// unknownNames are the names in a list whose users were never seen, if f gets an answer.
+// unknownNames returns the listed names that the service has never seen. It returns nil if f gets no answer.
 func (s *stream) unknownNames(f *frame, list ...string) []string {
 	if f.ID == 0 {
 		return nil
@@ -215,8 +214,8 @@ func (s *stream) unknownNames(f *frame, list ...string) []string {
 	return unseen.List(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)
 }
 
-// publishFor hands a publish to the endpoint, if it is about the endpoint's own user. An
-// application's is about somebody else, and is waited for here, which keeps their order.
+// publishFor passes a publish for the connection's own user to the endpoint. An application publishes for other users;
+// publishFor then waits for the result, which keeps its publishes in order.
 func (s *stream) publishFor(user presence.UserID, id uint64, w order.Write, p actors.Publish) error {
 	s.meter.Published(user)
 	if user == s.key.User {
@@ -241,7 +240,8 @@ func (s *stream) watch(f *frame, w order.Write) error {
 	return s.link.Stamped(w).Watch(f.ID, c)
 }
 
-// active takes a sign of the user, or of the device alone: it is awake, or goes to sleep.
+// active handles an activity frame, which reports either that the user is active or that the device is awake or going
+// to sleep.
 func (s *stream) active(f *frame, w order.Write) error {
 	if !f.Asleep && (f.Active == nil || *f.Active) {
 		return s.link.Stamped(w).Active(f.ID)
@@ -260,8 +260,7 @@ func (s *stream) done(id uint64) {
 	}
 }
 
-// hello authenticates the connection and attaches it to its endpoint. Whatever
-// goes wrong here ends the connection.
+// hello authenticates the connection and attaches it to its endpoint. Any error ends the connection.
 func (s *stream) hello(f *frame) error {
 	if f.Type != typeHello {
 		return &wsconn.CloseError{Code: messages.CloseToken, Reason: "the first frame must be hello"}
@@ -274,7 +273,7 @@ func (s *stream) hello(f *frame) error {
 	return s.refuse(f.ID, err)
 }
 
-// endLogin makes room for the next new connection.
+// endLogin releases the connection's login slot, so that the next new connection can be admitted.
 func (s *stream) endLogin() {
 	if s.greeted != nil {
 		s.greeted()
@@ -282,7 +281,7 @@ func (s *stream) endLogin() {
 	}
 }
 
-// refuse answers with an error that ends the connection.
+// refuse sends an error frame and returns a CloseError, which ends the connection.
 func (s *stream) refuse(id uint64, err error) error {
 	e := s.refusal(err)
 	s.send(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), e) })
@@ -322,8 +321,8 @@ func (s *stream) attach(f *frame) error {
 	return nil
 }
 
-// identify checks a token for a stream: one that may read everybody, since
-// the endpoint's list is kept from one connection to the next.
+// identify verifies the token of a hello. The token must be allowed to read other users, because the endpoint may still
+// have a watch list from an earlier connection.
 func (s *stream) identify(ctx context.Context, raw string) (*auth.Identity, error) {
 	id, err := s.verify(ctx, raw)
 	if err != nil {
@@ -340,8 +339,8 @@ func (s *stream) verify(ctx context.Context, raw string) (*auth.Identity, error)
 	return s.api.front.Identify(ctx, raw)
 }
 
-// readsOthers refuses a token that may neither read nor watch other users. Its view of each
-// of them is up to presence.Decide.
+// readsOthers returns an error unless the token may read and watch other users. presence.Decide determines how much it
+// sees of each of them.
 func readsOthers(id *auth.Identity) error {
 	if id.Application {
 		return front.Require(id, auth.PresenceReadAll|auth.PresenceReadWriteAll)
@@ -349,8 +348,8 @@ func readsOthers(id *auth.Identity) error {
 	return front.Require(id, auth.PresenceReadAll)
 }
 
-// refresh takes a newer token of the same user. One without the right to watch
-// ends the connection: the user has lost it.
+// refresh replaces the connection's token with a newer one of the same user. If the new token may not watch other
+// users, the user has lost that right and the connection ends.
 func (s *stream) refresh(f *frame) error {
 	ctx, cancel := context.WithTimeout(s.api.ctx, helloWithin)
 	defer cancel()

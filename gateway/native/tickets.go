@@ -7,7 +7,7 @@ import (
 	"rollcall/gateway/internal/tickets"
 )
 
-// serveTicket gives a ticket for an event stream at any node.
+// serveTicket issues a ticket with which the caller can open an event stream on any node.
 func (a *API) serveTicket(w http.ResponseWriter, r *http.Request) {
 	id, err := a.front.Authenticate(r)
 	if err == nil {

@@ -11,8 +11,8 @@ import (
 	"rollcall/messages"
 )
 
-// stamp stamps the write of a frame. A frame that waited while the node was paused ends the connection
-// unhandled. A client that is still there then repeats its unanswered requests in their order.
+// stamp assigns a frame's write its place in the order of writes. If the frame waited in the socket while the node was
+// paused, stamp closes the connection instead. The client then reconnects and repeats its unanswered requests in order.
 func (s *stream) stamp(f *frame) (order.Write, error) {
 	r := inbound.Request{Remote: true, Socket: s.ws.Socket()}
 	if f.SentAt != 0 {
@@ -30,7 +30,7 @@ func (s *stream) stamp(f *frame) (order.Write, error) {
 	return w, err
 }
 
-// answerTime returns the cluster's time for an answer, or 0 if the client does not date its writes.
+// answerTime returns the cluster's time to include in an answer, or 0 if the client does not send sentAt.
 func (s *stream) answerTime() uint64 {
 	if !s.dated.Load() {
 		return 0

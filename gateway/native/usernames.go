@@ -26,7 +26,7 @@ type namedUser struct {
 	UserName string `json:"userName,omitempty"`
 }
 
-// serveIDs tells the ids of names. It reads nobody's data, so it needs no scope.
+// serveIDs returns the user id for each name in the request. It reads no user's data, so it needs no scope.
 func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
 	items, warnings, err := a.ids(w, r)
 	if err != nil {
@@ -39,7 +39,7 @@ func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
 	}{items, warnings})
 }
 
-// ids takes each text for one user, so that a name with a comma gets its id too.
+// ids treats each entry as one user and does not split it at commas, since a name may contain one.
 func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, warnings []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
@@ -71,7 +71,7 @@ func namedUsers(id *auth.Identity, texts []string) ([]namedUser, error) {
 	for i, text := range texts {
 		u, name, err := parse.User(text, id.Tenant, id.ByName)
 		switch {
-		case parse.Empty(text): // its item is empty too, so the others keep their places
+		case parse.Empty(text): // leave the item empty, so that the other items keep their positions
 		case err != nil:
 			invalid, first = append(invalid, i), cmp.Or(first, err)
 		default:
@@ -83,16 +83,17 @@ func namedUsers(id *auth.Identity, texts []string) ([]namedUser, error) {
 	}
 	why := fmt.Sprintf("is neither an id nor a name of up to %d bytes", presence.MaxUserName)
 	if errors.Is(first, parse.ErrNoNames) {
-		why = "names no user: those of this token's issuer have GUIDs, not names"
+		why = "is not a user id: this token's issuer identifies users by GUID, not by name"
 	}
 	return nil, front.AboutUsers(messages.ErrBadID.With(fmt.Sprintf("%.64q %s", texts[invalid[0]], why)), texts, invalid)
 }
 
-// maxUserNames leaves room, beside a full list, for names whose watch was refused.
+// maxUserNames limits the names stored per connection. It allows for a full watch list plus names whose watch was
+// refused.
 const maxUserNames = 2 * presence.MaxTargets
 
-// userNames are the names by which one connection has called users. Nil has none.
-// The connection's reader replaces the map and never changes it: a batch is measured, then written.
+// userNames holds the names by which a connection has referred to users. A nil *userNames is empty. The map is
+// replaced, never modified, because the encoder reads it twice: to size a batch and to write it.
 type userNames struct {
 	names atomic.Pointer[map[presence.UserID]string]
 }
@@ -106,7 +107,7 @@ func newUserNames(id *auth.Identity, named []string) *userNames {
 	return n
 }
 
-// watch follows a change of the list; added is c.Add as the client wrote it.
+// watch updates the names after a change of the watch list. added is c.Add as the client wrote it.
 func (n *userNames) watch(id *auth.Identity, c actors.WatchChange, added []string) {
 	if !id.ByName {
 		return
@@ -135,13 +136,13 @@ func (n *userNames) current() map[presence.UserID]string {
 
 func (n *userNames) of(u presence.UserID) string { return n.current()[u] }
 
-// namedProto is an update as a PresenceItem, with the user's name if there is one.
+// namedProto returns an update as an encoded PresenceItem, with the user's name if names has one.
 func namedProto(u *actors.Update, viewer presence.TenantID, names map[presence.UserID]string) []byte {
 	item, name := u.Proto(viewer), names[u.Publisher]
 	if name == "" {
 		return item
 	}
-	item = protowire.AppendTag(slices.Clip(item), fieldItemName, protowire.BytesType) // a copy: all watchers share the item
+	item = protowire.AppendTag(slices.Clip(item), fieldItemName, protowire.BytesType) // Clip forces a copy, since all watchers share item
 	return protowire.AppendString(item, name)
 }
 

@@ -14,7 +14,7 @@ import (
 	"rollcall/trouter"
 )
 
-// watchChange reads a change of what an endpoint watches.
+// watchChange parses and validates a change to an endpoint's watch list.
 func (a *API) watchChange(id *auth.Identity, add, remove []string, replace bool) (c actors.WatchChange, err error) {
 	c.Replace = replace
 	if c.Add, err = a.front.Targets(id, add, front.MaxWatchCall, messages.ErrWatchLimit); err != nil {
@@ -24,8 +24,8 @@ func (a *API) watchChange(id *auth.Identity, add, remove []string, replace bool)
 	return c, err
 }
 
-// serveWatch changes what an endpoint watches for a front end that is not its
-// connection: the endpoint is named by its URL.
+// serveWatch changes an endpoint's watch list over HTTP, outside the endpoint's own connection. The request identifies
+// the endpoint by its URL.
 func (a *API) serveWatch(w http.ResponseWriter, r *http.Request) {
 	var said remarks
 	answer, err := a.watchByURL(w, r, &said)
@@ -82,7 +82,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) 
 
 var errUnreachable = messages.ErrMoved.After(time.Second).With("the node that may hold the endpoint cannot be reached: send it again, or connect again")
 
-// unreachable returns the ids of gateways that may still hold endpoints, but are no members now.
+// unreachable returns the ids of gateways that are not cluster members now but may still hold endpoints.
 func (a *API) unreachable() []string {
 	if a.front.Unreachable == nil {
 		return nil
@@ -90,7 +90,7 @@ func (a *API) unreachable() []string {
 	return a.front.Unreachable()
 }
 
-// address reads the URL of an endpoint, of this gateway or of another member.
+// address parses the URL of an endpoint on this gateway or on another cluster member.
 func (a *API) address(url string) (trouter.Address, error) {
 	table := a.front.Actors.Table()
 	base := url[:max(strings.Index(url, "/trouter/"), 0)]
@@ -114,7 +114,7 @@ func (a *API) address(url string) (trouter.Address, error) {
 	return address, messages.ErrBadID.With("url is not the URL of an endpoint of this service")
 }
 
-// serveTrouter takes what is posted to an endpoint's own URL: acknowledgements.
+// serveTrouter handles acknowledgements that are posted to an endpoint's URL.
 func (a *API) serveTrouter(w http.ResponseWriter, r *http.Request) {
 	if err := a.ack(w, r); err != nil {
 		front.WriteError(w, a.front.Actor(err))

@@ -16,18 +16,18 @@ import (
 	"rollcall/presence"
 )
 
-// watching is what an event stream does by itself when its request names whom to
-// watch: it sets the list, and acknowledges what the kernel has taken. That is
-// not what the client has read, so a new connection begins with snapshots.
+// watching acts for the client of an event stream whose request lists the users to watch. It sets the watch list, and
+// acknowledges each batch once the kernel has accepted it. The client may never read such a batch, so a new connection
+// starts with snapshots instead of resuming.
 type watching struct {
 	users   []presence.UserID
-	refused []string      // for whom there was no room
+	refused []string      // users who did not fit in the watch list
 	unknown []string      // names of users that were never seen
-	sent    atomic.Uint64 // number of the newest batch
-	wrote   chan struct{} // has a place for one: there is something to acknowledge
+	sent    atomic.Uint64 // sequence number of the newest batch
+	wrote   chan struct{} // capacity 1; signals that there is a batch to acknowledge
 }
 
-// newWatching is nil where nobody is named.
+// newWatching parses the watch parameters of a request. It returns nil if there are none.
 func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) {
 	if len(named) == 0 {
 		return nil, nil
@@ -42,15 +42,15 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 	return &watching{users: users, unknown: unseen.List(a.ctx, a.front.Actors, id, named...), wrote: make(chan struct{}, 1)}, nil
 }
 
-// retry tells EventSource when to come back after the connection was lost: not
-// when all others do.
+// retry returns the line that sets EventSource's reconnect delay. The delay is random, so that clients do not all
+// reconnect at once.
 func (w *watching) retry() []byte {
 	after := leastSpread + rand.N(mostSpread-leastSpread)
 	return fmt.Appendf(nil, "retry: %d\n", after.Milliseconds())
 }
 
-// list makes the endpoint watch whom the request named. Each part of the list is
-// numbered by how many are to come.
+// list replaces the endpoint's watch list with w.users, in chunks. The request id of each chunk is the number of chunks
+// that follow it.
 func (w *watching) list(link *actors.Link, write order.Write) error {
 	parts := slices.Collect(slices.Chunk(w.users, front.MaxWatchCall))
 	for i, some := range parts {
@@ -62,7 +62,7 @@ func (w *watching) list(link *actors.Link, write order.Write) error {
 	return nil
 }
 
-// answered tells the client what became of its list, once all of it is set.
+// answered handles the answer to one chunk of the watch list. After the last chunk it sends the client a done event.
 func (w *watching) answered(e *events, left uint64, a actors.Answer) {
 	if a.Err != nil {
 		e.fail(a.Err)
@@ -78,25 +78,25 @@ func (w *watching) answered(e *events, left uint64, a actors.Answer) {
 	}{a.Watching, w.refused, remarks{Unknown: w.unknown}}))
 }
 
-// note remembers a batch until the next flush.
+// note records the sequence number of a queued batch, to be acknowledged after the next flush.
 func (w *watching) note(seq uint64) {
 	if w != nil && seq > w.sent.Load() {
 		w.sent.Store(seq)
 	}
 }
 
-// flushed asks for an acknowledgement.
+// flushed wakes acknowledge after the stream has been flushed.
 func (w *watching) flushed() {
 	if w == nil {
 		return
 	}
 	select {
 	case w.wrote <- struct{}{}:
-	default: // one is asked for already
+	default: // a signal is already pending
 	}
 }
 
-// acknowledge goes on until the connection has ended.
+// acknowledge acknowledges batches as they are written to the socket, until the connection ends.
 func (w *watching) acknowledge(e *events, link *actors.Link) {
 	for acked := uint64(0); ; {
 		select {
@@ -106,7 +106,7 @@ func (w *watching) acknowledge(e *events, link *actors.Link) {
 		}
 		seq := w.sent.Load()
 		e.out.Wait()
-		if seq > acked && link.Ack(seq) == nil { // else the batch comes again, and this with it
+		if seq > acked && link.Ack(seq) == nil { // if Ack fails, the endpoint resends the batch, which leads here again
 			acked = seq
 		}
 	}
