@@ -7,10 +7,10 @@ import (
 	"rollcall/presence"
 )
 
-// Kind is what a table ranks.
+// Kind is the type of caller that a table ranks, such as users or tenants.
 type Kind int
 
-// The kinds.
+// The kinds of callers.
 const (
 	Users Kind = iota
 	Tenants
@@ -19,10 +19,11 @@ const (
 	kinds
 )
 
-// Kinds are the kinds' names.
+// Kinds holds the name of each Kind.
 var Kinds = [kinds]string{"users", "tenants", "applications", "addresses"}
 
-// key is made without allocation, unlike its text. The zero key is nobody.
+// key identifies a user, tenant, application or address. Unlike its string form, it needs no allocation. The zero key
+// identifies nothing.
 type key struct {
 	id   [16]byte // a tenant or an address
 	text string   // an MRI, an application, or the length of a network's prefix
@@ -32,7 +33,7 @@ type keys [kinds]key
 
 func userKey(u presence.UserID) key { return key{u.Tenant, u.MRI} }
 
-// addressKey takes an IPv6 address for its /64, as the limits do.
+// addressKey returns the key of an IP address. IPv6 addresses are grouped by /64, as in the connection limits.
 func addressKey(a netip.Addr) key {
 	k := key{id: a.As16()}
 	if !a.Unmap().Is4() {
@@ -53,7 +54,7 @@ func (k key) format(kind Kind) string {
 	return head + "/" + k.text
 }
 
-// parseKey undoes format. Other texts give a key without counts.
+// parseKey is the inverse of format. Invalid input results in a key that has no counts.
 func parseKey(s string) key {
 	head, text, _ := strings.Cut(s, "/")
 	if a, err := netip.ParseAddr(head); err == nil {

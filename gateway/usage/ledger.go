@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// MaxMinutes is how many whole minutes are kept beside the present one.
+	// MaxMinutes is how many past minutes are kept in addition to the current one.
 	MaxMinutes = 15
-	// MaxRows is how many keys of a kind and measure a past minute keeps.
+	// MaxRows is how many keys are kept for a past minute, per kind and measure.
 	MaxRows = 100
 )
 
@@ -27,11 +27,11 @@ type minute struct {
 	of    summaries
 }
 
-// Watched calls visit for each user whom the node's endpoints watch, with the number of these and the
-// states that went to them since the last call.
+// Watched calls visit for each user whom this node's endpoints watch. It passes the number of those endpoints, and the
+// number of states sent to them since the previous call.
 type Watched func(visit func(u presence.UserID, watchers, sent int))
 
-// Ledger has a node's counts. It is safe for concurrent use.
+// Ledger holds a node's usage counts. It is safe for concurrent use.
 type Ledger struct {
 	now     func() time.Time
 	watched Watched
@@ -41,7 +41,7 @@ type Ledger struct {
 	minutes []*minute // oldest first, never empty
 }
 
-// NewLedger makes an empty ledger. Its owner calls Collect every few seconds.
+// NewLedger returns an empty ledger. Its owner must call Collect every few seconds.
 func NewLedger(now func() time.Time, watched Watched) *Ledger {
 	return &Ledger{now: now, watched: watched, open: map[*Meter]struct{}{}, minutes: []*minute{{began: now()}}}
 }
@@ -65,7 +65,7 @@ func (l *Ledger) add(to keys, userName string, c counts) {
 	}
 }
 
-// Collect takes the counts of open meters and watched users, and begins a new minute when one is due.
+// Collect moves the counts of open meters and watched users into the ledger, and starts a new minute if one is due.
 func (l *Ledger) Collect() { l.collect(func(key, int) {}) }
 
 func (l *Ledger) collect(watchers func(user key, n int)) (open []*Meter) {
@@ -100,7 +100,7 @@ func (l *Ledger) rotate() {
 	l.minutes = append(slices.Delete(l.minutes, 0, max(0, len(l.minutes)-MaxMinutes)), &minute{began: now})
 }
 
-// sum adds the present minute and n before it to all.
+// sum adds the counts of the current minute and the n previous minutes to all. It returns the start of that period.
 func (l *Ledger) sum(all *summaries, n int) (since time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,25 +9,25 @@ import (
 	"rollcall/presence"
 )
 
-// Measure is what is counted.
+// Measure is a quantity that is counted, such as publishes or bytes.
 type Measure int
 
-// The measures. Those before Fanout are a Meter's.
+// The measures. A Meter counts those listed before Fanout.
 const (
 	Publishes  Measure = iota
-	Deliveries         // states sent to the caller
-	Refusals           // errors that the caller got
-	Bytes              // of frames and bodies, both ways
-	Fanout             // states of a user that went to watchers
-	Watchers           // now: the endpoints that watch a user; of the other kinds, their open meters
+	Deliveries         // presence states sent to the caller
+	Refusals           // errors returned to the caller
+	Bytes              // size of frames and bodies, sent and received
+	Fanout             // states of a user that were sent to the user's watchers
+	Watchers           // a gauge: for a user, the endpoints that watch the user; for other kinds, the open connections
 	measures
 )
 
-// Measures are the measures' names.
+// Measures holds the name of each Measure.
 var Measures = [measures]string{"publishes", "deliveries", "refusals", "bytes", "fanout", "watchers"}
 
-// Meter counts for one connection or request. After Init it is safe for concurrent use. A nil Meter
-// counts nothing.
+// Meter counts the usage of one connection or request. After Init it is safe for concurrent use. A nil Meter counts
+// nothing.
 type Meter struct {
 	counts [Fanout]atomic.Uint64
 	caller atomic.Pointer[auth.Identity]
@@ -38,21 +38,21 @@ type Meter struct {
 // Init binds the meter to a ledger and to the caller's address, which may be zero.
 func (m *Meter) Init(l *Ledger, from netip.Addr) { m.ledger, m.from = l, from }
 
-// Identify says whose the counts are. Without it they count for the address alone.
+// Identify attributes the counts to a caller. Until it is called, they are attributed only to the address.
 func (m *Meter) Identify(id *auth.Identity) {
 	if m != nil {
 		m.caller.Store(id)
 	}
 }
 
-// Add counts n of a measure before Fanout.
+// Add adds n to a measure, which must be one of those listed before Fanout.
 func (m *Meter) Add(what Measure, n int) {
 	if m != nil {
 		m.counts[what].Add(uint64(n))
 	}
 }
 
-// Published counts a publish. An application's also counts for the user whom it is about.
+// Published counts a publish. If an application publishes for a user, it also counts for that user.
 func (m *Meter) Published(about presence.UserID) {
 	if m == nil {
 		return
@@ -63,7 +63,7 @@ func (m *Meter) Published(about presence.UserID) {
 	}
 }
 
-// Open makes the meter a watcher's, which is collected until Close.
+// Open registers the meter of a long-lived connection, so that the ledger collects it periodically until Close.
 func (m *Meter) Open() {
 	if m != nil {
 		m.ledger.mu.Lock()
@@ -72,7 +72,7 @@ func (m *Meter) Open() {
 	}
 }
 
-// Close hands in the last counts, also of a meter that was never opened.
+// Close adds the remaining counts to the ledger. It must be called even if Open was not.
 func (m *Meter) Close() {
 	m.collect()
 	m.ledger.mu.Lock()
@@ -108,12 +108,12 @@ func (m *Meter) keys() (k keys, userName string) {
 
 type meterKey struct{}
 
-// With is a request's context with its meter.
+// With returns a copy of ctx that carries m.
 func With(ctx context.Context, m *Meter) context.Context {
 	return context.WithValue(ctx, meterKey{}, m)
 }
 
-// From is the meter of a request, or nil.
+// From returns the meter that ctx carries, or nil.
 func From(ctx context.Context) *Meter {
 	m, _ := ctx.Value(meterKey{}).(*Meter)
 	return m

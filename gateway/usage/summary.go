@@ -13,12 +13,12 @@ const tracked = 800
 // entries at once, which needs no heap.
 type summary struct {
 	entries map[key]entry
-	floor   uint64 // no count is too low by more, that of an absent key included
+	floor   uint64 // upper bound on how much any key is undercounted, including keys without an entry
 }
 
 type entry struct {
 	count  uint64
-	missed uint64 // at most, before the key was entered
+	missed uint64 // upper bound on the key's count before it got this entry
 	name   string
 }
 
@@ -50,7 +50,7 @@ func (s *summary) evict() {
 	maps.DeleteFunc(s.entries, func(_ key, e entry) bool { return e.count+e.missed <= s.floor })
 }
 
-// largest are the n keys with the highest counts. Ties are broken alike on all nodes.
+// largest returns the n keys with the highest counts. Ties are broken the same way on every node.
 func (s *summary) largest(n int) []key {
 	type counted struct {
 		key
@@ -73,7 +73,7 @@ func (s *summary) largest(n int) []key {
 	return found
 }
 
-// trim keeps the n highest counts and frees the others' memory.
+// trim keeps only the n keys with the highest counts.
 func (s *summary) trim(n int) {
 	kept := summary{floor: s.floor}
 	for _, k := range s.largest(n) {

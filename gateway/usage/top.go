@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// Query asks for the Limit leaders by each measure of By.
+// Query asks for the top Limit rows for each measure in By.
 type Query struct {
 	Minutes int      `json:"minutes"`
 	By      []string `json:"by"`
 	Limit   int      `json:"limit"`
 
-	// IDs, by kind, replaces the ranking. A leader on one node may have counts on others where it
-	// does not lead, so a cluster is asked a second time for the leaders of the first.
+	// IDs, if set, requests these ids of each kind instead of a ranking. A caller that ranks high on one node may have
+	// unranked counts on others, so a cluster is queried twice: for the leaders, then for their ids.
 	IDs map[string][]string `json:"ids"`
 }
 
-// Top has a table for each of Kinds.
+// Top is the result of a Query. It has a table for each of Kinds.
 type Top struct {
 	Since  time.Time        `json:"since"`
 	Tables map[string]Table `json:"tables"`
 }
 
-// Table ranks one kind.
+// Table is the ranking for one Kind.
 type Table struct {
 	Rows  []Row             `json:"rows"`
-	Error map[string]uint64 `json:"error"` // by measure: how much too low a count may be
+	Error map[string]uint64 `json:"error"` // by measure: the most by which a count may be too low
 }
 
 // Row is one user, tenant, application or address.
 type Row struct {
 	ID     string            `json:"id"`
-	Name   string            `json:"name,omitempty"` // of a user at the identity provider
+	Name   string            `json:"name,omitempty"` // a user's name at the identity provider
 	Counts map[string]uint64 `json:"counts"`         // by measure
 }
 
-// Top is this node's share of an answer, for Merge.
+// Top returns this node's partial result for q. Merge combines the results of all nodes.
 func (l *Ledger) Top(q Query) Top {
 	all := l.watchers(q)
 	top := Top{Since: l.sum(all, q.Minutes), Tables: map[string]Table{}}
@@ -69,7 +69,7 @@ func (q Query) keys(kind Kind) map[key]bool {
 	return set
 }
 
-// watchers collects, and counts the present watchers on the way.
+// watchers collects the pending counts, and returns summaries that hold only the current Watchers measure.
 func (l *Ledger) watchers(q Query) *summaries {
 	all, wanted := new(summaries), q.keys(Users)
 	users := &all[Users][Watchers]
@@ -101,7 +101,7 @@ func (s *summaries) row(kind Kind, k key) Row {
 	return r
 }
 
-// Merge adds up the nodes' shares and ranks them.
+// Merge adds up the nodes' partial results and ranks the rows.
 func Merge(q Query, shares []Top) Top {
 	top := Top{Tables: map[string]Table{}}
 	for _, s := range shares {
@@ -134,7 +134,7 @@ func plus(a, b map[string]uint64) map[string]uint64 {
 func (q Query) leaders(rows []Row) []Row {
 	leads := map[string]bool{}
 	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
-	for _, by := range slices.Backward(q.By) { // so that the first measure decides the order
+	for _, by := range slices.Backward(q.By) { // in reverse, so that the last stable sort is by the first measure
 		slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(b.Counts[by], a.Counts[by]) })
 		for _, r := range rows[:min(q.Limit, len(rows))] {
 			leads[r.ID] = leads[r.ID] || r.Counts[by] > 0
@@ -143,7 +143,7 @@ func (q Query) leaders(rows []Row) []Row {
 	return append([]Row{}, slices.DeleteFunc(rows, func(r Row) bool { return !leads[r.ID] })...)
 }
 
-// IDs are those of the rows, for Query.IDs.
+// IDs returns the ids of the rows by kind, for use as Query.IDs.
 func (t Top) IDs() map[string][]string {
 	ids := map[string][]string{}
 	for kind, table := range t.Tables {

@@ -20,27 +20,27 @@ const (
 	dialTime     = 5 * time.Second
 	idleTime     = 30 * time.Second
 	maxHeader    = 16 << 10
-	perReceiver  = 8 // calls at once
+	perReceiver  = 8 // maximum concurrent calls to one receiver
 	resolvedText = "has an address that is not public: the operator can allow the host with --notify-host"
 )
 
-// errPrivate is why a receiver is not called.
+// errPrivate is returned for a receiver whose address is neither public nor explicitly allowed.
 var errPrivate = errors.New(resolvedText)
 
-// addressPolicy says which receivers may be called.
+// addressPolicy decides which receiver addresses may be called.
 type addressPolicy struct {
-	hosts []string // whose addresses need not be public, in lower case
-	near  bool     // loopback addresses may be called, by plain http too
+	hosts []string // lower-case host names that may have non-public addresses
+	near  bool     // allow loopback addresses, also over plain HTTP
 }
 
-// check refuses a URL that is never called, with a text for whoever has written it.
+// check parses a receiver's URL and rejects it if the policy forbids it. The error text is meant for the subscriber.
 func (g *addressPolicy) check(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case len(text) > presence.MaxCallbackURL:
 		return nil, fmt.Errorf("is longer than %d bytes", presence.MaxCallbackURL)
 	case err != nil || u.Hostname() == "" || u.Opaque != "":
-		return nil, errors.New("is no address as https://app.example.com/notifications")
+		return nil, errors.New("is not a URL such as https://app.example.com/notifications")
 	case u.User != nil || u.Fragment != "":
 		return nil, errors.New("must have neither a name and password nor a fragment")
 	case u.Scheme == "http" && g.near && local(u.Hostname()), u.Scheme == "https":
@@ -65,12 +65,12 @@ func (g *addressPolicy) allowed(host string, ip netip.Addr) bool {
 	return public(ip) || g.near && ip.IsLoopback() || slices.Contains(g.hosts, strings.ToLower(strings.TrimSuffix(host, ".")))
 }
 
-// reserved are networks that lead to machines of one's own, or through a gateway to any,
-// beside those that package netip knows.
+// reserved lists special-purpose networks that package netip treats as public. They may lead to the operator's own
+// machines or, through a relay, to any address.
 var reserved = func() (all []netip.Prefix) {
 	for _, text := range []string{
 		"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24",
-		"203.0.113.0/24", "240.0.0.0/4", "168.63.129.16/32", // the last is where Azure's machines ask for their metadata
+		"203.0.113.0/24", "240.0.0.0/4", "168.63.129.16/32", // the last is Azure's host metadata address
 		"2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20",
 	} {
 		all = append(all, netip.MustParsePrefix(text))
@@ -82,14 +82,14 @@ var reserved = func() (all []netip.Prefix) {
 // include ranges that translate to IPv4 addresses.
 var globalIPv6 = netip.MustParsePrefix("2000::/3")
 
-// public tells whether an address is one of the internet at large.
+// public reports whether ip is an address on the public internet.
 func public(ip netip.Addr) bool {
 	return ip.Zone() == "" && ip.IsGlobalUnicast() && !ip.IsPrivate() && (ip.Is4() || globalIPv6.Contains(ip)) &&
 		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// transport makes connections to receivers. The address is looked at when the name has
-// been resolved, just before the connection: a name may lead elsewhere each time.
+// transport returns the HTTP transport for calls to receivers. It checks the resolved IP address just before each
+// connection, because a name may resolve differently each time.
 func (g *addressPolicy) transport() *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

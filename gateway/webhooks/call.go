@@ -16,24 +16,24 @@ import (
 )
 
 const (
-	// callTime bounds one call, the answer included.
+	// callTime is the timeout of one call, including the response.
 	callTime = 10 * time.Second
-	// placeTime bounds the waiting for a place before it.
+	// placeTime is how long a call may wait for a free slot.
 	placeTime = 20 * time.Second
-	// maxAnswer is how much of an answer is read.
+	// maxAnswer is the maximum number of bytes read from a response body.
 	maxAnswer = 4 << 10
 )
 
-// answered is what a receiver said.
+// answered is a receiver's HTTP response.
 type answered struct {
 	status int
 	media  string
 	body   string
 }
 
-// call posts to a receiver. An error means that it has not answered. The end of ctx ends
-// the waiting for a place. A call that has begun is waited for, since another node may have
-// the next one to make, unless the receiver has not answered the last call either.
+// call posts body to a receiver. An error means that there was no response. Canceling ctx ends the wait for a slot, but
+// not a call in progress: another node may make the next call, which must not overtake this one. The exception is a
+// receiver that did not respond to the previous call either.
 func (n *Notifier) call(ctx context.Context, to *url.URL, media string, body []byte) (answered, error) {
 	r := n.slots.acquire(to.Host)
 	defer n.slots.release(to.Host)
@@ -65,15 +65,16 @@ func (n *Notifier) post(ctx context.Context, to *url.URL, media string, body []b
 		return a, reason(err)
 	}
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	_ = res.Body.Close() // whatever more there is does not matter
+	_ = res.Body.Close() // the rest of the body is not needed
 	if err != nil {
 		return a, reason(err)
 	}
-	media, _, _ = mime.ParseMediaType(res.Header.Get("Content-Type")) // "" is none
+	media, _, _ = mime.ParseMediaType(res.Header.Get("Content-Type")) // "" if the header is missing or invalid
 	return answered{res.StatusCode, media, string(text)}, nil
 }
 
-// ask posts the validation request, to a receiver that is just starting up to three times.
+// ask posts the validation request. If the connection is refused, it tries up to three times, since the receiver may be
+// starting up.
 func (n *Notifier) ask(ctx context.Context, to *url.URL) (a answered, err error) {
 	for wait := time.Second; ; wait *= 2 {
 		a, err = n.call(ctx, to, "text/plain; charset=utf-8", nil)
@@ -88,8 +89,8 @@ func (n *Notifier) ask(ctx context.Context, to *url.URL) (a answered, err error)
 	}
 }
 
-// Validate asks whoever answers at an address whether it wants to be told, as Graph does:
-// it must give back the text that is in the query. The error's text is for the subscriber.
+// Validate checks that the receiver at address wants notifications. As in Graph, the receiver must echo the
+// validationToken query parameter. The error text is meant for the subscriber.
 func (n *Notifier) Validate(ctx context.Context, address string) error {
 	to, err := n.addresses.check(address)
 	if err != nil {
@@ -114,7 +115,7 @@ func (n *Notifier) Validate(ctx context.Context, address string) error {
 	case a.media != "text/plain":
 		return errors.New("answered the validation request without Content-Type: text/plain")
 	case strings.TrimSpace(a.body) != token:
-		return errors.New("did not answer the validation request with the validationToken of its query alone")
+		return errors.New("did not answer the validation request with exactly the validationToken of its query")
 	}
 	return nil
 }

@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	mostCalls  = 256 // at once, to receivers that have answered the last one
-	mostProbes = 128 // at once, to those that have not
+	mostCalls  = 256 // maximum concurrent calls to receivers that responded to their last call
+	mostProbes = 128 // maximum concurrent calls to receivers that did not
 )
 
-// callSlots bound the calls under way. Receivers that do not answer have places of their
-// own, one each: they wait for each other and keep nobody else waiting.
+// callSlots limits the number of concurrent calls. Unresponsive receivers use a separate pool of slots, one each at
+// most, so they delay only each other.
 type callSlots struct {
 	calls, probes chan struct{}
 
@@ -20,13 +20,13 @@ type callSlots struct {
 	receivers map[string]*receiver // by host and port
 }
 
-// receiver is where calls go, whatever number of subscriptions it has.
+// receiver holds the state of one host and port, shared by all subscriptions that call it.
 type receiver struct {
-	refs   int // subscriptions that have it
+	refs   int // number of acquire calls not yet released
 	calls  chan struct{}
 	probe  chan struct{}
 	silent bool      // the last call was not answered; guarded by callSlots.mu
-	warned time.Time // of the last warning in the log; guarded by callSlots.mu
+	warned time.Time // when the last warning was logged; guarded by callSlots.mu
 }
 
 func (p *callSlots) init() {
@@ -55,8 +55,8 @@ func (p *callSlots) release(host string) {
 	}
 }
 
-// enter waits for a place; leave must follow unless there is an error. silent says that the
-// receiver has not answered the last call.
+// enter waits for a free slot. Unless it fails, the caller must call leave after the call. silent reports that the
+// receiver did not respond to its previous call.
 func (p *callSlots) enter(ctx context.Context, r *receiver) (leave func(answered bool), silent bool, err error) {
 	for {
 		silent = p.silent(r)
@@ -80,7 +80,7 @@ func (p *callSlots) enter(ctx context.Context, r *receiver) (leave func(answered
 				<-own
 			}, silent, nil
 		}
-		<-all // it has fallen silent meanwhile, or answers again
+		<-all // r.silent changed while we waited, so retry with the other pool
 		<-own
 	}
 }
@@ -91,7 +91,8 @@ func (p *callSlots) silent(r *receiver) bool {
 	return r.silent
 }
 
-// mayWarn reports whether a warning about an acquired receiver is due, and notes that it is given.
+// mayWarn reports whether a warning about the receiver may be logged now, and if so records the time. The host must
+// have been acquired.
 func (p *callSlots) mayWarn(host string, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 // more than 100 KiB by default.
 const maxBody = 64 << 10
 
-// deliverBatch sends what the receiver does not know yet, in as many calls as its size needs. It is
-// true when the receiver has taken all of it, or there was nothing to send.
+// deliverBatch sends the updates that the receiver does not have yet, split into calls by size. It reports whether the
+// receiver accepted them all, which includes the case that there were none.
 func (k *subscription) deliverBatch(b batch) bool {
 	news := slices.DeleteFunc(slices.Clone(b.updates), func(u *actors.Update) bool {
 		x := k.known[u.Publisher]
@@ -29,7 +29,7 @@ func (k *subscription) deliverBatch(b batch) bool {
 	for len(news) > 0 {
 		s := k.current(k)
 		if s.Value == nil || k.now().UnixMilli() >= s.Expires || k.ending.Err() != nil || k.revoked(s) {
-			return false // it is over, or another node's
+			return false // the subscription has ended or moved to another node
 		}
 		k.count(len(news))
 		taken, err := k.send(s, news)
@@ -44,8 +44,8 @@ func (k *subscription) deliverBatch(b batch) bool {
 	return true
 }
 
-// send makes one call with the first of the updates and returns how many the receiver has taken.
-// If the receiver refuses several as too large, that is no error: the next call is half as large.
+// send makes one call with as many updates as fit, and returns how many the receiver accepted. If the receiver rejects
+// several updates as too large, send returns no error and halves the size of the next call.
 func (k *subscription) send(s *actors.HostedSubscription, news []*actors.Update) (taken int, err error) {
 	k.follow(s)
 	if k.names == nil && k.userNames != nil {
@@ -95,15 +95,15 @@ func hostOf(address string) string {
 	return to.Host
 }
 
-// markKnown notes that the receiver has these states.
+// markKnown records that the receiver has accepted these states.
 func (k *subscription) markKnown(updates []*actors.Update) {
 	for _, u := range updates {
 		k.known[u.Publisher] = knownState{presence.Known{Version: u.Version, Availability: u.State.Availability, Activity: u.State.Activity}, true}
 	}
 }
 
-// markUncertain notes that the receiver may have taken what it has not answered: whatever comes
-// next of these users is news.
+// markUncertain records that a failed call may or may not have been processed by the receiver. The next state of each
+// of these users is then sent even if it looks unchanged.
 func (k *subscription) markUncertain(sent []*actors.Update) {
 	for _, u := range sent {
 		x := k.known[u.Publisher]
@@ -112,13 +112,13 @@ func (k *subscription) markUncertain(sent []*actors.Update) {
 	}
 }
 
-// count says how many notifications the receiver has not taken.
+// count updates the gauge of notifications that the receiver has not accepted yet.
 func (k *subscription) count(waiting int) {
 	k.metrics.waiting.Add(float64(waiting - k.waiting))
 	k.waiting = waiting
 }
 
-// notify is nil when the receiver has taken it.
+// notify posts a notification. It returns nil if the receiver responds with 2xx.
 func (n *Notifier) notify(ctx context.Context, address string, body []byte) error {
 	to, err := n.addresses.check(address)
 	if err != nil {
@@ -131,10 +131,10 @@ func (n *Notifier) notify(ctx context.Context, address string, body []byte) erro
 	return err
 }
 
-// announceFor is how long a receiver is tried that is to be told of the subscription itself.
+// announceFor is how long a lifecycle notification is retried.
 const announceFor = 10 * time.Minute
 
-// announce tells the maker of a subscription of itself, beside its notifications.
+// announce sends a lifecycle event in the background, if the subscription has a lifecycle URL.
 func (k *subscription) announce(s *actors.HostedSubscription, event string) {
 	address := subscriptionOf(s).Lifecycle
 	if address == "" {

@@ -1,5 +1,5 @@
-// Package webhooks tells the receivers of subscriptions of changes, by HTTP calls in the
-// form of Microsoft Graph's change notifications.
+// Package webhooks delivers presence changes to the receivers of subscriptions, as HTTP calls in
+// the format of Microsoft Graph's change notifications.
 //
 //	user's actor --- the subscription ---> Notifier: attaches to its endpoint as a client does
 //	                                         |  one batch at a time
@@ -7,11 +7,11 @@
 //	                                         v
 //	                               checked address ---> receiver
 //
-// It owns the calls: their form, encryption, times and numbers, and which addresses may
-// be called. It never decides who may see what, and keeps nothing: an update that is not
-// acknowledged waits in the endpoint, and the subscription is stored by its maker's actor.
+// It owns the calls: their format, encryption, timeouts and concurrency, and which addresses may
+// be called. It never decides who may see what, and stores nothing: an unacknowledged update
+// waits in the endpoint, and the subscriber's user actor stores the subscription.
 //
-// Promise: each receiver is told of a user's states in the order of their versions, of
-// the newest at least once, as long as its subscription lives. One that does not answer
-// takes no other's place for longer than one call.
+// While a subscription lasts, its receiver gets each user's states in version order, and the
+// newest state at least once. An unresponsive receiver delays other receivers for at most the
+// duration of one call.
 package webhooks

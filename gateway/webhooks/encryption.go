@@ -30,16 +30,16 @@ type encrypted struct {
 	Thumbprint  string `json:"encryptionCertificateThumbprint"`
 }
 
-const keySize = 32 // of AES
+const keySize = 32 // bytes of an AES-256 key
 
-// encrypter encrypts for the holder of a certificate's key.
+// encrypter encrypts resource data with the public key of a subscriber's certificate.
 type encrypter struct {
 	key        *rsa.PublicKey
 	id         string
 	thumbprint string
 }
 
-// newEncrypter is nil where a subscription wants no data.
+// newEncrypter returns the encrypter of a subscription, or nil if the subscription does not include resource data.
 func newEncrypter(s *presence.Subscription) (*encrypter, error) {
 	if s.Certificate == "" {
 		return nil, nil
@@ -52,12 +52,12 @@ func newEncrypter(s *presence.Subscription) (*encrypter, error) {
 	if !ok {
 		return nil, errNoRSA
 	}
-	print := sha1.Sum(c.Raw) //nolint:gosec // a name, no proof
+	print := sha1.Sum(c.Raw) //nolint:gosec // the thumbprint only identifies the certificate
 	return &encrypter{key: key, id: s.CertificateID, thumbprint: strings.ToUpper(hex.EncodeToString(print[:]))}, nil
 }
 
-// encrypt encrypts one resource with a key of its own: AES-256 in CBC mode, whose first block
-// begins with the key's first bytes, signed with HMAC-SHA256.
+// encrypt encrypts one resource as Graph does: with a new random key, using AES-256-CBC with the key's first 16 bytes
+// as the IV, and signed with HMAC-SHA256.
 func (l *encrypter) encrypt(resource any) (*encrypted, error) {
 	text, err := json.Marshal(resource)
 	if err != nil {
@@ -74,7 +74,7 @@ func (l *encrypter) encrypt(resource any) (*encrypted, error) {
 	cipher.NewCBCEncrypter(block, key[:aes.BlockSize]).CryptBlocks(text, text)
 	sum := hmac.New(sha256.New, key[:])
 	sum.Write(text)
-	sealed, err := rsa.EncryptOAEP(sha1.New(), rand.Reader, l.key, key[:], nil) //nolint:gosec // as above
+	sealed, err := rsa.EncryptOAEP(sha1.New(), rand.Reader, l.key, key[:], nil) //nolint:gosec // Graph's format requires SHA-1 for OAEP
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +86,8 @@ func (l *encrypter) encrypt(resource any) (*encrypted, error) {
 
 var errNoRSA = errors.New("has no RSA key of 2048 to 4096 bits")
 
-// Certificate reads one as subscribers write it, in base64 of DER or PEM or as PEM alone, and
-// returns its DER. The error's text is for the subscriber.
+// Certificate parses a subscriber's certificate, given as PEM or as base64 of DER or PEM, and returns it as DER. The
+// error text is meant for the subscriber.
 func Certificate(text string) (string, error) {
 	der := []byte(text)
 	if !strings.Contains(text, "-----BEGIN") {
@@ -101,7 +101,7 @@ func Certificate(text string) (string, error) {
 	}
 	c, err := x509.ParseCertificate(der)
 	if err != nil {
-		return "", errors.New("is no X.509 certificate")
+		return "", errors.New("is not an X.509 certificate")
 	}
 	if key, ok := c.PublicKey.(*rsa.PublicKey); !ok || key.N.BitLen() < 2048 || key.N.BitLen() > 4096 {
 		return "", errNoRSA

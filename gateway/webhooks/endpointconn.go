@@ -6,19 +6,19 @@ import (
 	"rollcall/actors"
 )
 
-// batch is what one call tells.
+// batch is a numbered set of updates from the endpoint.
 type batch struct {
 	seq     uint64
 	updates []*actors.Update
 }
 
-// endpointConn is a connection to its endpoint, which calls it in its turns. A batch that
-// comes while another try of it is under way is that one: the endpoint repeats until it is
-// acknowledged, each time with what is still so.
+// endpointConn implements actors.Conn for a subscription. The endpoint actor calls its methods. The endpoint resends a
+// batch, with only the updates that are still current, until it is acknowledged. A batch that arrives during a delivery
+// is therefore a retry of the same batch.
 type endpointConn struct {
 	now    func() time.Time
-	next   chan batch              // the newest
-	closed chan actors.CloseReason // once
+	next   chan batch              // holds only the newest batch
+	closed chan actors.CloseReason // receives the first close reason
 }
 
 func newEndpointConn(now func() time.Time) *endpointConn {
@@ -32,7 +32,7 @@ func (l *endpointConn) SendBatch(seq uint64, updates []*actors.Update) {
 	l.next <- batch{seq, updates}
 }
 
-// clear drops what waits.
+// clear drops the pending batch, if any.
 func (l *endpointConn) clear() {
 	select {
 	case <-l.next:
@@ -49,6 +49,6 @@ func (l *endpointConn) Move(actors.Hint)             {}
 func (l *endpointConn) Close(r actors.CloseReason) {
 	select {
 	case l.closed <- r:
-	default: // it is closed
+	default: // already closed
 	}
 }

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// failingAfter is the number of failed calls in a row from which a receiver counts as failing.
+	// failingAfter is the number of consecutive failed calls after which a receiver counts as failing.
 	failingAfter = 3
-	// warnInterval is the least time between two warnings about one receiver.
+	// warnInterval is the minimum time between two warnings about one receiver.
 	warnInterval = 5 * time.Minute
 )
 
-// callError is a call without an answer. It never contains the receiver's path or query,
-// which often hold a key.
+// callError describes a call that got no response. It never contains the receiver's path or query, which often hold a
+// secret.
 type callError struct {
 	summary string // for the subscriber, who must learn nothing about the node's network
 	cause   error  // for the operator; may be nil
@@ -61,12 +61,12 @@ func reason(err error) error {
 
 var errProtocol = errors.New("the TLS handshake failed, or the answer is not valid HTTP")
 
-// statusError is an answer other than 2xx.
+// statusError is a response status other than 2xx.
 type statusError int
 
 func (e statusError) Error() string { return fmt.Sprintf("answered with status %d", int(e)) }
 
-// failure is a series of failed calls to one receiver. The zero value is a receiver that works.
+// failure describes a series of failed calls to one receiver. The zero value means that the receiver is healthy.
 type failure struct {
 	host  string
 	calls int
@@ -74,8 +74,8 @@ type failure struct {
 	last  error
 }
 
-// Failure describes why the receiver of a subscription has not taken the last call. It is empty
-// if the receiver has taken it, and for an endpoint that is not a subscription of this node.
+// Failure describes why the last call to a subscription's receiver failed. It returns "" if that call succeeded, or if
+// key is not a subscription on this node.
 func (n *Notifier) Failure(key actors.EndpointKey) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -86,7 +86,7 @@ func (n *Notifier) Failure(key actors.EndpointKey) string {
 	return fmt.Sprintf("the receiver %s %s (failed calls in a row: %d)", k.failure.host, k.failure.last, k.failure.calls)
 }
 
-// failed records a call that the receiver has not taken.
+// failed records and logs a failed call.
 func (k *subscription) failed(s *actors.HostedSubscription, err error) {
 	f := k.failure
 	if f.calls == 0 {
@@ -97,7 +97,7 @@ func (k *subscription) failed(s *actors.HostedSubscription, err error) {
 	k.reported = k.report(s, "notificationUrl", f) || k.reported
 }
 
-// succeeded ends a series of failed calls.
+// succeeded resets the failure count, and logs the recovery if a warning was logged before.
 func (k *subscription) succeeded(s *actors.HostedSubscription) {
 	if k.reported {
 		k.log.Info("a webhook receiver takes calls again", "host", k.host, "subscription", s.ID, "failures", k.failure.calls)
@@ -124,8 +124,8 @@ func (k *subscription) setFailure(f failure) {
 	k.failure = f
 }
 
-// report logs a failed call to the URL in a field of the subscription, and returns whether it was
-// a warning. All subscriptions of a receiver share one warning in each warnInterval.
+// report logs a failed call and reports whether it logged a warning. field names the subscription's URL that was
+// called. A receiver gets at most one warning per warnInterval, across all its subscriptions.
 func (n *Notifier) report(s *actors.HostedSubscription, field string, f failure) bool {
 	attrs := []any{
 		"host", f.host, "reason", f.last, "failures", f.calls, "since", f.since.UTC(), "field", field,

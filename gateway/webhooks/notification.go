@@ -15,7 +15,7 @@ type collection struct {
 	Value []json.RawMessage `json:"value"`
 }
 
-// notification is Graph's changeNotification, of a change or of the subscription itself.
+// notification is Graph's changeNotification. It carries either a presence change or a lifecycle event.
 type notification struct {
 	ID           string        `json:"id,omitempty"`
 	Subscription string        `json:"subscriptionId"`
@@ -34,12 +34,12 @@ type resourceData struct {
 	Name         string `json:"@odata.id"`
 	Type         string `json:"@odata.type"`
 	ID           string `json:"id"`
-	UserName     string `json:"userName,omitempty"`     // not Graph's
+	UserName     string `json:"userName,omitempty"`     // a Rollcall extension
 	Availability string `json:"availability,omitempty"` // in encrypted content only
 	Activity     string `json:"activity,omitempty"`
 }
 
-// Moment is how Graph writes a time.
+// Moment formats Unix milliseconds as a Graph timestamp.
 func Moment(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.0000000Z")
 }
@@ -78,7 +78,8 @@ func changes(h *actors.HostedSubscription, updates []*actors.Update, names map[p
 	return body, len(c.Value), err
 }
 
-// change encodes the notification of one update. A nil lock leaves the state out.
+// change encodes the notification for one update. If lock is nil, the notification does not include the presence
+// itself.
 func change(h *actors.HostedSubscription, u *actors.Update, name string, lock *encrypter) (_ []byte, err error) {
 	id, _ := u.Publisher.GUID() // every target of a subscription has one
 	n := head(h)
@@ -94,7 +95,7 @@ func change(h *actors.HostedSubscription, u *actors.Update, name string, lock *e
 	return json.Marshal(n)
 }
 
-// Graph's lifecycle events that there are here.
+// The Graph lifecycle events that Rollcall sends.
 const (
 	reauthorize = "reauthorizationRequired"
 	removed     = "subscriptionRemoved"

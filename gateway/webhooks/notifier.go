@@ -16,21 +16,22 @@ import (
 	"rollcall/presence"
 )
 
-// Config of Notifier. All but Hosts and Near are required.
+// Config configures a Notifier. Actors, Panics, Log, Now and Registerer are required.
 type Config struct {
 	Actors     *actors.System
-	Hosts      []string      // of receivers whose addresses need not be public
-	Near       bool          // loopback addresses may be called, by plain http too: development mode
-	Usage      *usage.Ledger // nil: deliveries are not ranked
+	Hosts      []string      // receiver hosts that may have non-public addresses
+	Near       bool          // allow loopback addresses, also over plain HTTP; for development mode
+	Usage      *usage.Ledger // if nil, deliveries are left out of the usage statistics
 	Panics     *panics.Log
 	Log        *slog.Logger
 	Now        func() time.Time
 	Registerer prometheus.Registerer
-	// UserNames finds the names by which a resource calls users. Without it notifications have ids alone.
+	// UserNames returns the users that a subscription's resource refers to by name. If it is nil, notifications contain
+	// only ids.
 	UserNames func(tenant presence.TenantID, resource string) map[presence.UserID]string
 }
 
-// Notifier calls the receivers of the subscriptions that this node has. It is safe for concurrent use.
+// Notifier calls the receivers of the subscriptions hosted on this node. It is safe for concurrent use.
 type Notifier struct {
 	actors    *actors.System
 	addresses addressPolicy
@@ -52,7 +53,7 @@ type Notifier struct {
 	subscriptions map[actors.EndpointKey]*subscription
 }
 
-// New takes over the subscriptions that the actors have, and will have.
+// New returns a Notifier and registers it with c.Actors for all current and future subscriptions of this node.
 func New(c Config) *Notifier {
 	n := &Notifier{
 		actors: c.Actors, addresses: addressPolicy{near: c.Near}, panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
@@ -71,8 +72,8 @@ func New(c Config) *Notifier {
 	return n
 }
 
-// Close lets the calls under way end, which takes callTime at most, and begins none.
-// Unacknowledged changes are sent by the node that has the subscription next.
+// Close stops new calls and waits, for callTime at most, for those in progress. The next node to host a subscription
+// sends its unacknowledged changes.
 func (n *Notifier) Close() {
 	n.mu.Lock()
 	n.closed = true
@@ -82,7 +83,7 @@ func (n *Notifier) Close() {
 	n.client.CloseIdleConnections()
 }
 
-// take begins to tell of a subscription, or goes on with what has changed of it.
+// take starts delivering a subscription, or passes a newer version of it to the goroutine that already does.
 func (n *Notifier) take(s actors.HostedSubscription) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +95,7 @@ func (n *Notifier) take(s actors.HostedSubscription) {
 		k = newSubscription(n, s)
 		n.subscriptions[s.Key] = k
 		n.wg.Go(func() {
-			defer n.forget(k) // the next who asks for it begins anew
+			defer n.forget(k) // a later take starts a new goroutine
 			defer k.end()
 			defer n.panics.One("a subscription")
 			k.run()
@@ -105,13 +106,13 @@ func (n *Notifier) take(s actors.HostedSubscription) {
 		k.latest, k.taken = s, true
 		select {
 		case k.changed <- struct{}{}:
-		default: // it will look
+		default: // a signal is already pending
 		}
 	}
 }
 
-// release ends the calls for a subscription that another node tells of from here on. done
-// is called when none is under way.
+// release stops delivering a subscription that is moving to another node. It calls done, with the states that the
+// receiver has, once no call is in progress.
 func (n *Notifier) release(key actors.EndpointKey, done func([]presence.Known)) {
 	n.mu.Lock()
 	k := n.subscriptions[key]
@@ -126,7 +127,7 @@ func (n *Notifier) release(key actors.EndpointKey, done func([]presence.Known)) 
 	k.end()
 }
 
-// current is a subscription as it is stored now.
+// current returns a copy of the latest version of a subscription.
 func (n *Notifier) current(k *subscription) *actors.HostedSubscription {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -134,7 +135,7 @@ func (n *Notifier) current(k *subscription) *actors.HostedSubscription {
 	return &s
 }
 
-// leave lets a subscription end, unless the node was given its subscription once more meanwhile.
+// leave removes k and returns true, unless take has handed the subscription to this node again since the last call.
 func (n *Notifier) leave(k *subscription) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -146,8 +147,8 @@ func (n *Notifier) leave(k *subscription) bool {
 	return true
 }
 
-// forget tells the nodes that wait for the end of a subscription here what its receiver knows. A
-// subscription that has come back meanwhile begins anew.
+// forget cleans up after k's goroutine. It passes the receiver's known states to the nodes that wait to take over, and
+// restarts the subscription if it has returned to this node in the meantime.
 func (n *Notifier) forget(k *subscription) {
 	n.mu.Lock()
 	if n.subscriptions[k.key] == k {
@@ -164,7 +165,7 @@ func (n *Notifier) forget(k *subscription) {
 	}
 }
 
-// metrics of all receivers together.
+// metrics are totals over all receivers.
 type metrics struct {
 	sent, failed          prometheus.Counter
 	waiting, subscription prometheus.Gauge

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// EndRevoked deletes the subscriptions whose makers' tokens are revoked. It does not wait.
+// EndRevoked deletes, in the background, the subscriptions that were created with a token that is now revoked.
 func (n *Notifier) EndRevoked() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -17,7 +17,7 @@ func (n *Notifier) EndRevoked() {
 		if k.latest.Value != nil && n.revoked(&k.latest) {
 			select {
 			case k.changed <- struct{}{}:
-			default: // it will look
+			default: // a signal is already pending
 			}
 		}
 	}
@@ -31,7 +31,8 @@ func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
 	return ends(maker) || stored.LowerCaseMaker != "" && ends(presence.UserID{Tenant: maker.Tenant, MRI: stored.LowerCaseMaker})
 }
 
-// remove deletes the subscription and tells its maker. It is false if that must be tried again.
+// remove deletes the subscription and sends a subscriptionRemoved event. It returns false if the deletion failed and
+// must be retried.
 func (k *subscription) remove(s *actors.HostedSubscription) bool {
 	_, err := k.actors.Renew(k.ending, k.key.User, actors.Renewal{ID: s.ID, End: true})
 	if err != nil && !errors.Is(err, messages.ErrNotSubscribed) {

@@ -14,46 +14,46 @@ import (
 )
 
 const (
-	// checkEvery is how often it is looked whether the subscription is still this node's.
+	// checkEvery is the interval between checks that this node still hosts the subscription.
 	checkEvery = 10 * time.Second
-	// warnBefore the end of a subscription its maker is asked to renew it; before that of a
-	// short one when half of it is over.
+	// warnBefore is how long before its expiry a subscription gets a reauthorizationRequired event. A short
+	// subscription gets it halfway through its lifetime.
 	warnBefore = 15 * time.Minute
 )
 
-// subscription tells the receiver of one. All but key, changed and what Notifier.mu
-// guards belongs to the goroutine of run.
+// subscription delivers the notifications of one Graph subscription. Only the goroutine of run uses its fields, except
+// for key, changed and the fields guarded by Notifier.mu.
 type subscription struct {
 	*Notifier
 	key     actors.EndpointKey
-	changed chan struct{} // latest has
+	changed chan struct{} // signals that latest has changed or was revoked
 	meter   usage.Meter
 
 	latest   actors.HostedSubscription // guarded by Notifier.mu
-	taken    bool                      // since the last check; guarded by Notifier.mu
-	released []func([]presence.Known)  // called at the end; guarded by Notifier.mu
-	failure  failure                   // written by run with Notifier.mu held, so run may read it without
+	taken    bool                      // take was called since the last leave; guarded by Notifier.mu
+	released []func([]presence.Known)  // callbacks from release, called by forget; guarded by Notifier.mu
+	failure  failure                   // run writes it with Notifier.mu held, and may read it without the lock
 
-	ending   context.Context // over when another node takes the subscription, and when the Notifier closes
+	ending   context.Context // canceled when another node takes over or the Notifier closes
 	end      context.CancelFunc
-	fresh    bool   // no other node can have told of it
-	url      string // of the receiver
-	host     string // of url
-	bodySize int    // the most bytes of a call to url
-	reported bool   // the log has a warning about failure
+	fresh    bool   // newly created, so no other node has sent notifications for it
+	url      string // the receiver's URL
+	host     string // host and port of url
+	bodySize int    // maximum body size of a call to url, in bytes
+	reported bool   // a warning about the current failure has been logged
 	targets  []presence.UserID
 	names    map[presence.UserID]string // nil before the first notification
 	known    map[presence.UserID]knownState
-	waiting  int       // notifications that the receiver has not taken
-	expires  int64     // unix ms, as it was seen last
-	warnAt   time.Time // before that
-	warned   int64     // the end that its maker was warned of
+	waiting  int       // notifications that the receiver has not accepted yet
+	expires  int64     // the expiry that check saw last, in Unix ms
+	warnAt   time.Time // when to send reauthorizationRequired
+	warned   int64     // the expiry for which reauthorizationRequired was sent
 }
 
-// knownState is what the receiver has of a user.
+// knownState is the last state of a user that the receiver is known to have.
 type knownState struct {
 	presence.Known
-	certain bool // and of nothing else since
+	certain bool // false if the receiver may have received another state since
 }
 
 func newSubscription(h *Notifier, s actors.HostedSubscription) *subscription {
@@ -74,12 +74,12 @@ func newSubscription(h *Notifier, s actors.HostedSubscription) *subscription {
 	return k
 }
 
-// run connects to the endpoint, as often as it must, until the subscription is over or
-// another node's.
+// run attaches to the subscription's endpoint, and reattaches with backoff, until the subscription ends or moves to
+// another node.
 func (k *subscription) run() {
 	k.metrics.subscription.Inc()
 	defer k.metrics.subscription.Dec()
-	k.slots.acquire(k.host) // keeps in mind whether it answers
+	k.slots.acquire(k.host) // keeps the receiver's state alive between calls
 	defer func() { k.slots.release(k.host) }()
 	defer k.clearFailure()
 	if k.usage != nil {
@@ -101,22 +101,23 @@ func (k *subscription) run() {
 	}
 }
 
-// takeOver waits until no other node calls the receiver, and goes on from what it was told.
+// takeOver waits until the previous node has stopped calling the receiver, and adopts that node's record of the
+// receiver's states.
 func (k *subscription) takeOver() {
 	if k.fresh {
 		return
 	}
 	all := k.actors.TakeOverSubscription(k.ending, k.key)
 	if len(all) != len(k.targets) {
-		return // no other node has told of it
+		return // no other node had a record
 	}
 	for i, x := range all {
 		k.known[k.targets[i]] = knownState{x, x.Availability != presence.PresenceUnknown}
 	}
 }
 
-// allKnown is what the receiver knows by target, for the node that goes on. A state that is not
-// certain is unknown.
+// allKnown returns the receiver's known state of each target, for the node that takes over. An uncertain state is
+// returned as PresenceUnknown.
 func (k *subscription) allKnown() []presence.Known {
 	all := make([]presence.Known, len(k.targets))
 	for i, u := range k.targets {
@@ -128,13 +129,13 @@ func (k *subscription) allKnown() []presence.Known {
 	return all
 }
 
-// connect tells the receiver as long as one connection to the endpoint lasts. It is true when
-// there is nothing more to do here.
+// connect attaches to the endpoint and delivers notifications until that connection ends. It reports whether this node
+// is finished with the subscription.
 func (k *subscription) connect() (over bool) {
 	ctx, cancel := context.WithTimeout(k.ending, actors.RequestTimeout)
 	defer cancel()
 	if !k.actors.Hosts(k.key.User) {
-		_, err := k.actors.Subscriptions(ctx, k.key.User) // whose node sees to it that they are told
+		_, err := k.actors.Subscriptions(ctx, k.key.User) // the request makes the user's new node resume the subscriptions
 		return err == nil
 	}
 	l := newEndpointConn(k.now)
@@ -144,13 +145,13 @@ func (k *subscription) connect() (over bool) {
 	}
 	link, err := k.actors.Attach(ctx, actors.Attach{Key: k.key, Device: presence.App, Have: have, Conn: l})
 	if err != nil {
-		k.log.Debug("a subscription could not be attended to", "subscription", k.key.ID, "reason", err)
+		k.log.Debug("could not attach a subscription to its endpoint", "subscription", k.key.ID, "reason", err)
 		return false
 	}
 	return k.serve(l, link)
 }
 
-// serve is the life of one connection.
+// serve delivers the batches of one endpoint connection and runs the periodic checks.
 func (k *subscription) serve(l *endpointConn, link *actors.Link) (over bool) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -158,7 +159,7 @@ func (k *subscription) serve(l *endpointConn, link *actors.Link) (over bool) {
 		select {
 		case b := <-l.next:
 			if k.deliverBatch(b) {
-				l.clear() // another try of the same
+				l.clear() // drop a retry of the batch just delivered
 				if link.Ack(b.seq) != nil {
 					link.Closed()
 					return false
@@ -187,7 +188,7 @@ func (k *subscription) serve(l *endpointConn, link *actors.Link) (over bool) {
 	}
 }
 
-// endEndpoint ends the endpoint for good.
+// endEndpoint removes the subscription's endpoint permanently. It always returns true.
 func (k *subscription) endEndpoint(link *actors.Link) bool {
 	if link.Bye(0) != nil {
 		link.Closed()
@@ -195,7 +196,8 @@ func (k *subscription) endEndpoint(link *actors.Link) bool {
 	return true
 }
 
-// check does what time asks for and says when to check again.
+// check handles revocation, expiry and the renewal reminder. It returns the time until the next check, and whether the
+// subscription has ended.
 func (k *subscription) check() (again time.Duration, over bool) {
 	s, now := k.current(k), k.now()
 	if s.Value == nil {
@@ -205,7 +207,7 @@ func (k *subscription) check() (again time.Duration, over bool) {
 		return checkEvery, k.remove(s)
 	}
 	k.follow(s)
-	if s.Expires != k.expires { // it is new, or was renewed
+	if s.Expires != k.expires { // the subscription is new or was renewed
 		k.expires = s.Expires
 		end := time.UnixMilli(s.Expires)
 		k.warnAt = end.Add(-min(warnBefore, end.Sub(now)/2))

@@ -5,15 +5,14 @@ import (
 	"sync"
 )
 
-// Buffers come in a few sizes, so that a connection with one small frame to
-// send does not hold what a backlog needs, and the pools stay useful to all.
+// Buffers are pooled in a few size classes, so that a connection with one small frame to send does not hold a large
+// buffer.
 var (
 	bufferSizes = [...]int{1 << 10, 4 << 10, 16 << 10, 64 << 10, 256<<10 + 4<<10}
 	bufferPools [len(bufferSizes)]sync.Pool
 )
 
-// readSize is the buffer for one read: large enough that a message at the
-// default limit seldom needs more than two.
+// readSize is the buffer size for one read. A message of the default maximum size rarely needs more than two reads.
 const readSize = 16 << 10
 
 // getBuffer returns an empty buffer with room for at least n bytes.
@@ -28,12 +27,11 @@ func getBuffer(n int) *[]byte {
 		b := make([]byte, 0, size)
 		return &b
 	}
-	b := make([]byte, 0, 1<<bits.Len(uint(n-1))) // doubling: growth costs no more than what is queued
+	b := make([]byte, 0, 1<<bits.Len(uint(n-1))) // round up to a power of two, so that growth has amortized linear cost
 	return &b
 }
 
-// putBuffer takes back a buffer nobody uses any more. Odd sizes are left to
-// the garbage collector.
+// putBuffer returns a buffer to its pool. A buffer that fits no size class is left to the garbage collector.
 func putBuffer(b *[]byte) {
 	for i, size := range bufferSizes {
 		if cap(*b) == size {

@@ -28,27 +28,23 @@ const (
 )
 
 var (
-	// ErrSlow says that the peer reads too slowly: what was to be queued would
-	// exceed OutboxLimit and was not queued. The connection still works.
+	// ErrSlow means that data was not queued because it would exceed OutboxLimit. The connection is still usable.
 	ErrSlow = errors.New("wsconn: outbox is full, the peer reads too slowly")
-	// ErrClosed says that the connection is closing or closed and nothing more
-	// can be queued.
+	// ErrClosed means that the connection is closing or closed, so nothing more can be queued.
 	ErrClosed = errors.New("wsconn: connection is closed")
-	// ErrWriteTimeout is the cause of an end by WriteTimeout: the peer took
-	// nothing from a socket that was full.
+	// ErrWriteTimeout is the cause of a close when the peer did not read from a full socket within WriteTimeout.
 	ErrWriteTimeout = errors.New("wsconn: peer read nothing within the write timeout")
-	// ErrPanic is the cause of an end by a panic: of the callback, or over what the
-	// peer has sent.
+	// ErrPanic is the cause of a close after a panic in a callback or in the handling of the connection's data.
 	ErrPanic = errors.New("wsconn: a panic")
 )
 
-// CloseError says why a connection ended. The first reason wins: a Close of
-// ours that the peer answers keeps our code.
+// CloseError describes why a connection ended. It holds the first reason: if the server closes and the peer replies,
+// Code is the server's.
 type CloseError struct {
 	Code   uint16
 	Reason string
 	ByPeer bool  // the peer sent the first close frame
-	Cause  error // what lies behind an abnormal end or a failed callback; may be nil
+	Cause  error // the error behind an abnormal close or a failed callback; may be nil
 }
 
 func (e *CloseError) Error() string {
@@ -69,8 +65,7 @@ func (e *CloseError) Error() string {
 	return text
 }
 
-// Unwrap gives the cause, so that errors.Is finds ErrWriteTimeout, ErrPanic,
-// io.EOF or the callback's own error.
+// Unwrap returns the cause, so that errors.Is finds ErrWriteTimeout, ErrPanic, io.EOF or the callback's own error.
 func (e *CloseError) Unwrap() error { return e.Cause }
 
 func violation(code uint16, reason string) *CloseError {
@@ -90,11 +85,11 @@ func sendable(code uint16) bool {
 	return code >= 1000 && code <= 1003
 }
 
-// maxReason is what a control frame leaves beside the code.
+// maxReason is the maximum length of a close reason: a control frame's payload minus the two-byte code.
 const maxReason = ws.MaxControlFramePayloadSize - 2
 
-// closeBody is the body of the close frame for e. The peer's own code is
-// returned to it without the reason.
+// closeBody returns the payload of the close frame for e. If the peer closed first, its code is echoed without the
+// reason.
 func closeBody(e *CloseError) []byte {
 	if !sendable(e.Code) {
 		return nil
@@ -114,13 +109,11 @@ func closeBody(e *CloseError) []byte {
 	return append(body, reason...)
 }
 
-// Close begins the close handshake and returns at once. The close frame goes
-// out behind what is already queued; the peer has 2 s to answer, then the TCP
-// connection is closed. Only the first call counts; later calls and calls
-// after the peer's own close do nothing. A code that must not be sent, such as
-// 1005, gives a close frame without a code; the reason is cut at 123 bytes.
+// Close starts the close handshake and returns at once. The close frame is sent after the queued data. The peer has 2 s
+// to reply, then the TCP connection is closed. Close does nothing if either side has already closed. A code that must
+// not be sent, such as 1005, results in a close frame without a code. The reason is truncated to 123 bytes.
 //
-// A connection that was never served is closed the same way.
+// Close also works on a connection for which Serve or Start was never called.
 func (c *Conn) Close(code uint16, reason string) {
 	c.beginClose(&CloseError{Code: code, Reason: reason})
 	if c.claim() {
@@ -146,14 +139,15 @@ func (c *Conn) queueClose(why *CloseError) bool {
 	c.why = why
 	body := closeBody(why)
 	if c.room(len(body)+maxHeader, true) == nil {
-		_ = c.putFrame(ws.OpClose, body) // the socket has failed then
+		_ = c.putFrame(ws.OpClose, body) // an error means that the socket has already failed
 	}
 	c.sealed.Store(true)
 	c.endWithin(c.closeWait)
 	return true
 }
 
-// settle records why the reading ended when no close frame says so.
+// settle records readErr, or an earlier write error, as the cause of an abnormal close, unless a close reason is
+// already set.
 func (c *Conn) settle(readErr error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

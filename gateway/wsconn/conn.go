@@ -14,37 +14,34 @@ import (
 	"rollcall/internal/inbound"
 )
 
-// Conn is one WebSocket connection, server side. Its methods may be called by
-// any goroutine at any time, also from within the callback and after the end;
-// none of them but Serve waits for the peer.
+// Conn is the server side of a WebSocket connection. Its methods may be called from any goroutine at any time,
+// including from a callback and after the connection has ended. Only Serve waits for the peer.
 type Conn struct {
 	socket
 	polled
-	heard       atomic.Int64 // monotonic instant of the last whole frame
+	heard       atomic.Int64 // monotonic time at which the last complete frame arrived
 	dec         decoder
 	cfg         *Config
 	onMessage   func(op Op, payload []byte) error
 	onEnd       func(error)          // may be nil
 	onControl   func(size int) error // may be nil
-	early       []byte               // came with the handshake; nil: nothing, nor can TLS hold any
+	early       []byte               // bytes read along with the handshake; never nil at first with TLS, which may have buffered more
 	subprotocol string
 	why         *CloseError // set once, under mu
-	served      bool        // under mu
-	ponged      bool        // touched by consume only
-	stopped     bool        // take has answered false
-	readErr     error       // of the turn that ended the reading
+	served      bool        // a reader has claimed the connection; guarded by mu
+	ponged      bool        // a pong is queued and needs a flush; used only by the reader
+	stopped     bool        // take has returned false, so reading is over
+	readErr     error       // the error that ended reading
 }
 
-// Serve reads until the connection ends, calls onMessage for every whole
-// message, one at a time and in order, and answers pings and the close
-// handshake by itself. It returns a *CloseError, never nil, after the last
-// callback, when the socket is closed and the drain goroutine has ended. A
-// second call only waits for the end. The callback must not wait for Done.
+// Serve reads until the connection ends. It calls onMessage for each complete message, one at a time and in order, and
+// handles pings and the close handshake itself. It returns a *CloseError, never nil, once the last callback has
+// returned, the socket is closed and the drain goroutine has exited. A second call only waits for the end. The callback
+// must not wait for Done.
 //
-// payload is only valid during the call. An error from onMessage closes the
-// connection: with its code if it is a *CloseError, else with 1011. A panic is
-// recovered, counted (Config.Panics), logged without its value, and closes
-// with 1011. After Close no more messages are handed over.
+// payload is valid only during the call. An error from onMessage closes the connection, with the error's code if it is
+// a *CloseError and with 1011 otherwise. A panic is recovered, counted in Config.Panics and logged without its value,
+// and closes the connection with 1011. No messages are delivered after Close.
 func (c *Conn) Serve(onMessage func(op Op, payload []byte) error) error {
 	if c.claim() {
 		c.begin(onMessage, nil)
@@ -53,13 +50,14 @@ func (c *Conn) Serve(onMessage func(op Op, payload []byte) error) error {
 	return c.why
 }
 
-// Start is Serve without a goroutine that waits. onEnd gets what Serve returns.
+// Start is like Serve but returns at once. When the connection ends, onEnd is called with the error that Serve would
+// return.
 func (c *Conn) Start(onMessage func(op Op, payload []byte) error, onEnd func(error)) {
 	if c.claim() {
 		c.begin(onMessage, onEnd)
 		return
 	}
-	go func() { // it was closed before
+	go func() { // Close was called first and has already started a reader
 		defer c.caught()
 		<-c.Done()
 		onEnd(c.why)
@@ -76,7 +74,7 @@ func (c *Conn) begin(onMessage func(op Op, payload []byte) error, onEnd func(err
 // Closing reports whether either side has begun to end the connection.
 func (c *Conn) Closing() bool { return c.sealed.Load() }
 
-// claim reports true to the one caller that shall read.
+// claim returns true to its first caller only, who must then read the connection.
 func (c *Conn) claim() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,11 +83,12 @@ func (c *Conn) claim() bool {
 	return first
 }
 
-// run is the goroutine of a connection that is ending, or that the poller cannot wait for.
+// run reads the connection in its own goroutine until it ends. It is used for a connection that is closing or cannot be
+// polled.
 func (c *Conn) run() {
 	defer c.finish()
 	defer c.caught()
-	defer func() { // also after runtime.Goexit
+	defer func() { // deferred so that it also runs after runtime.Goexit
 		if c.stopped {
 			c.linger()
 		}
@@ -112,10 +111,10 @@ func (c *Conn) finish() {
 func (c *Conn) takeEarly() bool {
 	early := c.early
 	c.early = nil
-	return early == nil || c.take(early) && c.takeRead(nil) // TLS may have read ahead
+	return early == nil || c.take(early) && c.takeRead(nil) // TLS may have buffered more input
 }
 
-// takeRead is take for what the socket has read.
+// takeRead decrypts a chunk read from the socket, if TLS is in use, and passes it to take.
 func (c *Conn) takeRead(chunk []byte) (more bool) {
 	defer c.caught()
 	more, c.readErr = c.decrypt(chunk, c.take)
@@ -124,10 +123,10 @@ func (c *Conn) takeRead(chunk []byte) (more bool) {
 
 var errGoexit = errors.New("wsconn: callback ended its goroutine")
 
-// take is consume, and the boundary at which a panic ends: of the callback, or over what the peer has sent.
+// take calls consume, and closes the connection if the decoder or a callback panics or exits its goroutine.
 func (c *Conn) take(chunk []byte) (more bool) {
 	defer func() {
-		if c.stopped = !more; c.stopped { // every other reason has been given by now
+		if c.stopped = !more; c.stopped { // has an effect only after Goexit; in all other cases the close has already begun
 			c.beginClose(closing(errGoexit))
 		}
 	}()
@@ -135,11 +134,10 @@ func (c *Conn) take(chunk []byte) (more bool) {
 	return c.consume(chunk)
 }
 
-// consume feeds the decoder and answers false when there is nothing more to
-// read.
+// consume feeds chunk to the decoder. It returns false if reading should stop.
 func (c *Conn) consume(chunk []byte) bool {
 	frames, err := c.dec.feed(chunk, c)
-	if frames > 0 { // a fragment reaches neither message nor control
+	if frames > 0 { // fragments count too, although they trigger no callback
 		c.heard.Store(monotonic())
 	}
 	if c.ponged {
@@ -153,21 +151,21 @@ func (c *Conn) consume(chunk []byte) bool {
 	return false
 }
 
-// closing is what to close with after err.
+// closing converts an error from the decoder or a callback to a CloseError.
 func closing(err error) *CloseError {
 	var own *CloseError
 	switch {
 	case !errors.As(err, &own):
 		return &CloseError{Code: CodeInternal, Reason: "internal error", Cause: err}
-	case own == nil: // a nil pointer in an error: the callback's mistake
+	case own == nil: // the callback mistakenly returned a nil *CloseError as a non-nil error
 		return &CloseError{Code: CodeInternal, Reason: "internal error"}
-	case error(own) == err: //nolint:errorlint // is it the error itself, not one wrapped in it
+	case error(own) == err: //nolint:errorlint // tests for the error itself, not a wrapped one
 		return own
 	}
 	return &CloseError{Code: own.Code, Reason: own.Reason, Cause: err}
 }
 
-// caught is deferred where a panic is the end of this connection.
+// caught recovers a panic and closes the connection. It must be called with defer.
 func (c *Conn) caught() {
 	if v := recover(); v != nil {
 		c.cfg.panics.Add(1)
@@ -176,7 +174,7 @@ func (c *Conn) caught() {
 	}
 }
 
-// message calls back.
+// message passes a complete message to onMessage, unless the connection is closing.
 func (c *Conn) message(op Op, payload []byte) error {
 	c.heard.Store(monotonic())
 	if c.sealed.Load() {
@@ -185,8 +183,8 @@ func (c *Conn) message(op Op, payload []byte) error {
 	return c.onMessage(op, payload)
 }
 
-// logPanic leaves out the value, which may be what a user wrote, unless it is
-// the runtime's own text.
+// logPanic logs a recovered panic. Except for runtime errors it logs only the value's type, since the value may contain
+// user data.
 func logPanic(v any) {
 	what := fmt.Sprintf("%T", v)
 	if bug, ok := v.(runtime.Error); ok {
@@ -205,20 +203,19 @@ func (c *Conn) control(op ws.OpCode, payload []byte) error {
 			return err
 		}
 	}
-	if op == ws.OpPing && c.queue(ws.OpPong, payload) == nil { // a peer that reads no pongs loses them
+	if op == ws.OpPing && c.queue(ws.OpPong, payload) == nil { // the pong is dropped if the outbox is full
 		c.ponged = true
 	}
 	return nil
 }
 
-// OnControl sets a function that is called with the payload's size for every ping and pong of the
-// peer, in order with the messages. Its error closes the connection as that of onMessage does.
-// OnControl must be called before Serve or Start.
+// OnControl sets a function that is called with the payload size of each ping and pong from the peer, in order with the
+// messages. An error from it closes the connection, like an error from onMessage. OnControl must be called before Serve
+// or Start.
 func (c *Conn) OnControl(f func(size int) error) { c.onControl = f }
 
-// Queue frames payload and copies it behind what is queued already; the caller
-// may reuse payload at once. It never writes. It returns ErrSlow when
-// OutboxLimit would be exceeded and ErrClosed when the connection ends.
+// Queue appends payload to the outbox as one frame, without writing to the socket. The caller may reuse payload at
+// once. Queue returns ErrSlow if OutboxLimit would be exceeded, and ErrClosed if the connection is closing.
 func (c *Conn) Queue(op Op, payload []byte) error {
 	return c.queue(ws.OpCode(op), payload)
 }
@@ -232,14 +229,14 @@ func (c *Conn) queue(op ws.OpCode, payload []byte) error {
 	return c.putFrame(op, payload)
 }
 
-// putFrame is called with mu held, after room.
+// putFrame appends a frame to the outbox. The caller holds mu and has called room.
 func (c *Conn) putFrame(op ws.OpCode, payload []byte) error {
 	from := len(*c.out)
 	*c.out = appendFrame(*c.out, op, payload)
 	return c.encrypt(from)
 }
 
-// Send is Queue and Flush.
+// Send calls Queue and then Flush.
 func (c *Conn) Send(op Op, payload []byte) error {
 	if err := c.Queue(op, payload); err != nil {
 		return err
@@ -248,23 +245,21 @@ func (c *Conn) Send(op Op, payload []byte) error {
 	return nil
 }
 
-// Ping sends an empty ping. It is left out when the outbox is full: the peer
-// has enough to answer to.
+// Ping sends an empty ping, unless the outbox is full.
 func (c *Conn) Ping() {
 	if c.queue(ws.OpPing, nil) == nil {
 		c.flush()
 	}
 }
 
-// LastHeard is when the last whole frame of any kind came in, at first the
-// time of the handshake. It carries a monotonic reading, so that differences
-// are right across clock changes.
+// LastHeard returns when the last complete frame of any kind arrived, or the time of the handshake if none has. The
+// result has a monotonic reading, so it is not affected by wall clock changes.
 func (c *Conn) LastHeard() time.Time {
 	return started.Add(time.Duration(c.heard.Load()))
 }
 
-// Subprotocol is the agreed subprotocol, empty when none was.
+// Subprotocol returns the negotiated subprotocol, or "" if there is none.
 func (c *Conn) Subprotocol() string { return c.subprotocol }
 
-// Socket returns the socket below the connection, which knows when data last arrived.
+// Socket returns the underlying socket, which can report when data last arrived.
 func (c *Conn) Socket() inbound.Socket { return inbound.RawSocket(c.rc) }

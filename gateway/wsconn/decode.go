@@ -16,15 +16,14 @@ const (
 	Binary Op = Op(ws.OpBinary)
 )
 
-// sink takes what the decoder finds. Payloads are only valid during the call.
+// sink receives the decoder's messages and control frames. A payload is valid only during the call.
 type sink interface {
 	message(op Op, payload []byte) error
 	control(op ws.OpCode, payload []byte) error
 }
 
-// decoder turns the bytes of one client into messages. It does no I/O. It
-// never holds more than one incomplete frame and one incomplete message, both
-// within maxMessage, and only bytes that really arrived.
+// decoder parses a client's byte stream into messages. It does no I/O. It buffers at most one incomplete frame and one
+// incomplete message, each within maxMessage, and never allocates for a length that the client has only announced.
 type decoder struct {
 	maxMessage   int32
 	maxFragments int32
@@ -70,8 +69,7 @@ func (d *decoder) feed(chunk []byte, to sink) (frames int, err error) {
 	return frames, nil
 }
 
-// frame handles the frame at the start of b and returns its size, or 0 when it
-// is not complete yet.
+// frame handles the frame at the start of b and returns its size, or 0 if the frame is incomplete.
 func (d *decoder) frame(b []byte, to sink) (int, error) {
 	h, head, err := d.header(b)
 	if err != nil || head == 0 {
@@ -90,9 +88,8 @@ func (d *decoder) frame(b []byte, to sink) (int, error) {
 	return size, d.data(h, payload, to)
 }
 
-// header reads the header without the mask and refuses what the protocol or
-// the limits forbid as soon as the bytes that show it are there. A size of 0
-// asks for more bytes.
+// header parses a frame header, excluding the mask. It rejects a violation of the protocol or the limits without
+// waiting for the payload. A size of 0 means that more bytes are needed.
 func (d *decoder) header(b []byte) (h ws.Header, size int, err error) {
 	if len(b) < 2 {
 		return h, 0, nil
@@ -117,7 +114,7 @@ func (d *decoder) header(b []byte) (h ws.Header, size int, err error) {
 	return h, size, d.checkLimits(h)
 }
 
-// length reads the payload length and the size of the header that holds it.
+// length returns the payload length and the header size, or a size of 0 if b is too short.
 func length(b []byte) (n int64, size int, err error) {
 	switch short := b[1] & 127; {
 	case short < 126:
@@ -172,7 +169,7 @@ func (d *decoder) data(h ws.Header, payload []byte, to sink) error {
 	return to.message(Op(op), payload)
 }
 
-// closeOf reads the body of a peer's close frame.
+// closeOf parses the payload of a peer's close frame.
 func closeOf(body []byte) *CloseError {
 	switch {
 	case len(body) == 0:

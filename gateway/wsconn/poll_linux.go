@@ -12,8 +12,8 @@ import (
 	"rollcall/internal/rawsocket"
 )
 
-// pollable returns the descriptor of a plain socket. A tls.Conn has
-// none: its bytes must pass through the cipher.
+// pollable returns the descriptor of a plain socket, or nil if nc has none. A tls.Conn has none, because its bytes must
+// be encrypted first.
 func pollable(nc net.Conn) syscall.RawConn {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
@@ -26,7 +26,7 @@ func pollable(nc net.Conn) syscall.RawConn {
 	return rc
 }
 
-// tryNow is one read or write that does not block. The caller keeps the descriptor open.
+// tryNow performs one non-blocking read or write, retrying on EINTR. The caller must keep the descriptor open.
 func tryNow(fd int32, call func(uintptr, []byte) (int, error), b []byte) (int, error) {
 	for {
 		if n, err := call(uintptr(fd), b); !errors.Is(err, unix.EINTR) {
@@ -35,8 +35,8 @@ func tryNow(fd int32, call func(uintptr, []byte) (int, error), b []byte) (int, e
 	}
 }
 
-// writeNow writes what the kernel takes without waiting and returns how much
-// that was. A full socket is not an error.
+// writeNow writes as much of b as the kernel accepts without blocking, and returns that count. A full socket is not an
+// error.
 func writeNow(fd int32, b []byte) (int, error) {
 	n, err := tryNow(fd, rawsocket.Write, b)
 	if errors.Is(err, unix.EAGAIN) {
@@ -45,7 +45,7 @@ func writeNow(fd int32, b []byte) (int, error) {
 	return n, err
 }
 
-// readNow reads what is there. An empty socket is not an error.
+// readNow reads the available bytes without blocking. An empty socket is not an error.
 func readNow(fd int32, b []byte) (int, error) {
 	n, err := tryNow(fd, rawsocket.Read, b)
 	if errors.Is(err, unix.EAGAIN) {
@@ -54,7 +54,7 @@ func readNow(fd int32, b []byte) (int, error) {
 	return n, readError(n, err)
 }
 
-// readSocket is read below the socket's cipher.
+// readSocket is like read, but passes on the raw bytes without decrypting them.
 func (s *socket) readSocket(on func(chunk []byte) bool) error {
 	if s.rc == nil {
 		return s.readBlocking(on)
@@ -71,9 +71,8 @@ func (s *socket) readSocket(on func(chunk []byte) bool) error {
 	return err
 }
 
-// readReady reads until the socket is empty (false), or for good (true). It
-// does not take a short read for an empty socket: a FIN that came together
-// with the last bytes raises no second event.
+// readReady reads until the socket is empty and returns false, or until reading is over and returns true. It keeps
+// reading after a short read, because a FIN that arrived with the last bytes raises no second event.
 func (s *socket) readReady(fd uintptr, on func(chunk []byte) bool) (bool, error) {
 	buf := getBuffer(readSize)
 	defer putBuffer(buf)
@@ -94,7 +93,7 @@ func (s *socket) readReady(fd uintptr, on func(chunk []byte) bool) (bool, error)
 	}
 }
 
-// readError makes the outcome of one read a plain error.
+// readError returns err, or io.EOF if a read returned 0 bytes without an error.
 func readError(n int, err error) error {
 	if err == nil && n == 0 {
 		return io.EOF
@@ -102,7 +101,7 @@ func readError(n int, err error) error {
 	return err
 }
 
-// sinceAck is how long ago the peer has acknowledged something; 0 if that is not known.
+// sinceAck returns the time since the peer's last TCP acknowledgement, or 0 if it is unknown.
 func sinceAck(nc net.Conn) (since time.Duration) {
 	rc := pollable(nc)
 	if rc == nil {

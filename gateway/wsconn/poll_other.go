@@ -10,10 +10,10 @@ import (
 
 func pollable(net.Conn) syscall.RawConn { return nil }
 
-// writeNow takes nothing, so that every flush goes through the drain goroutine.
+// writeNow writes nothing, so that every flush goes through the drain goroutine.
 func writeNow(int32, []byte) (int, error) { return 0, nil }
 
-// Each connection waits by itself.
+// There is no poller on this platform: each connection has its own reading goroutine.
 type (
 	pollers struct{}
 	polled  struct{}

@@ -11,15 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollers has a Config's poller while there are connections: the last one to leave ends it.
+// pollers owns the poller of a Config. It starts the poller for the first connection and stops it when the last one is
+// removed.
 type pollers struct {
 	mu      sync.Mutex
 	current *poller
 	lastID  int32
 }
 
-// poller waits for the input of many connections, which so need no goroutine each. Its epoll set is itself
-// waited for by Go's, and takes no thread.
+// poller waits for input on many connections with one epoll set, so that they need no goroutine each. The Go runtime's
+// network poller waits on that set, so no thread is blocked.
 type poller struct {
 	fd      int
 	file    *os.File
@@ -27,17 +28,17 @@ type poller struct {
 	workers workerPool
 }
 
-// polled is a connection's place in the poller. The flags are guarded by the connection's mu.
+// polled is the poller's state for one connection. The flags are guarded by the connection's mu.
 type polled struct {
 	poller *poller
-	next   *Conn // in the workers' queue
+	next   *Conn // next connection in the workers' queue
 	id     int32
-	busy   bool // it is queued, has its turn, or has left for good
-	again  bool // something has happened since its turn began
+	busy   bool // the connection is queued, is being read by a worker, or has left the poller
+	again  bool // another event arrived while it was busy
 	hungUp bool
 }
 
-// add reports false where the connection has to wait by itself.
+// add registers c with the poller. If it returns false, c needs its own reading goroutine.
 func (ps *pollers) add(c *Conn) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -50,7 +51,7 @@ func (ps *pollers) add(c *Conn) bool {
 	}
 	c.poller, c.id, p.conns[ps.lastID] = p, ps.lastID, c
 	err := errors.ErrUnsupported
-	_ = c.rc.Control(func(fd uintptr) { // err stays; closing the socket takes it out of the set
+	_ = c.rc.Control(func(fd uintptr) { // if Control fails, err stays set; closing the socket removes it from the epoll set
 		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET, Fd: c.id}
 		err = unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, int(fd), &event)
 	})
@@ -63,7 +64,8 @@ func (ps *pollers) add(c *Conn) bool {
 	return err == nil
 }
 
-// remove is called outside the workers, and waits for the goroutines that it ends.
+// remove unregisters c. After the last connection it stops the poller and waits for the workers, so a worker must not
+// call it.
 func (ps *pollers) remove(c *Conn) {
 	p := c.poller
 	if p == nil {
@@ -77,7 +79,7 @@ func (ps *pollers) remove(c *Conn) {
 	}
 	ps.mu.Unlock()
 	if last {
-		_ = p.file.Close() // nothing was written
+		_ = p.file.Close() // no data can be lost by closing an epoll set
 		p.workers.close()
 	}
 }
@@ -90,7 +92,7 @@ func (ps *pollers) start() error {
 	err = unix.SetNonblock(fd, true)
 	p := &poller{fd: fd, file: os.NewFile(uintptr(fd), "epoll"), conns: map[int32]*Conn{}}
 	rc, rawErr := p.file.SyscallConn()
-	// A file that Go does not poll refuses deadlines.
+	// SetReadDeadline fails if the Go runtime cannot poll the file.
 	if err := errors.Join(err, rawErr, p.file.SetReadDeadline(time.Time{})); err != nil {
 		return errors.Join(err, p.file.Close())
 	}
@@ -100,11 +102,11 @@ func (ps *pollers) start() error {
 	return nil
 }
 
-// wait wakes connections until the set is closed.
+// wait dispatches epoll events to their connections until the epoll set is closed.
 func (ps *pollers) wait(p *poller, set syscall.RawConn) {
 	events := make([]unix.EpollEvent, 256)
-	_ = set.Read(func(fd uintptr) bool { // its error is the close
-		for { // without a timeout the call is not interrupted
+	_ = set.Read(func(fd uintptr) bool { // fails when the set is closed, which ends the wait
+		for { // with a zero timeout the call never blocks or returns EINTR
 			n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
 			if errno != 0 {
 				return false
@@ -130,7 +132,7 @@ func (ps *pollers) dispatch(p *poller, events []unix.EpollEvent) {
 	}
 }
 
-// wake gives the connection a turn, or another one. The caller holds mu.
+// wake queues the connection for a worker or, if it is busy, marks it to be queued again. The caller holds mu.
 func (c *Conn) wake() {
 	if c.again = c.busy; !c.busy {
 		c.busy = true
@@ -138,9 +140,10 @@ func (c *Conn) wake() {
 	}
 }
 
-// turn takes in one buffer of what has come. A connection that is ending gets a goroutine for the rest of its life.
+// turn runs on a worker and handles one buffer of the connection's input. If the connection is ending, turn hands it
+// over to a goroutine of its own.
 func (c *Conn) turn() {
-	rest := false // of the input waits
+	rest := false // more input may be waiting
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -155,7 +158,7 @@ func (c *Conn) turn() {
 	}
 	buf := getBuffer(readSize)
 	defer putBuffer(buf)
-	n, err := readNow(c.fd, (*buf)[:readSize]) // the socket is closed by run, which follows the last turn
+	n, err := readNow(c.fd, (*buf)[:readSize]) // fd is still open: only run closes it, after the last turn
 	c.readErr = err
 	rest = n > 0 && c.takeRead((*buf)[:n]) && n == readSize
 }

@@ -12,39 +12,38 @@ import (
 	"time"
 )
 
-// socket is what Conn and Stream share: the outbox, its flushing, and an end
-// that waits for everything the socket started.
+// socket is the part common to Conn and Stream: the outbox, flushing, and a shutdown that waits for the socket's
+// goroutines.
 type socket struct {
 	nc           net.Conn
 	rc           syscall.RawConn // nil when the descriptor cannot be polled
-	cipher       *cipherConn     // nil unless TLS lies between the outbox and nc
+	cipher       *cipherConn     // set if the socket applies TLS itself, between the outbox and nc
 	panics       *atomic.Uint64
 	limit        int
 	writeTimeout time.Duration
 	closeWait    time.Duration
-	endBy        atomic.Int64 // monotonic instant at which reading must stop; 0: none
+	endBy        atomic.Int64 // monotonic deadline for reading once the socket is closing; 0 before
 	sealed       atomic.Bool  // nothing may be queued any more
-	// fd is rc's descriptor, two cache misses nearer. The number is another socket's after the close, so only end
-	// may close nc, and no write follows ended.
+	// fd caches rc's descriptor, which saves two cache misses per write. The number is reused after the close, so only
+	// end may close nc, and nothing may be written once ended is set.
 	fd int32
 
 	mu       sync.Mutex
 	ended    bool    // the socket is being closed: no more writes
-	over     bool    // nothing of the connection is left
-	inDrain  int     // bytes that are with the drain goroutine
+	over     bool    // the socket is closed and the drain goroutine has exited
+	inDrain  int     // unwritten bytes held by the drain goroutine
 	out      *[]byte // queued bytes; nil when there are none
 	failed   error   // the write error after which nothing can be sent
 	onEnding func()  // called by endWithin; may be nil
 	done     chan struct{}
-	drained  chan struct{} // closed by the drain goroutine; nil when there is none
+	drained  chan struct{} // closed when the drain goroutine exits; nil if none is running
 }
 
-// sendBuffer is asked of the kernel for each connection. Left to itself the
-// kernel's buffer grows to megabytes, which every slow peer would hold and
-// which OutboxLimit does not see.
+// sendBuffer is the kernel send buffer size requested for each connection. By default the buffer grows to megabytes,
+// which every slow peer would occupy without counting against OutboxLimit.
 const sendBuffer = 64 << 10
 
-// bare is the socket under TLS and the PROXY protocol, or nc itself.
+// bare returns the connection underneath any TLS and PROXY protocol wrappers.
 func bare(nc net.Conn) net.Conn {
 	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {
 		return bare(outer.NetConn())
@@ -56,17 +55,17 @@ func (s *socket) open(nc net.Conn, c *Config) {
 	nc = s.takeOverTLS(nc)
 	s.nc, s.rc, s.panics = nc, pollable(nc), &c.panics
 	if s.rc != nil && s.rc.Control(func(fd uintptr) { s.fd = int32(fd) }) != nil {
-		s.rc = nil // it is closed, as the first write will report
+		s.rc = nil // nc is already closed; the first write will report it
 	}
 	if tcp, ok := bare(nc).(*net.TCPConn); ok {
-		_ = tcp.SetWriteBuffer(sendBuffer) // a hint; the kernel's own size works too
+		_ = tcp.SetWriteBuffer(sendBuffer) // best effort; the kernel's default size works too
 	}
 	s.limit = c.outboxLimit()
 	s.writeTimeout = c.writeTimeout()
 	s.closeWait = c.closeWait()
 }
 
-// Buffered is the number of bytes queued and not yet taken by the kernel.
+// Buffered returns the number of queued bytes that have not been written to the kernel yet.
 func (s *socket) Buffered() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,12 +80,10 @@ func (s *socket) buffered() int {
 	return n
 }
 
-// RemoteAddr is the peer's address as the kernel sees it: a proxy's, when one
-// stands between.
+// RemoteAddr returns the peer's address. Behind a proxy, this may be the proxy's address.
 func (s *socket) RemoteAddr() net.Addr { return s.nc.RemoteAddr() }
 
-// Done is closed when the connection has ended: its socket is closed and no
-// goroutine of it runs any more.
+// Done returns a channel that is closed once the socket is closed and its goroutines have finished.
 func (s *socket) Done() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,8 +96,8 @@ func (s *socket) Done() <-chan struct{} {
 	return s.done
 }
 
-// room makes place for n more bytes in the outbox. Only what the protocol
-// itself must say passes the limit (always). The caller holds mu.
+// room reserves n more bytes in the outbox. With always it ignores the outbox limit, which is meant for the close
+// frame. The caller holds mu.
 func (s *socket) room(n int, always bool) error {
 	switch {
 	case s.sealed.Load() || s.ended || s.failed != nil:
@@ -112,7 +109,7 @@ func (s *socket) room(n int, always bool) error {
 	return nil
 }
 
-// grow is room without its checks.
+// grow ensures that the outbox has capacity for n more bytes, regardless of the limit.
 func (s *socket) grow(n int) {
 	switch {
 	case s.out == nil:
@@ -125,9 +122,8 @@ func (s *socket) grow(n int) {
 	}
 }
 
-// Flush writes everything queued with one non-blocking write. Bytes that the
-// kernel does not take are written by a goroutine that ends when the outbox is empty;
-// while it runs, Flush has nothing to do.
+// Flush writes the outbox with one non-blocking write. If the kernel does not accept it all, a goroutine writes the
+// rest and exits when the outbox is empty. Flush does nothing while that goroutine runs.
 func (s *socket) Flush() { s.flush() }
 
 func (s *socket) flush() {
@@ -154,7 +150,7 @@ func (s *socket) flush() {
 	go s.drain()
 }
 
-// drainPiece is how much a slow peer must take within WriteTimeout.
+// drainPiece is the number of bytes that a slow peer must read within WriteTimeout.
 const drainPiece = 16 << 10
 
 // drain writes the outbox with blocking writes until it is empty.
@@ -187,8 +183,7 @@ func (s *socket) giveUp(err error) {
 	s.fail(err)
 }
 
-// endDrain makes a panic the end of this connection's writing: a caller waiting for the
-// drain is told.
+// endDrain recovers a panic in the drain goroutine. It fails the socket and releases callers that wait for the drain.
 func (s *socket) endDrain() {
 	if v := recover(); v != nil {
 		s.panics.Add(1)
@@ -198,7 +193,8 @@ func (s *socket) endDrain() {
 	}
 }
 
-// take hands the queued bytes to the drain goroutine, or ends its work.
+// take hands the queued bytes to the drain goroutine. If there are none, it marks the drain as finished and returns
+// nil.
 func (s *socket) take() *[]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,8 +212,8 @@ func (s *socket) take() *[]byte {
 	return b
 }
 
-// armWrite sets the deadline of the next blocking write. It holds mu so that
-// it cannot undo the shorter deadline of a socket that begins to close.
+// armWrite sets the deadline for the next blocking write. It holds mu so that it cannot overwrite the shorter deadline
+// set by a concurrent close.
 func (s *socket) armWrite() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,7 +224,7 @@ func (s *socket) armWrite() {
 	_ = s.nc.SetWriteDeadline(time.Now().Add(wait)) // the write reports a closed socket
 }
 
-// endWithin bounds reading and writing from now on. The caller holds mu.
+// endWithin sets a deadline of d from now for all remaining reads and writes. The caller holds mu.
 func (s *socket) endWithin(d time.Duration) {
 	s.endBy.Store(monotonic() + int64(d))
 	if s.onEnding != nil {
@@ -241,8 +237,8 @@ func (s *socket) endWithin(d time.Duration) {
 	}
 }
 
-// fail gives up writing. A peer that reset the connection may have sent
-// something before: the reader has closeWait to take it. The caller holds mu.
+// fail records a write error and discards the outbox. Except after a write timeout, the reader gets closeWait to read
+// any data that the peer sent before it reset the connection. The caller holds mu.
 func (s *socket) fail(err error) {
 	if s.failed != nil {
 		return
@@ -259,24 +255,23 @@ func (s *socket) fail(err error) {
 	}
 	s.failed = ErrWriteTimeout
 	if tcp, ok := bare(s.nc).(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // the kernel need not keep what this peer does not read
+		_ = tcp.SetLinger(0) // discard the unsent data in the kernel on close
 	}
 	s.endWithin(0)
 }
 
-// overdue reports that reading must stop, for a peer that sends so much that
-// the reader never waits and so never meets its deadline.
+// overdue reports whether the deadline set by endWithin has passed. It is needed for a peer that sends so fast that
+// reads never block, and so never time out.
 func (s *socket) overdue() bool {
 	by := s.endBy.Load()
 	return by != 0 && monotonic() >= by
 }
 
-// linger lets the peer receive what was sent: closing a socket with unread
-// input would reset the connection and destroy it. It returns when the peer
-// has closed its side or the time set by endWithin is over.
+// linger half-closes the socket and discards input until the peer closes too, or the deadline set by endWithin passes.
+// Closing with unread input would reset the connection, and the peer could lose the last data sent.
 func (s *socket) linger() {
 	s.endTLS()
-	s.flush() // the goroutine that queued the last bytes may not have come to it
+	s.flush() // the goroutine that queued the last bytes may not have flushed yet
 	s.awaitDrain()
 	s.mu.Lock()
 	failed := s.failed
@@ -288,7 +283,7 @@ func (s *socket) linger() {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
-	_ = s.readSocket(func([]byte) bool { return true }) // any end will do
+	_ = s.readSocket(func([]byte) bool { return true }) // EOF, timeout and errors all end the wait
 }
 
 func (s *socket) awaitDrain() {
@@ -305,7 +300,7 @@ func (s *socket) end() {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
-	_ = bare(s.nc).Close() // TLS's own Close could wait 5 s; linger has said goodbye where it can be heard
+	_ = bare(s.nc).Close() // bypass tls.Conn.Close, which can block for 5 s; linger has already sent close_notify if possible
 	s.awaitDrain()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -319,12 +314,11 @@ func (s *socket) end() {
 	}
 }
 
-// errOverdue ends the reading of a peer that does not stop sending after the
-// close frame.
+// errOverdue is the read error for a peer that keeps sending past the close deadline.
 var errOverdue = fmt.Errorf("wsconn: peer did not end in time: %w", os.ErrDeadlineExceeded)
 
-// read passes the peer's bytes to on, in the caller's goroutine, until on
-// answers false (nil), the peer ends, or the time set by endWithin is over.
+// read passes the peer's decrypted bytes to on, in the caller's goroutine. It returns nil when on returns false, and an
+// error when the peer closes or the deadline set by endWithin passes.
 func (s *socket) read(on func(chunk []byte) bool) error {
 	var refused error
 	err := s.readSocket(func(chunk []byte) (more bool) {
@@ -334,7 +328,7 @@ func (s *socket) read(on func(chunk []byte) bool) error {
 	return cmp.Or(refused, err)
 }
 
-// smallRead is the buffer of a reader that cannot be parked without one.
+// smallRead is the buffer size of a blocking reader. It is small because an idle connection holds it too.
 const smallRead = 512
 
 // readBlocking is readSocket for connections whose descriptor cannot be polled.
@@ -354,6 +348,5 @@ func (s *socket) readBlocking(on func(chunk []byte) bool) error {
 
 var started = time.Now()
 
-// monotonic is nanoseconds on a clock that no adjustment of the wall clock
-// moves.
+// monotonic returns the nanoseconds since the process started, unaffected by wall clock changes.
 func monotonic() int64 { return int64(time.Since(started)) }

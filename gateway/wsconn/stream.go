@@ -10,25 +10,23 @@ import (
 	"time"
 )
 
-// Stream is an endless HTTP/1.1 answer, made for server-sent events. It has
-// the outbox of a Conn. Its methods never wait for the peer.
+// Stream is an open-ended HTTP/1.1 response for server-sent events. It has the same outbox as a Conn. Only Wait blocks
+// on the peer.
 type Stream struct {
 	socket
-	heard atomic.Int64 // monotonic instant of the last sign of the peer
+	heard atomic.Int64 // monotonic time of the peer's last known TCP acknowledgement
 }
 
-// maxStreamInput is what a peer may send on a stream before it is cut off: it
-// has nothing to say after its request.
+// maxStreamInput is how many bytes a peer may send after its request before the stream is closed. A well-behaved peer
+// sends none.
 const maxStreamInput = 4 << 10
 
-// HijackStream takes the connection over from net/http and queues and flushes
-// the head of a 200 answer with the given headers and those that w has already.
-// The body has no length and no chunks and ends with the connection. On an error
-// the HTTP answer has been written: 505 where the connection cannot be taken
-// over, as with HTTP/2.
+// HijackStream takes over the connection from net/http and sends a 200 response header, with the given headers added to
+// those of w. The body is not chunked and ends when the connection closes. If the connection cannot be hijacked, as
+// with HTTP/2, HijackStream responds with 505 and returns an error.
 //
-// The stream's own goroutine watches for the peer's end; the caller must call
-// Close when it no longer needs the stream.
+// The stream has a goroutine that detects when the peer disconnects. The caller must call Close when it no longer needs
+// the stream.
 func HijackStream(w http.ResponseWriter, r *http.Request, header http.Header) (*Stream, error) {
 	return hijackStream(w, r, header, &Config{})
 }
@@ -60,8 +58,8 @@ func refuseStream(w http.ResponseWriter, cause error) error {
 	return errors.Join(refused, cause)
 }
 
-// streamHead renders the status line and the headers h; ours win where the
-// framing depends on them.
+// streamHead returns the status line and the headers. It adds defaults to h and overrides the headers that affect
+// framing.
 func streamHead(h http.Header) []byte {
 	for name, value := range map[string]string{
 		"Content-Type":  "text/event-stream",
@@ -75,16 +73,15 @@ func streamHead(h http.Header) []byte {
 	h.Del("Content-Length")
 	h.Del("Transfer-Encoding")
 	h.Set("Connection", "close")
-	h.Set("X-Accel-Buffering", "no") // nginx would hold events back
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 	head := bytes.NewBufferString("HTTP/1.1 200 OK\r\n")
-	_ = h.Write(head) // a bytes.Buffer takes everything
+	_ = h.Write(head) // writing to a bytes.Buffer cannot fail
 	head.WriteString("\r\n")
 	return head.Bytes()
 }
 
-// Queue copies event, which must be framed as the stream's content type asks,
-// behind what is queued already. It never writes. It returns ErrSlow when the
-// limit of 256 KiB would be exceeded and ErrClosed when the stream ends.
+// Queue copies an already encoded event to the outbox, without writing to the socket. It returns ErrSlow if the limit
+// of 256 KiB would be exceeded, and ErrClosed if the stream is closing.
 func (s *Stream) Queue(event []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,11 +93,11 @@ func (s *Stream) Queue(event []byte) error {
 	return s.encrypt(from)
 }
 
-// ackSlack is more than the kernel's time of an acknowledgement wavers, in ns.
+// ackSlack is the jitter tolerated in the kernel's acknowledgement times, in nanoseconds.
 const ackSlack = int64(100 * time.Millisecond)
 
-// LastHeard is when the peer's system last acknowledged something, which is all that
-// it says on a stream. Where the kernel does not tell it is now.
+// LastHeard returns the time of the peer's last TCP acknowledgement, the only sign of life on a stream. If the kernel
+// does not report that time, it returns the current time.
 func (s *Stream) LastHeard() time.Time {
 	at := monotonic() - int64(sinceAck(bare(s.nc)))
 	for was := s.heard.Load(); at > was+ackSlack; was = s.heard.Load() {
@@ -111,25 +108,25 @@ func (s *Stream) LastHeard() time.Time {
 	return started.Add(time.Duration(s.heard.Load()))
 }
 
-// Wait returns when the kernel has taken what was flushed, or the stream has
-// ended. A peer that takes nothing ends it, by the write timeout.
+// Wait blocks until the kernel has accepted all flushed data or the stream has ended. The write timeout ends a stream
+// whose peer does not read.
 func (s *Stream) Wait() { s.awaitDrain() }
 
-// Close ends the stream behind what is queued and returns at once. The peer
-// has 2 s to take it, then the TCP connection is closed.
+// Close ends the stream after the queued data and returns at once. The peer has 2 s to read that data, then the TCP
+// connection is closed.
 func (s *Stream) Close() {
 	if s.sealed.Swap(true) {
 		return
 	}
 	s.Flush()
-	_ = s.nc.SetReadDeadline(time.Unix(1, 0)) // wakes watch; a closed socket needs no waking
+	_ = s.nc.SetReadDeadline(time.Unix(1, 0)) // wakes the watch goroutine; fails only if the socket is already closed
 }
 
-// watch waits for the peer's end or for Close.
+// watch waits until the peer disconnects or Close is called, then closes the socket.
 func (s *Stream) watch() {
 	defer s.end()
 	heard := 0
-	_ = s.read(func(chunk []byte) bool { // any end is the end
+	_ = s.read(func(chunk []byte) bool { // the stream ends whatever the error is
 		heard += len(chunk)
 		return heard <= maxStreamInput
 	})

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// BelowTLS is the listener for tls.NewListener. Its connections can be polled and written to like plain ones; those
-// of another need a goroutine to read, and one for each write.
+// BelowTLS wraps the listener that is passed to tls.NewListener, so that its TLS connections can be polled and written
+// like plain ones. Without it, each TLS connection needs a goroutine for reading and another for each write.
 func BelowTLS(l net.Listener) net.Listener { return cipherListener{l} }
 
 type cipherListener struct{ net.Listener }
@@ -22,16 +22,17 @@ func (l cipherListener) Accept() (net.Conn, error) {
 	return &cipherConn{Conn: nc}, nil
 }
 
-// cipherConn lies below a tls.Conn, and passes everything on until a socket takes the connection over. From then on
-// TLS only turns bytes into bytes, under the socket's mu: it reads what the socket has read, and writes to the outbox.
+// cipherConn is the transport underneath a tls.Conn. It forwards all calls until a socket takes over the connection.
+// After that, TLS does no I/O of its own: with the socket's mu held, it reads bytes that the socket has received and
+// writes to the outbox.
 type cipherConn struct {
 	net.Conn
 	above  *tls.Conn
-	socket *socket // nil until it has taken over
-	in     []byte  // read by the socket, and not yet by TLS
+	socket *socket // nil until a socket takes over
+	in     []byte  // received bytes that TLS has not consumed yet
 }
 
-// NetConn is the connection below.
+// NetConn returns the underlying connection.
 func (c *cipherConn) NetConn() net.Conn { return c.Conn }
 
 func (c *cipherConn) Read(b []byte) (int, error) {
@@ -39,7 +40,7 @@ func (c *cipherConn) Read(b []byte) (int, error) {
 	case c.socket == nil:
 		return c.Conn.Read(b)
 	case len(c.in) == 0:
-		return 0, os.ErrDeadlineExceeded // the one error after which TLS reads on, also inside a record
+		return 0, os.ErrDeadlineExceeded // a timeout is the only error that crypto/tls can resume from, even within a record
 	}
 	n := copy(b, c.in)
 	c.in = c.in[n:]
@@ -59,7 +60,8 @@ func (c *cipherConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// SetWriteDeadline keeps the end of TLS from cutting off what the socket has still to write.
+// SetWriteDeadline does nothing once a socket has taken over. crypto/tls sets a deadline when it closes, which would
+// cut off data still in the outbox.
 func (c *cipherConn) SetWriteDeadline(t time.Time) error {
 	if c.socket != nil {
 		return nil
@@ -67,7 +69,8 @@ func (c *cipherConn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// takeOverTLS returns the connection that the socket reads and writes.
+// takeOverTLS redirects the I/O of a TLS connection from BelowTLS through s, and returns the raw connection. It returns
+// any other connection unchanged.
 func (s *socket) takeOverTLS(nc net.Conn) net.Conn {
 	above, ok := nc.(*tls.Conn)
 	if !ok {
@@ -80,7 +83,7 @@ func (s *socket) takeOverTLS(nc net.Conn) net.Conn {
 	return s.cipher.Conn
 }
 
-// encrypt turns what the outbox has from an offset on into records. The caller holds mu.
+// encrypt replaces the plaintext in the outbox, starting at offset from, with TLS records. The caller holds mu.
 func (s *socket) encrypt(from int) error {
 	if s.cipher == nil {
 		return nil
@@ -95,8 +98,8 @@ func (s *socket) encrypt(from int) error {
 	return nil
 }
 
-// decrypt passes what the socket has read to on, through TLS where there is some. Once it has answered false the
-// rest of the input cannot be decrypted.
+// decrypt passes received bytes to on, decrypting them first if TLS is in use. Once it has returned false, no further
+// input can be decrypted.
 func (s *socket) decrypt(chunk []byte, on func(plain []byte) bool) (more bool, err error) {
 	if s.cipher == nil {
 		return on(chunk), nil
@@ -121,23 +124,24 @@ func (s *socket) decrypt(chunk []byte, on func(plain []byte) bool) (more bool, e
 	}
 }
 
-// readRecord also reports whether TLS has queued something of its own: an alert, or its answer to a new key.
+// readRecord reads decrypted bytes into plain. answered reports whether TLS queued output of its own: an alert, or a
+// reply to a key update.
 func (s *socket) readRecord(plain []byte) (n int, answered bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.buffered()
 	n, err = s.cipher.above.Read(plain)
 	if answered = s.buffered() > before; answered && before > s.limit {
-		return 0, false, ErrSlow // the peer asks for answers and reads none
+		return 0, false, ErrSlow // the peer keeps triggering TLS replies without reading them
 	}
 	return n, answered, err
 }
 
-// endTLS queues the record after which nothing follows.
+// endTLS queues the TLS close_notify alert.
 func (s *socket) endTLS() {
 	if s.cipher != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		_ = s.cipher.above.CloseWrite() // fails only with the socket, which knows
+		_ = s.cipher.above.CloseWrite() // fails only if the socket has already recorded a failure
 	}
 }

@@ -15,29 +15,29 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// Config is what connections of one kind share. The zero value works. It must
-// not be changed or copied after its first Upgrade.
+// Config holds the settings and the poller shared by a group of connections. The zero value is ready to use. A Config
+// must not be changed or copied after its first Upgrade.
 type Config struct {
-	MaxMessage   int           // bytes of one message from the peer; 0: 16 KiB
-	MaxFragments int           // frames of one message; 0: 16
-	OutboxLimit  int           // bytes queued and not yet written; 0: 256 KiB
-	WriteTimeout time.Duration // in which a slow peer must take 16 KiB; 0: 10 s
+	MaxMessage   int           // maximum size of a message from the peer, in bytes; default 16 KiB
+	MaxFragments int           // maximum number of frames in one message; default 16
+	OutboxLimit  int           // maximum bytes queued and not yet written; default 256 KiB
+	WriteTimeout time.Duration // time in which a slow peer must read 16 KiB; default 10 s
 
-	// Subprotocols are those the server speaks; the first of the peer's list
-	// that is among them is agreed. A peer that offers none gets none; one that
-	// offers only others is refused. Empty: what the peer offers is ignored.
+	// Subprotocols lists the supported subprotocols. The first one in the peer's offer that is listed here is chosen. A
+	// peer that offers none gets none, and a peer that offers only unsupported ones is refused. If the list is empty,
+	// the offer is ignored.
 	Subprotocols []string
 
-	// Origin decides about a request with an Origin header, as browsers send
-	// it. Nil admits the server's own host only.
+	// Origin reports whether to accept a request with an Origin header, which browsers send. If it is nil, only the
+	// server's own host is accepted.
 	Origin func(origin, host string) bool
 
-	answerWait time.Duration // shortened by tests; 0: defaultCloseWait
+	answerWait time.Duration // overrides defaultCloseWait in tests
 	panics     atomic.Uint64
 	pollers    pollers
 }
 
-// Panics counts the connections that were closed for a panic.
+// Panics returns the number of connections that were closed because of a panic.
 func (c *Config) Panics() uint64 { return c.panics.Load() }
 
 func (c *Config) maxMessage() int             { return positive(c.MaxMessage, 16<<10) }
@@ -53,7 +53,7 @@ func positive[T int | time.Duration](v, otherwise T) T {
 	return otherwise
 }
 
-// HandshakeError is a refused request. The answer has been written.
+// HandshakeError describes a refused request. The HTTP response has already been written.
 type HandshakeError struct {
 	Status int
 	Text   string
@@ -63,10 +63,9 @@ func (e *HandshakeError) Error() string {
 	return fmt.Sprintf("wsconn: handshake refused with %d: %s", e.Status, e.Text)
 }
 
-// Upgrade makes the request a WebSocket connection. On an error the HTTP
-// answer has been written: 400, 403 (origin), 405 (not GET) or 426 (not a
-// WebSocket request, or not version 13), with a text that says what is wrong.
-// Extensions, compression among them, are never agreed.
+// Upgrade upgrades the request to a WebSocket connection. If it refuses, it has written the HTTP response with an
+// explanation: 400, 403 (origin), 405 (not GET) or 426 (not a WebSocket request, or not version 13). It never
+// negotiates extensions such as compression.
 //
 // The caller must call Start, Serve or Close on the result.
 func (c *Config) Upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error) {
@@ -89,15 +88,15 @@ func (c *Config) Upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error) 
 	conn := &Conn{cfg: c, subprotocol: subprotocol}
 	conn.open(nc, c)
 	conn.dec.maxMessage, conn.dec.maxFragments = int32(min(c.maxMessage(), math.MaxInt32)), int32(min(c.maxFragments(), math.MaxInt32))
-	if early, _ := rw.Reader.Peek(rw.Reader.Buffered()); len(early) > 0 || conn.cipher != nil { // Peek of what is buffered cannot fail
+	if early, _ := rw.Reader.Peek(rw.Reader.Buffered()); len(early) > 0 || conn.cipher != nil { // Peek cannot fail for bytes that are already buffered
 		conn.early = append([]byte{}, early...)
 	}
 	conn.heard.Store(monotonic())
 	return conn, nil
 }
 
-// plainRequest holds what was checked and nothing else, one value per header,
-// so that the codec decides on the same facts.
+// plainRequest returns a copy of r with only the validated headers, one value each, so that the WebSocket library
+// cannot read the request differently than check did.
 func plainRequest(r *http.Request, subprotocol string) *http.Request {
 	h := http.Header{
 		"Upgrade":               {"websocket"},
@@ -136,7 +135,7 @@ func (c *Config) check(r *http.Request) (string, *HandshakeError) {
 	case !hasToken(r.Header, "Connection", "upgrade"):
 		return "", &HandshakeError{http.StatusBadRequest, "the header Connection: Upgrade is missing; a proxy may have removed it"}
 	case r.Header.Get("Sec-WebSocket-Version") != "13":
-		return "", &HandshakeError{http.StatusUpgradeRequired, "only WebSocket version 13 is spoken: send Sec-WebSocket-Version: 13"}
+		return "", &HandshakeError{http.StatusUpgradeRequired, "only WebSocket version 13 is supported: send Sec-WebSocket-Version: 13"}
 	case len(r.Header.Values("Sec-WebSocket-Key")) != 1 || err != nil || len(key) != 16:
 		return "", &HandshakeError{http.StatusBadRequest, "Sec-WebSocket-Key must be 16 bytes in base64, once"}
 	case !c.admits(r):
@@ -170,11 +169,10 @@ func (c *Config) agree(r *http.Request) (string, *HandshakeError) {
 		}
 	}
 	return "", &HandshakeError{http.StatusBadRequest,
-		"none of the offered subprotocols is spoken here; spoken are: " + strings.Join(c.Subprotocols, ", ")}
+		"none of the offered subprotocols is supported; use one of: " + strings.Join(c.Subprotocols, ", ")}
 }
 
-// tokens splits a comma-separated header, over all its lines, and leaves out
-// empty items.
+// tokens returns the non-empty items of a comma-separated header, from all its lines.
 func tokens(h http.Header, name string) []string {
 	var all []string
 	for _, line := range h.Values(name) {

@@ -2,20 +2,20 @@ package wsconn
 
 import "sync"
 
-// workerPool gives connections with input their turns. One goroutine takes one connection after another. Since a
-// callback may block, another goroutine is on its way whenever a connection waits.
+// workerPool runs the turns of connections that have input. A worker handles one connection after another. Since a
+// callback may block, another worker is woken or started whenever a connection is left waiting in the queue.
 type workerPool struct {
 	running sync.WaitGroup
 
 	mu         sync.Mutex
-	work       sync.Cond // of mu
+	work       sync.Cond // uses mu as its lock
 	head, tail *Conn     // each connection is in the queue at most once
 	idle       int
-	coming     bool // a worker was woken or started and has not looked yet
+	coming     bool // a worker was woken or started and has not checked the queue yet
 	closed     bool
 }
 
-// maxIdleWorkers is how many goroutines wait for a connection; more run when callbacks block.
+// maxIdleWorkers is the maximum number of idle workers. The number of busy workers is not limited.
 const maxIdleWorkers = 32
 
 func (p *workerPool) push(c *Conn) {
@@ -30,7 +30,7 @@ func (p *workerPool) push(c *Conn) {
 	p.start()
 }
 
-// start sees to it that a worker comes. The caller holds mu.
+// start wakes an idle worker or starts a new one, unless one is already on its way. The caller holds mu.
 func (p *workerPool) start() {
 	switch {
 	case p.coming:
@@ -47,7 +47,7 @@ func (p *workerPool) start() {
 	p.coming = true
 }
 
-// pop waits for a connection; nil ends the worker.
+// pop waits for the next queued connection. It returns nil if the worker should exit.
 func (p *workerPool) pop(first bool) *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *workerPool) pop(first bool) *Conn {
 	return c
 }
 
-// close waits for the workers. Nothing is pushed any more.
+// close stops the workers and waits for them. push must not be called afterwards.
 func (p *workerPool) close() {
 	p.mu.Lock()
 	p.closed = true
