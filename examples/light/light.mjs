@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // A status light for the terminal: node light.mjs http://127.0.0.1:8080 <user> [<user> ...]
-// The access token is that of the environment, ROLLCALL_TOKEN.
+// The access token is read from the environment variable ROLLCALL_TOKEN.
 import { connect } from '@rollcall/sdk';
 
 const [server, ...users] = process.argv.slice(2);

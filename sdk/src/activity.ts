@@ -1,10 +1,13 @@
-// Whether somebody is at this device, from real input, and whether this tab runs at all.
+// Detects user input on this device, and follows the page's lifecycle.
 
-const REPORT_EVERY = 30_000; // ms between two reports while there is input; the node lets people fade after minutes
+const REPORT_EVERY = 30_000; // ms between activity reports while there is input; the node shows a user as idle only after minutes
 
 const SIGNS = ['pointerdown', 'pointermove', 'keydown', 'wheel', 'touchstart'];
 
-/** Calls `used` at the first input and then at most every half minute, the last input included. Returns how to end it. */
+/**
+ * Calls `used` at the first input and then at most every 30 s, without missing the last input. Returns a function that
+ * stops listening.
+ */
 export function followInput(used: () => void, target: Document = document): () => void {
   let reported = -Infinity;
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -26,7 +29,7 @@ export function followInput(used: () => void, target: Document = document): () =
   };
 }
 
-/** Follows what the browser tells a page of its life. A page that is only hidden runs on, and is not asleep. */
+/** Listens to the page's lifecycle and network events. A hidden page keeps running, so it does not count as asleep. */
 export function followLife(on: { sleep(): void; wake(): void; check(): void; offline(): void; hide(): void; show(): void }): () => void {
   const ends = [
     listen(document, 'freeze', () => on.sleep()),

@@ -1,4 +1,5 @@
-// Single requests, without a connection: for servers, scripts and applications, and what a connection does not carry.
+// The HTTP API, which needs no connection: for servers, scripts and applications, and for operations that the WebSocket
+// lacks.
 
 import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
@@ -11,49 +12,55 @@ import { Tokens, type TokenSource } from './tokens.js';
 import { isId, parts, spelled } from './users.js';
 import { type Send, Writes } from './writes.js';
 
-const READ = 650; // users in one request
-const BODY = 64_000; // bytes of them
-const NAMED = 60; // users in a URL; of more, the others' changes are left out here
-const LATEST = 30_000; // ms that a request waits in all before its refusal is told
-const SPREAD = 100; // ms more at most with each try, so that requests which were refused together come back apart
-const MAX_SAMPLE_AGE = 600_000; // ms after which a write asks for the time first
-const NO_TIME_PAUSE = 60_000; // ms for which writes go without a timestamp after a server did not tell its time
+const READ = 650; // maximum users in one request
+const BODY = 64_000; // maximum bytes of user ids in one request
+const NAMED = 60; // maximum users in a feed URL; with more, the whole feed is read and filtered here
+const LATEST = 30_000; // maximum total ms that a request waits between retries before it fails
+const SPREAD = 100; // ms of random delay added per retry, so that requests refused together do not retry together
+const MAX_SAMPLE_AGE = 600_000; // ms after which the clock sample is too old, so a write first fetches the cluster's time
+const NO_TIME_PAUSE = 60_000; // ms for which writes are sent without a timestamp after a server did not return its time
 const UNAVAILABLE = [502, 503, 504]; // how a proxy reports a node that it cannot reach
 
 export interface ApiOptions {
-  /** The address that the node prints; several are nodes of one cluster. */
+  /** The address that the node prints at startup, or the addresses of several nodes of one cluster. */
   server: string | readonly string[];
-  /** Gives an access token with some life left; asked again before it ends. */
+  /** Returns an unexpired access token. It is called again before that token expires. */
   token: TokenSource;
-  /** Called with the names in a watch, block or publish of which the cluster has never seen a presence: they may be misspelled. */
+  /**
+   * Called with the names in a watch, block or publish for which the cluster has never seen a presence. They may be
+   * misspelled.
+   */
   onUnknown?: (names: string[]) => void;
 }
 
-/** A change of somebody's presence, with the token from which the feed goes on. */
+/** A change of a user's presence. Pass `token` as `after` to resume the feed behind it. */
 export interface FeedChange {
   token: string;
   item: Presence;
-  /** A newer change of the same user came before. */
+  /** A newer change of the same user has already been delivered. */
   late?: boolean;
 }
 
 export type UserId = Pick<Presence, 'user' | 'userName'>;
 
 export interface Settings {
-  /** Whether others see when one was there last. */
+  /** Whether others can see when the user was last active. */
   lastSeen: boolean;
 }
 
 interface RequestOptions {
   body?: object;
   signal?: AbortSignal;
-  /** A POST that changes nothing. Any other request but a GET is a write, and carries the time at which it was sent. */
+  /**
+   * Marks a POST that changes nothing. Every other request except GET is a write, and carries the time at which it was
+   * sent.
+   */
   readOnly?: boolean;
-  /** What a write changes, where its path does not tell. */
+  /** Identifies the data that a write changes, if its path does not. Writes to one target are kept in order. */
   target?: string;
 }
 
-// A write that a later one has replaced shares its answer, whose body can be read only once.
+// Caches parsed bodies: a superseded write shares the later write's response, whose body can be read only once.
 const bodies = new WeakMap<Response, Promise<unknown>>();
 
 export class Api {
@@ -71,17 +78,20 @@ export class Api {
     this.#onUnknown = onUnknown;
   }
 
-  /** The presence of users as it is, however many they are. */
+  /** Returns the current presence of any number of users. */
   async read(users: readonly string[]): Promise<Presence[]> {
     return this.#items('/v1/presence', [...new Set(users.map((user) => spelled(user)))]);
   }
 
-  /** The id of each user, in their order. Nodes store no names: `blocked` and the feed of a whole tenant have these ids alone. */
+  /**
+   * Returns the id of each user, in order. Nodes store no names, so `blocked` and the feed of a whole tenant contain
+   * only these ids.
+   */
   ids(users: readonly string[]): Promise<UserId[]> {
     return this.#items('/v1/ids', users);
   }
 
-  /** Why somebody is shown so, now or at a moment of their history. */
+  /** Explains why a user has a certain presence, now or at a past moment. */
   async explain({ user, viewer, at, if: assumptions = [], timeZone = localZone() }: ExplainOptions = {}): Promise<Explanation> {
     const query = new URLSearchParams(assumptions.map((assumption) => ['if', assumption]));
     const given = { user, viewer, at: at instanceof Date ? at.toISOString() : at, tz: timeZone };
@@ -89,13 +99,13 @@ export class Api {
     return this.#json('GET', `/v1/explain?${query}`);
   }
 
-  /** Publishes without a connection; an application names the `user`. A `client` source needs a connection. */
+  /** Publishes without a connection. An application must set `user`. A `client` source needs a connection. */
   publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[]; ignored?: string[]; unknown?: string[] }> {
     const { user = '', key = source.source === 'location' ? 'manual' : '' } = source as { user?: string; key?: string };
     return this.#write('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
   }
 
-  /** The people whom the user has blocked: they see the user as offline. */
+  /** Returns the people whom the user has blocked. They see the user as offline. */
   async blocked(): Promise<string[]> {
     return (await this.#json<{ users: string[] }>('GET', '/v1/me/blocks')).users;
   }
@@ -117,8 +127,9 @@ export class Api {
   }
 
   /**
-   * Every visible change of the tenant or of its `users`, for an application: from now on, from `after`, or from the oldest kept with
-   * `after: 'start'`. It goes on over lost connections; it ends with the error `resync` where changes may be missing.
+   * Yields every visible presence change of the tenant, or only of `users`. It needs an application's token. It starts
+   * now, after the token `after`, or at the oldest stored change with `after: 'start'`. It reconnects by itself, and
+   * fails with the error `resync` if changes may have been missed.
    */
   async *changes({ users, after, signal }: { users?: readonly string[]; after?: string; signal?: AbortSignal } = {}): AsyncGenerator<FeedChange, void> {
     const given = users?.map((user) => spelled(user));
@@ -148,7 +159,7 @@ export class Api {
     }
   }
 
-  // The ids of a feed's users, with their names.
+  // Returns a map from the id of each requested user to the user's name.
   async #feedUsers(users: string[]): Promise<Map<string, string | undefined>> {
     const ids: UserId[] = [...users.filter(isId).map((user) => ({ user })), ...(await this.ids(users.filter((user) => !isId(user))))];
     if (ids.some(({ user }) => user.includes('/'))) throw new PresenceError({ code: 'bad_id', message: 'users of a feed have no tenant' });
@@ -168,7 +179,8 @@ export class Api {
     return bodies.get(answer) as Promise<T>;
   }
 
-  // A write that may name users. An exception in the app's callback does not fail it: it is stored.
+  // Sends a write and reports unknown names to `onUnknown`. An exception in that callback does not fail the write,
+  // which is stored.
   async #write<T extends { unknown?: string[] }>(method: string, path: string, options?: RequestOptions): Promise<T> {
     const answer = await this.#json<T>(method, path, options);
     const { unknown } = answer;
@@ -181,8 +193,8 @@ export class Api {
     return this.#writes.run(options.target ?? path, (send) => this.#repeat(() => this.#once(method, path, options, send)));
   }
 
-  // A token that has ended is replaced, and a fault that passes is waited for, once. A rate limit and `moved` are waited
-  // for again: another request may have taken the turn, and timers can fire early.
+  // Retries once after an invalid token or a temporary fault. `rate_limited` and `moved` are retried repeatedly,
+  // because another request may have used up the allowance, and timers can fire early.
   async #repeat(attempt: () => Promise<Response>): Promise<Response> {
     for (let repeated = false, waited = 0, tries = 0; ; ) {
       try {
@@ -205,7 +217,7 @@ export class Api {
     }
   }
 
-  // `send` is given for a write.
+  // Makes one attempt of a request. `send` is set only for a write.
   async #once(method: string, path: string, { body, signal }: RequestOptions = {}, send?: Send<Response>): Promise<Response> {
     const headers: Record<string, string> = { Authorization: `Bearer ${await (send ? this.#tokens.forWrite() : this.#tokens.get())}` };
     const server = this.#servers.present;
@@ -220,7 +232,8 @@ export class Api {
     return send ? send(request) : request();
   }
 
-  // Asks the server for the time if the clock needs a sample. Older nodes do not tell it, and get writes without a timestamp.
+  // Reports whether the cluster's time is known, fetching it if needed. Older nodes do not return it, and get writes
+  // without a timestamp.
   async #knowsTime(server: string, headers: Record<string, string>): Promise<boolean> {
     if (this.#clock.age <= MAX_SAMPLE_AGE) return true;
     if (Date.now() < this.#askTimeAt) return false;
@@ -241,7 +254,7 @@ export class Api {
     try {
       answer = await fetch(url, init);
     } catch (err) {
-      this.#servers.next(0); // another node of the cluster may be there
+      this.#servers.next(0); // try another node of the cluster next time
       throw new PresenceError({ code: 'no_answer', message: `${url}: ${(err as Error).message}: check server, and the node's --origin` });
     }
     this.#clock.observe(Number(answer.headers.get('Rollcall-Time')));
@@ -254,7 +267,7 @@ async function refusal(answer: Response, request: string): Promise<PresenceError
   return new PresenceError(error ?? { code: 'no_answer', message: `${request} answered ${answer.status}` });
 }
 
-// A machine without a time zone has one that no node knows.
+// A machine without a time zone reports Etc/Unknown, which nodes do not accept.
 function localZone(): string | undefined {
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
   return timeZone === 'Etc/Unknown' ? undefined : timeZone;

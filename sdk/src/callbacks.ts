@@ -1,4 +1,4 @@
-/** Calls a function of the app. An exception is reported, and does not reach the caller. */
+/** Calls a callback of the app. An exception is reported but not propagated to the caller. */
 export function notify<T>(callback: ((value: T) => void) | undefined, value: T): void {
   try {
     callback?.(value);

@@ -17,15 +17,21 @@ import { Tokens } from './tokens.js';
 import { badId, parseUser, spelled } from './users.js';
 
 export interface ClientOptions extends ApiOptions {
-  /** Whether the user of this page or program is shown as available while somebody is at it. In pages that is so unless it is false. */
+  /** Whether to show the user as available while this page or program is in use. In pages the default is true. */
   present?: boolean;
-  /** The id of this device, not used by two at once. By default tabs of one person share one, and a program has a new one. */
+  /**
+   * The id of this device. Two clients must not use it at once. By default a user's tabs share one id, and a program
+   * gets a new one.
+   */
   endpoint?: string;
   /** By default Web in browsers and Desktop in programs. */
   device?: DeviceKind;
-  /** Connects to `server` alone, also when a node that goes away names another: for pages whose content security policy allows no other. */
+  /**
+   * Connects only to `server`, even if a node that shuts down suggests another. For pages with a restrictive content
+   * security policy.
+   */
   stay?: boolean;
-  /** For runtimes without a WebSocket of their own, such as Node 20: that of the package `ws`. */
+  /** A WebSocket class for runtimes that lack one, such as Node 20. Pass the class from the package `ws`. */
   WebSocket?: unknown;
 }
 
@@ -39,7 +45,7 @@ interface Events {
 type MaybeUser = string | null | undefined;
 
 interface Asked {
-  source?: Source; // none: to sign out
+  source?: Source; // undefined for a sign-out
   resolve: (done: Done) => void;
   reject: (err: PresenceError) => void;
 }
@@ -50,7 +56,7 @@ export function connect(options: ClientOptions): Client {
 }
 
 export class Client {
-  /** Requests of the client's user that need no connection. They fail with `ended` after a sign-out. */
+  /** The HTTP API with the client's token. Its requests fail with `ended` after a sign-out. */
   readonly api: Api;
   #o: ClientOptions;
   #server: string;
@@ -60,7 +66,7 @@ export class Client {
   #tabs?: Tabs;
   #signingOut?: true;
   #state: State = { status: 'connecting' };
-  #memory: Memory = { usedAt: Date.now() }; // to open a page is a sign of its user
+  #memory: Memory = { usedAt: Date.now() }; // opening a page counts as user activity
   #watchers = new Map<string, Set<(presence: WatchedPresence) => void>>();
   #latest = new Map<string, WatchedPresence>();
   #lingering = new Lingering((users) => this.#release(users));
@@ -71,13 +77,13 @@ export class Client {
   #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set() };
   #ends: (() => void)[] = [];
   #user?: string; // tenant and user of the first connection
-  #warned = new Set<string>(); // codes
+  #warned = new Set<string>(); // error codes that were already written to the console
   #joinedAt?: number;
   #joinAgain?: ReturnType<typeof setTimeout>;
 
   constructor(options: ClientOptions) {
     this.#o = options;
-    this.#server = new Servers(options.server).present; // a wrong address is told at once
+    this.#server = new Servers(options.server).present; // throws at once for an invalid address
     if (!(options.WebSocket ?? globalThis.WebSocket)) throw new PresenceError({ code: 'bad_option', message: 'this runtime has no WebSocket: pass that of the package ws' });
     this.#tokens = new Tokens(options.token, () => this.#end(otherUser()));
     this.api = new Api(options, this.#tokens, this.#clock);
@@ -100,21 +106,22 @@ export class Client {
     void this.#join();
   }
 
-  /** How the connection is. */
+  /** The current state of the connection. */
   get state(): State {
     return this.#state;
   }
 
   /**
-   * Calls `changed` with each user's presence and then with updates. Returns a function that ends the watch. `undefined` and `null`
-   * are nobody. A malformed user throws `bad_id`; in a list it is left out and reported as an `error` event.
+   * Calls `changed` with each user's presence and then with updates. Returns a function that ends the watch.
+   * `undefined` and `null` are ignored. A malformed user throws `bad_id`; in a list it is skipped and reported as an
+   * `error` event.
    */
   watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void): () => void {
     const given = typeof users === 'string' ? [spelled(users)] : [users].flat().filter((user) => user !== undefined && user !== null);
     const parsed = given.map((user) => parseUser(user));
     const malformed = given.filter((_, i) => !parsed[i]);
     const names = new Set(parsed.filter((name) => name !== undefined));
-    const watcher = (presence: WatchedPresence) => notify(changed, presence); // the same function may watch twice
+    const watcher = (presence: WatchedPresence) => notify(changed, presence); // a new wrapper each time, since the same function may watch twice
     for (const name of names) {
       const all = this.#watchers.get(name) ?? new Set();
       this.#watchers.set(name, all.add(watcher));
@@ -140,29 +147,35 @@ export class Client {
     };
   }
 
-  /** The newest presence of a watched user. It stays, with `stale` set, while the user's changes do not arrive. */
+  /** Returns the latest presence of a watched user. While updates cannot arrive, it has `stale` set. */
   get(user: MaybeUser): WatchedPresence | undefined {
     return this.#latest.get(user ?? '') ?? this.#latest.get(parseUser(user) ?? '');
   }
 
-  /** Tells what a source says of the user, and resolves when the node has stored it. */
+  /** Publishes a source of the user's presence. Resolves when the node has stored it. */
   publish(source: Source): Promise<Done> {
     const ask = () => this.#ask(source);
     return this.#tokens.changed === undefined ? ask() : this.#tokens.forWrite().then(ask);
   }
 
-  /** Says that `token()` may give another user's token now. The next write asks it first, and fails if that is so. */
+  /**
+   * Signals that `token()` may now return another user's token. The next write calls it first, and fails if the user
+   * has changed.
+   */
   tokenChanged(): void {
     this.#tokens.changed = true;
   }
 
-  /** Says that somebody is at this device; pages do that by themselves, from input. */
+  /** Reports user activity on this device. In pages this happens automatically on input. */
   used(): void {
     this.#memory.usedAt = Date.now();
     this.#tabs?.send({ do: 'used' });
   }
 
-  /** Says that this program or its machine goes to sleep; others see the device gone until `wake`. Pages do that by themselves. */
+  /**
+   * Reports that this program or its machine is going to sleep. The device counts as gone until `wake`. In pages this
+   * is automatic.
+   */
   sleep(): void {
     this.#tabs?.sleep();
   }
@@ -171,27 +184,30 @@ export class Client {
     this.#tabs?.wake();
   }
 
-  /** Ends the wait for the next attempt to connect. */
+  /** Tries to reconnect now instead of waiting for the next attempt. */
   retry(): void {
     if (this.#tabs) this.#tabs.send({ do: 'check' });
     else if (this.#state.status === 'waiting') void this.#join();
   }
 
-  /** Listens to `state`, to `error` (what the node refuses without having been asked), to `presence` of all watched users, or to `stale` (that mark has changed for some users). */
+  /**
+   * Adds a listener and returns a function that removes it. The events are `state`, `error` (an error that belongs to
+   * no request), `presence` (of any watched user) and `stale` (the `stale` flag has changed for some users).
+   */
   on<E extends keyof Events>(event: E, listener: (event: Events[E]) => void): () => void {
     this.#listeners[event].add(listener);
     return () => void this.#listeners[event].delete(listener);
   }
 
-  /** Ends the user's session in all tabs at once, and closes. */
+  /** Ends the user's session in all tabs immediately, and closes the client. */
   async signOut(): Promise<void> {
-    // Without a first token the user's other tabs are unknown, and nobody would answer.
+    // The user's other tabs can be found only with a token. Without them no hub would answer the sign-out.
     if (!this.#tabs) await this.#join();
     this.#tabs?.signOut();
     return this.#signOutGroup();
   }
 
-  /** Ends what this tab does; the user stays present for the tenant's grace, 15 s by default. */
+  /** Closes this tab's client. The user stays present for the tenant's grace period, 15 s by default. */
   close(): void {
     this.#end(new PresenceError({ code: 'ended', message: 'the client was closed' }));
   }
@@ -223,7 +239,7 @@ export class Client {
     this.#tabs = undefined;
   }
 
-  // The first token says whose tabs these are.
+  // Joins the user's other tabs. The first token identifies the user.
   async #join(tries = 0): Promise<void> {
     const error = await this.#tokens.get().then(() => undefined, (err: PresenceError) => err);
     clearTimeout(this.#joinAgain);
@@ -242,7 +258,7 @@ export class Client {
     };
     const lead = (tell: (news: News) => void) => new Hub(options, this.#memory, (news) => {
       const fault = news.tell === 'state' && this.#ownFault(news.state);
-      if (fault) return this.#end(fault); // the other tabs go on with their own tokens
+      if (fault) return this.#end(fault); // only this tab ends; the others continue with their own tokens
       if (news.tell === 'state' && news.state.error?.closeCode === 4403) markEnded(shared);
       tell(news);
     });
@@ -277,7 +293,7 @@ export class Client {
     this.#tabs?.send(source ? { do: 'publish', id, source } : { do: 'signOut', id });
   }
 
-  // Watches of one turn go together.
+  // Sends all watch changes made in one turn of the event loop together.
   #flush(): void {
     queueMicrotask(() => {
       if (!this.#add.size && !this.#remove.size) return;
@@ -295,7 +311,7 @@ export class Client {
     this.#want([], this.#ids.remove(users));
   }
 
-  // A connection watches by id, so only a read tells which names are unknown. The watch does not depend on it.
+  // A connection watches by id, so only a read can find unknown names. The watch does not wait for this check.
   async #checkNames(names: string[]): Promise<void> {
     if (!this.#o.onUnknown) return;
     const items = await this.api.read(names).catch(() => []);
@@ -309,7 +325,7 @@ export class Client {
 
   #hear(news: News): void {
     switch (news.tell) {
-      case 'start': // the hub is a new one: it hears all again
+      case 'start': // a new hub has started and needs this tab's whole state
         this.#markStale();
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
@@ -327,7 +343,7 @@ export class Client {
         this.#memory = news.memory;
         break;
       case 'error':
-        if (news.error.code === 'subscription_limit' && this.#lingering.clear()) this.#want(this.#ids.all); // they made room
+        if (news.error.code === 'subscription_limit' && this.#lingering.clear()) this.#want(this.#ids.all); // releasing the lingering users made room, so retry
         else this.#report(revive(news.error)!);
         break;
       case 'answer': {
@@ -340,7 +356,8 @@ export class Client {
     }
   }
 
-  // One person may be watched by id, by name and with the tenant in front. Reports whether only a mark `stale` has changed.
+  // Applies an update under each form in which the app watches the user: id, name, or id with tenant. Reports whether
+  // just the `stale` flag has changed for any of them.
   #show(told: WatchedPresence): boolean {
     let marked = false;
     for (const [user, userName] of this.#ids.usersOf(told.user)) {
@@ -389,7 +406,7 @@ export class Client {
     if (deliberate(error) || this.#warned.has(code)) return;
     this.#warned.add(code);
     const text = closeCode === 1006 ? await unreachable(this.#server) : message;
-    console.warn(`rollcall: ${text}${/\(\w+\)$/.test(text) ? '' : ` (${code})`}`); // the reason of a close is its code
+    console.warn(`rollcall: ${text}${/\(\w+\)$/.test(text) ? '' : ` (${code})`}`); // the text of a close already ends with its code
   }
 
   #emit<E extends keyof Events>(event: E, value: Events[E]): void {

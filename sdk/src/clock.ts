@@ -1,8 +1,8 @@
 // The cluster's time, estimated from the latest time that a node has sent. Writes carry the estimate, so that a copy which
 // was delayed on its way cannot replace a later write. Cluster times are Unix microseconds.
 
-const RATE = 1000 * (1 - 0.0002); // µs counted for each local ms: 0.02 % less, which is more than a local clock gains
-const MAX_LEAD = 60_000_000; // µs that the last timestamp may be ahead of a new sample; more comes from a clock that was wrong
+const RATE = 1000 * (1 - 0.0002); // µs added per local ms: 0.02 % slow, so that even a fast local clock does not overtake the cluster's
+const MAX_LEAD = 60_000_000; // maximum µs by which the last timestamp may be ahead of a new sample; a larger lead comes from a wrong clock
 
 export class Clock {
   #sample = 0;
@@ -10,7 +10,7 @@ export class Clock {
   #wall = 0;
   #last = 0;
 
-  /** Records a time that a node has sent, and reports whether it was one. */
+  /** Records a time that a node has sent. Returns false if it is not a valid time. */
   observe(time: unknown): boolean {
     if (typeof time !== 'number' || !Number.isSafeInteger(time) || time <= 0) return false;
     this.#sample = time;
@@ -25,7 +25,10 @@ export class Clock {
     return this.#sample ? Math.max(performance.now() - this.#monotonic, Date.now() - this.#wall) : Infinity;
   }
 
-  /** The timestamp for a write that is sent now: a lower bound of the cluster's time, but greater than the one before. Requires a sample. */
+  /**
+   * Returns the timestamp for a write sent now: a lower bound of the cluster's time, but greater than the previous one.
+   * Requires a sample.
+   */
   next(): number {
     this.#last = Math.max(this.#sample + Math.floor(this.age * RATE), this.#last + 1);
     return this.#last;

@@ -4,9 +4,9 @@ import type { Client } from './client.js';
 import type { Presence } from './protocol.js';
 
 export interface WatchedPresence extends Presence {
-  /** Changes of this user do not arrive at the moment, so the presence may be out of date. */
+  /** Updates for this user are not arriving at the moment, so the presence may be out of date. */
   stale?: true;
-  /** Only from `usePresence`, which gives a stale presence as `PresenceUnknown`: the presence that arrived last. */
+  /** The last presence received. Set only by `usePresence`, which returns a stale presence as `PresenceUnknown`. */
   lastKnown?: Presence;
 }
 
@@ -14,7 +14,7 @@ export function withStale({ stale: _, ...presence }: WatchedPresence, stale: boo
   return stale ? { ...presence, stale } : presence;
 }
 
-// React and the list compare presences by identity.
+// Substitutes are cached because React and the list element compare presences by identity.
 const substitutes = /* @__PURE__ */ new WeakMap<Presence, WatchedPresence>();
 
 /** Returns the presence to show: `PresenceUnknown` in place of a stale one. */
@@ -32,7 +32,7 @@ export function current(client: Client | undefined, user: string | null | undefi
 /** Watches users and calls `changed` whenever `current` may have a new result for one of them. Returns a function that ends the watch. */
 export function watchCurrent(client: Client, users: readonly (string | null | undefined)[], changed: () => void): () => void {
   let { status } = client.state;
-  const listener = () => changed(); // `on` keeps one entry for each function
+  const listener = () => changed(); // a new wrapper, because `on` registers each function only once
   const ends = [
     client.watch(users, listener),
     client.on('stale', listener),

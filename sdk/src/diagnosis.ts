@@ -1,4 +1,4 @@
-// Finds out why a server cannot be used, and says what to change.
+// Diagnoses why a server cannot be used, and suggests a fix.
 
 /** Explains a WebSocket that failed without an answer. Browsers hide the cause, so this repeats the request with `fetch`. */
 export async function unreachable(server: string): Promise<string> {
@@ -10,7 +10,10 @@ export async function unreachable(server: string): Promise<string> {
   return `${server} answered, but not to this page: the node must run with --origin ${origin}, or server is its admin port`;
 }
 
-/** Explains an answer that is not the protocol's. A status from 429 on reports a passing fault, not a wrong address. */
+/**
+ * Explains a response that does not follow the protocol. A status of 429 or above is a temporary fault, not a wrong
+ * address.
+ */
 export function unexpected(url: string, status: number): string {
   return `${url} answered ${status}${status < 429 ? ': server must be the address that the node prints' : ''}`;
 }

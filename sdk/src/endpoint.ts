@@ -1,20 +1,21 @@
 // The id under which the node knows this device, and whether tabs share it.
 
 const NAME = 'rollcall.endpoint';
-// Tabs of earlier releases share under NAME. Their leader can end or change its user and keep the lock, so these stay apart.
+// Tabs of earlier releases share a connection under NAME. Their leader can keep the lock after it has ended or changed
+// its user, so current tabs use a separate name.
 const SHARED = 'rollcall.tabs';
 
 /** The names under which tabs find each other. */
 export interface Sharing {
-  /** All tabs of one user. They sign out together. */
+  /** Shared by all tabs of one user. These tabs sign out together. */
   person: string;
-  /** Those of them that one connection can serve. */
+  /** Shared by those tabs of the user that can use the same connection. */
   group: string;
 }
 
 export interface Endpoint {
   id: string;
-  /** Another id, for one that somebody else has. */
+  /** Generates a new id, for when another device uses the current one. */
   another?: () => string;
   shared?: Sharing;
 }
@@ -33,7 +34,10 @@ export function endedAt(shared: Sharing | undefined): number {
   return Number(shared && localStorage[`${shared.person}:ended`]) || 0;
 }
 
-/** An id that the app has chosen is taken as it is. Else tabs of one owner and `kind` share one, and a page keeps its id when it is loaded again. */
+/**
+ * Returns the endpoint id. An id chosen by the app is used unchanged. Otherwise tabs with the same owner and `kind`
+ * share one, and a page keeps its id across reloads.
+ */
 export function endpointOf(chosen: string | undefined, server: string, owner: string | undefined, kind: unknown[]): Endpoint {
   if (chosen) return { id: chosen };
   const share = !!owner && typeof document === 'object' && !!globalThis.navigator?.locks && typeof BroadcastChannel === 'function';
@@ -46,14 +50,14 @@ export function endpointOf(chosen: string | undefined, server: string, owner: st
     try {
       store?.setItem(name, id);
     } catch {
-      // It is full: the id lasts as long as the page.
+      // The storage is full, so the id lasts only as long as the page.
     }
     return id;
   };
   return { id: store?.getItem(name) || another(), another, shared: share && store ? shared : undefined };
 }
 
-// A page may have no right to store anything.
+// Accessing storage throws if the page is not allowed to use it.
 function storeOf(share: boolean): Storage | undefined {
   try {
     return typeof document === 'object' ? (share ? localStorage : sessionStorage) : undefined;

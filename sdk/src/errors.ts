@@ -1,15 +1,15 @@
 import type { ErrorCode, Failure } from './protocol.js';
 
-/** A refusal by the node, or an answer that never came. */
+/** An error returned by the node, or a request that got no answer. */
 export class PresenceError extends Error {
   override readonly name = 'PresenceError';
-  /** What went wrong; the same in every release. */
+  /** Identifies the error. Codes are stable across releases. */
   readonly code: ErrorCode;
-  /** After how long the same request may succeed; missing where waiting does not help. */
+  /** How long to wait before retrying the request. Undefined if waiting does not help. */
   readonly retryAfterMs?: number;
   /** The code with which the node closed the connection, if it did. */
   readonly closeCode?: number;
-  /** The users who caused the error, where the others of the same list did not. */
+  /** The users who caused the error, if only some users of a list did. */
   readonly users?: string[];
 
   constructor({ code, message, retryAfterMs, users }: Failure, closeCode?: number) {
@@ -20,7 +20,7 @@ export class PresenceError extends Error {
     if (closeCode) this.closeCode = closeCode;
   }
 
-  /** As it travels from tab to tab. */
+  /** Returns the form in which the error is sent between tabs. */
   toJSON(): Failure & { closeCode?: number } {
     const { code, message, retryAfterMs, closeCode, users } = this;
     return { code, message, retryAfterMs, closeCode, ...(users && { users }) };
@@ -31,7 +31,7 @@ export class PresenceError extends Error {
   }
 }
 
-/** Any thrown value as a PresenceError. */
+/** Converts any thrown value to a PresenceError. */
 export function errorOf(err: unknown, code: ErrorCode): PresenceError {
   if (err instanceof PresenceError) return err;
   // Other fields of a thrown object may hold secrets.
@@ -43,10 +43,10 @@ export function otherUser(): PresenceError {
   return new PresenceError({ code: 'no_token', message: "token() gave another user's token: use a new client or provider key" });
 }
 
-/** Reports whether the error is that of closing or signing out. */
+/** Reports whether the error results from closing the client or signing out. */
 export const deliberate = ({ code, closeCode }: PresenceError): boolean => code === 'ended' || closeCode === 1000;
 
-/** Restores an error that has travelled from tab to tab. */
+/** Restores an error that was received from another tab. */
 export function revive(error?: Failure): PresenceError | undefined {
   return error && PresenceError.from(error);
 }

@@ -1,27 +1,30 @@
-// The question and the answer of GET /v1/explain. Times are RFC 3339; texts are plain English for people to read.
+// The request and response of GET /v1/explain. Times are RFC 3339. Texts are plain English, meant for people.
 
 import type { Activity, Availability, Presence } from './protocol.js';
 
 export interface ExplainOptions {
   /** By default the token's user. Others need an administrator's token. */
   user?: string;
-  /** Adds what this user sees, and why. */
+  /** Also explains what this viewer sees of the user, and why. */
   viewer?: string;
   /** A moment within the history, also as `10:02` or `10m ago`. By default now. */
   at?: Date | string;
-  /** Assumptions that change nothing, such as `blocked`, `without calendar` or `policy awayAfter=20m`. */
+  /**
+   * Hypothetical conditions, such as `blocked`, `without calendar` or `policy awayAfter=20m`. They affect only the
+   * answer.
+   */
   if?: readonly string[];
-  /** Of `at` and of the times in texts. By default this machine's. */
+  /** The time zone of `at` and of the times in texts. By default this machine's. */
   timeZone?: string;
 }
 
-/** Why somebody is shown so. */
+/** Explains why a user has a certain presence. */
 export interface Explanation {
   /** The answer in one sentence. */
   summary: string;
   user: string;
   userName?: string;
-  /** The node's clock. */
+  /** The current time on the node. */
   now: string;
   /** The moment that is explained. */
   at: string;
@@ -30,15 +33,18 @@ export interface Explanation {
   /** The rule that won. */
   rule: 'noSession' | 'preferred' | 'call' | 'focus' | 'meeting' | 'session' | 'idle';
   sources: ExplainedSource[];
-  /** The next change if nothing is published; of a past moment, the change that followed. */
+  /** The next change if nothing more is published. For a past moment, the change that followed it. */
   next?: Transition;
   viewer?: ExplainedView;
   if?: string[];
-  /** All of it, oldest first, whatever `at` is. `retention` is ISO 8601, and `PT0S` where the tenant keeps none. */
+  /**
+   * The whole history, oldest first, regardless of `at`. `retention` is ISO 8601, and `PT0S` if the tenant keeps no
+   * history.
+   */
   history: { retention: string; entries: Transition[] };
-  /** The node whose data this is. */
+  /** The node that supplied the data. */
   node: string;
-  /** The answer may be old; `warnings` say why. */
+  /** The answer may be out of date; `warnings` has the reason. */
   stale: boolean;
   warnings: string[];
 }
@@ -51,7 +57,7 @@ export interface ExplainedSource {
   saidAt: string;
   until?: string;
   lastActive?: string;
-  /** The node through which it spoke. */
+  /** The node through which the source was published. */
   node?: string;
   outcome: 'won' | 'lost' | 'shown' | 'upcoming' | 'ended';
   reason: string;

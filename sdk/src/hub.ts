@@ -1,4 +1,5 @@
-// One person's connection for all tabs of a browser: who watches whom, spread over as many endpoints as that takes.
+// The hub holds one user's connection for all tabs of a browser. It tracks which tab watches which users, and spreads
+// the watches over as many endpoints as needed.
 
 import type { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './current.js';
@@ -10,9 +11,9 @@ import { Stream } from './stream.js';
 import type { Tokens } from './tokens.js';
 
 const ROOM = 1_000; // users that one endpoint may watch, unless the tenant allows fewer
-const MOST = 6; // endpoints, of the 20 that one user may have
+const MOST = 6; // maximum endpoints that the hub uses; a user may have 20 in total
 
-/** What a tab asks of the hub. */
+/** A message from a tab to the hub. */
 export type Command = { tab: string } & (
   | { do: 'want'; add: string[]; remove: string[] }
   | { do: 'publish'; id: number; source: Source }
@@ -22,7 +23,7 @@ export type Command = { tab: string } & (
   | { do: 'signOut'; id: number }
 );
 
-/** What the hub tells the tabs; `tab` names the only one that it is for. */
+/** A message from the hub to the tabs. If `tab` is set, it is only for that tab. */
 export type News = { tab?: string } & (
   | { tell: 'start' }
   | { tell: 'signOut' } // from a tab of another group
@@ -33,7 +34,7 @@ export type News = { tab?: string } & (
   | { tell: 'error'; error: Failure }
 );
 
-/** What the next hub needs when the tab of this one is closed. */
+/** The state that the next hub needs when the current hub's tab is closed. */
 export interface Memory {
   device?: Device;
   usedAt: number;
@@ -79,7 +80,7 @@ export class Hub {
     return this.#tabs.has(tab);
   }
 
-  /** Whether another tab could go on with this. */
+  /** Reports whether a tab other than `than` is awake and could take over the hub. */
   othersAwake(than: string): boolean {
     return [...this.#tabs].some(([tab, { awake }]) => awake && tab !== than);
   }
@@ -115,14 +116,14 @@ export class Hub {
     }
   }
 
-  /** A tab was closed. */
+  /** Removes a closed tab and its watches. */
   gone(tab: string): void {
     const users = this.#tabs.get(tab)?.users ?? [];
     this.#tabs.delete(tab);
     this.#drop(users);
   }
 
-  /** Ends the connections and says nothing more; the device stays present for the tenant's grace. */
+  /** Closes the connections and stops messaging the tabs. The device stays present for the tenant's grace period. */
   stop(): void {
     this.#tell = () => {};
     clearTimeout(this.#timer);
@@ -173,7 +174,7 @@ export class Hub {
     }
   }
 
-  // Gives each user a place at the first endpoint with room.
+  // Assigns each user to the first endpoint that has room.
   #place(users: Iterable<string>): void {
     const left = new Set(users);
     for (const { stream } of this.#streams) stream.watching.wanted.forEach((user) => left.delete(user));
@@ -221,7 +222,7 @@ export class Hub {
     return place;
   }
 
-  // A state is handed on once, and never an older one after a newer. Any state shows that its user is watched again.
+  // Forwards each state once, and never an older one after a newer one. Any state also clears the user's `stale` flag.
   #arrived(items: Presence[]): void {
     this.#update(items.flatMap((item) => {
       const old = this.#latest.get(item.user);
@@ -230,7 +231,7 @@ export class Hub {
     }));
   }
 
-  // Marks the users whose changes no connected stream receives.
+  // Marks as stale the users whom no connected stream watches.
   #markStale(): void {
     const live = this.#streams.filter(({ stream }) => stream.state.status === 'connected');
     const lost = [...this.#latest.values()].filter(({ user, stale }) => !stale && !live.some(({ stream }) => stream.watching.covers(user)));
@@ -250,7 +251,8 @@ export class Hub {
     }
   }
 
-  // No room at this endpoint: the next one has it. Another refusal is told, and tried again when that may help.
+  // Handles a refused watch. If the endpoint is full, the users move to the next one. Any other error is reported, and
+  // retried if it has a retry delay.
   #refused(place: { stream: Stream; room: number }, users: string[], err?: PresenceError): void {
     if (!err) {
       place.room = place.stream.watching.wanted.size;

@@ -1,4 +1,4 @@
-// The ids of watched users. A connection knows users by id alone, and only a node can tell the id of a name.
+// Maps watched users to their ids. A connection watches only by id, and only a node can resolve a name to an id.
 
 import type { Api, UserId } from './api.js';
 import { errorOf, type PresenceError } from './errors.js';
@@ -6,9 +6,9 @@ import { backoff } from './servers.js';
 import { badId, isId, spelled } from './users.js';
 
 interface Listener {
-  /** The ids of names that were looked up. */
+  /** Called with the ids that a lookup has returned. */
   found(ids: string[]): void;
-  /** The names among them. */
+  /** Called with the looked-up users that were given by name. */
   named(names: string[]): void;
   error(err: PresenceError): void;
 }
@@ -17,7 +17,7 @@ export class Ids {
   #api: Api;
   #on: Listener;
   #known = new Map<string, UserId>();
-  #users = new Map<string, Set<string>>(); // by id
+  #users = new Map<string, Set<string>>(); // for each id, the forms in which the app refers to the user
   #missing = new Set<string>();
   #home?: string;
   #online = false;
@@ -34,12 +34,12 @@ export class Ids {
     return [...this.#users.keys()];
   }
 
-  /** The ways in which the app calls the user of an id, each with its name. */
+  /** Returns each form in which the app refers to the user with this id, paired with the user's name. */
   usersOf(id: string): [user: string, userName?: string][] {
     return [...(this.#users.get(id) ?? [])].map((user) => [user, this.#known.get(user)!.userName]);
   }
 
-  /** Returns the ids that are known at once; `found` tells the others. */
+  /** Adds users and returns the ids that are known without a lookup. The others are passed to `found` later. */
   add(users: Iterable<string>): string[] {
     const ids: string[] = [];
     for (const user of users) {
@@ -50,7 +50,7 @@ export class Ids {
     return ids;
   }
 
-  /** Returns the ids that nobody needs any more. */
+  /** Removes users and returns the ids that are no longer needed. */
   remove(users: Iterable<string>): string[] {
     return [...users].flatMap((user) => {
       const id = this.#known.get(user)?.user ?? '';
@@ -61,7 +61,10 @@ export class Ids {
     });
   }
 
-  /** There is a connection, as somebody of this tenant. Returns the ids that have waited for the tenant. */
+  /**
+   * Called when the client has connected as a user of the tenant `home`. Returns the ids that could not be resolved
+   * without the tenant.
+   */
   online(home = ''): string[] {
     if (this.#online) return [];
     this.#online = true;
@@ -81,7 +84,7 @@ export class Ids {
     return id.user;
   }
 
-  // One request at a time: names that come meanwhile go together.
+  // Looks up the missing ids, one request at a time. Names added in the meantime go into the next request.
   async #ask(): Promise<void> {
     if (this.#asking || !this.#online || !this.#missing.size) return;
     const users = [...this.#missing];
@@ -91,7 +94,7 @@ export class Ids {
     this.#asking = false;
     if (Array.isArray(answer)) {
       this.#tries = 0;
-      const invisible = users.filter((user, i) => !answer[i]!.user && this.#missing.delete(user)); // the node gives such a name no id
+      const invisible = users.filter((user, i) => !answer[i]!.user && this.#missing.delete(user)); // the node returns no id for a blank name
       if (invisible.length) this.#on.error(badId(invisible));
       this.#on.found(users.flatMap((user, i) => (this.#missing.has(user) ? this.#set(user, answer[i]!) : [])));
       this.#on.named(users.filter((_, i) => answer[i]!.userName));

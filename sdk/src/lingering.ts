@@ -2,7 +2,7 @@
 
 const KEEP = 5_000; // ms
 const SWEEP_EVERY = 1_000; // ms; users are released together, in few frames
-const MOST = 300; // users, of the 1,000 that an endpoint may watch
+const MOST = 300; // maximum lingering users; an endpoint may watch 1,000 in total
 
 export class Lingering {
   #until = new Map<string, number>(); // oldest first
@@ -13,7 +13,7 @@ export class Lingering {
     this.#release = release;
   }
 
-  /** Keeps users for a while. A whole list that has gone is released at once. */
+  /** Keeps users watched for a while. More than MOST users at once are released immediately. */
   keep(users: string[]): void {
     if (users.length > MOST) return this.#release(users);
     for (const user of users) this.#until.set(user, Date.now() + KEEP);

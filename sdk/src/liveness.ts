@@ -1,17 +1,17 @@
-// The kernel of a hung node keeps its connections open, so the client asks the node itself. All times are in ms.
+// Detects a hung node. Its kernel keeps the TCP connection open, so the client has to ping. All times are in ms.
 
 // These two and the first back-off add up to less than 10 s.
 const PING_AFTER = 5_000;
 const SHORTEST_WAIT = 3_000;
-// A node may send updates and hear nothing. These two apply while frames arrive that are no replies. They add up to less
-// than the 28 s after which the node shows the device as gone.
+// A node may send updates without receiving anything. These two limits apply while frames arrive but replies do not.
+// They add up to less than the 28 s after which the node shows the device as gone.
 const PING_AFTER_REPLY = 10_000;
 const DEAF_WAIT = 12_000;
 const LONGEST_WAIT = 45_000;
-const FACTOR = 4; // of the wait for a pong to the slowest recent one: a busy or distant node keeps its clients
-const MEMORY = 60_000; // for which a slow pong extends the wait
+const FACTOR = 4; // wait this many times as long as the slowest recent pong took, so a busy or distant node keeps its clients
+const MEMORY = 60_000; // how long a slow pong keeps extending the wait
 
-/** Decides when the node of one connection is pinged, and when it is given up. */
+/** Decides when to ping the node of one connection, and when to give up on it. */
 export class Liveness {
   heard = 0;
   /** When the unanswered ping was sent. */
@@ -20,7 +20,7 @@ export class Liveness {
   #slowest = 0;
   #slowestAt = 0;
 
-  /** Notes a frame. Any reply to a frame of the client counts as the pong. */
+  /** Records a received frame. Any reply to a frame of the client counts as a pong. */
   hear(reply: boolean): void {
     const now = (this.heard = Date.now());
     if (!reply) return;
@@ -30,7 +30,7 @@ export class Liveness {
     this.pinged = undefined;
   }
 
-  /** When the next ping is due, or when the node is given up if one is unanswered. */
+  /** The time of the next ping or, if a ping is unanswered, the time at which to give up. */
   get due(): number {
     const { heard, pinged } = this;
     if (pinged === undefined) return Math.min(heard + PING_AFTER, this.#replied + PING_AFTER_REPLY);

@@ -1,5 +1,5 @@
-// What a node sends and takes, field by field: docs/protocol.md in types. The lists are values, so that a program can
-// walk over them; tests hold them against the node.
+// The types of the protocol in docs/protocol.md. The lists are runtime values, so that programs can iterate over them.
+// Tests compare them with the node's.
 
 export const availabilities = [
   'Available', 'AvailableIdle', 'Busy', 'BusyIdle', 'DoNotDisturb', 'BeRightBack', 'Away', 'Offline', 'PresenceUnknown',
@@ -14,35 +14,35 @@ export type Activity = (typeof activities)[number];
 
 export type DeviceKind = 'Desktop' | 'Web' | 'Mobile';
 
-/** Somebody's presence as the token's user may see it. */
+/** A user's presence, as far as the caller may see it. */
 export interface Presence {
-  /** The MRI, `8:orgid:<guid>`; of another tenant's user `<tenant>/8:orgid:<guid>`. */
+  /** The MRI, `8:orgid:<guid>`. For a user of another tenant it is `<tenant>/8:orgid:<guid>`. */
   user: string;
-  /** The identity provider's name, such as `auth0|123`, of a user who was asked for by it. */
+  /** The user's name at the identity provider, such as `auth0|123`. Set if the user was requested by name. */
   userName?: string;
-  /** Only from `read`: the user was asked for by a name of which the cluster has never seen a presence. */
+  /** Set only by `read`: the user was requested by a name for which the cluster has never seen a presence. */
   unknown?: true;
-  /** Higher is newer; compare as text. */
+  /** A higher version is newer. Compare versions as strings. */
   version: string;
   availability: Availability;
   activity: Activity;
   device?: DeviceKind | 'App';
-  /** When somebody used a device last, RFC 3339. */
+  /** When the user last used a device, in RFC 3339. */
   lastActive?: string;
   outOfOffice?: { message?: string };
-  /** `published` and `expiry` are in one's own presence alone, when it is read by request. */
+  /** `published` and `expiry` are set only when users read their own presence over HTTP. */
   note?: { content: string; pinned?: boolean; published?: string; expiry?: string };
   location?: { type: 'Unspecified' | 'Office' | 'Remote' | 'TimeOff'; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
-  /** Until when one's own preferred presence holds; in one's own presence alone, when it is read by request. */
+  /** When the preferred presence expires. Set only when users read their own presence over HTTP. */
   forced?: { until?: string };
 }
 
-// Sources: what can be published, with the pairs of availability and activity that each takes.
+// The sources that can be published, each with the pairs of availability and activity that it accepts.
 
 type Plain<A extends Availability & Activity> = A extends A ? { availability: A; activity?: A } : never;
 type InCall = 'InACall' | 'InAConferenceCall';
 
-/** What this device shows while it is connected. */
+/** The state of this device, valid while it is connected. */
 export type Device = { source: 'client'; idleMs?: number } & (
   | Plain<'Available' | 'Busy' | 'DoNotDisturb' | 'BeRightBack' | 'Away'>
   | { availability: 'AvailableIdle'; activity: 'Inactive' }
@@ -58,7 +58,7 @@ export type AppSession = { source: 'app'; key: string; duration?: string } & (
   | { availability: 'DoNotDisturb'; activity: 'Presenting' }
 );
 
-/** What the user wants to be shown, whatever the devices say. */
+/** The status that the user has chosen. It overrides the states of the devices. */
 export type Preferred = { source: 'preferred'; duration?: string } & (
   | Plain<'Available' | 'Busy' | 'DoNotDisturb' | 'BeRightBack' | 'Away'>
   | { availability: 'Offline'; activity?: 'OffWork' }
@@ -79,7 +79,7 @@ export interface CalendarEntry {
   message?: string;
 }
 
-/** The whole calendar: what was there before is replaced. */
+/** The user's whole calendar. It replaces all earlier entries. */
 export interface Calendar {
   source: 'calendar';
   entries: CalendarEntry[];
@@ -101,7 +101,7 @@ export interface Location {
   duration?: string;
 }
 
-/** Takes back what a source said. */
+/** Removes a source that was published earlier. */
 export type Cleared =
   | { source: 'client' | 'preferred' | 'note' | 'calendar'; clear: true }
   | { source: 'app' | 'call'; key: string; clear: true }
@@ -110,7 +110,7 @@ export type Cleared =
 /** `duration` is ISO 8601, `PT30M`; times are RFC 3339. An application names the `user` for whom it publishes. */
 export type Source = (Device | AppSession | Preferred | Note | Calendar | Call | Location | Cleared) & { user?: string };
 
-// Frames of a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
+// Frames sent by a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
   | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean }
@@ -123,7 +123,7 @@ export type ClientFrame =
   | { type: 'ping' }
   | { type: 'bye'; id?: number; sentAt?: number };
 
-// Frames of a node. `time` is the cluster's time in Unix microseconds; older nodes send none.
+// Frames sent by a node. `time` is the cluster's time in Unix microseconds; older nodes omit it.
 
 export interface Welcome {
   type: 'welcome';
@@ -136,7 +136,7 @@ export interface Welcome {
   userName?: string;
   pingMs: number;
   maxMessage: number;
-  /** Watch frames a second that do not count as frames; older nodes allow none. */
+  /** Watch frames per second that are exempt from the frame rate limit. Older nodes have no such exemption. */
   watchRate?: number;
   lazyAcks?: boolean;
   time?: number;
@@ -155,7 +155,7 @@ export interface Done {
   durability?: number;
   watching?: number;
   refused?: string[];
-  /** Names in the request of which the cluster has never seen a presence. */
+  /** Names in the request for which the cluster has never seen a presence. */
   unknown?: string[];
   time?: number;
 }
@@ -174,7 +174,7 @@ export type Notice =
 
 export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | { type: 'pong' };
 
-/** The codes with which a node refuses; docs/limits.md says when. */
+/** The error codes that a node returns. docs/limits.md explains them. */
 export const nodeErrors = [
   'bad_duration', 'bad_id', 'bad_json', 'bad_note', 'bad_request', 'bad_state', 'enumeration_guard', 'feed_partial',
   'forbidden', 'going_away', 'internal', 'issuer_unavailable', 'memory_low', 'method_not_allowed', 'min_copies', 'moved',
@@ -185,15 +185,17 @@ export const nodeErrors = [
   'too_slow', 'unsupported_encoding', 'version_conflict',
 ] as const;
 
-/** The codes of this package: nobody answered, the client has ended, or it was made with something that cannot work. */
+/**
+ * The SDK's own error codes: the node did not answer, the client has ended, an option is invalid, or `token()` failed.
+ */
 export type OwnError = 'no_answer' | 'ended' | 'bad_option' | 'no_token';
 export type ErrorCode = (typeof nodeErrors)[number] | OwnError;
 
-/** What follows a close code; one that is not here means to come back after 1 to 30 s. */
+/** How the client reacts to a close code. After a code that is not listed, it reconnects within 1 to 30 s. */
 export interface Closing {
-  /** Coming back is pointless; `repeated`: when it happens the third time in a row. */
+  /** Stop reconnecting: `now`, or with `repeated` after the third such close in a row. */
   end?: 'now' | 'repeated';
-  /** The session is not to be resumed. */
+  /** Start a new session instead of resuming. */
   fresh?: true;
   waitMs?: number;
   why: string;

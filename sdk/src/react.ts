@@ -17,14 +17,20 @@ const NONE: Connection = { state: CONNECTING };
 const Context = createContext<Connection | undefined>(undefined);
 
 export interface PresenceProviderProps extends Partial<Omit<ClientOptions, 'token'>> {
-  /** A client that the app connects and closes itself. The other options are ignored then. */
+  /** A client that the app connects and closes itself. If it is set, the other options are ignored. */
   client?: Client | null;
-  /** The provider connects while it has a token. A new function does not reconnect: for another user or a new sign-in, give the provider another `key`. */
+  /**
+   * The provider connects while this is set. Passing a new function does not reconnect: for another user or a new
+   * sign-in, give the provider another `key`.
+   */
   token?: ClientOptions['token'] | null;
   children?: ReactNode;
 }
 
-/** Gives the hooks below it their client: `client`, or one that it connects with `server` and `token` after it has mounted. */
+/**
+ * Provides a client to the hooks below it: either `client`, or one that it connects with `server` and `token` after
+ * mounting.
+ */
 export function PresenceProvider({ client, children, ...options }: PresenceProviderProps): ReactNode {
   const own = useOwnClient(client ? {} : options);
   const value = useMemo(() => (client ? { ...NONE, client } : own), [client, own]);
@@ -72,7 +78,7 @@ function following(latest: { current: PresenceProviderProps }): ClientOptions {
   const options = latest.current as ClientOptions;
   return {
     ...options,
-    token: typeof options.token === 'function' ? () => latest.current.token?.() ?? '' : options.token, // `connect` refuses the latter
+    token: typeof options.token === 'function' ? () => latest.current.token?.() ?? '' : options.token, // pass a non-function on, so that `connect` rejects it
     onUnknown: latest.current.onUnknown && ((names) => latest.current.onUnknown?.(names)),
   };
 }
@@ -83,7 +89,7 @@ function useProvided(): Connection {
   return connection;
 }
 
-/** The provider's client, to publish with; undefined while it has none. */
+/** Returns the provider's client, for publishing, or undefined while there is none. */
 export function usePresenceClient(): Client | undefined {
   return useProvided().client;
 }

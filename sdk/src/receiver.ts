@@ -1,22 +1,22 @@
-// Which batches have arrived, and when to say so.
+// Tracks which batches have arrived, and decides when to acknowledge them.
 
-// Half of the window, or so many characters, are acknowledged at once. The rest waits until `latest` ms after the
-// last acknowledgement, which is before the node's first re-send.
+// An acknowledgement is sent promptly once `batches` batches (half the window) or `size` characters have arrived.
+// Otherwise it waits until `latest` ms after the previous one, which is before the node's first re-send.
 const PROMPT = { batches: 2, size: Infinity, latest: 750 };
 const LAZY = { batches: 16, size: 4096, latest: 5000 };
-const ACK_SOONEST = 60; // ms after the last one: the node takes 20 a second
+const ACK_SOONEST = 60; // minimum ms between acknowledgements; the node accepts 20 a second
 
 export class Receiver {
   #ahead = new Set<number>();
   #owed = 0;
   #size = 0;
   #acknowledged = -Infinity;
-  /** Every batch up to here has arrived. */
+  /** All batches up to this sequence number have arrived. */
   seq = 0;
   /** The node has agreed to lazy acknowledgements. */
   lazy = false;
 
-  /** Tells whether a batch is new; one that is known needs its acknowledgement again. */
+  /** Records a batch and reports whether it is new. A duplicate makes an acknowledgement due. */
   batch(seq: number, size: number): boolean {
     if (seq <= this.seq || this.#ahead.has(seq)) {
       this.#owed = Infinity;
@@ -29,7 +29,9 @@ export class Receiver {
     return true;
   }
 
-  /** In how many ms an acknowledgement is due; undefined: none is, also while the first batch is missing. */
+  /**
+   * Returns the ms until an acknowledgement is due, or undefined if none is owed or the first batch is still missing.
+   */
   due(now: number): number | undefined {
     if (!this.#owed || !this.seq) return undefined;
     const { batches, size, latest } = this.lazy ? LAZY : PROMPT;

@@ -1,15 +1,15 @@
-// Requests that wait for their answer, in the order in which they were made. What was not answered when a connection ended
-// is sent again over the next one.
+// The queue of unanswered requests, in the order in which they were made. Requests that are unanswered when a
+// connection ends are sent again on the next one.
 
 import { PresenceError } from './errors.js';
 import type { ClientFrame, Done } from './protocol.js';
 
-const TIMEOUT = 20_000; // ms for a request, with reconnects and with what the node asks to wait
-const LONGEST_WAIT = 30_000; // ms that a refusal may ask for, to be waited for here
+const TIMEOUT = 20_000; // ms per request, including reconnects and retry delays
+const LONGEST_WAIT = 30_000; // longest retry delay, in ms, that is waited for instead of failing the request
 const MINUTE = 60_000;
-const RATE = 100; // frames a minute, of the 120 that the node takes
+const RATE = 100; // frames per minute; the node accepts 120
 const BURST = 20;
-const WATCH_BURST = 10; // half of the node's, for frames that the network delays and delivers together
+const WATCH_BURST = 10; // half the node's burst, in case the network delays frames and delivers them together
 
 export type Asking = Extract<ClientFrame, { id?: number }>;
 
@@ -27,11 +27,11 @@ interface Request {
 export class Requests {
   #waiting = new Map<number, Request>();
   #lastId = 0;
-  #byeSent = false; // and not refused. A write after it has the later timestamp, and would bring back what the bye has ended
+  #byeSent = false; // nothing may follow an unrefused bye: a later write would have a newer timestamp and revive the session
   #frames = new Budget(MINUTE / RATE, BURST);
   #watches = this.#frames;
 
-  /** Begins the budgets of a new connection. Without `watchRate`, watch frames count like all others. */
+  /** Resets the rate limits for a new connection. Without `watchRate`, watch frames count like all others. */
   connected(watchRate?: number): void {
     this.#frames = new Budget(MINUTE / RATE, BURST);
     this.#watches = watchRate ? new Budget(1000 / watchRate, WATCH_BURST) : this.#frames;
@@ -42,12 +42,12 @@ export class Requests {
     return this.#watches.wait(now);
   }
 
-  /** A publish that is waiting says what the device shows: nothing older may follow it. */
+  /** Whether a publish of the device's state is pending. An older device state must not be sent after it. */
   get tellsDevice(): boolean {
     return [...this.#waiting.values()].some(({ frame }) => frame.type === 'publish' && frame.source === 'client');
   }
 
-  /** Takes a request that has so long. Without an end it belongs to the present connection. */
+  /** Queues a request with a timeout in ms. With an infinite timeout, it fails when the current connection ends. */
   add(frame: Asking, timeout = TIMEOUT): Promise<Done> {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
@@ -57,7 +57,10 @@ export class Requests {
     });
   }
 
-  /** The next frame to send; a number: none is due for so many ms. Publishes go one by one, so that the last one counts. */
+  /**
+   * Returns the next frame to send, or the ms until one is due. Publishes are sent one at a time, so that the last one
+   * wins.
+   */
   next(now: number): (Asking & { id: number }) | number {
     if (this.#byeSent) return Infinity;
     let soonest = Infinity;
@@ -84,20 +87,22 @@ export class Requests {
     this.#settle(frame.id)?.resolve(frame);
   }
 
-  /** A refusal that passes by itself is waited for, as long as the request has time. */
+  /**
+   * Handles a request's error, retrying a temporary one if the timeout allows. Returns false if the request is unknown.
+   */
   refused(id: number, err: PresenceError): boolean {
     const request = this.#waiting.get(id);
     if (!request) return false;
     if (request.frame.type === 'bye') this.#byeSent = false;
-    if (err.code === 'enumeration_guard') this.#watches = this.#frames; // the node logs each such refusal
-    const wait = err.users ? Infinity : err.retryAfterMs ?? Infinity; // the other users of the frame must not wait
+    if (err.code === 'enumeration_guard') this.#watches = this.#frames; // slow down, because the node logs each such refusal
+    const wait = err.users ? Infinity : err.retryAfterMs ?? Infinity; // an error about some users must not delay the frame's other users
     const again = Date.now() + wait;
     if (wait <= LONGEST_WAIT && again < request.until) Object.assign(request, { sent: false, after: again });
     else this.#settle(id)?.reject(err);
     return true;
   }
 
-  /** The connection is gone: all but what belonged to it is due again. */
+  /** Called when the connection is lost. Requests with a timeout will be sent again; the others fail. */
   lost(): void {
     this.#byeSent = false;
     for (const request of this.#waiting.values()) {
@@ -122,7 +127,7 @@ function noAnswer(message: string): PresenceError {
   return new PresenceError({ code: 'no_answer', message });
 }
 
-/** Keeps a connection within the frames that the node takes. */
+/** A token bucket that keeps a connection within the node's frame rate limit. */
 class Budget {
   #spent = 0;
   #at = 0;

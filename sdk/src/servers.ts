@@ -1,4 +1,5 @@
-// Where to connect, and when: the addresses of a cluster, the hint of a node that goes away, the back-off.
+// Chooses where and when to connect, from the cluster's addresses, the hint of a node that shuts down, and the
+// back-off.
 
 import { PresenceError } from './errors.js';
 
@@ -7,7 +8,7 @@ const LONGEST_WAIT = 30_000;
 const CHANGED = 30_000; // ms for which nodes may disagree about which of two connections is the newer one
 const NO_PATH = /^(undefined|null|localhost|[\w-]+\.[^/]*)(\/|$)/; // an unset variable, or a host without its scheme
 
-/** The wait before another attempt after so many in a row, in ms: anywhere up to 1, 2, 4 .. 30 s. */
+/** Returns the ms to wait after `tries` failed attempts in a row: a random time of up to 1, 2, 4 .. 30 s. */
 export function backoff(tries: number, random = Math.random): number {
   return random() * Math.min(LONGEST_WAIT, FIRST_WAIT * 2 ** Math.min(tries, 5));
 }
@@ -21,7 +22,7 @@ export class Servers {
   #notBefore = new Map<string, number>();
   #changedAt = -Infinity;
 
-  /** With `stay` no hint leads to an address that is not in the list. */
+  /** With `stay`, a hint to an address outside the list is ignored. */
   constructor(servers: string | readonly string[], stay = false) {
     this.#stay = stay;
     this.#all = [...new Set([servers].flat().map(address))];
@@ -36,20 +37,26 @@ export class Servers {
     return Date.now() - this.#changedAt < CHANGED;
   }
 
-  /** A node goes away and says where to go on. From https nobody is sent to http: the token would be read on the way. */
+  /**
+   * Records the hint of a node that is shutting down. A hint from https to http is ignored, since it would expose the
+   * token.
+   */
   goingAway(url: string | undefined, delay = 0): void {
     let to: string | undefined;
     try {
       to = url && address(url);
     } catch {
-      // An address that cannot be used is as good as none.
+      // An invalid address is treated as no address.
     }
     if (to && this.present.startsWith('https:') && !to.startsWith('https:')) to = undefined;
     if (to && this.#stay && !this.#all.includes(to)) to = undefined;
     this.#hint = { url: to, delay: Math.min(Math.max(Number(delay) || 0, 0), LONGEST_WAIT) };
   }
 
-  /** Chooses the next address and says how long to wait before; `waitMs` is what the present one asks for. */
+  /**
+   * Chooses the next address and returns the ms to wait before connecting. `waitMs` is the delay that the current node
+   * has asked for.
+   */
   next(tries: number, waitMs = 0): number {
     const before = this.present;
     const hint = this.#hint;
@@ -69,7 +76,8 @@ export class Servers {
     return wait;
   }
 
-  // The next in the list that may be asked, or the one that may be soonest. Returns how long it wants to be left alone.
+  // Moves to the next address that may be tried now, or else the one that may be tried soonest. Returns the ms to wait
+  // for it.
   #rotate(): number {
     const now = Date.now();
     const rest = (i: number) => Math.max(0, (this.#notBefore.get(this.#all[i]!) ?? 0) - now);
@@ -85,7 +93,7 @@ function address(server: string): string {
   try {
     url = new URL(server, here);
   } catch {
-    // told below
+    // The invalid URL is reported below.
   }
   if (!url || NO_PATH.test(server) || !/^https?:$/.test(url.protocol) || url.search || url.hash) {
     throw new PresenceError({ code: 'bad_option', message: `server must be an address such as https://presence.example.com, not "${server}"` });

@@ -6,15 +6,15 @@ export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
 
 export interface State {
   status: Status;
-  /** Of `connected`: nothing was missed. */
+  /** While `connected`: the previous session was resumed, so no update was missed. */
   resumed?: boolean;
-  /** Of `waiting`: when the next attempt begins, in ms since 1970. */
+  /** While `waiting`: when the next attempt begins, in Unix ms. */
   retryAt?: number;
   /** Why the last connection or attempt ended. */
   error?: PresenceError;
-  /** Whose token it is, known after the first connection. */
+  /** The token's user, known after the first connection. */
   user?: string;
-  /** That user's name, where the identity provider has names. */
+  /** That user's name, if the identity provider uses names. */
   userName?: string;
   /** That user's tenant. */
   tenant?: string;

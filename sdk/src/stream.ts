@@ -3,8 +3,8 @@
 //   connecting -> connected -> waiting (1-30 s, full jitter) -> connecting ..
 //                      `-----> ended (signed out, refused, taken over)
 //
-// A stream resumes by itself: it says which session it was in and what has arrived, and the node sends the rest. Where the
-// session is gone it asks for everything again.
+// A stream resumes by itself: it sends its session and its last received batch, and the node sends the rest. If the
+// session is gone, the stream sends its whole watch list again.
 
 import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
@@ -19,33 +19,33 @@ import type { Tokens } from './tokens.js';
 import { version } from './version.js';
 import { Watching } from './watching.js';
 
-const ANSWER = 10_000; // ms for the welcome, and for any word after something was asked
-const GONE = 120_000; // ms of silence after which nobody waits for an answer: the machine slept
-const SETTLED = 10_000; // ms after which a connection was a good one
-const GRACE = 10_000; // ms for which a lost connection leaves the device's session as it is, with something to spare
+const ANSWER = 10_000; // ms to wait for the welcome, and for any frame after a request
+const GONE = 120_000; // ms of silence after which the connection is dropped without a ping, since the machine must have slept
+const SETTLED = 10_000; // ms after which a connection counts as stable
+const GRACE = 10_000; // ms for which the node keeps the device's session after a lost connection, less a safety margin
 const RENEW_AGAIN = 10_000;
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
-const REPLIES = ['welcome', 'done', 'error', 'pong']; // frames that show that the node hears the client
-const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // in the URL of an endpoint
+const REPLIES = ['welcome', 'done', 'error', 'pong']; // frames that prove that the node receives the client's frames
+const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // extracts the tenant from an endpoint's URL
 
 export interface StreamOptions {
   servers: Servers;
   tokens: Tokens;
   clock: Clock;
   endpoint: string;
-  /** Another id for an endpoint that is taken; undefined where it was chosen by the app. */
+  /** Generates a new endpoint id if the current one is taken. Undefined if the app chose the id. */
   another?: () => string;
   device: DeviceKind;
   WebSocket: typeof WebSocket;
-  /** How long nobody has used this device, in ms. */
+  /** Returns the ms since the user last used this device. */
   idle: () => number;
   on: {
     state(state: State): void;
     items(items: Presence[]): void;
-    /** The node has taken a change of the list. */
+    /** Called when the node has accepted a change of the watch list. */
     listed(): void;
-    /** The node has no room for these users at this endpoint, or refuses them for another reason. */
+    /** Called when the node refuses to watch these users. `err` is undefined if the endpoint is merely full. */
     refused(users: string[], err: PresenceError | undefined): void;
     error(err: PresenceError): void;
   };
@@ -63,13 +63,13 @@ export class Stream {
   #session = '';
   #deviceDue = false;
   #asleep = false;
-  #timed = false; // the welcome had the node's time, so writes carry theirs
+  #timed = false; // the welcome included the cluster's time, so writes carry a timestamp
   #liveness = new Liveness();
   #openedAt = 0;
   #lostAt = 0;
   #tries = 0;
   #refusals = 0;
-  #refusal?: PresenceError; // the last error about no request in particular
+  #refusal?: PresenceError; // the last error that belonged to no request
 
   constructor(options: StreamOptions) {
     this.#o = options;
@@ -90,35 +90,41 @@ export class Stream {
     });
   }
 
-  /** Says that somebody uses the device. */
+  /** Reports user activity to the node. */
   used(): void {
     this.#send({ type: 'activity', active: true });
   }
 
-  /** Says that the device is about to sleep, or that it is awake; the latter is no sign of its user. */
+  /** Reports that the device is about to sleep or has woken up. Waking up does not count as user activity. */
   sleep(asleep: boolean): void {
     if (asleep === this.#asleep) return;
     this.#asleep = asleep;
     this.#send({ type: 'activity', active: false, ...(asleep && { asleep }) });
   }
 
-  /** Something has changed about what is wanted of this stream. */
+  /** Call this after changing the watch list, so that the change is sent. */
   changed(): void {
     this.#pump();
   }
 
-  /** The network is back, or the machine has slept: asks whether the node is there instead of waiting for it. */
+  /** Reconnects or checks the connection now, for example after the network has returned or the machine has slept. */
   check(): void {
     if (this.state.status === 'waiting') void this.#open();
     else if (this.state.status === 'connected') this.#checkLife();
   }
 
-  /** The browser has lost its network. Attempts go on, since a node on this machine is still there. */
+  /**
+   * Called when the browser goes offline. Reconnect attempts continue, since a node on this machine may still be
+   * reachable.
+   */
   offline(): void {
     if (this.state.status === 'connected') this.#drop(undefined, 'the browser is offline');
   }
 
-  /** Signs out: the device's session ends at once, the list is forgotten. An attempt to connect is waited for. */
+  /**
+   * Signs out, which ends the device's session and deletes the watch list. It waits for a connection attempt in
+   * progress.
+   */
   async signOut(): Promise<void> {
     const { status } = this.state;
     if (status === 'connected' || status === 'connecting') {
@@ -129,7 +135,7 @@ export class Stream {
     this.stop();
   }
 
-  /** Ends the connection; the device stays present for the tenant's grace. */
+  /** Closes the connection. The device stays present for the tenant's grace period. */
   stop(err = new PresenceError({ code: 'ended', message: 'the client was closed' })): void {
     if (this.state.status === 'ended') return;
     const socket = this.#release();
@@ -158,7 +164,7 @@ export class Stream {
     socket.onopen = () => mine(() => this.#hello(token));
     socket.onmessage = ({ data }) => mine(() => this.#receive(String(data)));
     socket.onclose = ({ code, reason }) => mine(() => this.#closed(code, reason));
-    socket.onerror = () => {}; // the close that follows says it
+    socket.onerror = () => {}; // the close event that follows handles the error
     this.#expect();
   }
 
@@ -193,7 +199,7 @@ export class Stream {
     this.#timers.clear('answer');
     this.#planCheck();
     const timed = 'time' in frame && this.#o.clock.observe(frame.time);
-    switch (frame.type) { // a type that is not known is from a newer node and may be ignored
+    switch (frame.type) { // unknown types come from a newer node and may be ignored
       case 'welcome':
         this.#timed = timed;
         this.#welcome(frame);
@@ -218,7 +224,7 @@ export class Stream {
     if (this.#receiver.batch(seq, size) && items.length) this.#o.on.items(items);
   }
 
-  // An error without a number is about the last frame, of which only a sign of activity expects none.
+  // Handles an error frame. One that matches no request usually refers to an activity frame, which has no id.
   #refused(err: PresenceError, id?: number): void {
     if (id && this.#requests.refused(id, err)) return;
     this.#refusal = err;
@@ -228,7 +234,8 @@ export class Stream {
 
   // Sending.
 
-  // Sends what is due, within what the node takes: acknowledgements, the list, the device, requests.
+  // Sends the frames that are due, within the rate limits: acknowledgements, watch changes, the device's state, then
+  // requests.
   #pump(): void {
     if (this.state.status !== 'connected') return;
     const now = Date.now();
@@ -237,7 +244,7 @@ export class Stream {
       this.#send({ type: 'ack', seq: this.#receiver.ack(now) });
       return this.#pump();
     }
-    const listWait = this.#requests.watchWait(now); // a change that is planned late has the newest users
+    const listWait = this.#requests.watchWait(now); // plan the watch change as late as possible, so that it includes the newest users
     if (!listWait) this.#planList();
     this.#planDevice();
     const next = this.#requests.next(now);
@@ -260,7 +267,7 @@ export class Stream {
         this.#pump();
       },
       (err: PresenceError) => {
-        if (own(err)) return this.watching.restart(); // also a resumed session may lack the change
+        if (own(err)) return this.watching.restart(); // the change may be lost even if the session resumes
         this.#o.on.refused(this.watching.failed(err.users), err);
         this.#pump();
       },
@@ -285,7 +292,7 @@ export class Stream {
     if ('id' in frame || frame.type === 'hello') this.#expect();
   }
 
-  // A browser does not tell of the node's pings, nor of a peer that has vanished: so ask.
+  // Pings the node when needed, since browsers expose neither the node's pings nor the loss of a peer.
   #checkLife(): void {
     const now = Date.now();
     const life = this.#liveness;
@@ -315,7 +322,7 @@ export class Stream {
   async #renew(): Promise<void> {
     const { tokens } = this.#o;
     try {
-      if (tokens.renewIn > 0) tokens.spend(); // the node knows better when it ends
+      if (tokens.renewIn > 0) tokens.spend(); // the node's expiry warning overrides the local estimate
       const fresh = this.#requests.add({ type: 'token', token: await tokens.get() }, Infinity);
       this.#pump();
       await fresh;
@@ -336,7 +343,8 @@ export class Stream {
     if (code === 4401) this.#o.tokens.spend();
     if (code === 4409 && this.#o.servers.changedLately) return this.#countRefusal(err);
     if (code === 4409 && this.#o.another) {
-      // A browser's copied profile has the same id: the newer connection keeps it, this one takes another.
+      // A copied browser profile has the same endpoint id. The newer connection keeps it, and this one switches to a
+      // new id.
       this.#o.endpoint = this.#o.another();
       this.#session = '';
       return this.#countRefusal(err);
@@ -351,7 +359,7 @@ export class Stream {
     else this.#later(err);
   }
 
-  // The node does not answer.
+  // Abandons a connection on which the node does not answer.
   #drop(waitMs?: number, message = 'the node does not answer'): void {
     const socket = this.#socket;
     this.#socket = undefined;
@@ -372,7 +380,7 @@ export class Stream {
     this.#enter({ status: 'waiting', retryAt: Date.now() + ms, error: err });
   }
 
-  // Forgets the socket: what it still says is not heard.
+  // Detaches the socket, so that its remaining events are ignored.
   #release(): WebSocket | undefined {
     const socket = this.#socket;
     this.#socket = undefined;
@@ -390,5 +398,5 @@ export class Stream {
   }
 }
 
-// The connection ended before the node answered.
+// Reports whether the error comes from the SDK because the connection ended before the node answered.
 const own = ({ code }: PresenceError) => code === 'no_answer' || code === 'ended';

@@ -1,11 +1,14 @@
-// The tabs of one person in one browser share a connection. Each tab waits for the lock of the hub; its holder runs the hub,
-// and the browser gives it to the next tab at once when that one is closed, crashes or goes to sleep. What tabs say to the hub
-// and back goes over a BroadcastChannel. Each tab holds a lock of its own, by which the hub sees it go.
+// A user's tabs in one browser share a connection. Each tab waits for the hub's Web Lock, and the holder, called the
+// leader, runs the hub. The browser passes the lock to the next tab as soon as the leader is closed, crashes or goes to
+// sleep. Tabs and hub talk over a BroadcastChannel. Each tab also holds a lock of its own, whose release shows the hub
+// that the tab is gone.
 //
-// A leader that cannot serve is replaced: another tab steals the lock when the leader does not acknowledge a command, or when
-// the leader has no token and that tab has one. Followers ping, so that they also notice a blocked leader when they ask nothing.
+// A leader that cannot serve is replaced: another tab steals the lock when the leader does not acknowledge a command,
+// or when the leader has no token and that tab has one. Followers ping, so that they notice a blocked leader even when
+// idle.
 //
-// Only tabs of one group share a hub. All groups of a person use one channel, and hear only each other's sign-out.
+// Only tabs of the same group share a hub. All groups of a user use one channel, but react only to each other's
+// sign-out.
 
 import { markEnded, type Sharing } from './endpoint.js';
 import type { Command, Hub, News } from './hub.js';
@@ -19,21 +22,21 @@ type Message = Content & { group: string; from: string; at: number };
 export class Tabs {
   readonly #tab = Math.random().toString(36).slice(2);
   #shared?: Sharing;
-  #name?: string; // of the group
+  #name?: string; // the name of this tab's group
   #make: (tell: (news: News) => void) => Hub;
   #hear: (news: News) => void;
   #channel?: BroadcastChannel;
   #hub?: Hub;
-  #out = new AbortController(); // takes back the wait for the hub's lock
-  #giveBack: () => void = () => {}; // the hub's lock
-  #close: () => void = () => {}; // this tab's own lock
+  #out = new AbortController(); // cancels the request for the hub's lock
+  #giveBack: () => void = () => {}; // releases the hub's lock
+  #close: () => void = () => {}; // releases this tab's own lock
   #closed = false;
   #asleep = false;
   #overdue?: ReturnType<typeof setTimeout>;
   #pings?: ReturnType<typeof setInterval>;
   #leader?: string;
 
-  /** Without `shared` nothing is shared: the hub is this tab's own. */
+  /** If `shared` is undefined, this tab runs a hub of its own. */
   constructor(shared: Sharing | undefined, make: (tell: (news: News) => void) => Hub, hear: (news: News) => void) {
     this.#shared = shared;
     this.#name = shared?.group;
@@ -60,12 +63,15 @@ export class Tabs {
     this.#post({ tell: 'signOut' });
   }
 
-  /** The leader has no token. A follower takes over if `token` succeeds. */
+  /** Called when the leader has no token. A follower takes over if `token` succeeds. */
   offer(token: () => Promise<unknown>): void {
     if (!this.#hub) token().then(() => this.#takeOver(), () => {});
   }
 
-  /** This tab is about to be frozen: another one goes on. Where there is none the node is told. */
+  /**
+   * Called before this tab is frozen. Another tab takes over the hub; if there is none, the node is told that the
+   * device sleeps.
+   */
   sleep(): void {
     this.#asleep = true;
     if (this.#hub && !(this.#name && this.#hub.othersAwake(this.#tab))) this.send({ do: 'awake', awake: false });
@@ -112,7 +118,7 @@ export class Tabs {
     });
     if (this.#closed) return;
     this.#pings = setInterval(() => this.#asleep || this.send({ do: 'ping' }), PING_EVERY);
-    this.#hear({ tell: 'start' }); // there may be a hub
+    this.#hear({ tell: 'start' }); // another tab may already run a hub
     this.#queue();
   }
 
@@ -121,7 +127,8 @@ export class Tabs {
     const overdue = Date.now() - at > PATIENCE;
     if ('tell' in message) {
       const { tell, tab = this.#tab } = message;
-      // A late sign-out must not end tabs that have signed in since. At a start this tab finds the record of it, and closes.
+      // A delayed sign-out must not end tabs that have signed in since. Treat it as a start, at which the client checks
+      // the stored sign-out time and closes only if that applies to it.
       if (tell === 'signOut' && group !== this.#name) this.#hear({ tell: overdue ? 'start' : tell });
       if (tell === 'signOut' || group !== this.#name || tab !== this.#tab) return;
       if (tell === 'ack' || tell === 'start') {
@@ -129,7 +136,7 @@ export class Tabs {
         this.#leader = from;
         this.#endWait();
         if (changed) this.#hear({ tell: 'start' });
-      } else if (from === this.#leader) this.#hear(message); // a replaced leader reports the loss of its connection
+      } else if (from === this.#leader) this.#hear(message); // ignore a replaced leader, which reports the loss of its connection
     } else if (this.#hub && group === this.#name) {
       // The sender of an overdue command has taken over. Running the command again could undo a later one.
       if (overdue) return this.#resign();
@@ -148,7 +155,7 @@ export class Tabs {
     this.#overdue = undefined;
   }
 
-  // Its lock is free when the tab has gone.
+  // Waits for a new tab's lock, which is released when that tab is gone.
   #meet(tab: string): void {
     const hub = this.#hub!;
     if (!hub.knows(tab)) void navigator.locks.request(`${this.#name}:${tab}`, () => hub.gone(tab));

@@ -1,6 +1,6 @@
 const LONGEST = 2 ** 31 - 1;
 
-/** Timers by name: a new one takes the place of the one before. */
+/** Named timers. Starting a timer cancels the previous one of the same name. */
 export class Timers<Name extends string> {
   #running = new Map<Name, ReturnType<typeof setTimeout>>();
 

@@ -1,8 +1,8 @@
-// The access token: fetched when one is needed, renewed before it ends.
+// Fetches the access token when it is needed, and renews it before it expires.
 
 import { errorOf, PresenceError } from './errors.js';
 
-const AHEAD = 120_000; // ms before the end; of a short life the last quarter
+const AHEAD = 120_000; // ms before expiry at which a token is renewed, but at most a quarter of its lifetime
 const TIMEOUT = 15_000;
 const TENANT_CLAIM = /^tid$|(org|tenant)_?(id)?$/i; // the usual values of the node's --tenant-claim
 
@@ -25,7 +25,7 @@ interface Claims {
 export class Tokens {
   /** Identifies the subject of the first token that names one. */
   owner?: string;
-  /** Once it is set, `get` fails with it. */
+  /** Once this is set, `get` always fails with this error. */
   refusal?: PresenceError;
   /** Whether the source has changed since the last write. Undefined if it never has. */
   changed?: boolean;
@@ -33,9 +33,12 @@ export class Tokens {
   #fetch: TokenSource;
   #token = '';
   #renewAt = 0;
-  #under?: Promise<string>; // a fetch that is on its way serves everybody who asks
+  #under?: Promise<string>; // the fetch in progress, shared by all callers
 
-  /** With `foreign`, a token of anybody but `owner` is never used: `get` fails with the error that `foreign` returns. */
+  /**
+   * If `foreign` is given, a token of a user other than `owner` is never used: `get` fails with the error that
+   * `foreign` returns.
+   */
   constructor(fetch: TokenSource, foreign?: () => PresenceError) {
     if (typeof fetch !== 'function') throw new PresenceError({ code: 'bad_option', message: 'token must be a function that gives an access token' });
     this.#foreign = foreign;
@@ -49,35 +52,35 @@ export class Tokens {
     return this.#under;
   }
 
-  /** Like `get`, but asks a source that has changed: it may be another user's by now. */
+  /** Like `get`, but fetches a new token if the source has changed, since it may now belong to another user. */
   forWrite(): Promise<string> {
     if (this.changed) this.spend();
     this.changed &&= false;
     return this.get();
   }
 
-  /** The token is refused, or is about to end: the next `get` fetches another one. */
+  /** Discards a refused or expiring token, so that the next `get` fetches a new one. */
   spend(): void {
     this.#renewAt = 0;
   }
 
-  /** In how many ms a new one should be fetched. */
+  /** The ms until a new token should be fetched. */
   get renewIn(): number {
     return Math.max(0, this.#renewAt - Date.now());
   }
 
-  /** Whose token it is, as far as it says so. */
+  /** The unverified claims of the current token. */
   get claims(): Claims {
     return claimsOf(this.#token);
   }
 
-  /** The words of the claims that decide what the token allows. */
+  /** The token's audiences and scopes, sorted. */
   get rights(): string[] {
     const { aud, scp, scope } = this.claims;
     return `${[aud, scp, scope]}`.split(/[ ,]/).sort();
   }
 
-  /** Adds the likely cause to `token_invalid`: a node tells no client which check failed. */
+  /** Adds the likely cause to a `token_invalid` error, since nodes do not reveal which check failed. */
   explain(err: PresenceError): PresenceError {
     const { iss, aud } = this.claims;
     if (err.code !== 'token_invalid') return err;
@@ -100,7 +103,7 @@ export class Tokens {
       if (this.#foreign && owner && owner !== this.owner) throw this.#foreign();
       this.#token = token;
       const left = (claims.exp ?? Infinity) * 1000 - Date.now();
-      // One that has ended already tells of a wrong clock here: the node says when it wants another.
+      // A token that seems expired already suggests a wrong local clock. Keep it until the node asks for a new one.
       this.#renewAt = left > 0 ? Date.now() + left - Math.min(AHEAD, left / 4) : Infinity;
       return token;
     } catch (err) {
@@ -119,7 +122,7 @@ async function tokenOf(source: TokenSource): Promise<string> {
   try {
     given = JSON.parse(given as string);
   } catch {
-    // It is an object or plain text.
+    // Not JSON text: it is an object or the token itself.
   }
   const fields = given as Record<string, unknown> | undefined;
   const token = fields?.access_token ?? fields?.accessToken ?? fields?.token ?? given;
@@ -134,7 +137,8 @@ function ownerOf(claims: Claims): string | undefined {
   return (oid ?? sub) && JSON.stringify([oid ?? [iss, sub], tenant]);
 }
 
-// Nothing is verified: it only says when to ask for another token, and which tabs have the same person.
+// Decodes the claims without verifying them. They are used only to schedule renewal and to find the tabs of the same
+// user.
 function claimsOf(token: string): Claims {
   try {
     const bytes = Uint8Array.from(atob(token.split('.')[1]!.replace(/-/g, '+').replace(/_/g, '/')), (c) => c.charCodeAt(0));

@@ -1,4 +1,4 @@
-// Ids and names of users, and lists of them cut to what one request takes.
+// Parses user ids and names, and splits lists of them to fit into requests.
 
 import { PresenceError } from './errors.js';
 
@@ -11,7 +11,7 @@ const NAME_BYTES = 255;
 const encoder = new TextEncoder();
 const bytes = (text: string) => encoder.encode(text).length;
 
-// A GUID becomes an MRI, and nobody of the home tenant has the tenant in front.
+// Normalizes an id: a GUID becomes an MRI, and the prefix of the home tenant is removed.
 function idOf(text: string, home?: string): string | undefined {
   const cut = text.indexOf('/');
   const tenant = text.slice(0, Math.max(cut, 0)).toLowerCase();
@@ -44,7 +44,7 @@ export function badId(values: unknown[]): PresenceError {
   return new PresenceError({ code: 'bad_id', message, users });
 }
 
-/** Cuts a list into parts of at most so many users and bytes. */
+/** Splits a list into parts of at most `most` users and `size` bytes. */
 export function parts(users: readonly string[], most: number, size: number): string[][] {
   const out: string[][] = [];
   let room = 0;

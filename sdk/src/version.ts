@@ -1,2 +1,2 @@
-/** That of package.json. Operators see it in their list of connections. */
+/** The SDK's version, as in package.json. Operators see it in the list of connections. */
 export const version: string = '0.1.0';

@@ -1,11 +1,11 @@
-// What an endpoint is to watch, and what the node has been told of it. The difference goes out in parts, one at a time, and
-// the whole list again where the node may have another one.
+// Tracks the users that an endpoint should watch and the list that the node has. The difference is sent in parts, one
+// at a time. If the node's list is uncertain, the whole list is sent again.
 
 import type { Done } from './protocol.js';
 import { parts } from './users.js';
 
-const USERS = 200; // in one frame
-const CHARACTERS = 12_000; // of the 16 KiB that a frame may have
+const USERS = 200; // maximum users in one frame
+const CHARACTERS = 12_000; // maximum size of the ids in one frame, which may have 16 KiB in total
 
 export interface Change {
   add: string[];
@@ -16,9 +16,9 @@ export interface Change {
 export class Watching {
   #wanted = new Set<string>();
   #told = new Set<string>();
-  #whole = true; // the node's list is not known
+  #whole = true; // the node's list is unknown, so the next change must replace it
   #under?: Change;
-  #settled = false; // the lists were the same when they were compared last; `next` is asked after every frame
+  #settled = false; // the lists were equal at the last comparison; cached because `next` runs after every frame
 
   get wanted(): ReadonlySet<string> {
     return this.#wanted;
@@ -39,14 +39,14 @@ export class Watching {
     for (const user of users) this.#wanted.delete(user);
   }
 
-  /** The node's list may be another one: after a new session, or an answer that never came. */
+  /** Marks the node's list as unknown, after a new session or a lost answer. */
   restart(): void {
     this.#whole = true;
     this.#settled = false;
     this.#under = undefined;
   }
 
-  /** The next change to send; undefined while one is on its way, or none is needed. */
+  /** Returns the next change to send, or undefined if one is in flight or none is needed. */
   next(): Change | undefined {
     if (this.#under || this.#settled) return undefined;
     if (this.#whole) this.#told.clear();
@@ -58,7 +58,7 @@ export class Watching {
     return this.#under;
   }
 
-  /** The node has taken the change. Users for whom it had no room are dropped. */
+  /** Called when the node has accepted the change. Users for whom it had no room are dropped. */
   done({ refused = [] }: Done): void {
     const { add = [], remove = [] } = this.#under ?? {};
     this.#under = undefined;
@@ -68,7 +68,10 @@ export class Watching {
     this.drop(refused);
   }
 
-  /** The node has refused the change. Drops and returns the users whom it names as the cause, or else all who were to be added. */
+  /**
+   * Called when the node has refused the change. Drops and returns the users named in the error, or else all users
+   * being added.
+   */
   failed(named: string[] = []): string[] {
     const { add = [] } = this.#under ?? {};
     const causes = add.filter((user) => named.includes(user));

@@ -1,4 +1,4 @@
-// Keeps the writes of one target in the order in which they were called, although each is sent and repeated by itself.
+// Keeps writes to the same target in call order, although each is sent and retried independently.
 
 /** Makes one attempt of a write, unless a later write has replaced it. */
 export type Send<T> = (attempt: () => Promise<T>) => Promise<T>;
@@ -11,12 +11,13 @@ interface Write<T> {
 }
 
 export class Writes<T> {
-  // By target, in the order of the calls. A write stays until it and all earlier ones have ended.
+  // The writes to each target, in call order. A write is removed once it and all earlier ones have finished.
   #targets = new Map<string, Write<T>[]>();
 
   /**
-   * Runs a write. An attempt gets a newer time than all before it, so none is made once a later write of the same target
-   * has been sent. If that one succeeds, its result counts for both. If it fails, this one goes on.
+   * Runs a write. Each attempt gets a newer timestamp than all before it, so no attempt is made once a later write to
+   * the same target has been sent. If the later write succeeds, its result counts for both. If it fails, this write
+   * continues.
    */
   run(target: string, write: (send: Send<T>) => Promise<T>): Promise<T> {
     const writes = this.#targets.get(target) ?? [];

@@ -1,5 +1,5 @@
-// Who this tab is: the address says it (?as=alice), so that a link opens a window as somebody. All addresses are relative,
-// so that the page works wherever a proxy puts it.
+// The page's entry point. The URL selects the user (?as=alice), so that a link can open a window as that user. All URLs
+// are relative, so that the page works under any proxy path.
 
 import { use } from '@rollcall/sdk/elements';
 import { showChanges } from './changes.js';

@@ -1,4 +1,4 @@
-// The log of what has changed, newest first.
+// The log of presence changes, newest first.
 
 import type { Client, Presence } from '@rollcall/sdk';
 import { noteOf, placeOf, words } from '@rollcall/sdk/elements';
@@ -7,7 +7,7 @@ import { $, h, signOf, timeOfDay, write } from './dom.js';
 import { clock, onPublished, spell, type Published } from './latency.js';
 
 const KEPT = 40;
-const FEW = 50; // contacts; the changes of more are too many to read, and to hear from a screen reader
+const FEW = 50; // with more contacts than this, there are too many changes to read or to announce
 const PAINT_EVERY = 250; // ms
 
 interface Change {
@@ -18,7 +18,7 @@ interface Change {
   line?: HTMLElement;
 }
 
-/** What people see change from one presence to the next; empty where nothing does. */
+/** Describes the visible differences between two presences. Returns '' if there are none. */
 function difference(before: Presence, now: Presence): string {
   return [
     words(before) !== words(now) && words(now),
@@ -33,7 +33,7 @@ function lineOf({ contact, presence, said, at }: Change): HTMLElement {
 
 class Log {
   #changes: Change[] = [];
-  #published: Published[] = []; // a publish and its change are told in either order
+  #published: Published[] = []; // recent publishes; a publish and its change can arrive in either order
   #timer?: ReturnType<typeof setTimeout>;
   #paintedAt = -Infinity;
   #box = $<HTMLDetailsElement>('history');

@@ -1,4 +1,4 @@
-// How the connection is, and how old the page's knowledge is without one.
+// Shows the state of the connection and, while it is down, how old the displayed data is.
 
 import type { Client, State } from '@rollcall/sdk';
 import { $, timeOfDay, write } from './dom.js';

@@ -1,4 +1,4 @@
-// Small steps on the page's elements, and its one place for what went wrong.
+// Small DOM functions, and the page's error display.
 
 import type { Shown } from '@rollcall/sdk/elements';
 import { h, write } from '../../sdk/src/elements/dom.js';
@@ -15,7 +15,7 @@ export const timeOfDay = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' 
 
 const dayOf = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' }).format;
 
-/** The time of day, with the day unless that is today. */
+/** Formats a time of day, adding the date unless it is today. */
 export function moment(at: string | number): string {
   const date = new Date(at);
   return date.toDateString() === new Date().toDateString() ? timeOfDay(date) : `${dayOf(date)}, ${timeOfDay(date)}`;
@@ -23,7 +23,7 @@ export function moment(at: string | number): string {
 
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** The sign of a presence whose words stand beside it. */
+/** Returns a presence icon that is hidden from screen readers, for use next to its status text. */
 export function signOf(presence: Shown): HTMLElement {
   return Object.assign(h('presence-badge', { 'aria-hidden': 'true' }), { presence });
 }
@@ -39,7 +39,7 @@ export function trouble({ message, retryAfterMs }: { message: string; retryAfter
   timer = setTimeout(() => $('trouble').togglePopover(false), TROUBLE_TIME);
 }
 
-/** The address of this page as somebody else, or as nobody. */
+/** Returns this page's URL for another user, or for no user. */
 export function pageAs(login?: string): string {
   const url = new URL(location.href);
   if (login) url.searchParams.set('as', login);

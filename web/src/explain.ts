@@ -1,4 +1,4 @@
-// The panel that says why the user is shown so: now, or at a moment of their history.
+// The panel that explains the user's presence, now or at a past moment.
 
 import type { Client, ExplainedSource, Explanation } from '@rollcall/sdk';
 import { words } from '@rollcall/sdk/elements';
@@ -7,14 +7,14 @@ import type { Contact } from './directory.js';
 import { $, capital, h, moment, signOf, write } from './dom.js';
 import { Timeline } from './timeline.js';
 
-const PAUSE = 150; // ms between two questions: a key that is held stays below the node's rate limit
+const PAUSE = 150; // ms between requests, so that holding down a key stays below the node's rate limit
 
 export class ExplainPanel {
   #dialog = $<HTMLDialogElement>('why');
   #viewer = $<HTMLSelectElement>('why-viewer');
   #typed = $<HTMLInputElement>('why-at');
   #timeline = new Timeline((at) => this.#pick(at));
-  #at?: Date | string; // none: now
+  #at?: Date | string; // the moment to explain; undefined means now
   #due = false;
   #asking = false;
 
@@ -29,13 +29,16 @@ export class ExplainPanel {
     $('why-close').onclick = () => this.#dialog.close();
   }
 
-  /** Sample contacts are too many for the list of viewers: one is there when it comes from their card. */
+  /**
+   * Opens the panel. Sample contacts are too many to list as viewers, so one is listed only if it is passed as
+   * `viewer`.
+   */
   open(viewer?: Contact): void {
     const viewers = this.contacts.filter(({ login, user }) => login || user === viewer?.user);
     this.#viewer.replaceChildren(new Option('Choose a person', ''), ...viewers.map(({ name, user }) => new Option(name, user)));
     this.#viewer.value = viewer?.user ?? '';
     this.#tell('Asking the node…');
-    if ($('you').matches(':popover-open')) $('you-open').focus(); // that panel closes now, so the focus cannot return into it
+    if ($('you').matches(':popover-open')) $('you-open').focus(); // the popover is about to close, so focus could not return into it
     this.#dialog.showModal();
     this.#pick();
   }
@@ -47,7 +50,7 @@ export class ExplainPanel {
     void this.#ask();
   }
 
-  // One question at a time; an answer to a question that has changed meanwhile is dropped.
+  // Sends one request at a time, and drops the answer if the question has changed in the meantime.
   async #ask(): Promise<void> {
     this.#due = true;
     if (this.#asking) return;
@@ -88,7 +91,7 @@ export class ExplainPanel {
     this.#timeline.show(explanation, past);
   }
 
-  // The node knows people and devices by id alone.
+  // Replaces ids with names, since the node knows people and devices only by id.
   #withNames(text: string): string {
     return text.replaceAll(`browser ${this.client.state.endpoint}`, 'this browser')
       .replace(/\S*8:orgid:[\da-f-]{36}/g, (id) => this.contacts.find(({ user }) => user === id)?.name ?? id);

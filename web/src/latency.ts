@@ -1,11 +1,11 @@
-// How long a change was on its way, on the machine where both ends are: from the click in one tab until the node's batch is
-// here again, or in another tab of the same browser. No DOM.
+// Measures the latency of a change within one browser: from the click in one tab until the node's update arrives in the
+// same or another tab. No DOM.
 
 import { Client, type Done, type PresenceError, type Source } from '@rollcall/sdk';
 
 const CHANNEL = 'rollcall.published';
 
-/** A publish that a tab of this browser began at a time of `clock`. */
+/** A publish by a tab of this browser. `at` is its start time, from `clock`. */
 export interface Published {
   /** The MRI, without a tenant. */
   user: string;
@@ -13,13 +13,17 @@ export interface Published {
   at: number;
 }
 
-/** The machine's clock. `performance.now` would be finer, but stands still while a machine sleeps, and so differs by tab. */
+/**
+ * The wall clock. `performance.now` is more precise, but it stops while the machine sleeps and so differs between tabs.
+ */
 export const clock = (): number => Date.now();
 
 /** A client that tells all tabs when each of its publishes began. */
 export class TimedClient extends Client {
   #channel = new BroadcastChannel(CHANNEL);
-  /** Hears of each publish of this tab and of its answer, without what the user has written. */
+  /**
+   * Called with a log line for each publish of this tab and for its answer. The lines omit text that the user wrote.
+   */
   log?: (line: string) => void;
 
   override async publish(source: Source): Promise<Done> {
@@ -36,12 +40,12 @@ export class TimedClient extends Client {
   }
 }
 
-/** Hears of the publishes of all tabs, this one included. */
+/** Calls `hear` for each publish of any tab, including this one. */
 export function onPublished(hear: (published: Published) => void): void {
   new BroadcastChannel(CHANNEL).onmessage = ({ data }) => hear(data as Published);
 }
 
-/** A duration as it is read: 41 ms, 1.2 s. */
+/** Formats a duration, such as 41 ms or 1.2 s. */
 export function spell(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
 }

@@ -7,7 +7,7 @@ import { $, h, pageAs, trouble, write } from './dom.js';
 import { Sources, type Kind } from './sources.js';
 
 const MINUTE = 60_000;
-const CHECK_EVERY = 5_000; // ms between two looks at whether a call or an entry has ended
+const CHECK_EVERY = 5_000; // ms between checks for an ended call or calendar entry
 
 export function showMe(client: Client, me: Contact): void {
   const { user, name, detail = '' } = me;
@@ -24,7 +24,7 @@ export function showMe(client: Client, me: Contact): void {
   showLocation(client, user);
 }
 
-// Without a connection nobody here knows what others see.
+// Shows the user's status in the tab's icon and title. Without a connection it is shown as unknown.
 function showInTab(client: Client, { user, name }: Contact): void {
   const paint = () => {
     const presence: Shown = (client.state.status === 'connected' && client.get(user)) || { availability: 'PresenceUnknown' };

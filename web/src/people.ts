@@ -1,4 +1,4 @@
-// The list of contacts, and the card that tells all about one of them.
+// The list of contacts, and the detail card of one contact.
 
 import type { Client } from '@rollcall/sdk';
 import { lastSeen, noteOf, placeOf, words, type PresenceList, type Shown } from '@rollcall/sdk/elements';
@@ -7,7 +7,7 @@ import type { Contact } from './directory.js';
 import { $, h, pageAs, trouble, write } from './dom.js';
 import type { ExplainPanel } from './explain.js';
 
-const AGE_EVERY = 20_000; // ms, for "last seen"
+const AGE_EVERY = 20_000; // ms between updates of the "last seen" text
 
 export function showPeople(client: Client, contacts: Contact[], why: ExplainPanel): void {
   const list = $<PresenceList>('people');
@@ -20,7 +20,7 @@ export function showPeople(client: Client, contacts: Contact[], why: ExplainPane
     const typing = (event.composedPath()[0] as Element).matches('input, textarea, select');
     if (event.key !== '/' || typing || event.ctrlKey || event.metaKey) return;
     event.preventDefault();
-    list.blur(); // a focus that is inside would stay where it is
+    list.blur(); // focus() has no effect if the focus is already inside the list
     list.focus();
   });
 }
@@ -52,7 +52,7 @@ class Card {
     Object.assign($('person-window'), { hidden: !login, href: pageAs(login) });
     this.#dialog.showModal();
     this.#paint();
-    this.#readBlocks(); // another device may have changed them
+    this.#readBlocks(); // another device may have changed the block list
   }
 
   #paint(): void {

@@ -1,11 +1,11 @@
-// The person's own half of a bug report. It is made of the client's events, which never carry a token, and leaves out
-// what people have written. It is made without a node too.
+// The client's part of a bug report. It is built from the client's events, which never contain a token, and omits text
+// that users wrote. It also works while the node is unreachable.
 
 import { version, type Client, type Presence, type State } from '@rollcall/sdk';
 import type { Contact } from './directory.js';
 import { $, h, write } from './dom.js';
 
-const KEPT = 50; // lines of each log
+const KEPT = 50; // lines kept in each log
 
 const stamp = (time: number) => new Date(time).toISOString();
 
@@ -18,7 +18,7 @@ function presenceLine({ user, availability, activity, version }: Presence): stri
   return `${user} ${availability}/${activity} ${version}`;
 }
 
-/** The last events of a kind. They become text only when a report is made. */
+/** The most recent events of one kind. They are formatted only when a report is made. */
 class Recent<T> {
   #events: { at: number; event: T }[] = [];
 
@@ -33,7 +33,9 @@ class Recent<T> {
   }
 }
 
-/** What the node says now. It has read its clock at some point of the round trip. */
+/**
+ * Returns the node's current view as report lines. The node's clock reading is accurate only to within the round trip.
+ */
 async function askNode({ api }: Client): Promise<string[]> {
   const began = Date.now();
   const { now, node, presence, summary, warnings } = await api.explain({ timeZone: 'UTC' });
@@ -102,7 +104,7 @@ export class BugReport {
     this.#text.setSelectionRange(0, 0);
   }
 
-  // Pages of plain http have no clipboard.
+  // Copies the report. The Clipboard API is not available on plain http pages.
   async #copy(): Promise<void> {
     try {
       await navigator.clipboard.writeText(this.#text.value);

@@ -1,5 +1,5 @@
-// The call and the calendar entries that this page has published for its user. The node shows only what follows from them,
-// so the page remembers, for all tabs of the user, until each ends. No DOM.
+// Tracks the call and the calendar entries that this page has published. The node returns only the resulting presence,
+// so the page stores them itself, for all tabs of the user, until each ends. No DOM.
 
 import type { Source } from '@rollcall/sdk';
 
@@ -21,7 +21,10 @@ export class Sources {
     private readonly publish: (source: Source) => Promise<unknown>,
   ) {}
 
-  /** What is on now. The store is shared with whatever else this address has served: what is not ours counts as nothing. */
+  /**
+   * Returns the call and entries in progress. Other pages on this origin may use the same storage, so invalid data is
+   * ignored.
+   */
   running(now: number): Running {
     try {
       return Object.fromEntries(Object.entries(JSON.parse(this.store.getItem(this.key) ?? '{}') as Running).filter(([, span]) => span?.until > now));
@@ -30,7 +33,7 @@ export class Sources {
     }
   }
 
-  /** Begins a call or an entry for so many ms, or ends it. A call ends the one before. */
+  /** Starts a call or an entry that lasts `ms`, or ends it if it is running. A new call ends the previous one. */
   toggle(kind: Kind, ms: number, now: number): Promise<void> {
     return this.#inTurn(async () => {
       const running = this.running(now);
@@ -52,7 +55,7 @@ export class Sources {
     });
   }
 
-  // One change begins when the one before has been answered: begun sooner, it would publish anew what that one ends.
+  // Runs changes one after another. An overlapping change could publish again an entry that the previous change ends.
   #inTurn(change: () => Promise<Running>): Promise<void> {
     const done = this.#last.then(change).then((running) => this.store.setItem(this.key, JSON.stringify(running)));
     this.#last = done.catch(() => {});
@@ -60,7 +63,7 @@ export class Sources {
   }
 }
 
-// A calendar always travels whole.
+// Builds the whole calendar, since each publish replaces all entries.
 function calendar(running: Running): Source {
   const list = entries.flatMap((kind) => {
     const span = running[kind];

@@ -1,13 +1,14 @@
-// The user's history: a strip with a slider on it, and the list of causes, newest first. Both pick a moment.
+// The user's presence history: a strip with a slider, and a list of causes, newest first. Either can be used to pick a
+// moment.
 
 import type { Explanation, Transition } from '@rollcall/sdk';
 import { words } from '@rollcall/sdk/elements';
 import { $, capital, h, moment, signOf, write } from './dom.js';
 
-const MARGIN = 5_000; // ms: the start of the history moves on while a question is on its way
+const MARGIN = 5_000; // ms of margin, because the start of the history advances while a request is in flight
 const units: Record<string, number> = { D: 86_400_000, H: 3_600_000, M: 60_000, S: 1000 };
 
-/** An ISO 8601 duration as a node writes it, in ms. */
+/** Converts an ISO 8601 duration, in the form that a node sends, to ms. */
 function lengthOf(duration: string): number {
   return [...duration.matchAll(/([\d.]+)([DHMS])/g)].reduce((sum, [, count, unit]) => sum + Number(count) * units[unit!]!, 0);
 }
@@ -21,14 +22,14 @@ export class Timeline {
   #from = 0;
   #to = 0;
 
-  /** `picked` gets no moment for now. */
+  /** `picked` is called with the chosen moment, or with undefined for now. */
   constructor(private readonly picked: (at?: Date) => void) {
     this.#slider.oninput = () => {
       const share = this.#slider.valueAsNumber;
       if (share < 1) this.#pick(this.#from + share * (this.#to - this.#from));
       else picked();
     };
-    // Arrow keys click too. A change event would miss the entry that is marked already.
+    // Arrow keys fire click events too. A change event would miss a click on the entry that is already selected.
     this.#list.onclick = ({ target }) => {
       if (target instanceof HTMLInputElement) this.#pick(Date.parse(target.value));
     };
@@ -41,7 +42,7 @@ export class Timeline {
     $('why-timeline').hidden = !entries.length;
     write($('why-none'), entries.length ? '' : this.#retention ? 'Nothing has happened yet.' : 'Your organisation keeps no history.');
     if (!entries.length) return;
-    // The scale stands still while the user moves in the past.
+    // Keep the scale fixed while the user browses the past.
     this.#to = Math.max(past ? this.#to : 0, time, Date.parse(entries.at(-1)!.at));
     this.#from = Math.max(Date.parse(entries[0]!.at), this.#to - this.#retention);
     this.#slider.valueAsNumber = past ? this.#share(time) : 1;
@@ -66,10 +67,11 @@ export class Timeline {
     return segment;
   }
 
-  // Marks the entry in force at a time. Of entries of one millisecond the user's choice stays, or arrow keys would not get past them.
+  // Selects the entry in effect at `time`. Among entries of the same millisecond it keeps the user's selection, or
+  // arrow keys could not move past them.
   #fill(entries: Transition[], time: number): void {
     const focused = this.#list.contains(document.activeElement);
-    const listed = JSON.stringify(entries.filter(({ kind }) => kind !== 'start')); // its time moves with each answer
+    const listed = JSON.stringify(entries.filter(({ kind }) => kind !== 'start')); // leave out the start entry, whose time changes with each answer
     if (listed !== this.#listed) this.#list.replaceChildren(...entries.map(entryRow).reverse());
     this.#listed = listed;
     const radios = [...this.#list.querySelectorAll('input')];

@@ -19,7 +19,7 @@ export function Presence({ server, children }: { server: string; children: React
   );
 }
 
-// Gives the provider's client to all elements of the page.
+// Passes the provider's client to all presence elements on the page.
 function Elements(): null {
   const client = usePresenceClient();
   useEffect(() => connectElements(client), [client]);

@@ -2,7 +2,7 @@
 
 import { h, part } from './dom.js';
 
-/** The first letters of the first and the last word; what stands in brackets is no part of a name. */
+/** Returns the first letters of the first and the last word, ignoring text in parentheses. */
 function initials(name: string): string {
   const letters = name.replace(/\(.*?\)/g, ' ').split(/\s+/).flatMap((word) => word.match(/[\p{L}\p{N}]\p{M}*/u) ?? []);
   return letters.filter((_, i) => i === 0 || i === letters.length - 1).join('').toUpperCase();

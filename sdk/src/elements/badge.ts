@@ -8,13 +8,16 @@ import { unknown, words, type Shown } from './texts.js';
 
 const style = `:host { display: inline-flex; align-items: center; gap: 0.4em; }${avatarStyle}`;
 
-/** `<presence-badge user="...">`: the sign of somebody's presence; with `text` the words too, with `name` their initials. */
+/**
+ * `<presence-badge user="...">` shows a user's presence icon. `text` adds the status text, and `name` adds the user's
+ * initials.
+ */
 export class PresenceBadge extends PresenceElement {
   static observedAttributes = ['user', 'text', 'name'];
   #presence?: Shown;
   #painted?: Shown;
 
-  /** What a badge without `user` shows: a state in a legend or a history. */
+  /** The presence to show if the badge has no `user`, for example in a legend or a history. */
   get presence(): Shown | undefined {
     return this.#presence;
   }

@@ -1,4 +1,4 @@
-// What the elements have in common: the client and the texts of the page, and a shadow root that is theirs.
+// The base class of the elements. It provides the page's client and texts, and a shadow root.
 
 import type { Client } from '../client.js';
 import { sheet } from './dom.js';
@@ -9,7 +9,7 @@ const common = `${signStyle}[hidden], :host([hidden]) { display: none !important
 
 const page: { client?: Client; texts: Texts; elements: Set<PresenceElement> } = { texts: english, elements: new Set() };
 
-/** Gives the elements of this page their client, and texts in the page's language. */
+/** Sets the client for all elements on this page and, optionally, translated texts. */
 export function use(client: Client | undefined, { texts }: { texts?: Partial<Texts> } = {}): void {
   page.client = client;
   if (texts) page.texts = { ...english, ...texts };
@@ -22,11 +22,11 @@ const Base: typeof HTMLElement = globalThis.HTMLElement ?? Object;
 export abstract class PresenceElement extends Base {
   #client?: Client;
   #ends: (() => void)[] = [];
-  /** The language around the element, for the order of names, numbers and times. */
+  /** The locale from the nearest `lang` attribute, for sorting names and formatting numbers and times. */
   protected locale?: string;
   protected readonly root = this.attachShadow({ mode: 'open', delegatesFocus: true });
 
-  /** The client of this element alone; by default that of the page. */
+  /** The client that this element uses. By default it is the page's. */
   get client(): Client | undefined {
     return this.#client ?? page.client;
   }
@@ -59,7 +59,7 @@ export abstract class PresenceElement extends Base {
     this.refresh();
   }
 
-  /** Begins anew, with the present client, texts and attributes. */
+  /** Renders the element from scratch with the current client, texts and attributes. */
   refresh(): void {
     this.#end();
     if (!this.isConnected) return;
@@ -74,9 +74,9 @@ export abstract class PresenceElement extends Base {
     this.root.replaceChildren(...content);
   }
 
-  /** Draws the element as it is without any news. */
+  /** Draws the element's initial content. */
   protected abstract render(): void;
-  /** Follows the client; returns how to end that. */
+  /** Subscribes to the client. Returns the functions that unsubscribe. */
   protected abstract follow(client: Client): (() => void)[];
 
   #end(): void {
@@ -84,7 +84,7 @@ export abstract class PresenceElement extends Base {
   }
 }
 
-// The browser's own variant of the page's language knows whether its user reads 15:00 or 3:00 PM.
+// Prefers the browser's regional variant of the page's language, which decides between 15:00 and 3:00 PM.
 function localeOf(lang = ''): string | undefined {
   if (navigator.language.startsWith(`${lang}-`)) return undefined;
   try {

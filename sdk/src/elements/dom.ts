@@ -22,14 +22,14 @@ export function part(name: string, more: Attributes = {}): Attributes {
   return { part: name, class: name, ...more };
 }
 
-/** Sets the text of an element; the same text again costs no layout and is not spoken again. */
+/** Sets an element's text only if it differs, which avoids a layout and a repeated screen reader announcement. */
 export function write(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
 const sheets = new Map<string, CSSStyleSheet>();
 
-/** One style sheet for all elements with these rules. */
+/** Returns a cached style sheet, shared by all elements with these rules. */
 export function sheet(rules: string): CSSStyleSheet {
   let made = sheets.get(rules);
   if (!made) {

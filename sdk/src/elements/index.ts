@@ -10,7 +10,7 @@ export { lastSeen } from './time.js';
 export { PresenceBadge, PresenceList, PresencePicker };
 
 const elements = { 'presence-badge': PresenceBadge, 'presence-list': PresenceList, 'presence-picker': PresencePicker };
-if (typeof customElements === 'object') { // not on a server
+if (typeof customElements === 'object') { // undefined during server-side rendering
   for (const [name, element] of Object.entries(elements)) if (!customElements.get(name)) customElements.define(name, element);
 }
 

@@ -7,9 +7,9 @@ import { Row, rowStyle } from './row.js';
 import { sign } from './sign.js';
 import { unknown, type Shown } from './texts.js';
 
-const SPARE = 4; // rows beyond the visible ones, on both sides
-const SORT_EVERY = 1000; // ms: available people come to the top, but rows do not dance
-const AGE_EVERY = 20_000; // ms, for "last seen"
+const SPARE = 4; // extra rows rendered above and below the visible ones
+const SORT_EVERY = 1000; // ms between sorts, so that rows do not jump around constantly
+const AGE_EVERY = 20_000; // ms between updates of the "last seen" texts
 
 const style = `${rowStyle}
 :host { display: flex; flex-direction: column; block-size: 24rem; font: inherit; color: inherit; }
@@ -26,17 +26,17 @@ const style = `${rowStyle}
 `;
 
 /**
- * `<presence-list>`: people with their presence, who is available on top. The app sets `people`. Choosing somebody, by click or
- * Enter, is an event `choose` whose `detail` is the person.
+ * `<presence-list>` shows people with their presence, available people first. The app sets `people`. Choosing a person,
+ * by click or Enter, fires a `choose` event whose `detail` is that person.
  */
 export class PresenceList extends PresenceElement {
   #given: readonly Person[] = [];
   #people = new People([]);
   #shown: Person[] = [];
-  #rows = new Map<Person, Row>(); // only what can be seen is in the page; the rest is height
+  #rows = new Map<Person, Row>(); // only rows in or near the viewport are in the DOM
   #selected?: Person;
-  #missing = Infinity; // people whose presence has not arrived
-  #loading = true; // their number is still falling
+  #missing = Infinity; // number of people whose presence has not arrived
+  #loading = true; // true while #missing is still falling
   #unsorted = true;
   #sortedAt = 0;
   #timer?: ReturnType<typeof setTimeout>;
@@ -96,7 +96,7 @@ export class PresenceList extends PresenceElement {
     return current(this.client, user) ?? unknown;
   }
 
-  // Rows in sight say at once what has changed; order and counts follow.
+  // Visible rows are updated at once. The order and the counts are updated at the next sort.
   #changed(): void {
     this.#showConnection();
     if (this.#loading || this.#unsorted) return this.#sortSoon();
@@ -107,7 +107,7 @@ export class PresenceList extends PresenceElement {
     }, this.#sortedAt + SORT_EVERY - performance.now());
   }
 
-  // The first attempt to connect is no fault.
+  // Shows the disconnected notice only after an error, not during the first attempt to connect.
   #showConnection(): void {
     const { status, error } = this.client?.state ?? {};
     write(this.#connection, (status !== 'connected' && error && this.texts.disconnected) || '');
@@ -118,7 +118,7 @@ export class PresenceList extends PresenceElement {
     this.#soon();
   }
 
-  // A hidden tab gets no frames, so it neither sorts nor paints.
+  // A hidden tab gets no animation frames, so it neither sorts nor paints.
   #soon(): void {
     this.#frame ||= requestAnimationFrame(() => {
       this.#frame = 0;
@@ -131,7 +131,7 @@ export class PresenceList extends PresenceElement {
     if (!this.#unsorted) return;
     const { found, counts, missing } = this.#people.find(this.#search.value, ({ user }) => current(this.client, user));
     this.#shown = found;
-    this.#loading = missing > 0 && missing !== this.#missing; // that of a malformed or refused user never arrives
+    this.#loading = missing > 0 && missing !== this.#missing; // the presence of a malformed or refused user never arrives
     this.#missing = missing;
     this.#unsorted = false;
     this.#sortedAt = performance.now();
@@ -158,7 +158,7 @@ export class PresenceList extends PresenceElement {
       const row = this.#rows.get(person) ?? this.#addRow(person);
       row.place(from + i, this.#shown.length, height, person === this.#selected);
       row.show(this.#presenceOf(person), this.texts, this.locale);
-      const there = this.#content.children[i] ?? null; // a screen reader goes by the order in the page
+      const there = this.#content.children[i] ?? null; // keep the DOM in list order, which screen readers follow
       if (there !== row.element) this.#content.insertBefore(row.element, there);
     });
     const active = this.#selected && this.#rows.get(this.#selected);
@@ -174,7 +174,7 @@ export class PresenceList extends PresenceElement {
   }
 
   get #rowHeight(): number {
-    return parseFloat(getComputedStyle(this.#ruler).blockSize) || 68; // nothing has a style outside the document
+    return parseFloat(getComputedStyle(this.#ruler).blockSize) || 68; // an element outside the document has no computed style
   }
 
   #searchKey(event: KeyboardEvent): void {

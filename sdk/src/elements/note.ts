@@ -7,7 +7,7 @@ import { durations, lasting } from './time.js';
 
 const LONGEST = 280; // code points
 
-/** A choice of how long something holds; `first` leaves it to the node. */
+/** Returns a select for a duration. Its first option, labeled `first`, uses the node's default. */
 export function durationSelect(label: string, first: string, texts: Texts): HTMLSelectElement {
   return h('select', part('duration', { 'aria-label': label }), new Option(first, ''), ...durations.map(([value, text]) => new Option(texts[text], value)));
 }
@@ -17,9 +17,9 @@ export class NoteField {
   #field: HTMLTextAreaElement;
   #duration: HTMLSelectElement;
   #left = h('span', part('hint'));
-  #draft = false; // the field has text that the node has not taken
+  #draft = false; // the field has text that has not been published yet
 
-  /** `publish` resolves with whether the node has taken the source. */
+  /** `publish` resolves to whether the node accepted the source. */
   constructor(private readonly texts: Texts, expanded: boolean, private readonly publish: (source: Source) => Promise<boolean>) {
     this.#field = h('textarea', part('note', { rows: '1', dir: 'auto', 'aria-label': texts.note, placeholder: expanded ? texts.notePrompt : texts.note }));
     this.#duration = durationSelect(texts.keep, texts.untilCleared, texts);
@@ -37,7 +37,7 @@ export class NoteField {
     this.#count();
   }
 
-  /** Shows the note that the node has, unless another one is being written here. */
+  /** Shows the published note, unless the user is editing a draft. */
   show(note: string): void {
     if (this.#draft || this.#field.value === note) return;
     this.#field.value = note;

@@ -1,4 +1,4 @@
-// Order, search and counts of a list of people. Pure.
+// Sorts, searches and counts a list of people. No DOM or I/O.
 
 import type { WatchedPresence } from '../current.js';
 import type { Availability } from '../protocol.js';
@@ -13,14 +13,14 @@ export interface Person {
   tag?: string;
 }
 
-/** A person's name as text, also where an app's data has none. */
+/** Returns a person's name as a string, or '' if the app's data has none. */
 export const nameOf = ({ name }: Person): string => String(name ?? '');
 
-/** What people are counted as. */
+/** The groups in which people are counted. */
 export const groups = ['Available', 'Busy', 'Away', 'Offline', 'PresenceUnknown'] as const;
 type Group = (typeof groups)[number];
 
-// In the order of the list.
+// The group of each availability. The keys are in the list's sort order.
 const groupOf: Record<Availability, Group> = {
   Available: 'Available', AvailableIdle: 'Available', Busy: 'Busy', BusyIdle: 'Busy', DoNotDisturb: 'Busy',
   BeRightBack: 'Away', Away: 'Away', Offline: 'Offline', PresenceUnknown: 'PresenceUnknown',
@@ -29,11 +29,11 @@ const groupOf: Record<Availability, Group> = {
 interface Result {
   found: Person[];
   counts: Record<Group, number>;
-  /** Of so many no presence has arrived. */
+  /** The number of people whose presence has not arrived. */
   missing: number;
 }
 
-/** Letters without case and accents, so that "jose" finds José. */
+/** Returns the text in lower case and without accents, so that "jose" matches José. */
 export function plain(text: string): string {
   return text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase();
 }
@@ -47,7 +47,10 @@ export class People {
       .map((person) => ({ person, text: plain([person.name, person.detail, person.tag].join(' ')) }));
   }
 
-  /** The people who match every word, the available ones first, then by name. A stale person keeps their place, and counts as unknown. */
+  /**
+   * Returns the people who match every search word, sorted by availability and then by name. A person whose presence is
+   * stale keeps their position but is counted as unknown.
+   */
   find(search: string, presenceOf: (person: Person) => WatchedPresence | undefined): Result {
     const wanted = plain(search).split(/\s+/).filter(Boolean);
     const ranks = new Map(Object.keys(groupOf).map((availability) => [availability, [] as Person[]]));

@@ -14,7 +14,7 @@ const choices = [
 ] as const satisfies [string, keyof Texts][];
 type Choice = (typeof choices)[number][0];
 
-const CHECK_EVERY = 20_000; // ms between two looks at whether a chosen status has run out
+const CHECK_EVERY = 20_000; // ms between checks for an expired manual status
 
 const style = `
 :host { display: inline-flex; flex-wrap: wrap; align-items: center; gap: 0.5em; font: inherit; color: inherit; }
@@ -37,7 +37,10 @@ button { cursor: pointer; }
 .trouble:empty { display: none; }
 `;
 
-/** `<presence-picker>`: the user's own status, for how long it holds, and a note. It is one line, or with `expanded` a panel. */
+/**
+ * `<presence-picker>` lets the user set their status, its duration and a note. It is one line, or a panel with
+ * `expanded`.
+ */
 export class PresencePicker extends PresenceElement {
   static observedAttributes = ['expanded'];
   #own: Shown = unknown;
@@ -93,12 +96,12 @@ export class PresencePicker extends PresenceElement {
       });
     };
     meet();
-    // The end of a chosen status is not told where the automatic one is the same.
+    // Poll for the expiry of a manual status, because no update arrives if the automatic status is the same.
     const check = setInterval(() => Date.parse(this.#own.forced?.until ?? '') < Date.now() && this.#readOwn(), CHECK_EVERY);
     return [client.on('state', meet), () => stop?.(), () => clearInterval(check), () => this.#reads++];
   }
 
-  // Whether the status was chosen, or follows from devices and calendar, is told to its owner on request alone.
+  // Reads the user's own presence. Only a read, not a watch, shows whether the status is manual or automatic.
   async #readOwn(): Promise<void> {
     const { client } = this;
     if (!client?.state.user) return;
@@ -126,7 +129,7 @@ export class PresencePicker extends PresenceElement {
 
   #choose(availability: Choice): void {
     this.#status.value = availability;
-    this.#reads++; // an answer that is on its way tells of the choice before
+    this.#reads++; // discard any read in progress, which would return the previous choice
     void this.#publish(availability ? { source: 'preferred', availability, ...lasting(this.#duration.value, Date.now()) } : { source: 'preferred', clear: true });
   }
 
@@ -138,7 +141,7 @@ export class PresencePicker extends PresenceElement {
       write(this.#trouble, (err as Error).message);
       return false;
     } finally {
-      void this.#readOwn(); // no batch comes of a choice that others cannot see
+      void this.#readOwn(); // no update arrives if the choice changes nothing that others see
     }
   }
 }

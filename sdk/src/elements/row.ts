@@ -1,4 +1,4 @@
-// One person of a list.
+// One row of the list element.
 
 import { avatar, avatarStyle } from './avatar.js';
 import { h, part, write } from './dom.js';
@@ -32,7 +32,7 @@ export const rowStyle = `${avatarStyle}
 
 export class Row {
   readonly element: HTMLElement;
-  /** What the row shows. */
+  /** The presence that the row currently shows. */
   presence?: Shown;
   #position = '';
   #sign = h('span', { class: 'place' });

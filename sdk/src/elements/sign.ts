@@ -1,4 +1,4 @@
-// The sign of a presence: a colour and a shape, so that it can be told without the colour.
+// The presence icon. Each state has a shape as well as a colour, so it can be recognized without colour.
 
 import type { WatchedPresence } from '../current.js';
 import type { Availability } from '../protocol.js';
@@ -36,14 +36,14 @@ function lookOf({ availability, outOfOffice, stale }: Signed): Look {
   return base.tone === 'available' || base.tone === 'busy' ? { ...base, hollow: true } : out;
 }
 
-/** The sign as SVG; it says nothing to a screen reader, the words beside it do. */
+/** Returns the icon as SVG. It is hidden from screen readers, which read the status text instead. */
 export function sign(presence: Signed): SVGElement {
   const { tone, path, hollow } = lookOf(presence);
   return svg('svg', { part: `sign ${tone}`, class: `sign ${tone}${hollow ? ' hollow' : ''}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' },
     svg('circle', { cx: '8', cy: '8', r: '7' }), svg('path', { d: path }));
 }
 
-/** The sign as a `data:` address, for the icon of a tab. */
+/** Returns the icon as a `data:` URL, for use as a favicon. */
 export function icon(presence: Signed): string {
   const style = `<style>${signStyle}:root { --presence-size: 100%; color-scheme: light dark; }</style>`;
   return `data:image/svg+xml,${encodeURIComponent(new XMLSerializer().serializeToString(sign(presence)).replace('>', `>${style}`))}`;

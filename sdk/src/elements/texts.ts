@@ -1,5 +1,5 @@
-// What the elements say. An app replaces any of it: use(client, { texts: { Busy: 'Beschäftigt' } }). {} stands for a
-// number, a time or a status.
+// The texts of the elements. An app can override any of them: use(client, { texts: { Busy: 'Beschäftigt' } }).
+// {} is a placeholder for a number, a time or a status.
 
 import type { WatchedPresence } from '../current.js';
 import type { Activity, Presence } from '../protocol.js';
@@ -66,18 +66,18 @@ export const english = {
 type Added = 'lastKnown' | 'disconnected'; // optional, so that an app's complete table from an earlier release still compiles
 export type Texts = Omit<typeof english, Added> & Partial<Pick<typeof english, Added>>;
 
-/** As much of a presence as it takes to show it. */
+/** The fields of a presence that are needed to display it. */
 export type Shown = Pick<Presence, 'availability'> & Partial<WatchedPresence>;
 export const unknown: Shown = { availability: 'PresenceUnknown' };
 
 type Doing = Activity & keyof Texts;
 
-// Of an activity that is more than its availability says.
+// Activities that add information to the availability, and so have their own text.
 const details = new Set<Activity>([
   'InACall', 'InAConferenceCall', 'InAMeeting', 'Presenting', 'Focusing', 'UrgentInterruptionsOnly', 'OutOfOffice',
 ]);
 
-/** What somebody is doing, in a few words. The words of a stale presence say that it is the last known one. */
+/** Returns the status text of a presence. A stale presence is labeled as the last known one. */
 export function words(presence: Shown, texts: Texts = english): string {
   const said = statusWords(presence.lastKnown ?? presence, texts);
   return presence.stale ? (texts.lastKnown ?? english.lastKnown).replace('{}', said) : said;
@@ -90,12 +90,12 @@ function statusWords({ availability, activity, outOfOffice }: Shown, texts: Text
   return availability === 'Offline' ? texts.OutOfOffice : `${base}, ${texts.OutOfOffice.toLocaleLowerCase()}`;
 }
 
-/** Somebody's note, or else their out-of-office reply; empty without both. */
+/** Returns the user's note, else their out-of-office reply, else ''. */
 export function noteOf({ note, outOfOffice }: Shown): string {
   return note?.content ?? outOfOffice?.message ?? '';
 }
 
-/** Where somebody works, in a word; empty where they do not say. */
+/** Returns the label of the user's work location, or '' if none is set. */
 export function placeOf({ location }: Shown, texts: Texts = english): string {
   return location && location.type !== 'Unspecified' ? texts[location.type] ?? '' : '';
 }

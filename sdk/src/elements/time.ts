@@ -1,4 +1,4 @@
-// Durations that people choose, and times in their words. Pure.
+// The durations that users can choose, and the formatting of times. No DOM or I/O.
 
 import type { Presence } from '../protocol.js';
 import { english, type Texts } from './texts.js';
@@ -11,7 +11,10 @@ export const durations = [
   ['PT15M', 'minutes15'], ['PT30M', 'minutes30'], ['PT1H', 'hour1'], ['PT2H', 'hours2'], ['PT4H', 'hours4'], ['today', 'today'], ['week', 'week'],
 ] as const satisfies [string, keyof Texts][];
 
-/** The `duration` of a source for one of `durations`. A day ends at local midnight, a week with Sunday. */
+/**
+ * Converts a choice from `durations` to a source's `duration`. A day ends at local midnight, and a week at the end of
+ * Sunday.
+ */
 export function lasting(choice: string, now: number): { duration?: string } {
   if (choice !== 'today' && choice !== 'week') return choice ? { duration: choice } : {};
   const day = new Date(now);
@@ -20,7 +23,7 @@ export function lasting(choice: string, now: number): { duration?: string } {
   return { duration: `PT${Math.ceil((end - now) / 1000)}S` };
 }
 
-/** A moment to come, as short as it can be said. */
+/** Formats a future time as briefly as possible. */
 export function moment(time: string, now: number, locale?: string): string {
   const at = new Date(time);
   const ahead = at.getTime() - now;
@@ -32,8 +35,8 @@ const absent = new Set(['AvailableIdle', 'BusyIdle', 'Away', 'Offline']);
 const formats = new Map<string | undefined, Intl.RelativeTimeFormat>();
 
 /**
- * "Last seen 5 min. ago", of somebody who is idle, away or offline. Of others it is empty: input alone is no change that
- * watchers are told, so their `lastActive` grows old while they work.
+ * Returns a text such as "Last seen 5 min. ago" for a user who is idle, away or offline, and '' for others. Their
+ * `lastActive` is out of date, because input alone sends no update to watchers.
  */
 export function lastSeen({ availability, lastActive }: Pick<Presence, 'availability' | 'lastActive'>, now: number, texts: Texts = english, locale?: string): string {
   if (!lastActive || !absent.has(availability)) return '';
