@@ -12,7 +12,7 @@ x-node: &node
   environment:
     ROLLCALL_ISSUER: ${ROLLCALL_ISSUER:?name the URL of your OpenID Connect issuer}
     ROLLCALL_AUDIENCE: ${ROLLCALL_AUDIENCE:?name the audience of its tokens}
-    ROLLCALL_TENANT: # without a value: passed on where it is set
+    ROLLCALL_TENANT: # no value: passed through from the environment if it is set
     ROLLCALL_USER_CLAIM:
     ROLLCALL_ACCEPT_USER_IDS:
     ROLLCALL_JOIN: n1:7946,n2:7946,n3:7946
@@ -32,7 +32,7 @@ x-node: &node
     nofile: 65536
 
 services:
-  # Makes the authority once, and a new certificate each time. No node sees the authority's key.
+  # Creates the certificate authority once, and a new node certificate on each run. No node sees the authority's key.
   certs:
     <<: *container
     command: [certs, --dir=/etc/rollcall, secrets]

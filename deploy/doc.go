@@ -1,7 +1,6 @@
-// Package deploy has no code. Its folders hold what installs Rollcall, and its tests,
-// which make deploy-test runs, use what tools/packages builds from them.
+// Package deploy has no code. Its folders hold the files that install Rollcall. Its tests, run by make deploy-test, use
+// the packages that tools/packages builds from them.
 //
-// The tests need no container engine and no Kubernetes. They read the rendered chart and
-// the compose file and do to processes what these say: each in the image's root, as the
-// image's user, with an address of its own.
+// The tests need neither a container engine nor Kubernetes. They read the rendered chart and the compose file, and
+// start plain processes as those files specify: each in the image's root, as the image's user, with its own address.
 package deploy

@@ -1,5 +1,6 @@
 #!/bin/sh
-# After an installation or an upgrade, of the deb and the rpm. Only a node that runs is restarted: a new one has no issuer yet.
+# Runs after the deb or rpm is installed or upgraded. Only a running node is restarted: a new one has no issuer
+# configured yet.
 set -e
 getent group rollcall >/dev/null || groupadd --system rollcall
 getent passwd rollcall >/dev/null ||

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Before files are removed: for good where dpkg says "remove" or rpm says 0, else by an upgrade. The user and the data stay.
+# Runs before the package's files are removed. The argument "remove" (dpkg) or 0 (rpm) means an uninstall, anything else
+# an upgrade. The system user and the data are kept.
 set -e
 case $1 in
 remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now rollcall.service ;;

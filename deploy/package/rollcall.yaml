@@ -4,18 +4,18 @@
 data: /var/lib/rollcall/data
 listen: 0.0.0.0:8443
 
-# Whose tokens are accepted. The node does not start without these.
+# The issuer and audience of accepted tokens. The node does not start without these.
 #issuer: https://login.example.com
 #audience: api://rollcall
-# Your organisation, where tokens name none: with every provider but Entra.
+# Your organisation's name, if tokens carry no tenant. Every provider except Entra needs it.
 #tenant: example
 
-# How clients reach this node. Without a certificate it speaks plain HTTP, for a proxy that has one.
+# How clients reach this node. Without a certificate it serves plain HTTP, for use behind a TLS proxy.
 #public-url: https://n1.presence.example.com:8443
 #tls-cert: /etc/rollcall/tls/chain.pem
 #tls-key: /etc/rollcall/tls/key.pem
 
-# A cluster: this machine's address, all of them, and what "rollcall certs" has made for this node.
+# For a cluster: this machine's address, the addresses of all nodes, and this node's files from "rollcall certs".
 #gossip-listen: 10.0.0.1:7946
 #peer-listen: 10.0.0.1:7947
 #join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]

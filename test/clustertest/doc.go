@@ -1,12 +1,12 @@
-// Package clustertest shows that a cluster of real nodes keeps its promises
-// while processes are killed, paused, cut off, restarted and added.
+// Package clustertest checks that a cluster of real nodes keeps its guarantees
+// while processes are killed, paused, partitioned, restarted and added.
 //
-// A scenario is a text file in testdata, a step to a line. Its nodes are
-// processes of cmd/node, each in a network namespace of its own on a bridge;
-// where namespaces cannot be made they live on loopback addresses, and the
-// scenarios that pull cables are skipped, or fail in CI. Simulated users, each with
-// the Go SDK, publish and watch through all gateways meanwhile, and what they
-// saw is judged afterwards:
+// A scenario is a text file in testdata with one step per line. Each node is a
+// process of cmd/node in its own network namespace on a bridge. If namespaces
+// cannot be created, the nodes use loopback addresses, and the scenarios that cut
+// network links are skipped (in CI they fail). During a scenario, simulated users
+// publish and watch through all gateways with the Go SDK. Their observations are
+// recorded and checked afterwards by the "judge":
 //
 //	testdata/kill.txt -> script -> run -> cluster -> node (process, namespace, disk)
 //	                                +--> users (client SDK) --> record --> judge --> table
@@ -14,31 +14,31 @@
 //	                                +--> reader of the change feed ------->  |
 //	                                +--> watchers of another tenant ------>  |
 //
-// Users hide a loss: their clients publish and watch again what they had.
-// Once-writers write what nobody says again, notes, blocks and watch lists, and every
-// acknowledged write must be there when it is read through each gateway. After a
-// write without an answer a once-writer goes on with its next one.
+// The simulated users can hide lost data, because the SDK repeats its publishes and
+// watches after a reconnect. "Once-writers" therefore write notes, blocks and watch
+// lists exactly once, without retrying, and every acknowledged write must then be
+// readable through each gateway.
 //
-// The test of the order of writes has no scenarios. A seed chooses its faults and
-// what its writers do, and no acknowledged write may be undone: order_test.go.
+// Three kinds of tests use a random seed instead of a scenario:
 //
-// The soak plays seeded faults on one cluster for a long time, and also judges memory and disk: soak_test.go.
+//   - order_test.go checks that no acknowledged write is undone. The seed chooses
+//     the faults and the writes.
+//   - soak_test.go injects faults into one cluster for a long time, and also checks
+//     memory and disk usage.
+//   - anybody_test.go makes the random valid calls of package calls, and then checks
+//     the state that they leave behind.
 //
-// Anybody makes the calls of package calls, which no scenario has thought of, and
-// looks at what they leave behind: anybody_test.go.
+// If a scenario sets clocks, the nodes are built with a replacement for time.Now, so
+// that each process can have its own wall clock (clock_test.go). The first such build
+// takes a few minutes.
 //
-// Where a scenario sets clocks the nodes are built with another time.Now, so that
-// the wall clock of one process moves as that of a machine does (clock_test.go);
-// the first such build takes some minutes.
+// A step can run a node with an earlier release, which tools/buildrelease builds from
+// the Git history. release_test.go tests that release's stored data and clients.
 //
-// A step may say that a node runs the program of an earlier release, which is built
-// from the history (tools/buildrelease); release_test.go has what is asked of
-// its data and its clients.
+// Tests that start nodes run only with a flag, which make cluster-test and make
+// cluster-test-short set. Without it, only the harness itself is tested: the scenario
+// parser, and the judge, which must detect deliberately planted faults.
 //
-// The processes run with a flag only: make cluster-test and make
-// cluster-test-short set it. Without one, the tests of the harness itself run:
-// the parser of scripts, and the judge, which must find seeded faults.
-//
-// It owns every process, namespace, bridge and address that it makes, removes
-// them at the end, and at the start removes what a killed run of it has left.
+// The package removes every process, namespace, bridge and address that it creates. At
+// startup it also removes any that a killed run has left behind.
 package clustertest

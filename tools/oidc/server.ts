@@ -58,7 +58,7 @@ const provider = new Provider(issuer, {
   },
 });
 
-/** Stands for the forms of login and consent: the user is the one of login_hint. */
+/** Replaces the login and consent forms: it signs in the user named by login_hint. */
 async function approve(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { params } = await provider.interactionDetails(request, response);
   const accountId = String(params.login_hint);

@@ -15,20 +15,21 @@ config:
 
 # Secret with ca.pem, node.pem, node-key.pem and gossip.keys of "rollcall certs", and admin-token.
 clusterSecret: rollcall
-# Secret of type kubernetes.io/tls. Without one clients are served plain HTTP, for an ingress.
+# Secret of type kubernetes.io/tls. Without it, nodes serve plain HTTP, for use behind an ingress.
 tlsSecret: ""
-# ConfigMap of further authorities in PEM, for an issuer or a receiver of notifications with a private certificate.
+# ConfigMap with additional CA certificates in PEM, for an issuer or a webhook receiver that has a private certificate.
 caConfigMap: ""
 
 drain:
-  delaySeconds: 5 # a pod that is to end serves so long, until no Service or load balancer sends anybody to it
+  delaySeconds: 5 # a terminating pod keeps serving this long, until Services and load balancers stop routing to it
   timeoutSeconds: 30
 
 storage:
   size: 10Gi
   className: "" # default: the cluster's
 
-# A node takes nine tenths of the memory limit as its own. A CPU limit pauses it, and the others then suspect it.
+# A node uses up to 90 % of the memory limit. Avoid a CPU limit: throttling pauses the node, and the others then suspect
+# that it has failed.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}

@@ -1,9 +1,9 @@
-// Package balancer tests a cluster behind a load balancer without affinity: three processes of
-// cmd/node in development mode, and HAProxy with round robin in front of them.
+// Package balancer tests a cluster behind a load balancer without session affinity: three processes of cmd/node in
+// development mode, behind HAProxy with round robin.
 //
-// Every story is played three times, each time beginning at another node, and its later requests
-// never reach the node of its first one. The test fails for a route in the gateway's source that
-// has not been answered by all three nodes.
+// Each story, a sequence of related requests, runs three times, starting at a different node each time. Its later
+// requests never reach the node that served the first one. The test fails if any route in the gateway's source has not
+// been served by all three nodes.
 //
-// The package owns the processes that it starts and their temporary files, and keeps nothing.
+// The package stops the processes that it starts and removes their temporary files.
 package balancer

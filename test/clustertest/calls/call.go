@@ -9,47 +9,45 @@ import (
 	"strings"
 )
 
-// Transport is a way into a node.
+// Transport is the way in which a call reaches a node.
 type Transport string
 
-// The doors. A frame's call holds the frame as its body.
+// The transports. For a WebSocket transport, the call's body is the frame.
 const (
 	HTTP   Transport = "http"   // a request
 	JSON   Transport = "json"   // a frame of the WebSocket, as JSON
 	Proto  Transport = "proto"  // a frame of the WebSocket, as protobuf
 	Events Transport = "events" // a request that begins an event stream
-	Admin  Transport = "admin"  // a request to the administration's own address
-	Fault  Transport = "fault"  // something happens to the node: Path says what
+	Admin  Transport = "admin"  // a request to the admin listener
+	Fault  Transport = "fault"  // a fault of the node instead of a request; Path holds the kind of fault
 )
 
-// Call is one thing that somebody does. It is data: a list of calls can be kept
-// and played again. Words in double braces stand for what is known when it is
-// made, see Fill.
+// Call is one action of a client. It is plain data, so a list of calls can be saved and replayed. Words in double
+// braces are placeholders that Fill replaces when the call is made.
 type Call struct {
-	Node      int               `json:"node"`             // which is asked, from 0
-	Transport Transport         `json:"door"`             // as in saved plans
-	Tenant    int               `json:"tenant,omitempty"` // of user and application
-	User      int               `json:"user"`             // whom it is about; calls with one user follow each other
-	App       int               `json:"app,omitempty"`    // the application that makes it; 0: the user does
+	Node      int               `json:"node"`             // index of the node to send it to, from 0
+	Transport Transport         `json:"door"`             // saved plans use the key "door"
+	Tenant    int               `json:"tenant,omitempty"` // the tenant of the user and the application
+	User      int               `json:"user"`             // the user whom it concerns; calls for one user run in order
+	App       int               `json:"app,omitempty"`    // the calling application; 0 if the user is the caller
 	Method    string            `json:"method,omitempty"`
 	Path      string            `json:"path,omitempty"`
 	Header    map[string]string `json:"header,omitempty"`
 	Body      json.RawMessage   `json:"body,omitempty"`
 	Packed    bool              `json:"packed,omitempty"` // the body is sent as gzip
 
-	Times  int    `json:"times,omitempty"`  // it is made so often, see Spread
-	Spread string `json:"spread,omitempty"` // for that many users or tenants from this one on, with that many keys, or at that many nodes
-	AtOnce int    `json:"atOnce,omitempty"` // so many at a time
+	Times  int    `json:"times,omitempty"`  // how often the call is repeated; see Spread
+	Spread string `json:"spread,omitempty"` // what differs between repetitions: the user, tenant, key or node
+	AtOnce int    `json:"atOnce,omitempty"` // how many repetitions run concurrently
 
 	Batch   []Call `json:"batch,omitempty"`   // the requests of a Graph batch
-	Depends bool   `json:"depends,omitempty"` // on the request before it in the batch
+	Depends bool   `json:"depends,omitempty"` // in a batch: it depends on the preceding request
 
-	// Keeps is what is there afterwards if the call is acknowledged, by names of its
-	// user.
+	// Keeps lists the values that must be stored for the user once the call is acknowledged, by name.
 	Keeps map[string]string `json:"keeps,omitempty"`
 }
 
-// Ranges that a call may be spread over.
+// Values of Call.Spread.
 const (
 	Users   = "users"
 	Tenants = "tenants"
@@ -57,18 +55,18 @@ const (
 	Places  = "nodes"
 )
 
-// GUID is the directory id of a user.
+// GUID returns the directory id of a numbered user.
 func GUID(user int) string { return fmt.Sprintf("dddddddd-bbbb-4ccc-8ddd-%012x", user) }
 
-// MRI is the name of a user in the native protocol.
+// MRI returns the id of a numbered user in the native protocol.
 func MRI(user int) string { return "8:orgid:" + GUID(user) }
 
-// TenantID is the id of a tenant.
+// TenantID returns the id of a numbered tenant.
 func TenantID(tenant int) string { return fmt.Sprintf("44444444-2222-4333-8444-%012x", tenant) }
 
 var secret = regexp.MustCompile(`"token":"[^"]*"`)
 
-// String is the call as a reader wants to see it: long values are cut.
+// String formats the call for people, truncating long values.
 func (c *Call) String() string {
 	const show = 300
 	who := fmt.Sprintf("user %d", c.User)
@@ -103,20 +101,20 @@ func (c *Call) String() string {
 	return text
 }
 
-// Whole is the call as it is kept, all of it.
+// Whole returns the complete call as JSON, the form in which it is saved.
 func (c *Call) Whole() string { return string(encode(c)) }
 
-// Known is what a client has been told and says again in later calls.
+// Known holds the values that a client has received and uses in later calls.
 type Known struct {
-	URL      string // of its endpoint
+	URL      string // the URL of the client's endpoint
 	Session  string
 	Endpoint string
-	Seq      uint64 // of the last batch
+	Seq      uint64 // sequence number of the last batch
 	Token    string // an access token
-	After    string // place in the change feed
+	After    string // position in the change feed
 }
 
-// Fill replaces the words in braces of the number-th time that the call is made.
+// Fill returns the call's repetition with the given number, with its placeholders replaced.
 func (c *Call) Fill(number int, k *Known) Call {
 	f := *c
 	switch c.Spread {
@@ -126,7 +124,7 @@ func (c *Call) Fill(number int, k *Known) Call {
 		f.Node = (c.Node + number) % Nodes
 	case Tenants:
 		f.Tenant += number
-		f.Node = (c.Node + number) % Nodes // each takes ten requests of administration a second
+		f.Node = (c.Node + number) % Nodes // each node accepts only ten admin requests a second
 	}
 	r := strings.NewReplacer(
 		`"{{seq}}"`, strconv.FormatUint(k.Seq, 10), "{{seq}}", strconv.FormatUint(k.Seq, 10),
@@ -150,7 +148,7 @@ func (c *Call) Fill(number int, k *Known) Call {
 	return f
 }
 
-// BatchBody is the body of a Graph batch of the call's requests.
+// BatchBody returns the body of a Graph $batch request for c.Batch.
 func (c *Call) BatchBody() json.RawMessage {
 	type request struct {
 		ID        string            `json:"id"`

@@ -1,15 +1,12 @@
-// Package calls makes up what anybody may legally send to a node.
+// Package calls generates random valid requests for a node.
 //
-// A plan is a list of calls that follows from its seed alone: requests of
-// Microsoft Graph's API, alone and in batches, of the native protocol, frames of
-// its WebSocket in both encodings, event streams, administration, and faults of
-// nodes between them. Values are the smallest, the largest, absent and odd ones
-// that the documents allow; enumerations and legal pairs are asked of package
-// presence, so that a new value is sent without anybody remembering it.
+// A plan is a list of calls that depends only on its seed. It has Microsoft Graph requests, alone and in batches,
+// native HTTP requests, WebSocket frames in both encodings, event streams, admin requests, and node faults in between.
+// Values are the smallest, largest, absent or unusual ones that the documentation allows. Enumerations and valid pairs
+// come from package presence, so a new value is covered automatically.
 //
-// TestEverythingIsSent reads from the gateway's source which routes, frames and
-// fields there are, and fails when one is never sent: give it a value here.
+// TestEverythingIsSent reads the routes, frames and fields from the gateway's source, and fails if one is never sent.
+// To fix that, generate a value for it here.
 //
-// The package sends nothing and reads no clock: package clustertest plays the
-// plans.
+// The package sends nothing and reads no clock: package clustertest runs the plans.
 package calls

@@ -8,7 +8,7 @@ import (
 	"rollcall/presence"
 )
 
-// action is what can be posted to a presence in Microsoft Graph's API.
+// action is a Microsoft Graph action on a presence, such as setPresence.
 type action struct {
 	name string
 	make func(*maker) (body object, keeps map[string]string)
@@ -72,7 +72,7 @@ func (m *maker) statusMessage() (object, map[string]string) {
 	message := object{"content": text}
 	m.maybe(message, "contentType", m.word("Text"))
 	status := object{"message": message}
-	m.maybe(status, "publishedDateTime", pick(m, past)) // as it was read before; nodes set it themselves
+	m.maybe(status, "publishedDateTime", pick(m, past)) // a client may echo what it has read; nodes set this field themselves
 	if m.often(4) {
 		at := object{"dateTime": pick(m, []string{"2090-01-01T00:00:00", "2096-02-29T23:59:59.9999999", "9999-12-30T00:00:00Z"})}
 		m.maybe(at, "timeZone", pick(m, []string{"UTC", "Pacific Standard Time", "w. europe standard time", "Asia/Kathmandu", ""}))
@@ -83,7 +83,7 @@ func (m *maker) statusMessage() (object, map[string]string) {
 
 var versions = []string{"/v1.0/", "/beta/"}
 
-// act posts an action to a presence, under one of its names.
+// act returns a call that posts an action to a presence.
 func (m *maker) act(a action) Call {
 	c := m.somebodys(Call{Transport: HTTP, Method: "POST"})
 	body, keeps := a.make(m)
@@ -94,7 +94,7 @@ func (m *maker) act(a action) Call {
 	return c
 }
 
-// presence is a path to the presence of a call's user.
+// presence returns one of the paths to the presence of the call's user, at random.
 func (m *maker) presence(c *Call) string {
 	forms := []string{"users/{{guid}}/presence", "users('{{guid}}')/presence", "communications/presences/{{guid}}"}
 	if c.App == 0 {
@@ -103,12 +103,12 @@ func (m *maker) presence(c *Call) string {
 	return pick(m, forms)
 }
 
-// directory are the requests that a node without one answers with 501.
+// directory lists the paths that need a user directory, which a node may lack.
 var directory = []string{
 	"me", "me/photo", "me/photo/$value", "users", "users/{{guid}}", "users/{{guid}}/photo", "users/{{guid}}/photo/$value",
 }
 
-// graph are requests of one kind each.
+// graph holds a generator for each kind of Graph request.
 var graph = func() []func(*maker) Call {
 	all := []func(*maker) Call{
 		func(m *maker) Call {
@@ -126,7 +126,7 @@ var graph = func() []func(*maker) Call {
 			return c
 		},
 		func(m *maker) Call {
-			ids := make([]string, m.size(1, 20)) // more of them do not fit into a URL
+			ids := make([]string, m.size(1, 20)) // more ids would not fit into a URL
 			for i := range ids {
 				ids[i] = "'" + GUID(m.IntN(m.users)) + "'"
 			}
@@ -153,14 +153,13 @@ var graph = func() []func(*maker) Call {
 	return all
 }()
 
-// batch is up to 20 requests of one caller, each for itself or for the one
-// before it.
+// batch returns a batch of up to 20 requests of one caller. A request may depend on the preceding one.
 func (m *maker) batch() Call {
 	b := m.somebodys(Call{Transport: HTTP, Method: "POST", Path: pick(m, versions) + "$batch"})
 	for range m.size(1, 20) {
 		c := pick(m, graph)(m)
 		if b.App > 0 && strings.Contains(c.Path, "/me") || len(c.Body) > 2<<10 {
-			continue // an application is nobody, and all together are 64 KiB
+			continue // an application has no /me, and the whole batch must fit in 64 KiB
 		}
 		c.User, c.App, c.Depends = b.User, b.App, m.often(2)
 		if c.Body != nil {
@@ -174,10 +173,10 @@ func (m *maker) batch() Call {
 	return b
 }
 
-// apps is how many applications there are.
+// apps is the number of applications that make calls.
 const apps = 4
 
-// somebodys makes a call one of a user, or of an application for a user.
+// somebodys assigns a call to a random user. The caller is that user or an application.
 func (m *maker) somebodys(c Call) Call {
 	c.User = m.IntN(m.users)
 	if m.often(4) {

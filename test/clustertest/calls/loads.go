@@ -7,26 +7,25 @@ import (
 	"rollcall/presence"
 )
 
-// loads are calls that weigh by their number or size; each is legal by itself.
+// loads generate calls that are each valid, but stress a node by their number or size.
 var loads = []func(*maker) []Call{(*maker).crowd, (*maker).fewFiles, (*maker).strictTenants, (*maker).newSessions}
 
-// heavy are the first of them, which take a machine some time.
+// heavy is the number of entries at the start of loads that take long to run.
 const heavy = 2
 
-// The users of the loads.
+// The users and tenants that the loads use.
 const (
-	crowdFirst  = 10_000 // user
+	crowdFirst  = 10_000 // number of the first user
 	crowdSize   = 128
 	muchFirst   = 11_000
-	muchSize    = 350    // their calendars are more than a node keeps in one file
-	strictFirst = 1000   // tenant
-	strictSize  = 180    // their policies together are more than nodes send each other at once
-	churnedUser = 20_000 // for whom applications make a new session with each call
-	churnTimes  = 60     // more than applications may keep
+	muchSize    = 350    // their calendars together exceed one storage file
+	strictFirst = 1000   // number of the first tenant
+	strictSize  = 180    // their policies together exceed one message between nodes
+	churnedUser = 20_000 // the user for whom each call creates a new application session
+	churnTimes  = 60     // more sessions than a user may have
 )
 
-// crowd are many people with full calendars, for whom something small changes at
-// once.
+// crowd gives many users full calendars, then makes a small change for all of them at once.
 func (m *maker) crowd() []Call {
 	return []Call{
 		m.calendars(crowdFirst, crowdSize),
@@ -35,16 +34,16 @@ func (m *maker) crowd() []Call {
 	}
 }
 
-// fewFiles is a node that may open few files, gets many connections, and has to
-// store much. It takes no other calls meanwhile.
+// fewFiles restarts a node with a low open-file limit and many connections, and makes it store a lot of data. The node
+// gets no other calls meanwhile.
 func (m *maker) fewFiles() []Call {
 	few, much, enough := m.fault(Few), m.calendars(muchFirst, muchSize), m.fault(Restart)
 	much.Node, enough.Node = (few.Node+1)%Nodes, few.Node
 	return []Call{few, much, enough}
 }
 
-// strictTenants are many with policies of the largest size, which hide their
-// users, and a node that knows none of them.
+// strictTenants gives many tenants a maximum-size policy that hides their users, then wipes a node, which must
+// fetch all these policies again.
 func (m *maker) strictTenants() []Call {
 	tenants := make([]string, presence.MaxFederation)
 	for i := range tenants {
@@ -62,7 +61,7 @@ func (m *maker) strictTenants() []Call {
 	}
 }
 
-// newSessions are applications that name a session anew with each call.
+// newSessions publishes application sessions, with a new session id in each call.
 func (m *maker) newSessions() []Call {
 	return []Call{m.publishes(Call{User: churnedUser, Times: churnTimes, Spread: Keys}, app("{{number}}", "Available"))}
 }
@@ -71,8 +70,8 @@ func app(key, availability string) object {
 	return object{"source": "app", "key": key, "availability": availability}
 }
 
-// calendars are those of people who do not work on Fridays, with an automatic
-// reply: nearly as large as one call may be.
+// calendars publishes, for count users, a calendar of nearly the maximum request size: every Friday off, with an
+// automatic reply.
 func (m *maker) calendars(first, count int) Call {
 	entries := make([]object, 52)
 	for i := range entries {
@@ -85,7 +84,7 @@ func (m *maker) calendars(first, count int) Call {
 	return m.publishes(Call{User: first, Times: count, Spread: Users, AtOnce: 8}, object{"source": "calendar", "entries": entries})
 }
 
-// publishes is a call by which an application publishes for its user.
+// publishes returns a call in which an application publishes a source for the call's user.
 func (m *maker) publishes(c Call, says object) Call {
 	says["user"] = "{{user}}"
 	c.App, c.Node, c.Transport, c.Method, c.Path, c.Body = 1, m.IntN(Nodes), HTTP, "POST", "/v1/publish", encode(says)

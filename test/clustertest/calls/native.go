@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// native are the requests of the native protocol, of one kind each.
+// native holds the generators of native HTTP requests.
 var native = []func(*maker) Call{
 	(*maker).publish, (*maker).publish, (*maker).publish,
 	func(m *maker) Call {
@@ -81,7 +81,7 @@ var native = []func(*maker) Call{
 	},
 }
 
-// colleagues are some users of the caller's own tenant.
+// colleagues returns random users of the caller's own tenant.
 func (m *maker) colleagues(most int) (list []string) {
 	for range m.size(1, most) {
 		list = append(list, MRI(m.IntN(m.users)))
@@ -89,7 +89,7 @@ func (m *maker) colleagues(most int) (list []string) {
 	return list
 }
 
-// publish says a source by HTTP.
+// publish returns a call that publishes a random source over HTTP.
 func (m *maker) publish() Call {
 	c := m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/publish", Packed: m.often(2)})
 	says, keeps := m.source(pick(m, kinds[1:]))
@@ -100,8 +100,8 @@ func (m *maker) publish() Call {
 	return c
 }
 
-// kinds are the sources in a fixed order, the client's first: it needs an
-// endpoint, so that only streamed calls say it.
+// kinds lists the source kinds in a fixed order. "client" is first; it needs an endpoint, so only calls with a
+// connection use it.
 var kinds = func() []string {
 	all := slices.Sorted(maps.Keys(sources))
 	at := slices.Index(all, "client")
@@ -122,7 +122,7 @@ func (m *maker) block(method, keeps string) Call {
 	return c
 }
 
-// normal is how the product writes a name that was written in another way.
+// normal returns a user id in the canonical form that nodes return.
 func normal(name string) string {
 	if at := strings.Index(strings.ToLower(name), "8:orgid:"); at >= 0 {
 		return name[:at] + strings.ToLower(name[at:])
@@ -132,12 +132,12 @@ func normal(name string) string {
 
 const policyPath = "/admin/v1/tenants/{{tenant}}/policy"
 
-// policy is one of a tenant that has no users among those who publish.
+// policy returns a call that sets the policy of a tenant in which no user publishes.
 func (m *maker) policy() Call {
 	return Call{Transport: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "PUT", Path: policyPath, Body: encode(m.rules())}
 }
 
-// rules are a tenant's policy.
+// rules returns a random tenant policy.
 func (m *maker) rules() object {
 	list := make([]string, m.size(0, presence.MaxFederation))
 	for i := range list {

@@ -6,35 +6,34 @@ import (
 	"slices"
 )
 
-// Nodes is how many there are.
+// Nodes is the number of nodes that a plan uses.
 const Nodes = 3
 
-// bodyRoom is for a list in the body of a request, which has 64 KiB.
+// bodyRoom is the number of bytes available for a list in a request body, which is limited to 64 KiB.
 const bodyRoom = 48 << 10
 
-// usersOfPlan are those of most calls. Those of the loads have other numbers.
+// usersOfPlan is the number of users that ordinary calls use. The loads use other users.
 const usersOfPlan = 120
 
 // The kinds of fault.
 const (
-	Restart = "restart" // it is told to end, and started
-	Kill    = "kill"    // it is killed, and started
-	Drain   = "drain"   // it is asked to hand over and end, and started
-	Wipe    = "wipe"    // it is killed, its disk is lost, and it is started with an empty one
-	Broken  = "broken"  // its disk fails, so that it ends, and it is started
-	Full    = "full"    // its disk is nearly full until the next fault
-	Few     = "few"     // it is started with few open files, and connections that take them
+	Restart = "restart" // the node is stopped gracefully and started again
+	Kill    = "kill"    // the node is killed and started again
+	Drain   = "drain"   // the node is drained, then started again
+	Wipe    = "wipe"    // the node is killed and started with an empty disk
+	Broken  = "broken"  // the node exits because its disk fails, and is started again
+	Full    = "full"    // the node's disk is nearly full until the next fault
+	Few     = "few"     // the node restarts with a low open-file limit, which connections then use up
 )
 
-// Hidden is kept by a policy that lets nobody of another tenant see its users.
+// Hidden is the value in Call.Keeps for a policy that hides a tenant's users from all other tenants.
 const Hidden = "hidden"
 
-// frameTypes are drawn from: most frames are publishes.
+// frameTypes is the list from which frame types are drawn. It favours publishes.
 var frameTypes = append(slices.Sorted(maps.Keys(frames)), "publish", "publish", "publish", "publish")
 
-// Make makes the plan of a seed: calls of every kind, and between them, in any
-// order, the faults that are possible, and loads: the light ones with a seed that
-// five divides, with the others one each, in turn.
+// Make returns the plan of a seed: calls of every kind, mixed in random order with the possible faults and with loads.
+// A seed that is divisible by five gets the light loads. The other seeds get one load each, in rotation.
 func Make(seed uint64, possible []string) []Call {
 	m := newMaker(seed)
 	var parts [][]Call
@@ -56,7 +55,7 @@ func Make(seed uint64, possible []string) []Call {
 	return plan
 }
 
-// callsBetween two faults or loads are about so many.
+// callsBetween is the approximate number of calls between two faults or loads.
 const callsBetween = 80
 
 func (m *maker) fault(what string) Call {
@@ -67,7 +66,7 @@ func newMaker(seed uint64) *maker {
 	return &maker{Rand: rand.New(rand.NewPCG(seed, 13)), users: usersOfPlan, room: bodyRoom}
 }
 
-// calls are about so many of all kinds.
+// calls returns about count calls of all kinds.
 func (m *maker) calls(count int) []Call {
 	var list []Call
 	for len(list) < count {
@@ -91,7 +90,7 @@ func (m *maker) calls(count int) []Call {
 	return list
 }
 
-// administration is a request to an address that only operators reach.
+// administration returns a random request to the admin listener.
 func (m *maker) administration() Call {
 	path := pick(m, []string{
 		"/metrics", "/livez", "/readyz", "/admin/v1/cluster", "/admin/v1/digests", "/admin/v1/check", "/admin/v1/backup?part=1&of=1",

@@ -13,15 +13,14 @@ import (
 	"rollcall/presence"
 )
 
-// Frame gives a JSON frame its form in the binary subprotocol, by the names of the
-// message's fields.
+// Frame converts a JSON frame to protobuf by matching field names.
 func Frame(body []byte) (*messages.ClientFrame, error) {
 	var says object
 	if err := json.Unmarshal(body, &says); err != nil {
 		return nil, err
 	}
 	kind, _ := says["type"].(string)
-	if kind == "unwatch" { // is a watch that only removes
+	if kind == "unwatch" { // protobuf has no unwatch: it is a watch that only removes
 		kind, says["remove"] = "watch", says["users"]
 	}
 	f := &messages.ClientFrame{}
@@ -37,19 +36,19 @@ func Frame(body []byte) (*messages.ClientFrame, error) {
 	return f, err
 }
 
-// word is what the JSON protocol calls a field.
+// word returns the JSON protocol's name for a protobuf field.
 func word(f protoreflect.FieldDescriptor) string {
 	switch f.Name() {
 	case "content":
 		return "note"
 	case "duration_ms":
-		return "duration" // as text
+		return "duration" // JSON has it as text, not in milliseconds
 	}
 	return f.JSONName()
 }
 
-// fill sets the fields of a message that are said, and tells whether any is. A
-// message in it has its words beside the others.
+// fill sets the fields of m from the JSON object, and reports whether it set any. The fields of a nested message are
+// read from the same, flat object.
 func fill(m protoreflect.Message, says object) (some bool, err error) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -98,8 +97,8 @@ func appendAll(list protoreflect.List, f protoreflect.FieldDescriptor, said any)
 	return nil
 }
 
-// set writes what JSON says as the field's kind: times and durations are
-// milliseconds, enumerations numbers.
+// set converts a JSON value to the field's type and stores it. Times and durations become milliseconds, and
+// enumerations become numbers.
 func set(m protoreflect.Message, f protoreflect.FieldDescriptor, said any) error {
 	var n int64
 	switch v := said.(type) {

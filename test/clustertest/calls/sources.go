@@ -7,11 +7,10 @@ import (
 	"rollcall/presence"
 )
 
-// source makes what a publish of one kind says, in the words of the native
-// protocol, and what is there afterwards.
+// source generates the native JSON of one kind of publish, and the values that must be stored after it.
 type source func(*maker) (says object, keeps map[string]string)
 
-// sources are all kinds that there are.
+// sources holds a generator for each kind of source.
 var sources = map[string]source{
 	"client": func(m *maker) (object, map[string]string) {
 		s := m.state(presence.CheckClient)
@@ -56,15 +55,15 @@ var sources = map[string]source{
 	},
 }
 
-// Names under which a call keeps something of a user.
+// Keys of Call.Keeps.
 const (
 	Note     = "note"
-	Location = "location/" // and the layer
-	Block    = "block/"    // and who is blocked: true or false
-	Hides    = "hides"     // true while somebody appears offline by choice
+	Location = "location/" // followed by the layer
+	Block    = "block/"    // followed by the blocked user; the value is true or false
+	Hides    = "hides"     // true while the user has chosen to appear offline
 )
 
-// hides is what a preferred presence leaves.
+// hides returns the expected value of Hides after a preferred presence is published.
 func hides(says object) map[string]string {
 	if a, _ := says["availability"].(string); strings.EqualFold(a, presence.Offline.String()) {
 		return map[string]string{Hides: "true"}
@@ -72,7 +71,7 @@ func hides(says object) map[string]string {
 	return map[string]string{Hides: ""}
 }
 
-// source is a publish of one kind, or takes back what that kind has said.
+// source generates a publish that sets or clears a source of the given kind.
 func (m *maker) source(kind string) (says object, keeps map[string]string) {
 	says, keeps = sources[kind](m)
 	if m.often(2) {
@@ -90,7 +89,7 @@ func (m *maker) source(kind string) (says object, keeps map[string]string) {
 	return says, keeps
 }
 
-// maybe sets a member, or leaves it out.
+// maybe sets a member of o with a probability of 70 %.
 func (m *maker) maybe(o object, name string, value any) {
 	if m.often(7) {
 		o[name] = value
@@ -101,8 +100,8 @@ func (m *maker) duration(o object, least, most time.Duration) {
 	m.maybe(o, "duration", m.lasting(least, most))
 }
 
-// state is an availability with an activity, which may be left out where there
-// is a plain one of its name.
+// state returns a valid pair of availability and activity. The activity may be omitted if it has the same name as the
+// availability.
 func (m *maker) state(legal func(presence.Availability, presence.Activity) error) object {
 	p := pick(m, pairs(legal))
 	o := object{"availability": m.word(p.availability), "activity": m.word(p.activity)}
@@ -112,7 +111,7 @@ func (m *maker) state(legal func(presence.Availability, presence.Activity) error
 	return o
 }
 
-// location is a place of one layer, in the words of the native protocol.
+// location generates the native JSON of a work location in the given layer.
 func (m *maker) location(layer string) (says object, keeps map[string]string) {
 	kind := pick(m, names[presence.LocationType]())
 	says = object{"locationType": m.word(kind)}
@@ -123,12 +122,12 @@ func (m *maker) location(layer string) (says object, keeps map[string]string) {
 	}
 	value := kind + " " + id
 	if kind == presence.LocationUnspecified.String() && id == "" {
-		value = "" // it takes back what the layer said
+		value = "" // this publish clears the layer
 	}
 	return says, map[string]string{Location + layer: value}
 }
 
-// entries is a calendar that has room in one message.
+// entries returns random calendar entries that fit in one message.
 func (m *maker) entries() []object {
 	list := []object{}
 	kinds := names[presence.EntryKind]()

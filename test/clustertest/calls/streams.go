@@ -6,7 +6,7 @@ import (
 	"rollcall/presence"
 )
 
-// frames makes what a client may send over a WebSocket after its hello, by type.
+// frames holds a generator for each type of WebSocket frame that a client may send after its hello.
 var frames = map[string]func(*maker) (object, map[string]string){
 	"publish": func(m *maker) (object, map[string]string) {
 		f, keeps := m.source(pick(m, kinds))
@@ -33,25 +33,25 @@ var frames = map[string]func(*maker) (object, map[string]string){
 	"bye":   nil, // ends one
 }
 
-// unanswered are the types that have no id.
+// unanswered is the set of frame types that are sent without an id.
 var unanswered = map[string]bool{"ack": true, "ping": true, "hello": true}
 
 var devices = []string{presence.Desktop.String(), presence.Web.String(), presence.Mobile.String()}
 
-// endpoints of a user are few: it may have 20.
+// endpoints are the endpoint ids in use. There are few, because a user may have only 20.
 var endpoints = []string{"e", "tab-1", "AZ.az:09_-endpoint-endpoint-endpoint-endpoint-endpoint-endpoint-"}
 
-// Hello is the frame that a conversation begins with where it lacks one.
+// Hello returns a default hello frame, for a conversation that has none.
 func Hello() []byte {
 	return encode(object{"type": "hello", "token": "{{token}}", "endpoint": endpoints[0]})
 }
 
-// conversation is one connection: a socket in either encoding, or an event
-// stream with its requests.
+// conversation returns the calls of one connection: a WebSocket in either encoding, or an event stream with its HTTP
+// requests.
 func (m *maker) conversation() []Call {
 	c := Call{Node: m.IntN(Nodes), User: m.IntN(m.users)}
 	if m.often(2) {
-		c.App = apps + 1 + c.User // one for each user, or they would supersede each other's connections
+		c.App = apps + 1 + c.User // one application per user, or their connections would supersede each other
 	}
 	switch m.IntN(3) {
 	case 0:
@@ -87,7 +87,7 @@ func (m *maker) socket(c Call) []Call {
 	switch m.IntN(3) {
 	case 0:
 		list = append(list, frame(c, "bye", object{}, nil, count+1))
-	case 1: // the connection is lost, and made again
+	case 1: // reconnect and resume the session
 		hello["session"], hello["ack"] = "{{session}}", "{{seq}}"
 		list = append(list, frame(c, "hello", hello, nil, 0))
 	}
@@ -103,7 +103,7 @@ func frame(c Call, kind string, body object, keeps map[string]string, id int) Ca
 	return c
 }
 
-// events is an event stream, whose client speaks by requests.
+// events returns a call that opens an event stream, followed by its client's HTTP requests.
 func (m *maker) events(c Call) []Call {
 	c.Method = "GET"
 	q := url.Values{"endpoint": {pick(m, endpoints)}}

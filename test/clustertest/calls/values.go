@@ -9,17 +9,16 @@ import (
 	"rollcall/presence"
 )
 
-// maker makes calls, all from one seed.
+// maker generates random calls from one seed.
 type maker struct {
 	*rand.Rand
 	users int
-	room  int // bytes for a list in one message
+	room  int // bytes available for a list in one message
 }
 
-// object is a JSON object.
 type object map[string]any
 
-// names are all values of an enumeration that has a name for each.
+// names returns the names of all values of an enumeration.
 func names[T interface {
 	~uint8
 	String() string
@@ -36,10 +35,10 @@ func names[T interface {
 	return all
 }
 
-// pair is an availability and its detail.
+// pair is an availability with an activity.
 type pair struct{ availability, activity string }
 
-// pairs are all that a rule of package presence allows.
+// pairs returns all pairs that legal accepts.
 func pairs(legal func(presence.Availability, presence.Activity) error) (all []pair) {
 	for i, a := range names[presence.Availability]() {
 		for j, act := range names[presence.Activity]() {
@@ -53,10 +52,10 @@ func pairs(legal func(presence.Availability, presence.Activity) error) (all []pa
 
 func pick[T any](m *maker, list []T) T { return list[m.IntN(len(list))] }
 
-// often is true so many times of ten.
+// often returns true with a probability of ofTen in ten.
 func (m *maker) often(ofTen int) bool { return m.IntN(10) < ofTen }
 
-// size is the least, the most, or something between.
+// size returns least, most, or a random number between them.
 func (m *maker) size(least, most int) int {
 	switch m.IntN(4) {
 	case 0:
@@ -67,7 +66,7 @@ func (m *maker) size(least, most int) int {
 	return least + m.IntN(most-least+1)
 }
 
-// word writes an enumeration's value in one of the ways that are read.
+// word returns an enumeration's name in one of the spellings that nodes accept.
 func (m *maker) word(name string) string {
 	switch m.IntN(4) {
 	case 0:
@@ -78,11 +77,10 @@ func (m *maker) word(name string) string {
 	return name
 }
 
-// odd are characters that something may stumble over, one by one or as strings
-// of them.
+// odd holds characters that often expose bugs, alone or in combination.
 var odd = []rune("aZ09 \"\\<>&'/%{}éß\u00a0א字\u0301\u200d\u200b\ufeff\ufffd😀\U0010fffd\n\r\t\v\u2028")
 
-// text is legal text with up to so many characters and bytes.
+// text returns random text that legal accepts, with at most the given numbers of runes and bytes.
 func (m *maker) text(runes, bytes int, legal func(string) bool) string {
 	only := rune(0)
 	if m.often(3) {
@@ -109,7 +107,7 @@ func (m *maker) text(runes, bytes int, legal func(string) bool) string {
 
 func legalNote(s string) bool { return presence.CheckNote(s) == nil }
 
-// legalPlace asks for a text of one line.
+// legalPlace reports whether s is a valid place id, which must be a single line.
 func legalPlace(s string) bool {
 	return presence.Element{Key: presence.LocationKey(presence.Manual), Value: presence.Location{PlaceID: s}}.Check() == nil
 }
@@ -119,7 +117,7 @@ const (
 	endpointText = "azAZ09:._-"
 )
 
-// id is from 1 to so many characters.
+// id returns 1 to most random characters from the given alphabet.
 func (m *maker) id(most int, of string) string {
 	b := make([]byte, m.size(1, most))
 	for i := range b {
@@ -128,7 +126,7 @@ func (m *maker) id(most int, of string) string {
 	return string(b)
 }
 
-// lasting is a duration in one of its forms.
+// lasting returns a random duration in one of the accepted formats.
 func (m *maker) lasting(least, most time.Duration) string {
 	d := time.Duration(m.size(int(least/time.Second), int(most/time.Second))) * time.Second
 	if m.often(3) {
@@ -137,14 +135,13 @@ func (m *maker) lasting(least, most time.Duration) string {
 	return presence.FormatDuration(d)
 }
 
-// Times that no run of a plan comes near to: what has begun has, and what ends
-// later does not end meanwhile.
+// Times far from the present, so that nothing starts or expires while a plan runs.
 var (
 	past   = []string{"0001-01-01T00:00:00Z", "1969-12-31T23:59:59.999Z", "2001-02-03T04:05:06+14:00", "2020-02-29T12:00:00Z"}
 	future = []string{"2090-01-01T00:00:00Z", "9999-12-31T23:59:59.999Z"}
 )
 
-// somebody is any name that may be watched or asked for.
+// somebody returns a random valid user to watch or read.
 func (m *maker) somebody() string {
 	switch m.IntN(8) {
 	case 0:
@@ -159,7 +156,7 @@ func (m *maker) somebody() string {
 	return MRI(m.IntN(m.users))
 }
 
-// people are so many that have room in one message.
+// people returns between least and most users, limited to what fits in one message.
 func (m *maker) people(least, most int) []string {
 	list := []string{}
 	bytes := m.room

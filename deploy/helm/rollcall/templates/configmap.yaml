@@ -18,7 +18,7 @@
   {{- $name := $key | trim | lower | replace "_" "-" }}
   {{- if has $name $reserved }}{{ fail (printf "config.%s is set by the chart: see values.yaml" $key) }}{{ end }}
   {{- if hasKey $config $name }}{{ fail (printf "config.%s is given in two spellings: keep one" $name) }}{{ end }}
-  {{- /* Helm has turned 0123 into 83 and no into false, and has rounded long numbers. */}}
+  {{- /* Helm has already parsed unquoted values: 0123 became 83, no became false, and long numbers were rounded. */}}
   {{- range kindIs "slice" $value | ternary $value (list $value) }}
     {{- if and (has (kindOf .) (list "float64" "bool")) (not (has $name (concat $numbers $switches))) }}
       {{- fail (printf "config.%s is a text, but Helm has read it as %v: quote it, or use --set-string" $key .) }}

@@ -5,6 +5,6 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1 # what is acknowledged is on two nodes
+  maxUnavailable: 1 # an acknowledged write is stored on two nodes
   selector:
     matchLabels: {{- include "rollcall.selector" . | nindent 6 }}

@@ -8,7 +8,7 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   {{- if ne .Values.service.type "ClusterIP" }}
-  externalTrafficPolicy: Local # keeps the clients' addresses, by which connections are limited
+  externalTrafficPolicy: Local # preserves client addresses, which the connection limits use
   {{- end }}
   selector: {{- include "rollcall.selector" . | nindent 4 }}
   ports:

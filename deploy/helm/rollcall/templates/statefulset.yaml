@@ -8,7 +8,7 @@ spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "rollcall.name" . }}-nodes
   podManagementPolicy: Parallel # the first pod is not ready without a second
-  minReadySeconds: 15 # to fetch what it has missed, before an update takes the next
+  minReadySeconds: 15 # time for a pod to catch up before a rolling update stops the next one
   selector:
     matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
   template:
@@ -20,7 +20,7 @@ spec:
     spec:
       terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds .Values.drain.timeoutSeconds 15 }}
       automountServiceAccountToken: false
-      enableServiceLinks: false # their variables would begin with ROLLCALL_
+      enableServiceLinks: false # service variables would start with ROLLCALL_ and be read as settings
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
@@ -55,7 +55,7 @@ spec:
             - {name: ROLLCALL_GOSSIP_LISTEN, value: "[$(POD_IP)]:7946"}
             - {name: ROLLCALL_PEER_LISTEN, value: "[$(POD_IP)]:7947"}
             - {name: ROLLCALL_CONFIG, value: /etc/rollcall/config/rollcall.yaml}
-            # For commands that ask the other pods, as backup does.
+            # For commands that contact the other pods, such as backup.
             - {name: ROLLCALL_ADMIN_TOKEN_FILE, value: /etc/rollcall/secrets/admin-token}
             {{- if .Values.caConfigMap }}
             - {name: SSL_CERT_DIR, value: /etc/rollcall/ca}
@@ -66,7 +66,7 @@ spec:
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peer, containerPort: 7947}
-          # Probes ask the admin port, where no client takes their place. /livez depends on nothing but the process.
+          # Probes use the admin port, so client load cannot crowd them out. /livez depends only on the process itself.
           startupProbe:
             httpGet: {path: /livez, port: admin}
             periodSeconds: 2

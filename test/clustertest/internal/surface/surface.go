@@ -19,15 +19,14 @@ import (
 
 // Surface lists the routes and fields that the gateway's source accepts from clients.
 type Surface struct {
-	Routes  map[string]string // patterns of http.ServeMux, and where each stands
-	Fields  map[string]string // of bodies that are read
+	Routes  map[string]string // http.ServeMux patterns, with their source positions
+	Fields  map[string]string // JSON fields of request bodies
 	Frames  map[string]string // types of frames
 	Sources map[string]string // kinds of source that are published
 	Graph   map[string]string // paths of Microsoft Graph's API, and names of actions
 }
 
-// reader checks the types of this module's packages; of others it knows none,
-// which a struct with its tags does not need.
+// reader type-checks this module's packages. It does not load other packages, which are not needed to read struct tags.
 type reader struct {
 	fset  *token.FileSet
 	known map[string]*types.Package
@@ -37,7 +36,7 @@ type reader struct {
 
 const module = "rollcall/"
 
-// elsewhere are packages whose input is none of clients': tokens and tests.
+// elsewhere lists the folders to skip, because they handle tokens or tests and not client requests.
 var elsewhere = []string{"auth", "gatewaytest", "testdata"}
 
 // servers are the folders whose packages accept requests.
@@ -96,7 +95,7 @@ func (r *reader) Import(name string) (*types.Package, error) {
 	served := slices.ContainsFunc(servers, func(folder string) bool { return strings.HasPrefix(own, folder) }) &&
 		!slices.Contains(elsewhere, path.Base(own))
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	c := types.Config{Importer: r, IgnoreFuncBodies: !served, Error: func(error) {}} // of packages that are not known
+	c := types.Config{Importer: r, IgnoreFuncBodies: !served, Error: func(error) {}} // ignore errors, which come from the packages that are not loaded
 	p, _ := c.Check(name, r.fset, files, info)
 	r.known[name] = p
 	if served {
@@ -107,7 +106,7 @@ func (r *reader) Import(name string) (*types.Package, error) {
 	return p, nil
 }
 
-// look takes from a node of the source what clients can send.
+// look records the routes, fields, frame types and sources that a syntax node declares.
 func (r *reader) look(info *types.Info, n ast.Node) {
 	switch n := n.(type) {
 	case *ast.CallExpr:
@@ -115,7 +114,7 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 		if ok && len(n.Args) == 2 && (s.Sel.Name == "Handle" || s.Sel.Name == "HandleFunc") {
 			r.note(r.Routes, info, n.Args[0])
 		}
-		for _, a := range n.Args { // what is decoded is given by its address
+		for _, a := range n.Args { // a decoding target is passed by address
 			if u, ok := a.(*ast.UnaryExpr); ok && u.Op == token.AND {
 				r.members(info.TypeOf(u.X), r.at(n))
 			}
@@ -146,14 +145,14 @@ func (r *reader) at(n ast.Node) string {
 	return strings.TrimPrefix(r.fset.Position(n.Pos()).String(), r.root)
 }
 
-// note takes a constant text into a table.
+// note adds e to table if it is a string constant.
 func (r *reader) note(table map[string]string, info *types.Info, e ast.Expr) {
 	if v := info.Types[e].Value; v != nil && v.Kind() == constant.String {
 		table[constant.StringVal(v)] = r.at(e)
 	}
 }
 
-// members notes the JSON names of a struct and of all in it.
+// members records the JSON field names of a struct, including nested ones.
 func (r *reader) members(t types.Type, where string) {
 	if t == nil {
 		return
