@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway/graph"
 )
 
-func TestWithoutAValidToken(t *testing.T) {
+func TestRequestsWithoutAValidTokenAreRefused(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	old := alice.token()
@@ -37,7 +37,7 @@ func TestWithoutAValidToken(t *testing.T) {
 	}
 }
 
-func TestFormOfAnError(t *testing.T) {
+func TestErrorResponseFormat(t *testing.T) {
 	w := start(t)
 	const own = "11111111-2222-4333-8444-555555555555"
 	r := w.user("alice").send("GET", "/v1.0/me/drive", "", "client-request-id", own)
@@ -58,9 +58,9 @@ func TestFormOfAnError(t *testing.T) {
 	}
 }
 
-// TestRequestIDOfTheLog: the id that a request has in the log is the one that
+// TestResponseHasTheLoggedRequestID: the id that a request has in the log is the one that
 // the client is told; without one the API makes its own.
-func TestRequestIDOfTheLog(t *testing.T) {
+func TestResponseHasTheLoggedRequestID(t *testing.T) {
 	w := start(t)
 	for _, given := range []string{"abc", ""} {
 		r := httptest.NewRequestWithContext(t.Context(), "GET", base+"/v1.0/me", nil)
@@ -78,7 +78,7 @@ func TestRequestIDOfTheLog(t *testing.T) {
 
 var plain = regexp.MustCompile(`^[0-9a-f-]{32,36}$`)
 
-func TestPathsAndMethodsThatAreNot(t *testing.T) {
+func TestUnknownPathsAndMethods(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	for _, path := range []string{
@@ -105,8 +105,8 @@ func TestPathsAndMethodsThatAreNot(t *testing.T) {
 	}
 }
 
-// TestNodeThatShutsDown: clients repeat what is answered 503.
-func TestNodeThatShutsDown(t *testing.T) {
+// TestRequestsDuringShutdown: clients repeat what is answered 503.
+func TestRequestsDuringShutdown(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	w.actors.Close()

@@ -69,7 +69,7 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-func TestBatchStopsBehindAFailure(t *testing.T) {
+func TestBatchSkipsRequestsWhoseDependencyFailed(t *testing.T) {
 	w := start(t)
 	b, statuses := w.user("alice").batch(t, `
 		{"id":"1","method":"POST","url":"/me/presence/clearPresence","body":{"sessionId":"none"}},
@@ -84,7 +84,7 @@ func TestBatchStopsBehindAFailure(t *testing.T) {
 	}
 }
 
-func TestBatchEntriesFailByThemselves(t *testing.T) {
+func TestBatchEntriesFailIndependently(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	for name, tt := range map[string]struct {
@@ -114,7 +114,7 @@ func TestBatchEntriesFailByThemselves(t *testing.T) {
 	}
 }
 
-func TestBatchesThatAreRefused(t *testing.T) {
+func TestInvalidBatchesAreRefused(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	get := func(id, depends string) string {
@@ -167,7 +167,7 @@ func TestBatchIsThrottledByItsRequests(t *testing.T) {
 	}
 }
 
-func TestBatchIDsHaveNoCase(t *testing.T) {
+func TestBatchIDsAreCaseInsensitive(t *testing.T) {
 	_, statuses := start(t).user("alice").batch(t, `{"id":"Clear","method":"POST","url":"/me/presence/clearPresence","body":{"sessionId":"none"}},
 		{"id":"2","method":"GET","url":"/me/presence","dependsOn":["CLEAR"]},
 		{"id":"clear","method":"GET","url":"/me/presence"},
@@ -199,9 +199,9 @@ func TestLargestBatch(t *testing.T) {
 	refused(t, app.post("/v1.0/$batch", batchOf(17, large)), http.StatusRequestEntityTooLarge, "RequestEntityTooLarge", "1024 KiB")
 }
 
-// TestLargeBatchesAtOnce: four of one caller are read at a time; small ones and
+// TestConcurrentLargeBatchesAreLimited: four of one caller are read at a time; small ones and
 // those of others go on.
-func TestLargeBatchesAtOnce(t *testing.T) {
+func TestConcurrentLargeBatchesAreLimited(t *testing.T) {
 	w := start(t)
 	alice, body := w.user("alice"), batchOf(4, idList(650))
 	const first = 80 << 10

@@ -210,7 +210,7 @@ func TestPagesOfACollection(t *testing.T) {
 	}
 }
 
-func TestARenewalNamesTheFieldsThatItCannotEmpty(t *testing.T) {
+func TestRenewalReportsEmptiedFieldsAsIgnored(t *testing.T) {
 	w, r := start(t), newReceiver(t)
 	alice, s := w.user("alice"), r.subscription("me/presence")
 	s["clientState"] = "secret"

@@ -14,7 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestOnePresenceByEveryPath(t *testing.T) {
+func TestEveryPathReturnsTheSamePresence(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	done(t, alice.post("/v1.0/me/presence/setPresence", busy), http.StatusOK)
@@ -42,7 +42,7 @@ func TestOnePresenceByEveryPath(t *testing.T) {
 
 const busy = `{"sessionId":"app","availability":"Busy","activity":"InACall","expirationDuration":"PT1H"}`
 
-func TestFormOfAPresence(t *testing.T) {
+func TestPresenceResponseFormat(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	r := alice.get("/v1.0/me/presence")
@@ -156,7 +156,7 @@ func idList(n int) string {
 	return `{"ids":[` + strings.Join(ids, ",") + `]}`
 }
 
-func TestIDsOfOneQuery(t *testing.T) {
+func TestIDListOfGetPresencesByUserID(t *testing.T) {
 	w := start(t)
 	bob := w.user("bob")
 	const path = "/v1.0/communications/getPresencesByUserId"
@@ -237,7 +237,7 @@ func TestStatusMessage(t *testing.T) {
 	}
 }
 
-func TestStatusMessageForEverAndCleared(t *testing.T) {
+func TestStatusMessageWithoutExpiryAndCleared(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	set := func(content string) {
@@ -277,9 +277,9 @@ func TestBlocked(t *testing.T) {
 	}
 }
 
-// TestTenantsAreApart is about rows 58 to 60 as far as Graph can ask: an id is
+// TestTenantsAreIsolated is about rows 58 to 60 as far as Graph can ask: an id is
 // always one of the caller's own tenant.
-func TestTenantsAreApart(t *testing.T) {
+func TestTenantsAreIsolated(t *testing.T) {
 	w := start(t)
 	alice, dave := w.user("alice"), w.user("dave")
 	done(t, alice.post("/v1.0/me/presence/setPresence", busy), http.StatusOK)

@@ -100,7 +100,7 @@ var rows = map[string]string{
 	"the longest session by default for an hour's worth of fade": "set s Available/Available PT4H; +3h59m59s; = Away/Away; +1s; = Offline/Offline",
 }
 
-func TestRows(t *testing.T) {
+func TestScriptedPresenceScenarios(t *testing.T) {
 	w := start(t)
 	n := 0
 	for name, script := range rows {

@@ -48,7 +48,7 @@ func TestEveryActionByEveryPath(t *testing.T) {
 	}
 }
 
-func TestWhoMayWrite(t *testing.T) {
+func TestWritePermissions(t *testing.T) {
 	w := start(t)
 	alice, bob := w.user("alice"), w.user("bob")
 	for name, a := range actions {
@@ -71,7 +71,7 @@ func TestWhoMayWrite(t *testing.T) {
 	}
 }
 
-func TestWhoMayRead(t *testing.T) {
+func TestReadPermissions(t *testing.T) {
 	w := start(t)
 	alice, bob, app := w.user("alice"), w.user("bob"), w.app(home)
 	own, other := "/v1.0/me/presence", "/v1.0/users/"+bob.user+"/presence"
@@ -248,7 +248,7 @@ func TestTimeZones(t *testing.T) {
 	}
 }
 
-func TestBodies(t *testing.T) {
+func TestRequestBodyHandling(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
 	const path = "/v1.0/me/presence/setPresence"

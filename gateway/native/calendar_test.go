@@ -11,9 +11,9 @@ import (
 	"rollcall/messages"
 )
 
-// TestCalendarWithAReminder: an entry without a length, which calendars have for
+// TestZeroLengthCalendarEntryIsRefusedAndTheRestStored: an entry without a length, which calendars have for
 // reminders, keeps no meeting out, and every surface says which it was.
-func TestCalendarWithAReminder(t *testing.T) {
+func TestZeroLengthCalendarEntryIsRefusedAndTheRestStored(t *testing.T) {
 	clock := startClocked(t, front.Limits{})
 	n := clock.Node
 	want := []string{"entries[0]: has no length"}

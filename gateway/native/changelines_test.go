@@ -12,7 +12,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-func TestChangesOfSomeUsers(t *testing.T) {
+func TestFeedCanBeLimitedToSomeUsers(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	url, app := n.URL+"/v1/changes", n.App(t)
 	alice, carol := gatewaytest.MRI(t, "alice"), gatewaytest.MRI(t, "carol")

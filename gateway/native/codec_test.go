@@ -26,7 +26,7 @@ func updates() []*actors.Update {
 	}
 }
 
-func TestBatchIsWhatThePartsSay(t *testing.T) {
+func TestAssembledBatchEqualsTheStandardEncoding(t *testing.T) {
 	for name, us := range map[string][]*actors.Update{"none": nil, "one": updates()[:1], "several": updates()} {
 		t.Run(name, func(t *testing.T) {
 			items := []messages.ItemJSON{}
@@ -77,7 +77,7 @@ func TestEncodersAppend(t *testing.T) {
 	}
 }
 
-func TestPlainAckIsReadAsAnyOther(t *testing.T) {
+func TestAckFastPathAgreesWithTheJSONDecoder(t *testing.T) {
 	for text, quick := range map[string]bool{
 		`{"type":"ack","seq":1}`:                    true,
 		`{"type":"ack","seq":999999999999999999}`:   true,

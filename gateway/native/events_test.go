@@ -150,7 +150,7 @@ func TestServerSentEvents(t *testing.T) {
 	}
 }
 
-func TestEventsRefuse(t *testing.T) {
+func TestInvalidEventStreamRequestsAreRefused(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?endpoint=e", "", ""), 401, "token_missing")
@@ -203,9 +203,9 @@ func TestEventStreamEndsWithItsToken(t *testing.T) {
 	}
 }
 
-// TestHeadOfStreams: to ask whether there is a stream neither opens one nor
+// TestHEADRequestsForStreams: to ask whether there is a stream neither opens one nor
 // takes the place of the one that is open.
-func TestHeadOfStreams(t *testing.T) {
+func TestHEADRequestsForStreams(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	alice := n.User(t, "alice")
 	open := events(t, n, alice, "tab-1", "")

@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestClosedConnectionFreesItsPlace(t *testing.T) {
+func TestClosedConnectionFreesItsSlot(t *testing.T) {
 	n := startClocked(t, front.Limits{PerAddress: 1000})
 	n.ahead(10 * time.Minute) // timers fire by the real clock, which must not catch up
 	n.stop()

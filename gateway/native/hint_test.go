@@ -17,7 +17,7 @@ func leaving(m message) bool { return m.Type == "notice" && m.Code == "going_awa
 
 // A node that closes asks its clients to come back to where they are, not all at
 // once. Who has not said hello is told nothing.
-func TestClosingNodeSaysWhenToComeBack(t *testing.T) {
+func TestClosingNodeSendsAReconnectDelay(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	said, silent, stream := connect(t, n, "alice", "a"), raw(t, n), events(t, n, n.User(t, "bob"), "b", "")
 	stream.until("welcome")

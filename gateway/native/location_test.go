@@ -50,7 +50,7 @@ var surfaces = map[string]places{
 
 // A location that is unspecified is none, whatever surface it comes through: what
 // lies below it shows. With a place it says at least that.
-func TestUnspecifiedLocationAtEveryDoor(t *testing.T) {
+func TestUnspecifiedLocationClearsItsLayerInEveryAPI(t *testing.T) {
 	for name, put := range surfaces {
 		for _, layer := range []string{"manual", "automatic", "scheduled"} {
 			if layer == "scheduled" && strings.HasPrefix(name, "graph") {

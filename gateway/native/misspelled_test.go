@@ -67,8 +67,8 @@ func TestMisspelledBodies(t *testing.T) {
 	}
 }
 
-// TestFieldsWithoutEffectAreNamed covers unknown fields and those of other sources and frames.
-func TestFieldsWithoutEffectAreNamed(t *testing.T) {
+// TestIgnoredFieldsAreReported covers unknown fields and those of other sources and frames.
+func TestIgnoredFieldsAreReported(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "alice")
 	c := resume(t, n, map[string]any{"token": token, "endpoint": "a", "build": 7, "replace": true})

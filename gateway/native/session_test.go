@@ -21,7 +21,7 @@ func lived(t *testing.T, n *gatewaytest.Node, login string, d time.Duration) str
 	return n.UserFor(t, login, d-time.Minute)
 }
 
-func TestTokenEnds(t *testing.T) {
+func TestConnectionEndsWhenItsTokenExpires(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	neighbour := connect(t, n.Node, "bob", "b")
 	a := resume(t, n.Node, map[string]any{"token": lived(t, n.Node, "alice", 20*time.Second), "endpoint": "a"})
@@ -36,7 +36,7 @@ func TestTokenEnds(t *testing.T) {
 	neighbour.do(1, map[string]any{"type": "watch"})
 }
 
-func TestFreshTokenExtends(t *testing.T) {
+func TestFreshTokenExtendsTheConnection(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	a := resume(t, n.Node, map[string]any{"token": lived(t, n.Node, "alice", 15*time.Second), "endpoint": "a"})
 	a.until("notice", func(m message) bool { return m.Type == "notice" })
@@ -56,7 +56,7 @@ func TestFreshTokenExtends(t *testing.T) {
 	a.do(5, map[string]any{"type": "watch"})
 }
 
-func TestPolicyRevokesAndGivesBack(t *testing.T) {
+func TestPolicyRevokesAndRestoresAccess(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	alice := gatewaytest.MRI(t, "alice")
 	a := connect(t, n, "alice", "a")
@@ -114,7 +114,7 @@ func TestBlocks(t *testing.T) {
 	expect(t, call(t, http.MethodPut, url+"/28:payroll", token, ""), 400, "bad_id") // an application
 }
 
-func TestPublishOfAnEndpointThatIsNotThere(t *testing.T) {
+func TestPublishForAnUnknownEndpoint(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	expect(t, call(t, http.MethodPost, n.URL+"/v1/publish", n.User(t, "alice"),
 		`{"source":"client","endpoint":"nowhere","availability":"Busy"}`), 400, "bad_id")
@@ -151,7 +151,7 @@ func TestOwnersSeeTheirOwnTimes(t *testing.T) {
 	}
 }
 
-func TestPlaceOfASocketIsGivenBack(t *testing.T) {
+func TestSocketSlotIsReleased(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	a := connect(t, n, "alice", "a")
 	if got := n.Front.Conns.Sockets(); got != 1 {

@@ -90,9 +90,9 @@ func withGraph(now func() time.Time) gatewaytest.Options {
 	}}
 }
 
-// TestOneSessionAtEveryDoor: whoever writes a session's GUID in whatever form
+// TestEverySpellingOfASessionIDFindsTheSameSession: whoever writes a session's GUID in whatever form
 // finds, replaces and clears the one session.
-func TestOneSessionAtEveryDoor(t *testing.T) {
+func TestEverySpellingOfASessionIDFindsTheSameSession(t *testing.T) {
 	c := &clocked{}
 	n := gatewaytest.Start(t, withGraph(c.now))
 	shows := func(want string) {
@@ -121,8 +121,8 @@ func TestOneSessionAtEveryDoor(t *testing.T) {
 	}
 }
 
-// TestOnePersonAtEveryDoor: the same for the ids of people and tenants.
-func TestOnePersonAtEveryDoor(t *testing.T) {
+// TestEverySpellingOfAUserIDFindsTheSameUser: the same for the ids of people and tenants.
+func TestEverySpellingOfAUserIDFindsTheSameUser(t *testing.T) {
 	c := &clocked{}
 	n := gatewaytest.Start(t, withGraph(c.now))
 	bob, ok := devissuer.Find("bob")

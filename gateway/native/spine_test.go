@@ -96,7 +96,7 @@ func TestByeSignsOut(t *testing.T) {
 	b.sees(alice, "Offline")
 }
 
-func TestPlainRequests(t *testing.T) {
+func TestPlainHTTPRequests(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	alice, token := gatewaytest.MRI(t, "alice"), n.User(t, "alice")
 	r := call(t, http.MethodPost, n.URL+"/v1/publish", token, `{"source":"app","key":"s","availability":"Busy","activity":"InACall"}`)

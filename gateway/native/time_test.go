@@ -22,7 +22,7 @@ func clusterTime(t *testing.T, n *gatewaytest.Node) int64 {
 	return body.Time
 }
 
-func TestDatedRequests(t *testing.T) {
+func TestRequestsWithSentAt(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token, first := n.User(t, "alice"), clusterTime(t, n)
@@ -58,7 +58,7 @@ func TestDatedRequests(t *testing.T) {
 	}
 }
 
-func TestDatedFrames(t *testing.T) {
+func TestFramesWithSentAt(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	c := connect(t, n, "alice", "desk")
@@ -112,7 +112,7 @@ func TestByeFollowsPipelinedRequests(t *testing.T) {
 
 // An answer tells the time at which it was written. With the time of its request, a client would date
 // its next write too early by as long as the request took.
-func TestASlowAnswerTellsTheTimeOfItsEnd(t *testing.T) {
+func TestSlowResponseCarriesTheTimeAtWhichItWasWritten(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	var ended int64

@@ -55,7 +55,7 @@ func (s *eventStream) state(user, availability string) event {
 	}
 }
 
-func TestOneRequestWatches(t *testing.T) {
+func TestEventStreamWatchesTheUsersInItsQuery(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	alice, bob := gatewaytest.MRI(t, "alice"), gatewaytest.MRI(t, "bob")
 	s := read(t, n.URL+"/v1/events?watch="+strings.TrimPrefix(alice, "8:orgid:")+","+bob, n.User(t, "bob"), "")
@@ -102,7 +102,7 @@ func TestStreamsWithoutAnEndpointLeaveNothing(t *testing.T) {
 	}
 }
 
-func TestTicketsResumeAgainWithoutABatchBetween(t *testing.T) {
+func TestTicketResumesTwiceWithoutABatchInBetween(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")
 	var given struct{ URL string }
@@ -162,7 +162,7 @@ func TestTickets(t *testing.T) {
 	expect(t, do(t, req), 401, "token_invalid")
 }
 
-func TestTicketsAreForWatchers(t *testing.T) {
+func TestTicketsNeedTheRightToWatch(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	expect(t, call(t, http.MethodPost, n.URL+"/v1/ticket", "", ""), 401, "token_missing")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/events?ticket=none&watch=x", "", ""), 401, "token_invalid")

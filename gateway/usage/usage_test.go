@@ -62,7 +62,7 @@ func TestSummaryKeepsItsBounds(t *testing.T) {
 	}
 }
 
-func TestCountsAge(t *testing.T) {
+func TestOldCountsExpire(t *testing.T) {
 	t.Parallel()
 	now := still()
 	l := NewLedger(func() time.Time { return now }, nobody)
@@ -83,7 +83,7 @@ func TestCountsAge(t *testing.T) {
 	}
 }
 
-func TestLeadersHaveTheirCountsOfAllNodes(t *testing.T) {
+func TestLeadersIncludeCountsFromAllNodes(t *testing.T) {
 	t.Parallel()
 	a := NewLedger(still, nobody)
 	b := NewLedger(still, func(visit func(presence.UserID, int, int)) {

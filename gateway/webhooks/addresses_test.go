@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAddressesOfTheInternetAtLarge(t *testing.T) {
+func TestPublicAddresses(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"8.8.8.8": true, "2606:4700::1111": true, "172.32.0.1": true,
@@ -26,7 +26,7 @@ func TestAddressesOfTheInternetAtLarge(t *testing.T) {
 	}
 }
 
-func TestAddressOfAReceiver(t *testing.T) {
+func TestAddressPolicyChecksReceiverURLs(t *testing.T) {
 	t.Parallel()
 	near := addressPolicy{near: true}
 	own := addressPolicy{hosts: []string{"hooks.internal", "10.0.0.7"}}
@@ -60,7 +60,7 @@ func TestAddressOfAReceiver(t *testing.T) {
 }
 
 // A name is not judged by itself: it may lead to a machine of one's own.
-func TestNameThatLeadsToALoopbackAddress(t *testing.T) {
+func TestNameThatResolvesToALoopbackAddress(t *testing.T) {
 	t.Parallel()
 	called := 0
 	s := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { called++ }))

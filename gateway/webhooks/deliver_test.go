@@ -42,7 +42,7 @@ func burst(t *testing.T, n *node, r *receiver, maxBody int64) {
 	}
 }
 
-func TestCallsShrinkToWhatTheReceiverTakes(t *testing.T) {
+func TestCallsShrinkToTheReceiversSizeLimit(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	burst(t, n, r, 5<<10)

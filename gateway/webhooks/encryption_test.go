@@ -67,7 +67,7 @@ func opened(t *testing.T, key *rsa.PrivateKey, n told) (data map[string]string) 
 	return data
 }
 
-func TestDataIsForTheHolderOfTheCertificate(t *testing.T) {
+func TestResourceDataIsEncryptedWithTheCertificate(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	key, der := certified(t)

@@ -80,7 +80,7 @@ func secureReceiver(t *testing.T) *receiver {
 	return r
 }
 
-func TestReceiverIsToldOverHTTPS(t *testing.T) {
+func TestReceiverIsNotifiedOverHTTPS(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), secureReceiver(t)
 	key, der := certified(t)

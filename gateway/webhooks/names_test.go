@@ -9,7 +9,7 @@ import (
 	"rollcall/gateway/auth"
 )
 
-func TestUsersSubscribedByNameAreToldWithIt(t *testing.T) {
+func TestNotificationsIncludeTheSubscribedUserName(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	named := auth.Config{Keys: n.Issuer.Keys(), Audience: gateway.Audience, Mappings: map[string]auth.Mapping{}}

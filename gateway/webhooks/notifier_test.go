@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestReceiverIsToldOfChanges(t *testing.T) {
+func TestReceiverIsNotifiedOfChanges(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	alice, bob := id(t, "alice"), id(t, "bob")
@@ -88,7 +88,7 @@ func TestFailedCallIsRepeatedWithTheNewestState(t *testing.T) {
 
 // A receiver may have taken what it did not answer well: it is told when the state is again
 // the one that it had before.
-func TestStateThatComesBackIsTold(t *testing.T) {
+func TestRevertedStateIsSentAfterAFailedCall(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	n.ask(n.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
@@ -106,7 +106,7 @@ func TestStateThatComesBackIsTold(t *testing.T) {
 }
 
 // What a receiver has not taken when the node ends is told by the next process.
-func TestChangeOutlivesTheNode(t *testing.T) {
+func TestUndeliveredChangeIsSentAfterARestart(t *testing.T) {
 	t.Parallel()
 	dir, r := t.TempDir()+"/data", newReceiver(t)
 	t.Run("before", func(t *testing.T) {

@@ -158,7 +158,7 @@ func handOverDuringCall(t *testing.T) (conclusive bool) {
 }
 
 // A process that follows this one has the next state to tell.
-func TestNodeEndsAfterTheCallUnderWay(t *testing.T) {
+func TestShutdownWaitsForTheCallInProgress(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
 	n.ask(n.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)

@@ -134,7 +134,7 @@ func TestManyFramesInOneWrite(t *testing.T) {
 }
 
 // A FIN that arrives together with the last bytes raises no event of its own.
-func TestEndArrivesTogetherWithData(t *testing.T) {
+func TestEOFArrivesTogetherWithData(t *testing.T) {
 	for range 50 {
 		release := make(chan struct{})
 		s := serve(t, &Config{}, func(c *Conn, op Op, p []byte) error {

@@ -225,7 +225,7 @@ func (c *deadlined) SetWriteDeadline(at time.Time) error {
 
 // One flush of more than the socket takes: the drain goroutine goes on where
 // the write stopped, and its deadline does not outlive it.
-func TestFlushOfMoreThanTheSocketTakes(t *testing.T) {
+func TestFlushLargerThanTheSocketBuffer(t *testing.T) {
 	s := serve(t, &Config{OutboxLimit: 8 << 20}, nil)
 	p, c := dial(t, s)
 	c.mu.Lock()

@@ -12,7 +12,7 @@ type brittleConn struct{ net.Conn }
 func (brittleConn) Write([]byte) (int, error) { panic("as told") }
 
 // A panic over what is sent ends that connection: nobody waits for its outbox.
-func TestPanicOfTheOutboxEndsTheConnection(t *testing.T) {
+func TestPanicInTheOutboxEndsTheConnection(t *testing.T) {
 	logged := captureLog(t)
 	here, there := net.Pipe()
 	defer func() { _ = there.Close() }()

@@ -171,7 +171,7 @@ func TestStreamWriteTimeout(t *testing.T) {
 }
 
 // The peer of a stream says nothing, but its system acknowledges what it is sent.
-func TestStreamHearsAcknowledgements(t *testing.T) {
+func TestStreamLastHeardFollowsTCPAcknowledgements(t *testing.T) {
 	s := serveStream(t, &Config{}, nil)
 	p, st, _ := openStream(t, s)
 	first := st.LastHeard()

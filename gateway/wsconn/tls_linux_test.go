@@ -134,7 +134,7 @@ func TestTLSRecordsArriveInParts(t *testing.T) {
 	})
 }
 
-func TestWhatTLSHasReadAheadIsNotLost(t *testing.T) {
+func TestDataBufferedByTLSIsNotLost(t *testing.T) {
 	// net/http takes the first byte behind a request, unless it expects a body.
 	for _, header := range []string{"", "Content-Length: 1\r\n"} {
 		versions(t, func(t *testing.T, s *server, p tlsPeer) {
@@ -160,7 +160,7 @@ func TestADamagedRecordEndsTheConnectionWithAnAlert(t *testing.T) {
 	})
 }
 
-func TestTheEndOfThePeersTLSEndsTheConnection(t *testing.T) {
+func TestPeerClosingTLSEndsTheConnection(t *testing.T) {
 	versions(t, func(t *testing.T, s *server, p tlsPeer) {
 		p.upgrade(s)
 		if err := p.Conn.(*tls.Conn).CloseWrite(); err != nil { // TCP stays open
@@ -232,7 +232,7 @@ func (k *keyChanger) frame(frame []byte) []byte {
 	return append(update, k.record(23, frame)...)
 }
 
-func TestTLSChangesItsKeys(t *testing.T) {
+func TestTLSKeyUpdate(t *testing.T) {
 	s := start(t, &Config{}, nil, overTLS)
 	p := dialTLS(t, s, tls.VersionTLS13)
 	p.upgrade(s)
@@ -243,7 +243,7 @@ func TestTLSChangesItsKeys(t *testing.T) {
 	}
 }
 
-func TestUnreadAnswersOfTLSAreBounded(t *testing.T) {
+func TestUnreadTLSRepliesAreBounded(t *testing.T) {
 	const limit = 4 << 10
 	s := start(t, &Config{OutboxLimit: limit, WriteTimeout: time.Hour}, nil, overTLS)
 	p := dialTLS(t, s, tls.VersionTLS13)

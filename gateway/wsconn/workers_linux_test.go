@@ -8,7 +8,7 @@ import (
 
 // Callbacks that block hold up nobody else, however many they are, and the
 // pool keeps no more goroutines than it should and none at the end.
-func TestBlockedCallbacksHoldUpNobody(t *testing.T) {
+func TestBlockedCallbacksDoNotDelayOtherConnections(t *testing.T) {
 	const blocked = maxIdleWorkers + 10
 	cfg := &Config{}
 	release, entered := make(chan struct{}), make(chan struct{}, blocked)
@@ -73,7 +73,7 @@ func TestInputDuringATurnIsRead(t *testing.T) {
 	}
 }
 
-func TestStartTellsOfTheEnd(t *testing.T) {
+func TestStartCallsOnEnd(t *testing.T) {
 	for _, closedBefore := range []bool{false, true} {
 		p, c := dial(t, unserved(t, &Config{}))
 		ended := make(chan error, 1)

@@ -224,7 +224,7 @@ func shrink[T any](list []T, still func([]T) bool) []T {
 	return list
 }
 
-func TestShrinkFindsTheFewest(t *testing.T) {
+func TestShrinkFindsTheShortestFailingList(t *testing.T) {
 	list := make([]int, 300)
 	for i := range list {
 		list[i] = i
@@ -242,7 +242,7 @@ func TestShrinkFindsTheFewest(t *testing.T) {
 	}
 }
 
-func TestTheSuspectsOfAFinding(t *testing.T) {
+func TestFindingIdentifiesTheSuspectCalls(t *testing.T) {
 	plan := []calls.Call{
 		{Transport: calls.HTTP, User: 7}, {Transport: calls.Fault, Path: calls.Kill}, {Transport: calls.HTTP, User: 8},
 		{Transport: calls.HTTP, User: 9, Times: 300}, {Transport: calls.HTTP, User: 10},

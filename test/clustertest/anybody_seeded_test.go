@@ -36,7 +36,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 	}
 }
 
-func TestWhatIsMissingIsFound(t *testing.T) {
+func TestMissingAcknowledgedValuesAreFound(t *testing.T) {
 	a := newAnybody(t.Context(), nil)
 	say := func(name, value string, got answer) {
 		a.keep(&calls.Call{Transport: calls.HTTP, User: 7, Keeps: map[string]string{name: value}}, got)
@@ -77,7 +77,7 @@ func TestWhatIsMissingIsFound(t *testing.T) {
 
 // Of who appears offline no place is taken that a device has found by itself, and
 // who says the same without a place is still there.
-func TestPlacesThatAreNotMissed(t *testing.T) {
+func TestLocationsThatMayBeAbsentAreNotReportedMissing(t *testing.T) {
 	a := newAnybody(t.Context(), nil)
 	say := func(name, value string) {
 		a.keep(&calls.Call{User: 7, Keeps: map[string]string{name: value}}, answer{status: 200})

@@ -296,7 +296,7 @@ func lackingOf(was []any, is any, at string) (out []string) {
 	return out
 }
 
-func TestWhatIsLackingIsFound(t *testing.T) {
+func TestMissingOrChangedJSONFieldsAreFound(t *testing.T) {
 	parse := func(text string) (v any) {
 		if err := json.Unmarshal([]byte(text), &v); err != nil {
 			t.Fatal(err)

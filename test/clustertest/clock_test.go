@@ -209,7 +209,7 @@ func (p *scene) unfit(n *node, most time.Duration) error {
 	})
 }
 
-func TestClockOfThisGoCanBeMoved(t *testing.T) {
+func TestClockCanBeReplacedInThisGoVersion(t *testing.T) {
 	std, err := folder("time")
 	if err != nil {
 		t.Fatal(err)

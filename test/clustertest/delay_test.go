@@ -108,7 +108,7 @@ func tappable() string {
 	return ""
 }
 
-func TestCableKeepsFramesBack(t *testing.T) {
+func TestCableDelaysFrames(t *testing.T) {
 	ends := make([]*os.File, 4)
 	var err, also error
 	ends[0], ends[1], err = os.Pipe()

@@ -44,7 +44,7 @@ func judgeMoves(count int) error {
 	return nil
 }
 
-func TestMovesAreFound(t *testing.T) {
+func TestMovesAreFoundInTheMetrics(t *testing.T) {
 	const text = "# HELP x_total X.\nx_total 3\nx_total_more 4\n"
 	got, err := metricOf(text, "x_total")
 	if err != nil || judgeMoves(int(got)) == nil {

@@ -11,7 +11,7 @@ import (
 	"rollcall/cluster/topology"
 )
 
-func TestOnlyWhatDeadRunsLeftIsRemoved(t *testing.T) {
+func TestOnlyLeftoversOfDeadRunsAreRemoved(t *testing.T) {
 	dead := exec.Command("true")
 	if err := dead.Run(); err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestOnlyWhatDeadRunsLeftIsRemoved(t *testing.T) {
 	}
 }
 
-func TestTableOfAView(t *testing.T) {
+func TestShardTableIsRebuiltFromAView(t *testing.T) {
 	members := []topology.Member{
 		{ID: "a", Incarnation: 3, Addr: "10.0.0.1:1", Zone: "z", Roles: topology.Gateway | topology.Presence, Protocol: 1, URL: "http://a"},
 		{ID: "b", Incarnation: 4, Addr: "10.0.0.2:1", Roles: topology.Presence, Leaving: true, Protocol: 1},
@@ -48,7 +48,7 @@ func TestTableOfAView(t *testing.T) {
 	}
 }
 
-func TestItemsOfAnAnswer(t *testing.T) {
+func TestItemsAreParsedFromAResponse(t *testing.T) {
 	items := map[int]item{}
 	good := `{"items":[{"user":"` + userMRI(300) + `","version":"A00000000000000000007","availability":"Busy","activity":"InACall"}]}`
 	if err := parseItems([]byte(good), items); err != nil || items[300] != (item{7, onPhone}) {

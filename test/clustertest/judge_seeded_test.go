@@ -31,7 +31,7 @@ func expect(t *testing.T, got []string, want ...string) {
 	}
 }
 
-func TestBackwardIsFound(t *testing.T) {
+func TestVersionGoingBackwardIsFound(t *testing.T) {
 	sights := []sight{
 		{watcher: 1, user: 2, version: 5}, {watcher: 1, user: 3, version: 4},
 		{watcher: 4, user: 2, version: 4}, {watcher: 1, user: 2, version: 6},
@@ -41,13 +41,13 @@ func TestBackwardIsFound(t *testing.T) {
 	expect(t, backward(sights), "user 1 saw user 2 go back")
 }
 
-func TestForkIsFound(t *testing.T) {
+func TestTwoStatesWithOneVersionAreFound(t *testing.T) {
 	sights := []sight{{watcher: 1, user: 2, version: 5, state: calm}, {watcher: 3, user: 2, version: 5, state: calm}}
 	expect(t, forked(sights))
 	expect(t, forked(append(sights, sight{watcher: 4, user: 2, version: 5, state: onPhone})), "is Available/Available for user 1")
 }
 
-func TestUnequalIsFound(t *testing.T) {
+func TestWatcherWithAWrongFinalStateIsFound(t *testing.T) {
 	truth := map[int]item{2: {5, calm}, 3: {7, onPhone}}
 	have := []standing{{1, 2, item{5, calm}}, {1, 3, item{7, onPhone}}}
 	expect(t, unequal(have, truth, nil))
@@ -63,7 +63,7 @@ func TestUnequalIsFound(t *testing.T) {
 	expect(t, unequal([]standing{{1, 2, item{4, calm}}}, truth, shut), "of user 2")    // older than what is read
 }
 
-func TestLostIsFound(t *testing.T) {
+func TestLostPublishIsFound(t *testing.T) {
 	nobody := func(ack) bool { return false }
 	acks := []ack{
 		{user: 1, version: 5, state: calm, owner: "n1"}, {user: 1, version: 6, state: onPhone, owner: "n2"},
@@ -96,7 +96,7 @@ func TestFadingIsNoLoss(t *testing.T) {
 	check(said, item{later, idle}, "user 1 published")
 }
 
-func TestGhostIsFound(t *testing.T) {
+func TestDisconnectedUserShownAsPresentIsFound(t *testing.T) {
 	gone := map[int]bool{2: true}
 	have := []standing{{1, 2, item{8, away}}, {1, 3, item{5, calm}}}
 	truth := map[int]item{2: {8, away}, 3: {5, calm}}
@@ -116,7 +116,7 @@ func TestFalseOfflineIsFound(t *testing.T) {
 	expect(t, falseOffline(sights, func(_, u int) bool { return u == 2 }))
 }
 
-func TestCorrectIsTheLastOne(t *testing.T) {
+func TestTimeToCorrectIsThatOfTheLastWatcher(t *testing.T) {
 	acks := []ack{
 		{user: 2, at: at(-500), version: 1}, {user: 2, at: at(900), version: 2}, {user: 2, at: at(9000), version: 3},
 		{user: 3, at: at(-100), version: 1},
@@ -140,7 +140,7 @@ func TestCorrectIsTheLastOne(t *testing.T) {
 	check(20_000)
 }
 
-func TestServedAndPercent(t *testing.T) {
+func TestPublishLatenciesAndPercentiles(t *testing.T) {
 	acks := []ack{
 		{user: 1, due: at(-1), at: at(5000), owner: "n1"}, {user: 2, due: at(0), at: at(700), owner: "n1"},
 		{user: 3, due: at(100), at: at(200), owner: "n1"}, {user: 4, due: at(100), at: at(150), owner: "n2"},
@@ -163,7 +163,7 @@ func TestServedAndPercent(t *testing.T) {
 	}
 }
 
-func TestNoAnswerIsFound(t *testing.T) {
+func TestUnansweredWritesAreFound(t *testing.T) {
 	again := map[string]int{"no connection": 3, "once-writer: 503 not_connected": 2}
 	expect(t, unanswered(again, 0))
 	again[givenUp+"no answer"] = 2

@@ -11,7 +11,7 @@ import (
 
 func never(write) bool { return false }
 
-func TestForgottenIsFound(t *testing.T) {
+func TestForgottenWriteIsFound(t *testing.T) {
 	done := func(value string, ms int) write { return write{value: value, at: at(ms), by: "n1"} }
 	open := func(value string) write { return write{value: value} }
 	for name, tt := range map[string]struct {
@@ -50,7 +50,7 @@ func TestForgottenIsFound(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatIsFreshIsExcused(t *testing.T) {
+func TestOnlyTheLossOfRecentWritesIsExcused(t *testing.T) {
 	p := &scene{down: map[string]bool{"n1": true, "n3": true}, dark: map[string]time.Time{"n1": at(5000), "n3": at(5001)}}
 	writes := []write{{value: "a", at: at(2900), by: "n2"}, {value: "b", at: at(4900), by: "n2"}}
 	check := func(read, want string) {
@@ -77,7 +77,7 @@ func TestLedgerKeepsOrder(t *testing.T) {
 	}
 }
 
-func TestUntoldIsFound(t *testing.T) {
+func TestChangeMissingFromTheFeedIsFound(t *testing.T) {
 	entries := map[shownAs]shown{{2, 5}: calm, {2, 6}: onPhone}
 	sights := []sight{
 		{user: 2, version: 5, state: calm}, {user: 2, version: 6, state: onPhone}, {user: 3, version: nobodyYet, state: away},
@@ -91,7 +91,7 @@ func TestUntoldIsFound(t *testing.T) {
 	expect(t, untold(entries, []sight{{user: 2, version: 4, state: away}}, nil), "has not told version")
 }
 
-func TestFeedReaderFindsWhatIsWrong(t *testing.T) {
+func TestFeedReaderDetectsInvalidFeeds(t *testing.T) {
 	f := &feedReader{cluster: &cluster{}, token: feedStart, entries: map[shownAs]shown{}}
 	newest := map[int]presence.Version{}
 	line := func(token string, user, version int) {
@@ -123,7 +123,7 @@ func TestFeedReaderFindsWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestTrespassIsFound(t *testing.T) {
+func TestPresenceLeakedToAnotherTenantIsFound(t *testing.T) {
 	have := map[pair]presence.Availability{{1, 2}: presence.PresenceUnknown, {1, 3}: presence.PresenceUnknown}
 	expect(t, trespass(have, true))
 	have[pair{1, 3}] = presence.Offline
@@ -131,7 +131,7 @@ func TestTrespassIsFound(t *testing.T) {
 	expect(t, trespass(have, false), "outsider 1 sees user 2 as presenceunknown")
 }
 
-func TestDamageIsDone(t *testing.T) {
+func TestUsedLengthIgnoresTrailingZeros(t *testing.T) {
 	file := append([]byte("header and records"), make([]byte, 100)...)
 	if n := used(file); n != 18 {
 		t.Errorf("%d bytes are used, want 18", n)
@@ -141,7 +141,7 @@ func TestDamageIsDone(t *testing.T) {
 	}
 }
 
-func TestSurelyNotMade(t *testing.T) {
+func TestOnlyDefiniteRefusalsCountAsNotWritten(t *testing.T) {
 	var got []bool
 	for _, err := range []error{
 		&refusal{429, "publish_rate", ""}, &refusal{507, "storage_low", ""}, &refusal{503, "min_copies", ""},

@@ -143,7 +143,7 @@ func TestHundredSeedsHaveEveryFault(t *testing.T) {
 	}
 }
 
-func TestScriptsWriteOnlyWhatAKindAllows(t *testing.T) {
+func TestScriptsUseOnlyTheWritesThatAKindAllows(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for _, k := range valueKinds {
 		for range 200 {

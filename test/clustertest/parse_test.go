@@ -63,7 +63,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseMayLeaveOut(t *testing.T) {
+func TestParseAcceptsOmittedArguments(t *testing.T) {
 	s, err := parse("x", "# x\ndisk n2 900\nroles n1 gateway\nnodes 3\nusers 9\nkillall\nstart n3 n1\nstart n2 apart 2s\nbroken n1 within 3s\ncorrect within 5s")
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestEveryStepIsPlayed(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidScenarios(t *testing.T) {
 	const head, tail = "# x\nnodes 3\nusers 9\n", "\ncorrect within 5s"
 	for text, want := range map[string]string{
 		"":                                            "begin with a comment",

@@ -112,7 +112,7 @@ func (p *scene) blackout() error {
 	return errors.Join(errs...)
 }
 
-func TestDiskLosesWhatWasNotSynced(t *testing.T) {
+func TestDiskLosesUnsyncedData(t *testing.T) {
 	base := t.TempDir()
 	if why := mountable(base); why != "" {
 		skip.OutsideCI(t, "%s", why)

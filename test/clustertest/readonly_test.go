@@ -65,7 +65,7 @@ func taken(acks []ack, since time.Time) []string {
 	return out
 }
 
-func TestOneCopyIsFound(t *testing.T) {
+func TestWriteAcknowledgedWithTooFewCopiesIsFound(t *testing.T) {
 	if err := tooFew(&refusal{503, "min_copies", ""}); err != nil {
 		t.Error(err)
 	}

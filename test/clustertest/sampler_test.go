@@ -134,7 +134,7 @@ func judgeTurns(count int, shard uint16, err error) error {
 	return err
 }
 
-func TestPingPongIsFound(t *testing.T) {
+func TestFlappingShardOwnershipIsFound(t *testing.T) {
 	var some turns
 	if judgeTurns(some.most()) == nil {
 		t.Error("calm, and nobody was asked")

@@ -10,7 +10,7 @@ import (
 	"rollcall/panics"
 )
 
-func TestUseBeyondABoundIsFound(t *testing.T) {
+func TestExcessiveResourceUseIsFound(t *testing.T) {
 	const devices, changes = 1000, 100_000
 	fine := resourceSample{
 		process: process{"n1", 1}, heap: baseHeap + 8*mebibyte, resident: 2 * baseHeap, disk: baseDisk + 90*mebibyte, history: 40 * mebibyte,

@@ -249,8 +249,8 @@ func fieldsOf(m protoreflect.MessageDescriptor) map[string]string {
 	return all
 }
 
-// TestAPlanFollowsFromItsSeed: else no failure could be played again.
-func TestAPlanFollowsFromItsSeed(t *testing.T) {
+// TestPlanDependsOnlyOnItsSeed: else no failure could be played again.
+func TestPlanDependsOnlyOnItsSeed(t *testing.T) {
 	norace.Only(t)
 	text := func(seed uint64) string { return string(encode(Make(seed, []string{Kill, Restart}))) }
 	first := text(7)

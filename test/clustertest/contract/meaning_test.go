@@ -111,7 +111,7 @@ func TestWelcomeAndSeqInEveryStateOfAnEndpoint(t *testing.T) {
 	hello("signed out", session+`,"ack":1`, false, "0")
 }
 
-func TestTokenExpiringTellsTheTimeThatIsLeft(t *testing.T) {
+func TestTokenExpiringReportsTheRemainingTime(t *testing.T) {
 	norace.Only(t)
 	c := newClient(t, t.TempDir())
 	s, _ := c.connect(c.tokenEndingIn("bob", 20*time.Second), "tab", "")

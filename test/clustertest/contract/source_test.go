@@ -148,7 +148,7 @@ func TestReceivedValuesAreExtensible(t *testing.T) {
 	}
 }
 
-func TestServersLeadToTheListeners(t *testing.T) {
+func TestDescribedServerURLsMatchTheListeners(t *testing.T) {
 	norace.Only(t)
 	d := readDescription(t)
 	first := func(p place) string { return d.get(p.at("servers", "0"))["url"].(string) }
