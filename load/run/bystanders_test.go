@@ -134,7 +134,7 @@ func TestRetryAfterAppliesToOneNode(t *testing.T) {
 		target           int32
 	}{{9 * time.Second, 0, 1}, {3 * time.Second, 0, 2}, {5 * time.Second, 3 * time.Second, 1}} {
 		c.deferTarget(step.retryAfter, r.now)
-		if wait := c.chooseTarget(r.nextTarget(c.target), r.now); wait != step.wait || c.target != step.target {
+		if wait := c.chooseTarget(r.router.nextTarget(c.target), r.now); wait != step.wait || c.target != step.target {
 			t.Errorf("refusal %d: target %d after %s, want %d after %s", i, c.target, wait, step.target, step.wait)
 		}
 	}

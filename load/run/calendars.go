@@ -38,23 +38,23 @@ const (
 )
 
 // calendars publishes a full calendar for each user who has one in the scenario.
-func (r *Run) calendars(ctx context.Context) error {
-	count := r.withCalendar()
+func (c *Config) calendars(ctx context.Context) error {
+	count := c.withCalendar()
 	if count == 0 {
 		return nil
 	}
-	return r.publishFor(ctx, r.playing(count), calendarsAtOnce, fullCalendar())
+	return c.publishFor(ctx, c.playing(count), calendarsAtOnce, fullCalendar())
 }
 
 // withCalendar returns the number of users who have a calendar. They are the users with the lowest numbers.
-func (r *Run) withCalendar() int {
-	return int(r.cfg.Scenario.Population.Calendars*float64(r.cfg.People.Config.Users) + 0.5)
+func (c *Config) withCalendar() int {
+	return int(c.Scenario.Population.Calendars*float64(c.People.Config.Users) + 0.5)
 }
 
 // playing returns the users numbered below first that this part of the test simulates.
-func (r *Run) playing(first int) (users []int32) {
+func (c *Config) playing(first int) (users []int32) {
 	for u := range int32(first) {
-		if r.cfg.People.Plays(u) {
+		if c.People.Plays(u) {
 			users = append(users, u)
 		}
 	}
@@ -62,15 +62,15 @@ func (r *Run) playing(first int) (users []int32) {
 }
 
 // publishFor posts the same publish for each of the users.
-func (r *Run) publishFor(ctx context.Context, users []int32, atOnce int, body []byte) error {
+func (c *Config) publishFor(ctx context.Context, users []int32, atOnce int, body []byte) error {
 	by := &http.Client{Timeout: dialTime, Transport: &http.Transport{MaxIdleConnsPerHost: atOnce}}
 	defer by.CloseIdleConnections()
 	return forEach(ctx, users, atOnce, func(ctx context.Context, user int32) error {
-		token, err := r.cfg.Identity.Token(ctx, user)
+		token, err := c.Identity.Token(ctx, user)
 		if err != nil {
 			return err
 		}
-		url := r.cfg.Targets[int(user)%len(r.cfg.Targets)].URL + "/v1/publish"
+		url := c.Targets[int(user)%len(c.Targets)].URL + "/v1/publish"
 		if err := persist(ctx, func() error { return call(ctx, by, url, token, body, &struct{}{}) }); err != nil {
 			return fmt.Errorf("%s for user %d: %w", url, user, err)
 		}

@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -118,9 +117,6 @@ func (c *client) versions() []uint64 { return c.run.versions[c.at:][:len(c.list(
 // seenBit is set in an entry of client.versions once the current session has delivered that user. Real versions never
 // have this bit.
 const seenBit = 1 << 63
-
-// indexOf returns the position of user in the device's watch list.
-func (c *client) indexOf(user int32) (int, bool) { return slices.BinarySearch(c.list(), user) }
 
 // Fire implements wheel.Target. It must not block, so it queues the due connection attempt or acknowledgement for a
 // worker.
@@ -254,16 +250,16 @@ const dialTime = 15 * time.Second
 // dial opens a connection and sends the hello.
 func (c *client) dial(ctx context.Context) {
 	if c.virtual() {
-		c.attach(ctx)
+		dialVirtual(ctx, c)
 		return
 	}
 	r := c.run
 	token, err := r.cfg.Identity.Token(ctx, c.user)
-	if err == nil && r.usesEvents(c.index) {
+	if err == nil && r.cfg.usesEvents(c.index) {
 		c.mu.Lock()
 		aim := c.target
 		c.mu.Unlock()
-		c.stream(ctx, token, aim)
+		dialEvents(ctx, c, token, aim)
 		return
 	}
 	var conn *socket.Conn
@@ -272,7 +268,7 @@ func (c *client) dial(ctx context.Context) {
 		aim := c.target
 		c.mu.Unlock()
 		dialling, cancel := context.WithTimeout(ctx, dialTime)
-		conn, err = socket.Dial(dialling, r.target(aim), r.source(c.index))
+		conn, err = socket.Dial(dialling, r.router.target(aim), r.router.source(c.index))
 		cancel()
 	}
 	c.mu.Lock()
@@ -285,7 +281,7 @@ func (c *client) dial(ctx context.Context) {
 		_ = conn.Close() // no longer wanted
 		return
 	}
-	w := &socketTransport{client: c, conn: conn, from: r.target(c.target), unwelcomed: time.AfterFunc(dialTime, conn.Silence)}
+	w := &socketTransport{client: c, conn: conn, from: r.router.target(c.target), unwelcomed: time.AfterFunc(dialTime, conn.Silence)}
 	c.transport, c.stage = w, helloSent
 	w.hello(token)
 	r.wg.Go(w.read)
@@ -306,7 +302,7 @@ func (c *client) failed(err error) {
 	c.run.recorder.Deny(measure.FailedConnects, code(err))
 	next := c.target
 	if !c.virtual() {
-		next = c.run.nextTarget(c.target)
+		next = c.run.router.nextTarget(c.target)
 	}
 	c.retryLater(next, retryAfter(err))
 }
@@ -328,7 +324,7 @@ func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 	c.noteLoss(now, now)
 	next := c.target
 	if !c.virtual() {
-		next = c.run.otherTarget(c.target, c.index)
+		next = c.run.router.otherTarget(c.target, c.index)
 	}
 	c.retryLater(next, told)
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -68,11 +69,7 @@ func isOver(ctx context.Context) bool {
 	return context.Cause(ctx) == errOver //nolint:errorlint // it is this very value or another reason
 }
 
-type over struct{}
-
-func (over) Error() string { return "the load's time is over" }
-
-var errOver error = over{}
+var errOver = errors.New("the load's time is over")
 
 // drive performs each event at its due time, counted from began.
 func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[population.Event]) {

@@ -41,12 +41,12 @@ type post struct {
 const posters = 64
 
 // usesEvents reports whether the device connects by an event stream instead of a WebSocket.
-func (r *Run) usesEvents(device int32) bool {
-	return float64(uint32(device)*2654435761) < r.cfg.Scenario.Connect.SSE*(1<<32) // a hash: evenly spread, and the same in every run
+func (c *Config) usesEvents(device int32) bool {
+	return float64(uint32(device)*2654435761) < c.Scenario.Connect.SSE*(1<<32) // a hash: evenly spread, and the same in every run
 }
 
-// stream connects the device by an event stream.
-func (c *client) stream(ctx context.Context, token string, aim int32) {
+// dialEvents connects the device by an event stream.
+func dialEvents(ctx context.Context, c *client, token string, aim int32) {
 	r := c.run
 	c.mu.Lock()
 	ask := socket.Stream{Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String()}
@@ -54,10 +54,10 @@ func (c *client) stream(ctx context.Context, token string, aim int32) {
 		ask.Last = c.session + "/" + strconv.FormatUint(c.rx.Last(), 10)
 	}
 	c.mu.Unlock()
-	s := &eventTransport{client: c, from: r.target(aim), token: token}
+	s := &eventTransport{client: c, from: r.router.target(aim), token: token}
 	within, cancel := context.WithTimeout(ctx, dialTime)
 	var err error
-	s.events, err = socket.DialEvents(within, s.from, r.source(c.index), ask)
+	s.events, err = socket.DialEvents(within, s.from, r.router.source(c.index), ask)
 	cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +164,7 @@ func (s *eventTransport) onEvent(e socket.Event, now time.Time) error {
 				if err != nil {
 					return fmt.Errorf("%w: %w", socket.ErrFrame, err)
 				}
-				c.onItem(c.run.userByName([]byte(it.User)), uint64(version), []byte(it.Availability), []byte(it.Activity), now)
+				c.onItem(c.run.names.byName([]byte(it.User)), uint64(version), []byte(it.Availability), []byte(it.Activity), now)
 			}
 		}
 		c.scheduleAck(now)
@@ -187,7 +187,7 @@ func (s *eventTransport) notice(n *messages.Notice) {
 		c.disconnect(backingOff)
 		c.run.wheel.Schedule(&c.timer, now)
 	case messages.ErrClosing.Code:
-		s.redirection = c.run.redirection(n, c.target, s.from)
+		s.redirection = c.run.router.redirection(n, c.target, s.from)
 	}
 }
 

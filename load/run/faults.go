@@ -173,7 +173,7 @@ func (f *faults) watch(ctx context.Context) {
 func (f *faults) probe(now time.Time) (all symptoms) {
 	overdue := f.run.ledger.StoredBefore(now.Add(-slack))
 	f.run.eachClient(func(c *client) {
-		bad := c.symptoms(overdue, now)
+		bad := f.symptoms(c, overdue, now)
 		all.away += bad.away
 		all.unanswered += bad.unanswered
 		all.behind += bad.behind
@@ -184,10 +184,10 @@ func (f *faults) probe(now time.Time) (all symptoms) {
 // symptoms returns the symptoms of one device. A device on a paused node cannot notice the pause, so it is ignored
 // until the node resumes. With millions of watches, the ledger is consulted only where the device lacks the overdue
 // version. c.mu must be held.
-func (c *client) symptoms(overdue []uint64, now time.Time) (t symptoms) {
+func (f *faults) symptoms(c *client, overdue []uint64, now time.Time) (t symptoms) {
 	r := c.run
 	switch {
-	case c.slow != prompt || c.stage == absent || r.faults.paused[int(c.target)%len(r.faults.paused)].Load():
+	case c.slow != prompt || c.stage == absent || f.paused[int(c.target)%len(f.paused)].Load():
 		return t
 	case c.stage != ready:
 		if c.since(c.attemptAt, now) > slack {

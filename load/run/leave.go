@@ -20,7 +20,7 @@ const (
 
 // leave ends every connection.
 func (r *Run) leave(ctx context.Context) {
-	if r.isPart() {
+	if r.cfg.isPart() {
 		_ = pause.For(ctx, clockSlack) // other parts may still be measuring; an interrupt skips the wait
 	}
 	r.await(r.conflict.told)
@@ -118,14 +118,14 @@ func (r *Run) Clean(ctx context.Context, devices []int32) error {
 	if err != nil {
 		return err
 	}
-	if err := r.publishFor(ctx, r.playing(r.withCalendar()), calendarsAtOnce, []byte(`{"source":"calendar","clear":true}`)); err != nil {
+	if err := r.cfg.publishFor(ctx, r.cfg.playing(r.cfg.withCalendar()), calendarsAtOnce, []byte(`{"source":"calendar","clear":true}`)); err != nil {
 		return err
 	}
 	var absent []int32
 	for u, end := r.cfg.People.Absent(); u < end; u++ {
 		absent = append(absent, int32(u))
 	}
-	return r.publishFor(ctx, absent, leavingAtOnce, []byte(`{"source":"preferred","clear":true}`))
+	return r.cfg.publishFor(ctx, absent, leavingAtOnce, []byte(`{"source":"preferred","clear":true}`))
 }
 
 // Erase erases every user of the scenario through a node's admin API. Unlike Clean, it also removes their history and

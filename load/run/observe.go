@@ -3,42 +3,11 @@ package run
 import (
 	"context"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"time"
 
 	"rollcall/load/measure"
-	"rollcall/load/socket"
 )
-
-// target returns the node with the index aim. Indexes beyond the configured targets refer to addresses from redirects.
-func (r *Run) target(aim int32) socket.Target {
-	if n := int32(len(r.cfg.Targets)); aim >= n {
-		return r.redirects.at(int(aim - n))
-	}
-	return r.cfg.Targets[aim]
-}
-
-// nextTarget returns the target to try after a failed attempt, in round-robin order.
-func (r *Run) nextTarget(aim int32) int32 { return (aim + 1) % int32(len(r.cfg.Targets)) }
-
-// otherTarget returns the target to try after a lost connection. It depends on the device, so that a failed node's
-// devices spread over all other nodes.
-func (r *Run) otherTarget(aim, device int32) int32 {
-	n := int32(len(r.cfg.Targets))
-	if n < 2 {
-		return 0
-	}
-	return (aim + 1 + device/n%(n-1)) % n
-}
-
-func (r *Run) source(device int32) netip.Addr {
-	if len(r.cfg.Sources) == 0 {
-		return netip.Addr{}
-	}
-	// Devices of one target are len(Targets) apart.
-	return r.cfg.Sources[int(device)/len(r.cfg.Targets)%len(r.cfg.Sources)]
-}
 
 // disconnectedDevices counts the logged-in devices that are not ready.
 func (r *Run) disconnectedDevices() int {

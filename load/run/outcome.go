@@ -39,7 +39,7 @@ func (r *Run) figures(waited bool) *report.Outcome {
 		o.Values[name] = float64(n)
 	}
 	setLatencies(o, final)
-	if r.isPart() {
+	if r.cfg.isPart() {
 		o.Part = r.part(final)
 	}
 	r.series.mu.Lock()
@@ -67,7 +67,7 @@ func setLatencies(o *report.Outcome, t measure.Totals) {
 func (r *Run) complete(o *report.Outcome, err error) {
 	s := r.cfg.Scenario
 	o.Format, o.Scenario, o.About, o.Source, o.Seed, o.Began = report.Format, s.Name, s.About, s.Source, r.cfg.People.Seed, r.began
-	o.Codes, o.Series, o.Population = r.recorder.Codes(), r.series.moments, r.crowd()
+	o.Codes, o.Series, o.Population = r.recorder.Codes(), r.series.moments, r.cfg.crowd()
 	loaded := cmp.Or(r.cfg.StartAt, r.series.loaded, time.Now())
 	for i := range o.Series {
 		o.Series[i].T = r.series.at[i].Sub(loaded).Seconds()
@@ -96,10 +96,10 @@ func (r *Run) complete(o *report.Outcome, err error) {
 	o.Conclude()
 }
 
-func (r *Run) crowd() report.Population {
-	people := r.cfg.People
+func (c *Config) crowd() report.Population {
+	people := c.People
 	p := report.Population{
-		Users: people.Config.Users, Scale: r.cfg.Scenario.Scaled, Stored: people.Config.Stored, Devices: len(r.clients),
+		Users: people.Config.Users, Scale: c.Scenario.Scaled, Stored: people.Config.Stored, Devices: len(people.Devices),
 		Tenants: people.Config.Tenants, Most: int(slices.Max(people.Whole().Observers())),
 	}
 	_, p.Pairs = people.Pairs()
@@ -179,8 +179,8 @@ const idling = 0.05
 // shortOfGrowth is the minimum duration, in seconds, of a test that can show a leak.
 const shortOfGrowth = 2 * 3600
 
-func (r *Run) judgesGrowth() bool {
-	return slices.ContainsFunc(r.cfg.Scenario.Objectives, func(o scenario.Objective) bool { return o.Unit == scenario.Growth })
+func (c *Config) judgesGrowth() bool {
+	return slices.ContainsFunc(c.Scenario.Objectives, func(o scenario.Objective) bool { return o.Unit == scenario.Growth })
 }
 
 // note adds the caveats that a reader of the figures needs to o.Notes.
@@ -191,12 +191,12 @@ func (r *Run) note(o *report.Outcome) {
 			"Latencies include that.", time.Duration(lag).Round(time.Millisecond))
 	}
 	if own := o.Values["tester.cpu"]; own > 0 {
-		say("The load tester used %.2f CPUs and %.0f MiB.%s", own, o.Values["tester.memory"]/(1<<20), r.gatewayNote(o))
+		say("The load tester used %.2f CPUs and %.0f MiB.%s", own, o.Values["tester.memory"]/(1<<20), gatewayNote(o))
 	}
 	if r.series.failed != nil && len(r.cfg.Admins) > 0 {
 		say("The node's metrics could not be read all the time: %s.", r.series.failed)
 	}
-	if len(o.Trends) > 0 && o.Load < shortOfGrowth && r.judgesGrowth() {
+	if len(o.Trends) > 0 && o.Load < shortOfGrowth && r.cfg.judgesGrowth() {
 		say("Growth was judged over %.0f minutes. A store's write buffer fills for ten minutes at 60 publishes a second, and memory "+
 			"rises and falls with it: only a test of two hours and more says that something leaks.", o.Load/60)
 	}
@@ -210,7 +210,7 @@ func (r *Run) note(o *report.Outcome) {
 }
 
 // gatewayNote returns a remark that the load tester's figures include its embedded gateway, or "" if it has none.
-func (r *Run) gatewayNote(o *report.Outcome) string {
+func gatewayNote(o *report.Outcome) string {
 	if o.Population.Endpoints == 0 {
 		return ""
 	}

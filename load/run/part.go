@@ -14,26 +14,26 @@ import (
 // clockSlack is the tolerated time difference between the parts of a test.
 const clockSlack = time.Second
 
-func (r *Run) isPart() bool { return r.cfg.People.Part.Of > 0 }
+func (c *Config) isPart() bool { return c.People.Part.Of > 0 }
 
 // awaitLogins delays the logins so that they have just enough time to finish before Config.StartAt.
-func (r *Run) awaitLogins(ctx context.Context) error {
-	if r.cfg.StartAt.IsZero() {
+func (c *Config) awaitLogins(ctx context.Context) error {
+	if c.StartAt.IsZero() {
 		return nil
 	}
-	over := r.cfg.Scenario.Connect.Over
-	return pause.For(ctx, time.Until(r.cfg.StartAt)-over-max(over, gatherTime))
+	over := c.Scenario.Connect.Over
+	return pause.For(ctx, time.Until(c.StartAt)-over-max(over, gatherTime))
 }
 
 // awaitStart waits until Config.StartAt, when all parts begin their load.
-func (r *Run) awaitStart(ctx context.Context) error {
-	if r.cfg.StartAt.IsZero() {
+func (c *Config) awaitStart(ctx context.Context) error {
+	if c.StartAt.IsZero() {
 		return nil
 	}
-	if late := time.Since(r.cfg.StartAt); late > clockSlack {
+	if late := time.Since(c.StartAt); late > clockSlack {
 		return fmt.Errorf("the people were there only %s after --start-at: name a later time", late.Round(time.Second))
 	}
-	return pause.For(ctx, time.Until(r.cfg.StartAt))
+	return pause.For(ctx, time.Until(c.StartAt))
 }
 
 // part returns the extra data that Merge needs. A part does not know the latest versions of other parts' users, so it
@@ -41,7 +41,7 @@ func (r *Run) awaitStart(ctx context.Context) error {
 func (r *Run) part(t measure.Totals) *report.Part {
 	people := r.cfg.People
 	p := &report.Part{Part: people.Part, StartAt: r.cfg.StartAt, Duration: r.cfg.Scenario.Duration, Histograms: t.Histograms}
-	for _, u := range r.playing(people.Config.Users) {
+	for _, u := range r.cfg.playing(people.Config.Users) {
 		p.Stored = appendRow(p.Stored, uint64(u), r.ledger.Stored(u))
 	}
 	type sighting struct{ user, version uint64 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"rollcall/load/measure"
@@ -219,21 +220,24 @@ func (c *client) onBatch(seq uint64, size int, now time.Time) (fresh bool) {
 	return fresh
 }
 
-// userByName returns the number of the user with the given ID, or -1 if there is none. It ignores the tenant prefix,
+// userIndex maps MRIs to user numbers.
+type userIndex map[string]int32
+
+// byName returns the number of the user with the given ID, or -1 if there is none. It ignores the tenant prefix,
 // because MRIs are unique across the test's tenants.
-func (r *Run) userByName(name []byte) int32 {
+func (x userIndex) byName(name []byte) int32 {
 	if at := bytes.IndexByte(name, '/'); at >= 0 {
 		name = name[at+1:]
 	}
-	if u, ok := r.names[string(name)]; ok {
+	if u, ok := x[string(name)]; ok {
 		return u
 	}
 	return -1
 }
 
-// userByMRI is like userByName for an ID without a tenant prefix.
-func (r *Run) userByMRI(mri string) int32 {
-	if u, ok := r.names[mri]; ok {
+// byMRI is like byName for an ID without a tenant prefix.
+func (x userIndex) byMRI(mri string) int32 {
+	if u, ok := x[mri]; ok {
 		return u
 	}
 	return -1
@@ -242,7 +246,7 @@ func (r *Run) userByMRI(mri string) int32 {
 // onItem handles one user's presence in a batch.
 func (c *client) onItem(user int32, version uint64, availability, activity []byte, now time.Time) {
 	r := c.run
-	i, listed := c.indexOf(user)
+	i, listed := slices.BinarySearch(c.list(), user)
 	if !listed {
 		r.recorder.Add(measure.Other, 1)
 		return

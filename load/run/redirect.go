@@ -2,6 +2,7 @@ package run
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +21,42 @@ type redirection struct {
 
 // longestDelay bounds the delay of a redirection.
 const longestDelay = 5 * time.Minute
+
+// router chooses the node and the source address of each connection. It refers to nodes by index.
+type router struct {
+	targets   []socket.Target
+	sources   []netip.Addr
+	redirects redirectTargets
+}
+
+// target returns the node with the index aim. Indexes beyond the configured targets refer to addresses from redirects.
+func (r *router) target(aim int32) socket.Target {
+	if n := int32(len(r.targets)); aim >= n {
+		return r.redirects.at(int(aim - n))
+	}
+	return r.targets[aim]
+}
+
+// nextTarget returns the target to try after a failed attempt, in round-robin order.
+func (r *router) nextTarget(aim int32) int32 { return (aim + 1) % int32(len(r.targets)) }
+
+// otherTarget returns the target to try after a lost connection. It depends on the device, so that a failed node's
+// devices spread over all other nodes.
+func (r *router) otherTarget(aim, device int32) int32 {
+	n := int32(len(r.targets))
+	if n < 2 {
+		return 0
+	}
+	return (aim + 1 + device/n%(n-1)) % n
+}
+
+func (r *router) source(device int32) netip.Addr {
+	if len(r.sources) == 0 {
+		return netip.Addr{}
+	}
+	// Devices of one target are len(Targets) apart.
+	return r.sources[int(device)/len(r.targets)%len(r.sources)]
+}
 
 // redirectTargets holds the addresses that nodes have redirected to and that are not among the configured targets.
 type redirectTargets struct {
@@ -54,10 +91,10 @@ func (e *redirectTargets) add(t socket.Target) (int, bool) {
 
 // targetOf returns the target index for a redirect to url. It returns false if the URL is invalid, downgrades from
 // HTTPS, or exceeds maxRedirects.
-func (r *Run) targetOf(url string, from socket.Target) (int32, bool) {
+func (r *router) targetOf(url string, from socket.Target) (int32, bool) {
 	url = strings.TrimRight(url, "/")
-	for i := range r.cfg.Targets {
-		if r.cfg.Targets[i].URL == url {
+	for i := range r.targets {
+		if r.targets[i].URL == url {
 			return int32(i), true
 		}
 	}
@@ -66,7 +103,7 @@ func (r *Run) targetOf(url string, from socket.Target) (int32, bool) {
 		return 0, false
 	}
 	i, ok := r.redirects.add(t)
-	return int32(i + len(r.cfg.Targets)), ok
+	return int32(i + len(r.targets)), ok
 }
 
 // notice handles a node's warning that the token will expire or the connection will close. The client's mu must be
@@ -80,12 +117,12 @@ func (w *socketTransport) notice(n *messages.Notice) {
 		default: // the queue has room for one notice per device
 		}
 	case messages.ErrClosing.Code:
-		w.redirection = r.redirection(n, w.client.target, w.from)
+		w.redirection = r.router.redirection(n, w.client.target, w.from)
 	}
 }
 
 // redirection converts the notice of a closing node. If the notice has no usable address, the device keeps its target.
-func (r *Run) redirection(n *messages.Notice, aim int32, from socket.Target) *redirection {
+func (r *router) redirection(n *messages.Notice, aim int32, from socket.Target) *redirection {
 	h := &redirection{target: aim, delay: min(max(time.Duration(n.DelayMs)*time.Millisecond, 0), longestDelay)}
 	if aim, ok := r.targetOf(n.Url, from); ok && n.Url != "" {
 		h.target = aim
@@ -229,7 +266,7 @@ func (c *client) chooseTarget(next int32, now time.Time) time.Duration {
 		return remaining(next)
 	}
 	for range c.run.cfg.Targets {
-		if next = c.run.nextTarget(next); remaining(next) < remaining(c.target) {
+		if next = c.run.router.nextTarget(next); remaining(next) < remaining(c.target) {
 			c.target = next
 		}
 	}

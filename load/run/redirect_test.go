@@ -109,7 +109,7 @@ func TestHintsThatAreNotFollowed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Run{cfg: Config{Targets: []socket.Target{secure, plain}}}
+	r := &router{targets: []socket.Target{secure, plain}}
 	for _, tt := range []struct {
 		url  string
 		from socket.Target

@@ -73,25 +73,25 @@ type Progress struct {
 
 // Run is one execution of a scenario.
 type Run struct {
-	cfg       Config
-	recorder  *measure.Recorder
-	ledger    *measure.Ledger
-	began     time.Time
-	names     map[string]int32 // user numbers by MRI
-	clients   []client         // indexed by device
-	versions  []uint64         // the latest version of every watch; see client.versions
-	states    []measure.State  // the state that belongs to each entry of versions
-	wheel     *wheel.Wheel
-	dials     chan *client
-	acks      chan *client
-	renewals  chan *socketTransport
-	posts     chan post
-	retries   chan *retry
-	redirects redirectTargets
-	closed    *closedLoop
-	arriving  chan struct{} // semaphore for first logins in progress; nil if they are not limited
-	ctx       context.Context
-	wg        sync.WaitGroup
+	cfg      Config
+	recorder *measure.Recorder
+	ledger   *measure.Ledger
+	began    time.Time
+	names    userIndex
+	clients  []client        // indexed by device
+	versions []uint64        // the latest version of every watch; see client.versions
+	states   []measure.State // the state that belongs to each entry of versions
+	wheel    *wheel.Wheel
+	dials    chan *client
+	acks     chan *client
+	renewals chan *socketTransport
+	posts    chan post
+	retries  chan *retry
+	router   router
+	closed   *closedLoop
+	arriving chan struct{} // semaphore for first logins in progress; nil if they are not limited
+	ctx      context.Context
+	wg       sync.WaitGroup
 
 	phase             atomic.Int32
 	connected         atomic.Int32
@@ -130,7 +130,8 @@ func New(cfg Config) *Run {
 		ledger:   measure.NewLedger(len(users), began),
 		wheel:    wheel.New(wheelTick, 4096),
 		began:    began,
-		names:    make(map[string]int32, len(users)),
+		names:    make(userIndex, len(users)),
+		router:   router{targets: cfg.Targets, sources: cfg.Sources},
 		clients:  make([]client, len(cfg.People.Devices)),
 		versions: make([]uint64, pairs),
 		states:   make([]measure.State, pairs),
@@ -220,7 +221,7 @@ func (r *Run) play(ctx context.Context) error {
 	s := r.cfg.Scenario
 	logins := r.cfg.People.Logins(s.Connect.Over, s.Activity)
 	events := r.cfg.People.Events(s.Activity, s.Disturb, s.Duration)
-	if err := r.awaitLogins(ctx); err != nil {
+	if err := r.cfg.awaitLogins(ctx); err != nil {
 		return err
 	}
 	r.readLiveMemory(ctx, 0)
@@ -232,13 +233,13 @@ func (r *Run) play(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.calendars(ctx); err != nil {
+	if err := r.cfg.calendars(ctx); err != nil {
 		return err
 	}
 	if r.cfg.Virtual != nil {
 		runtime.GC() // collect the logins' garbage now: during the load it would delay the load tester
 	}
-	if err := r.awaitStart(ctx); err != nil {
+	if err := r.cfg.awaitStart(ctx); err != nil {
 		return err
 	}
 	if s.Activity.Kind == population.KindRamp {
@@ -329,7 +330,7 @@ func (r *Run) settle(ctx context.Context) error {
 			return nil
 		}
 		if lost == 0 && len(unanswered) == 0 {
-			if r.isPart() { // a part cannot see other parts' publishes in flight, so it waits the full time
+			if r.cfg.isPart() { // a part cannot see other parts' publishes in flight, so it waits the full time
 				return pause.For(ctx, time.Until(deadline))
 			}
 			r.settled = true

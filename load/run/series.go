@@ -183,12 +183,12 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 		m.Phase = Load.String()
 	}
 	s.loading = s.phase == Load
-	if s.run.isPart() {
+	if s.run.cfg.isPart() {
 		m.Histograms = p.Histograms
 	}
 	s.moments, s.at = append(s.moments, m), append(s.at, now)
 	progress := Progress{
-		Moment: m, Phase: s.phase, Elapsed: now.Sub(s.entered), Length: s.run.length(s.phase),
+		Moment: m, Phase: s.phase, Elapsed: now.Sub(s.entered), Length: s.run.cfg.length(s.phase),
 		Connected: m.Connected, Devices: len(s.run.clients), Behind: int(s.run.behind.Load()), Faults: s.run.faults.told(),
 	}
 	progress.Server, progress.Histograms, progress.Last = s.latest, p.Histograms, last
@@ -200,17 +200,17 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 }
 
 // length returns the expected duration of a phase.
-func (r *Run) length(p Phase) time.Duration {
+func (c *Config) length(p Phase) time.Duration {
 	switch p {
 	case Connecting:
-		return r.cfg.Scenario.Connect.Over + time.Second
+		return c.Scenario.Connect.Over + time.Second
 	case Load:
-		if a := r.cfg.Scenario.Activity; a.Kind == population.KindRamp {
+		if a := c.Scenario.Activity; a.Kind == population.KindRamp {
 			return a.Step
 		}
-		return r.cfg.Scenario.Duration
+		return c.Scenario.Duration
 	case Quiet:
-		return r.cfg.Scenario.Settle
+		return c.Scenario.Settle
 	}
 	return 0
 }

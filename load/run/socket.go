@@ -158,7 +158,7 @@ func (w *socketTransport) batch(b socket.Batch, now time.Time) error {
 	c := w.client
 	if c.onBatch(b.Seq, len(b.Items), now) {
 		err := b.Each(func(it socket.Item) {
-			c.onItem(c.run.userByName(it.User), it.Version, it.Availability, it.Activity, now)
+			c.onItem(c.run.names.byName(it.User), it.Version, it.Availability, it.Activity, now)
 		})
 		if err != nil {
 			return err

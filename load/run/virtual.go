@@ -21,8 +21,8 @@ type virtualTransport struct {
 	wantsPublish bool
 }
 
-// attach creates the device's endpoint actor and connects to it.
-func (c *client) attach(ctx context.Context) {
+// dialVirtual creates the device's endpoint actor and connects to it.
+func dialVirtual(ctx context.Context, c *client) {
 	r := c.run
 	h := &virtualTransport{client: c}
 	hello := virtual.Hello{User: c.user, Endpoint: c.endpoint(), Device: kinds[c.device().Kind]}
@@ -153,7 +153,7 @@ func (h *virtualTransport) SendBatch(seq uint64, updates []*actors.Update) {
 	now := time.Now()
 	if c.onBatch(seq, 0, now) {
 		for _, u := range updates {
-			c.onItem(c.run.userByMRI(u.Publisher.MRI), uint64(u.Version), []byte(u.State.Availability.String()), []byte(u.State.Activity.String()), now)
+			c.onItem(c.run.names.byMRI(u.Publisher.MRI), uint64(u.Version), []byte(u.State.Availability.String()), []byte(u.State.Activity.String()), now)
 		}
 		c.run.virtualDeliveries.Add(int64(len(updates)))
 	}
