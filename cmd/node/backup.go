@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/gateway"
 	"rollcall/persistence"

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/internal/mangled"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/gateway"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rollcall/actors"
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/gateway"
 )
 

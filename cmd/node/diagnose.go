@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/redact"
 	"rollcall/cmd/serve"
 	"rollcall/gateway"

@@ -8,5 +8,5 @@
 //	node certs, node members, node shards, node drain: a cluster's secrets, its state, and leaving it
 //
 // Each file holds a command or a group of related ones, with its flags and output. Package serve implements the server,
-// internal/adminapi calls the admin API, and internal/display formats the output.
+// internal/adminapi calls the admin API, and cmd/internal/display formats the output.
 package main

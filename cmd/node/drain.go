@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 

@@ -10,8 +10,8 @@ import (
 	"os"
 	"slices"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/internal/parse"
 )

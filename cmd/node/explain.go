@@ -14,8 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway/explain"
 	"rollcall/internal/parse"
 	"rollcall/presence"

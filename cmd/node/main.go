@@ -10,10 +10,10 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/internal/flagtypes"
 	loadtest "rollcall/cmd/loadtest/cli"
 	"rollcall/cmd/manual"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/cmd/serve"
 )
 

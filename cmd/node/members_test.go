@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rollcall/cluster/peers"
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"rollcall/client"
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/serve"
 	"rollcall/internal/parse"
 	"rollcall/presence"

@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
+	"rollcall/internal/pause"
 )
 
 // Ready holds the flags of the ready command, a health check for the container image, which has no other programs.
@@ -39,9 +40,7 @@ func (r *Ready) await(ctx context.Context) error {
 		if err == nil || !time.Now().Before(until) {
 			return err
 		}
-		select {
-		case <-time.After(readyEvery):
-		case <-ctx.Done():
+		if pause.For(ctx, readyEvery) != nil {
 			return err
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rollcall/actors"
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/gateway"
 	"rollcall/internal/parse"
 )

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway/auth"
 	"rollcall/saved"
 )

@@ -12,8 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/cmd/node/internal/display"
 	"rollcall/gateway"
 	"rollcall/gateway/usage"
 )

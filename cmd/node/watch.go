@@ -13,7 +13,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"rollcall/client"
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )

@@ -16,6 +16,7 @@ import (
 	"github.com/lmittmann/tint"
 
 	"rollcall/cluster/topology"
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/settings"
 	"rollcall/presence"
 )
@@ -57,7 +58,7 @@ func newLog(form string, w io.Writer) *nodeLog {
 	var h slog.Handler = slog.NewJSONHandler(w, options)
 	if !l.json {
 		f, ok := w.(*os.File)
-		h = tint.NewTextHandler(w, &tint.Options{Level: &l.level, NoColor: !ok || !terminal(f)})
+		h = tint.NewTextHandler(w, &tint.Options{Level: &l.level, NoColor: !ok || !display.IsTerminal(f)})
 	}
 	l.Logger = slog.New(keeping{h, slog.NewJSONHandler(&l.recent, options)})
 	return l
@@ -81,11 +82,6 @@ func (l *nodeLog) set(f LogFlags) error {
 	l.level.Set(level)
 	l.requests.Store(f.LogRequests)
 	return nil
-}
-
-func terminal(f *os.File) bool {
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
 }
 
 // ErrLogged marks an error of Run that has already been logged. Callers must not print it, which would put a plain line

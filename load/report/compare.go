@@ -72,7 +72,7 @@ func (d Difference) Judgement() string {
 	if i < 0 || compared[i].better == 0 || !d.HadBefore || !d.HasAfter || change == 0 {
 		return ""
 	}
-	if !d.Significant && (d.Tested || abs(change) < noise*d.Before) {
+	if !d.Significant && (d.Tested || math.Abs(change) < noise*d.Before) {
 		return ""
 	}
 	if (change > 0) == (compared[i].better > 0) {
@@ -84,7 +84,7 @@ func (d Difference) Judgement() string {
 // WorseBy reports whether the metric is significantly worse, by more than the given share. It ignores the load tester's
 // own lag.
 func (d Difference) WorseBy(share float64) bool {
-	return d.Metric != "lag.p99" && d.Significant && d.Judgement() == "worse" && abs(d.After-d.Before) > share*d.Before
+	return d.Metric != "lag.p99" && d.Significant && d.Judgement() == "worse" && math.Abs(d.After-d.Before) > share*d.Before
 }
 
 // significant applies Student's t-test at the 99 % level. It tests the logarithms, because latencies vary by factors.
@@ -102,7 +102,7 @@ func significant(a, b []*Outcome, metric string) bool {
 	}
 	freedom := len(a) + len(b) - 2
 	standardError := math.Sqrt(squares / float64(freedom) * (1/float64(len(a)) + 1/float64(len(b))))
-	return abs(means[0]-means[1]) > criticalT(freedom)*standardError
+	return math.Abs(means[0]-means[1]) > criticalT(freedom)*standardError
 }
 
 // criticalT returns the two-sided 99 % quantile of the t-distribution for 2 or more degrees of freedom. Beyond the
@@ -113,8 +113,6 @@ func criticalT(freedom int) float64 {
 	}
 	return 2.576 + 6/float64(freedom)
 }
-
-func abs(v float64) float64 { return max(v, -v) }
 
 // finished reports whether the test ran to its end. Only then does it count lost changes.
 func (o *Outcome) finished() bool {

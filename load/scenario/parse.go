@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"rollcall/internal/spelling"
 )
 
 // MaxFile is the maximum size of a scenario file, in bytes.
@@ -179,33 +183,17 @@ func cut(s string) string {
 
 // suggest returns a hint for an unknown field: a similar known field, or else all known fields.
 func suggest(name string, known fields) string {
-	var all []string
-	for k := range known {
-		if near(name, k) {
-			return fmt.Sprintf(", did you mean %s?", k)
-		}
-		all = append(all, k)
+	all := slices.Sorted(maps.Keys(known))
+	if i := slices.IndexFunc(all, func(k string) bool { return near(name, k) }); i >= 0 {
+		return fmt.Sprintf(", did you mean %s?", all[i])
 	}
-	return ", known here: " + strings.Join(sortedNames(all), ", ")
+	return ", known here: " + strings.Join(all, ", ")
 }
 
-// near reports whether one name is a prefix of the other or they differ by one character.
+// near reports whether one name is a prefix of the other or they differ by one typo.
 func near(a, b string) bool {
-	if len(a) >= 3 && strings.HasPrefix(b, a) || len(b) >= 3 && strings.HasPrefix(a, b) {
-		return true
-	}
 	if len(a) > len(b) {
 		a, b = b, a
 	}
-	if len(b)-len(a) > 1 || len(b) < 3 {
-		return false
-	}
-	i := 0
-	for i < len(a) && a[i] == b[i] {
-		i++
-	}
-	if len(a) == len(b) {
-		return i < len(a) && a[i+1:] == b[i+1:]
-	}
-	return a[i:] == b[i+1:]
+	return len(a) >= 3 && strings.HasPrefix(b, a) || len(b) >= 3 && len(b)-len(a) <= 1 && spelling.Distance(a, b) == 1
 }

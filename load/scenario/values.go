@@ -15,11 +15,6 @@ import (
 	"rollcall/presence"
 )
 
-func sortedNames(names []string) []string {
-	slices.Sort(names)
-	return names
-}
-
 // sortedErrors returns the errors sorted by line, then by field.
 func (p *parser) sortedErrors() Errors {
 	slices.SortStableFunc(p.errs, func(a, b *Error) int {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"rollcall/internal/pause"
 )
 
 // Config describes the nodes to start.
@@ -93,9 +95,7 @@ func (f *Fleet) settled(ctx context.Context) error {
 		if missing == nil {
 			return nil
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if pause.For(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("the nodes are no cluster after %s: %w", readyTime, missing)
 		}
 	}
@@ -104,10 +104,8 @@ func (f *Fleet) settled(ctx context.Context) error {
 // Synced waits until every node holds all the data that it is responsible for.
 func (f *Fleet) Synced(ctx context.Context) error {
 	for f.notSynced(ctx) != nil {
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := pause.For(ctx, 50*time.Millisecond); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"rollcall/internal/pause"
 	"rollcall/presence"
 )
 
@@ -31,9 +32,7 @@ func SetPolicies(ctx context.Context, url string, tenants []string, p Policy, to
 	}
 	for i, tenant := range tenants {
 		if i > 0 {
-			select {
-			case <-time.After(adminPause):
-			case <-ctx.Done():
+			if pause.For(ctx, adminPause) != nil {
 				return ctx.Err()
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/pause"
 	"rollcall/presence"
 )
 
@@ -73,10 +74,8 @@ func (g *Gateway) store(ctx context.Context, u presence.UserID) (err error) {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(storePause):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := pause.For(ctx, storePause); err != nil {
+			return err
 		}
 	}
 	return err

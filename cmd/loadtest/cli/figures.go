@@ -79,7 +79,7 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	noteInvalid(&table, nodes, floors)
-	return f.write(out, table.String())
+	return writePart(out, f.Into, "figures", table.String())
 }
 
 // play runs one test in a new process, so that the heap of an earlier test cannot slow it down.
@@ -114,19 +114,13 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 
 // describe writes the sentence about the machine and the method that precedes the table.
 func (f *Figures) describe(w io.Writer, tests report.Measured, took time.Duration) {
-	others := 0.0
-	for _, all := range tests {
-		for _, o := range all {
-			others = max(others, o.Values["others.cpu"])
-		}
-	}
 	size := ""
 	if f.Scale != 1 {
 		size = fmt.Sprintf(" at %g times their size", f.Scale)
 	}
 	_, _ = fmt.Fprintf(w, "%s, shared by nodes and load. `make figures`: medians of %d runs, one of those that take long%s, %.0f minutes, "+
 		"in which other processes took at most %.2f CPUs.\n\n",
-		target.Describe(), f.Runs, size, took.Minutes(), others) // w is a strings.Builder
+		target.Describe(), f.Runs, size, took.Minutes(), othersCPU(tests)) // w is a strings.Builder
 }
 
 // noteInvalid appends a note that names the scenarios in which the load tester was the bottleneck.
@@ -144,18 +138,30 @@ func noteInvalid(table *strings.Builder, nodes, floors report.Measured) {
 	}
 }
 
-func (f *Figures) write(out io.Writer, table string) error {
-	if f.Into == "" {
+
+// writePart puts table between the markers of part in the Markdown file. If file is empty, it prints the table.
+func writePart(out io.Writer, file, part, table string) error {
+	if file == "" {
 		_, err := io.WriteString(out, "\n"+table)
 		return err
 	}
-	text, err := os.ReadFile(f.Into)
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	changed, err := report.ReplaceFigures(string(text), table)
+	changed, err := report.ReplacePart(string(text), part, table)
 	if err != nil {
-		return fmt.Errorf("%s: %w", f.Into, err)
+		return fmt.Errorf("%s: %w", file, err)
 	}
-	return os.WriteFile(f.Into, []byte(changed), 0o644) //nolint:gosec // a document for everybody
+	return os.WriteFile(file, []byte(changed), 0o644) //nolint:gosec // a document for everybody
+}
+
+// othersCPU returns the most CPUs that other processes used in any of the tests.
+func othersCPU(tests report.Measured) (most float64) {
+	for _, runs := range tests {
+		for _, o := range runs {
+			most = max(most, o.Values["others.cpu"])
+		}
+	}
+	return most
 }

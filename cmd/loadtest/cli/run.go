@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/cmd/internal/display"
 	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/run"
@@ -225,7 +226,7 @@ func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*run.Ru
 		})
 	}
 	file, ok := out.(*os.File)
-	if o.Plain || !ok || !terminal(file) || !terminal(os.Stdin) {
+	if o.Plain || !ok || !display.IsTerminal(file) || !display.IsTerminal(os.Stdin) {
 		p.config.Progress = view.Lines(out)
 	} else {
 		title := fmt.Sprintf("Rollcall load test  %s  seed %d  %s", p.config.Scenario.Name, p.config.People.Seed, p.config.Targets[0].URL)
@@ -243,8 +244,3 @@ func (o *Options) play(ctx context.Context, out io.Writer, p *prepared) (*run.Ru
 
 // errInterrupted is the cause when the user stops a test.
 var errInterrupted = errors.New("interrupted")
-
-func terminal(f *os.File) bool {
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
-}

@@ -75,7 +75,7 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 	var text strings.Builder
 	text.WriteString(s.method(measured) + tables)
 	noteInvalid(&text, measured, nil)
-	return s.write(out, text.String())
+	return writePart(out, s.Into, "sizing", text.String())
 }
 
 func costName(kind string, nodes int) string { return fmt.Sprintf("%s-%d", kind, nodes) }
@@ -155,28 +155,6 @@ func median(tests []*report.Outcome, metric string) float64 {
 
 // method returns the sentence about the machine and the method that precedes the tables.
 func (s *sizingFlags) method(measured report.Measured) string {
-	others := 0.0
-	for _, tests := range measured {
-		for _, o := range tests {
-			others = max(others, o.Values["others.cpu"])
-		}
-	}
 	return fmt.Sprintf("%s, shared by nodes and load. Runs of each test, for the medians: %d. Other processes took at most %.2f CPUs.\n\n",
-		target.Describe(), s.Runs, others)
-}
-
-func (s *sizingFlags) write(out io.Writer, tables string) error {
-	if s.Into == "" {
-		_, err := io.WriteString(out, "\n"+tables)
-		return err
-	}
-	text, err := os.ReadFile(s.Into)
-	if err != nil {
-		return err
-	}
-	changed, err := report.ReplacePart(string(text), "sizing", tables)
-	if err != nil {
-		return fmt.Errorf("%s: %w", s.Into, err)
-	}
-	return os.WriteFile(s.Into, []byte(changed), 0o644) //nolint:gosec // a document for everybody
+		target.Describe(), s.Runs, othersCPU(measured))
 }

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/cmd/node/internal/display"
+	"rollcall/cmd/internal/display"
 	"rollcall/cmd/serve"
 )
 
@@ -26,6 +26,7 @@ type Client struct {
 	Credential `embed:""`
 }
 
+// Limits of a request whose response is not streamed.
 const (
 	Timeout     = 10 * time.Second
 	MaxResponse = 8 << 20
@@ -100,6 +101,7 @@ func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) 
 	return nil, errors.Join(StatusError(o.Admin, path, res.StatusCode, text), err, res.Body.Close())
 }
 
+// DoJSON is like Do but decodes the response into answer.
 func (o *Client) DoJSON(ctx context.Context, method, path string, answer any) error {
 	body, err := o.Do(ctx, method, path)
 	if err != nil {

@@ -114,6 +114,7 @@ func TrimLines(s string) string {
 // Line formats a line and writes it through Plain.
 func Line(w io.Writer, format string, args ...any) { Row(w, fmt.Sprintf(format, args...)) }
 
+// Quantity formats a count with its noun, in the plural unless n is 1.
 func Quantity(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -155,6 +156,7 @@ func Size(n int64) string {
 	return fmt.Sprintf("%.1f %s", v, units[i])
 }
 
+// IsTerminal reports whether f is a character device, such as a terminal.
 func IsTerminal(f *os.File) bool {
 	st, err := f.Stat()
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
@@ -192,6 +194,7 @@ const (
 	progressInLog    = 5 * time.Second
 )
 
+// NewProgress returns a Progress for a task that begins now.
 func NewProgress(out io.Writer) *Progress {
 	f, ok := out.(*os.File)
 	now := time.Now()
