@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/load/internal/rounding"
 	"rollcall/load/scenario"
 )
 
@@ -82,7 +83,7 @@ func (f Figure) value(v float64) string {
 	if f.Time {
 		return duration(v * float64(time.Second))
 	}
-	return value(f.Metric, v)
+	return rounding.Format(f.Metric+" "+f.Goal, v, value)
 }
 
 // goal returns the text of the figure's goal, followed by ", missed" if v misses it.

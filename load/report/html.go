@@ -19,9 +19,9 @@ var pageText string
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"duration": duration, "size": size, "growth": growth, "seconds": func(s float64) string { return fmt.Sprintf("%.1f s", s) },
-	"next": func(i int) int { return i + 1 }, "value": value, "show": show,
-	"clock":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") },
-	"metric": func(objective string) string { name, _, _ := strings.Cut(objective, " "); return name },
+	"next": func(i int) int { return i + 1 }, "show": show,
+	"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") },
+	"measured": Verdict.measured,
 }).Parse(pageText))
 
 // value formats a metric's value with its unit.

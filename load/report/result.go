@@ -2,9 +2,9 @@ package report
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
+	"rollcall/load/internal/rounding"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 )
@@ -43,8 +43,7 @@ func (v Verdict) measured() string {
 	if !v.Measured {
 		return "not measured"
 	}
-	metric, _, _ := strings.Cut(v.Objective, " ")
-	return value(metric, v.Value)
+	return rounding.Format(v.Objective, v.Value, value)
 }
 
 // Bottleneck names the resource that limited a test, with the evidence.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -36,5 +37,24 @@ func TestTableRefusesUnlikeTests(t *testing.T) {
 	t.Parallel()
 	if err := Table(&strings.Builder{}, []*Outcome{tested("steady", 1, 2e6), tested("steady", 2, 2e6)}); err == nil {
 		t.Error("two seeds make one row")
+	}
+}
+
+func TestNarrowMissesAreShownWithEnoughDigits(t *testing.T) {
+	t.Parallel()
+	o := &Outcome{
+		Values:   map[string]float64{"delivered.rate": 39_996},
+		Verdicts: []Verdict{{Objective: "ready.worst_share >= 0.70", Value: 0.6951, Measured: true}},
+	}
+	var page, junit, figures strings.Builder
+	if err := errors.Join(o.WriteHTML(&page), o.WriteJUnit(&junit), WriteFigures(&figures, Measured{"fanout": {o}}, nil)); err != nil {
+		t.Fatal(err)
+	}
+	for want, text := range map[string]string{
+		"<td>0.695</td>": page.String(), "does not hold: 0.695": junit.String(), "(0.695)": o.Missed()[0], "| 39.996 k/s |": figures.String(),
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in %.300s", want, text)
+		}
 	}
 }

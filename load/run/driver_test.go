@@ -1,10 +1,13 @@
 package run
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/scenario"
 )
@@ -31,4 +34,25 @@ func TestConcurrentLoginsAreLimited(t *testing.T) {
 	if err != nil || o.Values["connected"] != 20 || o.Values["lost"] != 0 {
 		t.Errorf("%g connected, %g lost, %v", o.Values["connected"], o.Values["lost"], err)
 	}
+}
+
+func TestLoginTimeoutListsTheErrorCodes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := scenario.Default()
+		r := &Run{
+			cfg: Config{Scenario: &s}, clients: []client{{stage: backingOff}},
+			recorder: measure.NewRecorder(time.Now()), ledger: measure.NewLedger(1, time.Now()),
+		}
+		for _, want := range []string{"errors: none", "errors: timeout (1)"} {
+			if err := r.gathered(t.Context()); !errors.Is(err, ErrConnect) || !strings.HasSuffix(err.Error(), want) {
+				t.Errorf("got %v, want it to end with %q", err, want)
+			}
+			r.recorder.Deny(measure.FailedConnects, "timeout")
+		}
+		r.recorder.Deny(measure.FailedConnects, "overloaded")
+		if err, want := r.gathered(t.Context()), "errors: overloaded (1), timeout (2)"; !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("got %v, want it to end with %q", err, want)
+		}
+	})
 }

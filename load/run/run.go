@@ -1,12 +1,16 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -310,11 +314,20 @@ func (r *Run) gathered(ctx context.Context) error {
 		}
 		calm = 0
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: %d of %d devices are still not there %s after the last login, %d publishes are not answered, answers were %v",
-				ErrConnect, absent, len(r.clients), most, len(r.ledger.Unanswered()), r.recorder.Codes())
+			return fmt.Errorf("%w: %d of %d devices are still not ready %s after the last login, %d publishes are unanswered; errors: %s",
+				ErrConnect, absent, len(r.clients), most, len(r.ledger.Unanswered()), listCodes(r.recorder.Codes()))
 		}
 	}
 	return nil
+}
+
+// listCodes formats counts by error code, such as "overloaded (1), timeout (2)".
+func listCodes(codes map[string]int64) string {
+	var all []string
+	for _, code := range slices.Sorted(maps.Keys(codes)) {
+		all = append(all, fmt.Sprintf("%s (%d)", code, codes[code]))
+	}
+	return cmp.Or(strings.Join(all, ", "), "none")
 }
 
 // settle waits until every publish is answered and every watch has the latest state, for at most the scenario's settle

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"rollcall/load/internal/rounding"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 )
@@ -130,6 +131,5 @@ func measured(v report.Verdict) string {
 	if !v.Measured {
 		return "not measured"
 	}
-	metric, _, _ := strings.Cut(v.Objective, " ")
-	return Value(metric, v.Value)
+	return rounding.Format(v.Objective, v.Value, Value)
 }

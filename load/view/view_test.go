@@ -123,3 +123,12 @@ func TestLineCoversTheTimeSinceThePreviousOne(t *testing.T) {
 		t.Error(b.String())
 	}
 }
+
+func TestVerdictShowsANarrowMissWithEnoughDigits(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	Verdict(&b, &report.Outcome{Verdicts: []report.Verdict{{Objective: "ready.worst_share >= 0.70", Value: 0.6951, Measured: true}}})
+	if !strings.Contains(b.String(), " 0.695\n") {
+		t.Errorf("no 0.695 in\n%s", &b)
+	}
+}
