@@ -24,9 +24,9 @@ import (
 
 // Access holds the flags with which a client command finds a node and authenticates.
 type Access struct {
-	Server []string `default:"http://127.0.0.1:8080" placeholder:"URL" help:"URL of the node; more are further nodes of its cluster, for when it is gone."`
-	User   string   `help:"Demo user to be, on a node in development mode: alice, bob, carol or dave. With an application's token: the user to publish for."`
-	Token  string   `env:"ROLLCALL_TOKEN" help:"Access token; without one --user gets it from a node in development mode."`
+	Server []string `default:"http://127.0.0.1:8080" placeholder:"URL" help:"URL of the node. Repeat it to name other nodes of its cluster as fallbacks."`
+	User   string   `help:"Demo user to act as, on a node in development mode: alice, bob, carol or dave. With an application's token: the user to publish for."`
+	Token  string   `env:"ROLLCALL_TOKEN" help:"Access token. Without one, --user fetches a token from a node in development mode."`
 
 	named map[string]string // user IDs by typed name; see lookUp
 }
@@ -40,7 +40,7 @@ func (a *Access) config() (client.Config, error) {
 	case a.User != "":
 		p, ok := demo(a.User)
 		if !ok {
-			return cfg, fmt.Errorf("--user %s is no demo user, which are alice, bob, carol and dave; somebody else needs a --token", a.User)
+			return cfg, fmt.Errorf("--user %s is not a demo user (alice, bob, carol or dave); other users need a --token", a.User)
 		}
 		cfg.Token = (&tokens{servers: a.Server, login: p.Login}).fetch
 	default:
@@ -141,7 +141,7 @@ func (a *Access) lookUp(ctx context.Context, users ...string) (map[string]string
 		case status == http.StatusBadRequest, status == http.StatusUnauthorized: // the issuer does not use names, or the token is invalid
 			return ids, nil
 		case len(found) != len(names):
-			return nil, fmt.Errorf("%s does not tell the ids of %q (status %d): give their GUIDs, or a token that may read presence", server, names, status)
+			return nil, fmt.Errorf("%s did not return the ids of %q (status %d): give their GUIDs, or a token that may read presence", server, names, status)
 		default:
 			for i, name := range names {
 				ids[name] = found[i].User

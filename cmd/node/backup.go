@@ -25,9 +25,9 @@ import (
 
 // Backup holds the flags of the backup command.
 type Backup struct {
-	Admin   []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's administration (--admin-listen). Repeat it for every node of a cluster: the file then has a part of each."`
+	Admin   []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's admin API (--admin-listen). Repeat it for every node of a cluster: the file then holds one part per node."`
 	All     bool     `help:"Fail unless every live member that keeps users is among --admin."`
-	Data    string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
+	Data    string   `placeholder:"DIR" help:"Data directory of a stopped node, instead of --admin."`
 	Cluster string   `help:"With --data: name of the cluster, to be noted in the backup."`
 	Output  string   `short:"o" required:"" placeholder:"FILE" help:"File to write, which must not exist; - is the standard output."`
 
@@ -77,11 +77,11 @@ func (b *Backup) create(stdout io.Writer) (*output, error) {
 		return &output{Writer: bufio.NewWriterSize(stdout, outputBuffer)}, nil
 	}
 	if _, err := os.Lstat(b.Output); err == nil {
-		return nil, fmt.Errorf("-o %s: there is such a file, name another one", b.Output)
+		return nil, fmt.Errorf("-o %s: the file exists, name another one", b.Output)
 	}
 	f, err := os.OpenFile(b.Output+partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("%s%s is there, of a backup under way or one that was cut off: remove it, or name another file with -o", b.Output, partial)
+		return nil, fmt.Errorf("%s%s exists, from a backup that is running or was interrupted: remove it, or name another file with -o", b.Output, partial)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("-o: %w", err)
@@ -186,7 +186,7 @@ func findNodes(ctx context.Context, admins []string, token adminapi.Credential) 
 			return nil, errors.Join(fmt.Errorf("%s did not answer with a cluster: is it a node of this version?", admin), err)
 		}
 		if s.report.Cluster != sources[0].report.Cluster {
-			return nil, fmt.Errorf("%s is of cluster %q, %s of %q: one backup is of one cluster",
+			return nil, fmt.Errorf("%s is of cluster %q, %s of %q: all nodes of a backup must be in one cluster",
 				admins[0], display.Plain(sources[0].report.Cluster), admin, display.Plain(s.report.Cluster))
 		}
 		for j := range i {
@@ -235,7 +235,7 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *displ
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s did not send its part whole: %w", s.Admin, err)
+		return fmt.Errorf("%s sent an incomplete part: %w", s.Admin, err)
 	}
 	c := r.Count()
 	from := cmp.Or(display.Plain(nameIn(&s.report, s.report.Self)), s.Admin)
@@ -247,8 +247,8 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *displ
 // Restore holds the flags of the restore command.
 type Restore struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
-	Cluster string   `help:"Cluster that the backups must be of. Default: any, but all of them of one."`
-	JSON    bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	Cluster string   `help:"Cluster that the backups must come from. Default: any, but the same for all."`
+	JSON    bool     `name:"json" help:"Print the result as JSON, one value per line."`
 	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
 }
 

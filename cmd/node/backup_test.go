@@ -171,15 +171,15 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 		args []string
 		says string
 	}{
-		"no node":               {[]string{"backup", "--admin=http://127.0.0.1:1", "-o", out}, "--admin-listen is the address to give"},
-		"no URL":                {[]string{"backup", "--admin=n1", "-o", out}, "--admin must be as"},
-		"half an answer":        {[]string{"backup", "--admin=" + half.URL, "-o", out}, "did not send its part whole"},
+		"no node":               {[]string{"backup", "--admin=http://127.0.0.1:1", "-o", out}, "give the address of its --admin-listen"},
+		"no URL":                {[]string{"backup", "--admin=n1", "-o", out}, "--admin must be a URL"},
+		"half an answer":        {[]string{"backup", "--admin=" + half.URL, "-o", out}, "sent an incomplete part"},
 		"no directory":          {[]string{"backup", "--data=" + dir + "/none", "-o", out}, "name another directory"},
 		"an empty directory":    {[]string{"backup", "--data=" + empty, "-o", out}, "it is empty"},
 		"all of a directory":    {[]string{"backup", "--data=" + empty, "--all", "-o", out}, "--all is for running nodes"},
 		"no cluster":            {[]string{"backup", "--data=" + empty, "--cluster=A B", "-o", out}, "--cluster"},
 		"no such place":         {[]string{"backup", "--data=" + empty, "-o", dir + "/none/out"}, "no such file"},
-		"check of no node":      {[]string{"check", "--admin=http://127.0.0.1:1"}, "--admin-listen is the address to give"},
+		"check of no node":      {[]string{"check", "--admin=http://127.0.0.1:1"}, "give the address of its --admin-listen"},
 		"check of nothing":      {[]string{"check", "--data=" + empty}, "it is empty"},
 		"restore of no backup":  {[]string{"restore", "--data=" + out, notes}, "no Rollcall backup"},
 		"restore of no file":    {[]string{"restore", "--data=" + out, dir + "/none"}, "no such file"},

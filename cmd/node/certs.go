@@ -15,8 +15,8 @@ import (
 
 // Certs holds the flags of the certs command.
 type Certs struct {
-	Dir     string        `default:"./secrets" help:"Directory of the authority; each node's secrets are made in one of its own below it."`
-	Cluster string        `default:"rollcall" help:"Name of the cluster, as nodes are given it."`
+	Dir     string        `default:"./secrets" help:"Directory of the certificate authority. Each node's secrets go into a subdirectory."`
+	Cluster string        `default:"rollcall" help:"Name of the cluster, as in the nodes' --cluster."`
 	Valid   time.Duration `default:"8760h" help:"How long the nodes' certificates are valid."`
 	Nodes   []string      `arg:"" name:"node" help:"Name of a node, with hosts and addresses if other programs shall check them: n1=10.0.0.1,n1.example.com"`
 }

@@ -24,10 +24,10 @@ import (
 
 // Check holds the flags of the check command.
 type Check struct {
-	Admin []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's administration (--admin-listen). Repeat it for every node of a cluster: what they have is then compared."`
+	Admin []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's admin API (--admin-listen). Repeat it for every node of a cluster: their data is then compared."`
 	Quick bool     `help:"With --admin: compare digests only, do not have the nodes read their stores."`
-	Data  string   `placeholder:"DIR" help:"Instead: the data directory of a node that is stopped."`
-	JSON  bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	Data  string   `placeholder:"DIR" help:"Data directory of a stopped node, instead of --admin."`
+	JSON  bool     `name:"json" help:"Print the result as JSON, one value per line."`
 
 	adminapi.Credential `embed:""`
 
@@ -152,7 +152,7 @@ func (s *source) check(ctx context.Context, m *display.Progress) (report persist
 		}
 		m.Update("%s: %d users read, %s", s.label(), l.Users, m.Elapsed())
 	}
-	return report, errors.Join(fmt.Errorf("%s went silent before its check was over", s.Admin), lines.Err())
+	return report, errors.Join(fmt.Errorf("%s stopped responding before its check finished", s.Admin), lines.Err())
 }
 
 // Comparison is the result of comparing the shard digests of several nodes. A shard is listed as different or unknown

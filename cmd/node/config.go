@@ -27,8 +27,8 @@ const packageFile = "/etc/rollcall/rollcall.yaml"
 
 // Config groups the config subcommands.
 type Config struct {
-	Check ConfigCheck `cmd:"" help:"Say what is wrong with the file, the environment and the flags, without starting a node."`
-	Show  ConfigShow  `cmd:"" help:"Print each setting with its source: of a node started like this, or with --admin of a running one."`
+	Check ConfigCheck `cmd:"" help:"Check the file, the environment and the flags for errors, without starting a node."`
+	Show  ConfigShow  `cmd:"" help:"Print each setting with its source, for these flags or, with --admin, for a running node."`
 }
 
 // NodeSettings holds the same settings as the serve command, for the config subcommands.
@@ -83,7 +83,7 @@ func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 
 // ConfigShow holds the flags of the config show command.
 type ConfigShow struct {
-	Admin        string `placeholder:"URL" help:"Ask the running node with this administration, as http://127.0.0.1:8081."`
+	Admin        string `placeholder:"URL" help:"Ask the running node with this admin URL, such as http://127.0.0.1:8081."`
 	NodeSettings `embed:""`
 }
 
@@ -194,7 +194,7 @@ func namesAny(line string, flags []string) bool {
 // Reload holds the flags of the reload command.
 type Reload struct {
 	adminapi.Client `embed:""`
-	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 // Run makes the node reload its settings, and prints which were applied and which need a restart.

@@ -14,17 +14,17 @@ import (
 
 // Connections holds the flags of the connections command.
 type Connections struct {
-	User        *string `arg:"" optional:"" help:"Only this user's: a GUID, or the name in the user's tokens."`
+	User        *string `arg:"" optional:"" help:"Only this user's connections: a GUID, or the name in the user's tokens."`
 	Inquiry     `embed:""`
 	ID          *string `name:"id" help:"Only the connection with this id."`
-	Application *string `placeholder:"ID" help:"Only those with tokens of this application."`
+	Application *string `placeholder:"ID" help:"Only connections with a token of this application."`
 	Device      *string `help:"Only this endpoint id, or Desktop, Web or Mobile."`
 	Address     *string `help:"Only from this address or network, as 10.0.0.0/8."`
 	Client      *string `placeholder:"TEXT" help:"Only clients with this in their name and version."`
 	Kind        *string `help:"Only websocket, events or feed."`
-	MinAge      *string `placeholder:"DURATION" help:"Only those open for at least so long, as 2h."`
-	MaxAge      *string `placeholder:"DURATION" help:"Only those open for at most so long."`
-	MinQueue    *string `placeholder:"N" help:"Only those with at least so many states not acknowledged."`
+	MinAge      *string `placeholder:"DURATION" help:"Only connections open for at least this long, such as 2h."`
+	MaxAge      *string `placeholder:"DURATION" help:"Only connections open for at most this long."`
+	MinQueue    *string `placeholder:"N" help:"Only connections with at least this many unacknowledged states."`
 	Limit       *string `short:"n" placeholder:"N" help:"Rows to show, up to 1000. Default: 100."`
 }
 

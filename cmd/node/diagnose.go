@@ -28,7 +28,7 @@ import (
 
 // Diagnose holds the flags of the diagnose command.
 type Diagnose struct {
-	Admin               []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a node's administration, which asks the others. Repeat it for nodes that may be down or cut off."`
+	Admin               []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a node's admin API; that node asks the others. Repeat it for nodes that may be down or cut off."`
 	adminapi.Credential `embed:""`
 	Output              string        `short:"o" placeholder:"FILE" help:"The archive, or - for the standard output. Default: rollcall-diagnose-TIME.tar.gz."`
 	CPU                 time.Duration `name:"cpu" default:"5s" help:"Length of the CPU profiles, up to 30s; 0: none."`

@@ -19,7 +19,7 @@ import (
 // Drain holds the flags of the drain command.
 type Drain struct {
 	adminapi.Client `embed:""`
-	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 // Run drains the node and prints its progress. It fails if the drain times out with shards or clients left.
@@ -54,7 +54,7 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	case last.Error != "":
 		return fmt.Errorf("%s: %s", d.Admin, display.Plain(last.Error))
 	case !last.Done:
-		return errors.Join(fmt.Errorf("%s went silent before the drain was over, which goes on there unless it has ended", d.Admin), lines.Err())
+		return errors.Join(fmt.Errorf("%s went silent before the drain was over; if the node is still running, the drain continues", d.Admin), lines.Err())
 	}
 	return nil
 }

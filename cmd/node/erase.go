@@ -21,7 +21,7 @@ type Erase struct {
 	adminapi.Client `embed:""`
 	Users           []string `arg:"" name:"user" help:"GUID or name of a user."`
 	Tenant          string   `help:"GUID or name of the users' tenant, where the node has several."`
-	JSON            bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool     `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 // Run erases the users. It fails for a user who has no stored data, since the name may be mistyped.

@@ -24,13 +24,13 @@ import (
 // Explain holds the flags of the explain command.
 type Explain struct {
 	adminapi.Client `embed:""`
-	User            string   `arg:"" optional:"" help:"GUID or name of the user. With a user's own token: nothing."`
+	User            string   `arg:"" optional:"" help:"GUID or name of the user. Omit it to ask about the token's own user."`
 	Tenant          string   `help:"GUID or name of the user's tenant, where the node has several."`
-	Viewer          string   `placeholder:"USER" help:"Also say what this user sees, and why."`
+	Viewer          string   `placeholder:"USER" help:"Also explain what this user sees."`
 	At              string   `placeholder:"TIME" help:"A past moment, in this machine's time zone: 10:02, 'yesterday 5pm', '10m ago', 2026-03-01T10:02:00Z."`
 	If              []string `sep:"none" placeholder:"CHANGE" help:"Suppose a change without making it: 'policy awayAfter=20m', 'without calendar', blocked, unblocked. May be repeated."`
 	All             bool     `help:"The whole timeline, not only the changes nearest to the moment."`
-	JSON            bool     `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool     `name:"json" help:"Print the result as JSON, one value per line."`
 	Server          string   `placeholder:"URL" help:"Ask at a node's public address, as a user or a tenant's administrator, and not at --admin."`
 	Token           string   `help:"Access token for --server. Default: ROLLCALL_TOKEN."`
 }
@@ -56,7 +56,7 @@ func (e *Explain) run(ctx context.Context, out io.Writer, now time.Time) error {
 	}
 	var r explain.Report
 	if err := json.Unmarshal(body, &r); err != nil || r.Summary == "" {
-		return errors.Join(errors.New("the answer is no explanation: is that a node of this version?"), err)
+		return errors.Join(errors.New("the response is not an explanation: is that a node of this version?"), err)
 	}
 	if e.JSON {
 		return display.JSON(out, json.RawMessage(body))

@@ -19,7 +19,7 @@ import (
 type Inquiry struct {
 	adminapi.Client `embed:""`
 	Tenant          *string `help:"The tenant's GUID or name. Needed with a user where there are several."`
-	JSON            bool    `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool    `name:"json" help:"Print the result as JSON, one value per line."`
 
 	out io.Writer // nil means standard output
 }

@@ -22,38 +22,38 @@ type commands struct {
 	Version serve.VersionFlag `help:"Print the version and exit."`
 
 	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what the program does without a command."`
-	Token Token       `cmd:"" help:"Print an access token from a node in development mode; token explain says why a node accepts or refuses one."`
+	Token Token       `cmd:"" help:"Print an access token from a node in development mode; token explain shows why a node accepts or refuses one."`
 
-	Explain Explain `cmd:"" help:"Say why a user is shown as they are, now or at a past moment."`
-	Erase   Erase   `cmd:"" help:"Delete what is stored of users, with their history, on all nodes."`
+	Explain Explain `cmd:"" help:"Explain a user's presence, now or at a past time."`
+	Erase   Erase   `cmd:"" help:"Delete users' stored data and history on all nodes."`
 
 	Publish Publish `cmd:"" help:"Publish a user's state or note."`
-	Watch   Watch   `cmd:"" help:"Watch users: a live table, or lines where the output is no terminal."`
+	Watch   Watch   `cmd:"" help:"Watch users in a live table, or as lines if the output is not a terminal."`
 
-	Ready   Ready   `cmd:"" help:"Say whether a node serves; if not, say why and fail."`
+	Ready   Ready   `cmd:"" help:"Check that a node is ready; if not, print the reason and fail."`
 	Members Members `cmd:"" help:"Show the members of a cluster, as one of them sees it."`
 	Shards  Shards  `cmd:"" help:"Show which member has how many shards, and what is being handed over."`
-	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and end it."`
+	Drain   Drain   `cmd:"" help:"Hand a node's users and clients over to the others and stop it."`
 	Forget  Forget  `cmd:"" help:"Drop a member that will not come back from every node's list."`
 
 	Top         Top         `cmd:"" help:"Show the busiest users, tenants, applications and addresses of the last minutes."`
 	Diagnose    Diagnose    `cmd:"" help:"Write an archive of all nodes' state for a bug report, without people's data."`
-	Delivery    Delivery    `cmd:"" help:"Say which devices have acknowledged a user's change, which lag, and which are not told."`
-	Devices     Devices     `cmd:"" help:"Say what a user's devices were last told, and what waits for them."`
+	Delivery    Delivery    `cmd:"" help:"Show which devices have acknowledged a user's change, which lag, and which do not receive it."`
+	Devices     Devices     `cmd:"" help:"Show the states last sent to a user's devices, and those still queued."`
 	Connections Connections `cmd:"" help:"List the connections of all nodes."`
 	Disconnect  Disconnect  `cmd:"" help:"Close one connection, or those of a user or an application."`
 	Revoke      Revoke      `cmd:"" help:"Refuse a user's or an application's tokens on all nodes; list or lift such revocations."`
 
 	Config Config `cmd:"" help:"Check or show a node's settings."`
-	Reload Reload `cmd:"" help:"Have a node read its configuration again, as SIGHUP does, and say what needs a restart."`
+	Reload Reload `cmd:"" help:"Make a node reload its configuration, as SIGHUP does, and list the changes that need a restart."`
 
-	Backup  Backup  `cmd:"" help:"Write what a node has, or every node of a cluster, into a file."`
+	Backup  Backup  `cmd:"" help:"Back up a node, or every node of a cluster, to a file."`
 	Restore Restore `cmd:"" help:"Make a new data directory from backups."`
-	Check   Check   `cmd:"" help:"Verify a store, or what running nodes have, and say what is wrong."`
+	Check   Check   `cmd:"" help:"Verify a data directory or the stores of running nodes."`
 
-	Certs Certs `cmd:"" help:"Make an authority for a cluster without one, and a node's certificates and gossip key."`
+	Certs Certs `cmd:"" help:"Create nodes' certificates and gossip keys, and a certificate authority if there is none."`
 
-	Loadtest   struct{}   `cmd:"" help:"Load a node or a cluster with people who look real, and say what they saw."` // see runUnparsed
+	Loadtest   struct{}   `cmd:"" help:"Load-test a node or a cluster with simulated users."` // see runUnparsed
 	Completion Completion `cmd:"" help:"Print a shell's completion for rollcall."`
 	Man        Man        `cmd:"" hidden:"" help:"Print the man page."`
 }

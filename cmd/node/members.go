@@ -182,8 +182,8 @@ func warnings(r *gateway.ClusterReport) string {
 // ClusterView holds the flags shared by the commands that show the cluster.
 type ClusterView struct {
 	adminapi.Client `embed:""`
-	JSON            bool `name:"json" help:"Print the result as JSON, one value a line."`
-	Watch           bool `help:"Again every second: redrawn in a terminal, elsewhere lines when they change."`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
+	Watch           bool `help:"Refresh every second. Outside a terminal, print only when something changes."`
 
 	every time.Duration // refresh interval for Watch; 0 means one second
 }
@@ -251,7 +251,7 @@ func (e *ClusterView) render(ctx context.Context, query string, draw drawing, no
 // Shards holds the flags of the shards command.
 type Shards struct {
 	ClusterView `embed:""`
-	Of          string `placeholder:"USER" help:"Say which members hold a user: a GUID, or the name in the user's tokens."`
+	Of          string `placeholder:"USER" help:"Show which members hold a user: a GUID, or the name in the user's tokens."`
 	Tenant      string `help:"With --of: GUID or name of the user's tenant, where the node has several."`
 }
 
@@ -330,7 +330,7 @@ func drawHolders(b *strings.Builder, r *gateway.ClusterReport) {
 type Forget struct {
 	adminapi.Client `embed:""`
 	Member          string `arg:"" help:"Name or id of a member that is dead or has left."`
-	JSON            bool   `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON            bool   `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 // Run removes the member from every node's list. It fails if a live member could not be reached.

@@ -157,7 +157,7 @@ func TestResponsesFromOtherServersAreRejected(t *testing.T) {
 	}
 	for _, admin := range []string{"", "127.0.0.1:8081", "ftp://x", "http://"} {
 		m := Members{ClusterView{Client: adminapi.Client{Admin: admin}}}
-		if err := m.run(t.Context(), t.Output()); err == nil || !strings.Contains(err.Error(), "--admin must be as") {
+		if err := m.run(t.Context(), t.Output()); err == nil || !strings.Contains(err.Error(), "--admin must be a URL") {
 			t.Errorf("--admin %q: %v", admin, err)
 		}
 	}

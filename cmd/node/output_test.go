@@ -240,7 +240,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	// These commands produce a running node, a file, a token or a script, so they have no --json.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
-		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value a line." })
+		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value per line." })
 		tested := slices.ContainsFunc(lines, func(args []string) bool { return args[0] == command.Name }) || slices.Contains(elsewhere, command.Name)
 		if has != tested || has == slices.Contains(without, command.Name) {
 			t.Errorf("%s: has --json %t, tested %t", command.Name, has, tested)

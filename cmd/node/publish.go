@@ -23,14 +23,14 @@ import (
 type Publish struct {
 	Access       `embed:""`
 	Availability string `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
-	Activity     string `help:"Detail, as InACall; may be left out where the availability has a plain one."`
+	Activity     string `help:"Activity, such as InACall. Optional if the availability has a default activity."`
 	Note         string `help:"Status note, up to 280 characters. An empty one clears the note."`
 	Pinned       bool   `help:"Show the note to those who write to the user."`
 	Duration     string `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note."`
-	Source       string `enum:"auto,client,app,preferred,note" default:"auto" help:"Who says so: client (while this runs), app, preferred (shows while signed in somewhere), note. auto: what shows the state for the duration by itself."`
+	Source       string `enum:"auto,client,app,preferred,note" default:"auto" help:"Source of the state: client (while this runs), app, preferred (shows while signed in somewhere), note. auto: whichever sources show the state without a sign-in."`
 	Key          string `default:"node-publish" help:"Session id of an app source."`
-	Clear        bool   `help:"Take back what the source said; auto: the state, with --note the note, with --note and --availability both."`
-	JSON         bool   `name:"json" help:"Print the result as JSON, one value a line."`
+	Clear        bool   `help:"Clear the source. With auto: clear the state; with --note the note; with --note and --availability both."`
+	JSON         bool   `name:"json" help:"Print the result as JSON, one value per line."`
 
 	emptyNote bool // --note was given without a text
 }

@@ -18,9 +18,9 @@ import (
 
 // Ready holds the flags of the ready command, a health check for the container image, which has no other programs.
 type Ready struct {
-	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's admin API (--admin-listen)."`
 	Wait  time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
-	JSON  bool          `name:"json" help:"Print the result as JSON, one value a line."`
+	JSON  bool          `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 const readyEvery = 250 * time.Millisecond
@@ -51,7 +51,7 @@ func (r *Ready) ask(ctx context.Context) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(r.Admin, "/")+"/readyz", nil)
 	if err != nil {
-		return fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", r.Admin)
+		return fmt.Errorf("--admin must be a URL such as http://127.0.0.1:8081, not %q", r.Admin)
 	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {

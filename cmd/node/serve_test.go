@@ -139,7 +139,7 @@ func TestTokenErrors(t *testing.T) {
 	}{
 		"nobody listens": {Token{Server: "http://127.0.0.1:1", User: "alice"}, "no node answers"},
 		"nobody known":   {Token{Server: m.URL, User: "mallory"}, "not in the demo directory"},
-		"not a node":     {Token{Server: m.URL + "/v1", User: "alice"}, "no node in development mode"},
+		"not a node":     {Token{Server: m.URL + "/v1", User: "alice"}, "not a node in development mode"},
 	} {
 		if _, err := tt.token.fetch(t.Context()); err == nil || !strings.Contains(err.Error(), tt.says) {
 			t.Errorf("%s: %v", name, err)

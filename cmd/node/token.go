@@ -23,12 +23,12 @@ import (
 
 // Token holds the flags of the token command.
 type Token struct {
-	Action          string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and say what the node at --admin makes of it."`
+	Action          string `arg:"" optional:"" name:"explain" help:"With this word: read a token from standard input and explain why the node at --admin accepts or refuses it."`
 	adminapi.Client `embed:""`
 
 	Server string `default:"http://127.0.0.1:8080" help:"URL of a node in development mode."`
 	User   string `help:"Demo user: alice, bob, carol or dave." xor:"who"`
-	App    bool   `help:"Instead of a user the demo application, with all its permissions." xor:"who"`
+	App    bool   `help:"Get the demo application's token, with all permissions, instead of a user's." xor:"who"`
 	Tenant string `help:"With --app: the tenant, by default that of alice."`
 }
 
@@ -102,7 +102,7 @@ func devToken(ctx context.Context, server string, form url.Values) (token string
 		Reason  string `json:"error_description"`
 	}
 	if json.Unmarshal(body, &answer) != nil || res.StatusCode == http.StatusNotFound {
-		return "", 0, fmt.Errorf("%s gives no tokens: it is no node in development mode", server)
+		return "", 0, fmt.Errorf("%s gives no tokens: it is not a node in development mode", server)
 	}
 	if answer.Token == "" {
 		return "", 0, errors.New(answer.Reason)

@@ -188,7 +188,7 @@ func TestCommandErrorsSuggestAFix(t *testing.T) {
 		want string
 	}{
 		"nobody":         {Publish{Access: Access{Server: []string{m.URL}}, Availability: "Busy"}, "--user alice"},
-		"unknown user":   {Publish{Access: Access{Server: []string{m.URL}, User: "zoe"}, Availability: "Busy"}, "alice, bob, carol and dave"},
+		"unknown user":   {Publish{Access: Access{Server: []string{m.URL}, User: "zoe"}, Availability: "Busy"}, "alice, bob, carol or dave"},
 		"no node":        {Publish{Access: Access{Server: []string{"http://127.0.0.1:1"}, User: "alice"}, Availability: "Busy"}, "start one with"},
 		"forged token":   {Publish{Access: Access{Server: []string{m.URL}, Token: "x"}, Availability: "Busy"}, "node token --server"},
 		"nothing":        {Publish{Access: here}, "--availability Busy"},

@@ -22,11 +22,11 @@ import (
 type Top struct {
 	adminapi.Client `embed:""`
 	Kind            string `arg:"" optional:"" default:"all" enum:"all,users,tenants,applications,addresses" help:"users, tenants, applications or addresses. Default: all."`
-	By              string `placeholder:"MEASURE" help:"publishes, deliveries, refusals, bytes, fanout or watchers. Default: the leaders by each."`
-	Minutes         int    `default:"5" help:"Whole minutes to count beside the present one, up to 15."`
-	Limit           int    `short:"n" help:"Leaders by a measure, up to 100. Default: 3, with --by 10."`
-	JSON            bool   `name:"json" help:"Print the result as JSON, one value a line."`
-	Watch           bool   `help:"Again every two seconds."`
+	By              string `placeholder:"MEASURE" help:"publishes, deliveries, refusals, bytes, fanout or watchers. Default: the top rows for each."`
+	Minutes         int    `default:"5" help:"Whole minutes to count in addition to the current one, up to 15."`
+	Limit           int    `short:"n" help:"Rows for each measure, up to 100. Default: 3, with --by 10."`
+	JSON            bool   `name:"json" help:"Print the result as JSON, one value per line."`
+	Watch           bool   `help:"Refresh every two seconds."`
 }
 
 // Run shows the busiest callers of the cluster.

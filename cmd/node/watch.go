@@ -21,10 +21,10 @@ import (
 // Watch holds the flags of the watch command.
 type Watch struct {
 	Access    `embed:""`
-	Plain     bool     `help:"Lines instead of a table, as when the output is no terminal."`
+	Plain     bool     `help:"Print lines instead of a table, as when the output is not a terminal."`
 	JSON      bool     `name:"json" help:"Speak the JSON subprotocol instead of protobuf. For JSON output see --json-lines."`
-	JSONLines bool     `name:"json-lines" help:"Print the result as JSON, one value a line."`
-	Users     []string `arg:"" help:"Whom to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
+	JSONLines bool     `name:"json-lines" help:"Print the result as JSON, one value per line."`
+	Users     []string `arg:"" help:"Users to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
 }
 
 // Run prints the users' presence changes until it is interrupted.

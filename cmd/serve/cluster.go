@@ -22,17 +22,17 @@ import (
 // --peer-listen and --join it is alone.
 type ClusterFlags struct {
 	GossipListen string        `placeholder:"HOST:PORT" help:"Address of the cluster's membership, UDP and TCP. This, --peer-listen or --join makes the node part of a cluster."`
-	PeerListen   string        `placeholder:"HOST:PORT" help:"Address of the traffic between nodes. Default: a free port beside --gossip-listen."`
+	PeerListen   string        `placeholder:"HOST:PORT" help:"Address of the traffic between nodes. Default: a free port on the host of --gossip-listen."`
 	Join         []string      `placeholder:"SEED" help:"Gossip address of a node of the cluster, as 10.0.0.1:7946, dns:nodes.example.com:7946, or file:PATH with one a line. May be repeated."`
 	Cluster      string        `default:"rollcall" help:"Name of the cluster; nodes of another are refused."`
 	Roles        []string      `default:"gateway,presence" help:"What the node does: gateway serves clients, presence keeps users."`
 	Zone         string        `help:"Where the node is, as a rack or a data centre; copies of a user go to different zones."`
 	Secrets      string        `placeholder:"DIR" help:"Certificates and gossip keys, as the command certs makes them. Without them a cluster keeps to loopback addresses."`
-	Expect       int           `help:"Members, this one included, below which the node is not ready, as 2 of 3; with all of them one dead node makes every other unready. Default: no such bound."`
+	Expect       int           `help:"Minimum number of members, including this one, for the node to be ready, such as 2 of 3. If it is all of them, one dead node makes every other unready. Default: no minimum."`
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
-	DrainDelay   time.Duration `help:"How long the node goes on serving, with /readyz saying no, before it hands anything over: the time that a load balancer needs to notice, as 5s."`
+	DrainDelay   time.Duration `help:"How long the node keeps serving, with /readyz failing, before it drains. Set it to the time that a load balancer needs to notice, such as 5s."`
 
-	GossipAdvertise string `placeholder:"HOST[:PORT]" help:"Address at which other nodes reach --gossip-listen, where NAT or a published port makes it another one."`
+	GossipAdvertise string `placeholder:"HOST[:PORT]" help:"Address at which other nodes reach --gossip-listen, if NAT or port publishing changes it."`
 	PeerAdvertise   string `placeholder:"HOST[:PORT]" help:"The same for --peer-listen. Default: the host of --gossip-advertise."`
 }
 
@@ -148,10 +148,10 @@ func checkAddress(flag, address string, leastPort int) error {
 		if kind, listens := strings.CutSuffix(flag, "-listen"); listens {
 			cure += ", here or with " + kind + "-advertise"
 		}
-		return fmt.Errorf("%s %q is no address that other nodes can reach: %s", flag, address, cure)
+		return fmt.Errorf("%s %q is not an address that other nodes can reach: %s", flag, address, cure)
 	}
 	if strings.ContainsAny(host, "/ \t\n") {
-		return fmt.Errorf("%s %q: %q is no host", flag, address, host)
+		return fmt.Errorf("%s %q: %q is not a host", flag, address, host)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func localHost(ctx context.Context, seeds []string) (string, error) {
 		}
 		failed = errors.Join(failed, err)
 	}
-	return "", fmt.Errorf("no seed shows which address of this machine others reach: give --gossip-listen (%w)", failed)
+	return "", fmt.Errorf("cannot determine this machine's cluster address from the seeds: give --gossip-listen (%w)", failed)
 }
 
 // seedAddress returns a host:port for the seed. For a file of seeds, that is its first entry.
@@ -271,7 +271,7 @@ func (f *ClusterFlags) advertise(c *gateway.ClusterConfig) (err error) {
 		return err
 	}
 	if peer != "" && strings.HasSuffix(c.Peer, ":0") {
-		return errors.New("--peer-listen needs a port of its own, as 0.0.0.0:7947, with --gossip-advertise or --peer-advertise: nobody can forward one that changes")
+		return errors.New("--peer-listen needs a port of its own, as 0.0.0.0:7947, with --gossip-advertise or --peer-advertise: a port that changes cannot be forwarded")
 	}
 	return nil
 }

@@ -24,29 +24,29 @@ import (
 type Flags struct {
 	ConfigFile     string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
 	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
-	AdminTokenFile string `placeholder:"FILE" help:"Tokens, one a line, of which callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and health need none."`
+	AdminTokenFile string `placeholder:"FILE" help:"File of admin tokens, one per line. Callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and health need none."`
 
 	Listen        string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
 	AdminListen   string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
 	Data          string   `default:"./data" help:"Directory of the store."`
 	Dev           bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer and without settings for tokens or proxies."`
-	Issuer        []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are believed."`
+	Issuer        []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are accepted."`
 	Audience      string   `kong:"-"` // added to Audiences; for programs that fill in Flags themselves
 	PublicURL     string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
 	Origin        []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
-	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may be told of changes by HTTP calls though its addresses are not public. Repeatable."`
+	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may receive webhook calls even though its addresses are not public. Repeatable."`
 	MaxSockets    int      `default:"15000" help:"Sockets and event streams in total."`
 	PerAddress    int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
 	Handshakes    int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
 	TLSCert       string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
 	TLSKey        string   `type:"existingfile" help:"Private key in PEM."`
-	DevKey        string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: beside the data directory, one for all of a cluster there."`
+	DevKey        string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: a file next to the data directory, shared by a cluster's nodes there."`
 	Log           string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
-	Fsync         bool     `default:"true" negatable:"" help:"Force every group of commits to the disk before it is answered. Without, they survive a crash of the process, not of the machine."`
-	Ack           string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer where fewer are there."`
-	MinCopies     int      `default:"1" help:"Nodes, of those that hold a user, below which changes are refused (503 min_copies): 1 to 3."`
+	Fsync         bool     `default:"true" negatable:"" help:"Sync every group of commits to disk before answering. Without it, commits survive a crash of the process, not of the machine."`
+	Ack           string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer if fewer nodes are available."`
+	MinCopies     int      `default:"1" help:"Minimum number of a user's replicas that must be available, or changes are refused (503 min_copies): 1 to 3."`
 	ResetData     bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
-	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The refusal of such a change has the code."`
+	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`
@@ -169,7 +169,7 @@ func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
 
 // ProxyFlags describes the reverse proxies in front of the node.
 type ProxyFlags struct {
-	TrustedProxy  []string `name:"trusted-proxy" placeholder:"CIDR" help:"Address or network of a reverse proxy whose X-Forwarded-For and Forwarded are believed. Repeatable."`
+	TrustedProxy  []string `name:"trusted-proxy" placeholder:"CIDR" help:"Address or network of a reverse proxy whose X-Forwarded-For and Forwarded headers are trusted. Repeatable."`
 	ProxyProtocol bool     `name:"proxy-protocol" help:"Read the PROXY protocol, version 1 or 2, on connections of trusted proxies."`
 }
 

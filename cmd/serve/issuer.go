@@ -26,7 +26,7 @@ type IssuerFlags struct {
 	UserPermissions []string `name:"user-permissions" sep:"none" placeholder:"[ISSUER=]PERMISSIONS" help:"Permissions of everybody who can sign in at an issuer, whatever scopes the token has. ID tokens are then accepted too."`
 	Grant           []string `sep:"none" placeholder:"[ISSUER=]RULE" help:"Permissions of the users or applications with a group, a role or another claim, as 'Presence.Read.All Presence.ReadWrite if groups=staff'. Repeatable."`
 	ServiceAccount  []string `name:"service-account" sep:"none" placeholder:"[ISSUER=]CLAIM=VALUE" help:"Tokens with this claim are an application's, and no other tokens of the issuer are. 'none' for an issuer without applications. Repeatable."`
-	ScopePrefix     []string `name:"scope-prefix" placeholder:"[ISSUER=]PREFIX" help:"Text that an issuer's scopes have before the names of the permissions, as rollcall/."`
+	ScopePrefix     []string `name:"scope-prefix" placeholder:"[ISSUER=]PREFIX" help:"Prefix of the permission names in an issuer's scopes, such as rollcall/."`
 	AudienceClaim   []string `name:"audience-claim" placeholder:"[ISSUER=]CLAIM" help:"Claim that must hold an --audience. Default: aud."`
 	IssuerAlias     []string `name:"issuer-alias" placeholder:"[ISSUER=]NAME" help:"Another value of iss in an issuer's tokens. Repeatable."`
 }

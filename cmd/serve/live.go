@@ -146,7 +146,7 @@ func (m *Main) reread() {
 	l.fileError = ""
 	if err := errors.Join(errCert, errTokens); err != nil {
 		if l.fileError = err.Error(); l.fileError != before {
-			m.log.Error("a changed file is not used, what it had before stays", "error", err)
+			m.log.Error("a changed file could not be loaded; keeping its previous contents", "error", err)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (s *Flags) mode() (dev bool, err error) {
 	case !dev && len(s.Issuer) == 0:
 		return dev, fmt.Errorf("an --issuer is needed with --listen %s: without one the node cannot tell who calls", s.Listen)
 	case !dev && len(s.audiences()) == 0:
-		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be believed")
+		return dev, errors.New("--audience is needed with --issuer: tokens for other services must not be accepted")
 	}
 	if sign := s.signOfProduction(); s.devByDefault() && sign != "" {
 		return false, fmt.Errorf("an --issuer is needed because %s: without one the node gives tokens to everybody, which only --dev allows here", sign)

@@ -26,7 +26,7 @@ func (m *Main) Reload(ctx context.Context) (gateway.ReloadReport, error) {
 	r, err := m.reload(ctx)
 	m.live.refused.Store(err != nil)
 	if err != nil {
-		m.log.Error("the configuration was not reloaded, and stays as it was", "error", err)
+		m.log.Error("the configuration was not reloaded; keeping the previous one", "error", err)
 		return r, err
 	}
 	m.log.Info("the configuration was reloaded", "applied", r.Applied)
@@ -39,7 +39,7 @@ func (m *Main) Reload(ctx context.Context) (gateway.ReloadReport, error) {
 func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	l := &m.live
 	if l.settings == nil {
-		return r, errors.New("the node's settings were filled by a program, and cannot be read again")
+		return r, errors.New("the node's settings were set by a program, so they cannot be reloaded")
 	}
 	next := load(l.input)
 	if err := next.Verify(ctx); err != nil {

@@ -78,7 +78,7 @@ func ReadAdminTokens(path string) (tokens []string, err error) {
 			continue
 		}
 		if len(line) < minAdminToken || len(line) > maxAdminToken || strings.ContainsFunc(line, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return nil, fmt.Errorf("--admin-token-file: line %d of %s is no token of %d to %d ASCII characters without spaces; %s",
+			return nil, fmt.Errorf("--admin-token-file: line %d of %s is not a token of %d to %d ASCII characters without spaces; %s",
 				i+1, path, minAdminToken, maxAdminToken, cure)
 		}
 		if mangled.Placeholder(line) {

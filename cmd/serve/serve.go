@@ -186,7 +186,7 @@ func (s *Flags) base(listening net.Addr) (string, error) {
 	}
 	u, err := url.Parse(s.PublicURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("--public-url must be as https://presence.example.com, not %q", s.PublicURL)
+		return "", fmt.Errorf("--public-url must be a URL such as https://presence.example.com, not %q", s.PublicURL)
 	}
 	return strings.TrimRight(s.PublicURL, "/"), nil
 }

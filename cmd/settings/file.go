@@ -164,7 +164,7 @@ func textsOf(f *kong.Flag, value *yaml.Node) (texts []string, err error) {
 	}
 	for _, item := range value.Content {
 		if item = resolved(item); item.Kind != yaml.ScalarNode {
-			return nil, fmt.Errorf("the item in line %d is no plain value: quote it", item.Line)
+			return nil, fmt.Errorf("the item in line %d is not a plain value: quote it", item.Line)
 		}
 		if !null(item) {
 			texts = append(texts, item.Value)

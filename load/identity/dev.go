@@ -103,7 +103,7 @@ func (d *Dev) ask(ctx context.Context, login string) (string, error) {
 		Token string `json:"access_token"`
 	}
 	if json.Unmarshal(text, &answer) != nil || answer.Token == "" {
-		return "", fmt.Errorf("%s gives no tokens: it is no node in development mode; "+
+		return "", fmt.Errorf("%s gives no tokens: it is not a node in development mode; "+
 			"start it with --issuer (see: loadtest issuer), or use --token-command", d.server)
 	}
 	return answer.Token, nil

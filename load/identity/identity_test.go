@@ -94,7 +94,7 @@ func TestInvalidKeyFilesAreRefused(t *testing.T) {
 	if _, err := LoadKey(filepath.Join(t.TempDir(), "none"), false); err == nil || !strings.Contains(err.Error(), "loadtest issuer makes one") {
 		t.Errorf("a missing key: %v", err)
 	}
-	if _, err := LoadKey("identity_test.go", false); err == nil || !strings.Contains(err.Error(), "no key") {
+	if _, err := LoadKey("identity_test.go", false); err == nil || !strings.Contains(err.Error(), "not a key") {
 		t.Errorf("this file as a key: %v", err)
 	}
 }
@@ -124,7 +124,7 @@ func TestDev(t *testing.T) {
 	if _, err := NewDev(t.Context(), s.URL, needs(5)); !errors.Is(err, ErrFew) || !strings.Contains(err.Error(), "--users 4") {
 		t.Errorf("five users: %v", err)
 	}
-	if _, err := NewDev(t.Context(), s.URL+"/v1", needs(1)); err == nil || !strings.Contains(err.Error(), "no node in development mode") {
+	if _, err := NewDev(t.Context(), s.URL+"/v1", needs(1)); err == nil || !strings.Contains(err.Error(), "not a node in development mode") {
 		t.Errorf("no development node: %v", err)
 	}
 }

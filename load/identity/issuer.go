@@ -74,7 +74,7 @@ func LoadKey(file string, create bool) (ed25519.PrivateKey, error) {
 	}
 	seed, err := base64.RawURLEncoding.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil || len(seed) != ed25519.SeedSize {
-		return nil, fmt.Errorf("issuer's key: %s is no key that loadtest issuer has made", file)
+		return nil, fmt.Errorf("issuer's key: %s is not a key made by loadtest issuer", file)
 	}
 	return ed25519.NewKeyFromSeed(seed), nil
 }

@@ -23,7 +23,7 @@ func ParsePart(text string) (Part, error) {
 	p.Number, _ = strconv.Atoi(strings.TrimSpace(number)) // 0 is refused below
 	p.Of, _ = strconv.Atoi(strings.TrimSpace(of))
 	if !p.Valid() {
-		return Part{}, fmt.Errorf("%q is no part as 2/5, the second of five; there are %d at most", text, MaxParts)
+		return Part{}, fmt.Errorf("%q is not a part such as 2/5, the second of five; there can be at most %d", text, MaxParts)
 	}
 	return p, nil
 }

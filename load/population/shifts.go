@@ -59,7 +59,7 @@ func checkShifts(shifts []Shift) (field string, err error) {
 	for i, s := range shifts {
 		switch field := fmt.Sprintf("shifts[%d].", i); {
 		case s.length() == 0 || s.length()+2*s.Spread >= fullDay:
-			return field + "end", errors.New("a shift, with its spread at both ends, is longer than nothing and shorter than a day")
+			return field + "end", errors.New("a shift, with its spread at both ends, must be longer than zero and shorter than a day")
 		case s.busyShare() >= 1:
 			return field + "calls", fmt.Errorf("calls and idle moments take %.0f minutes of an hour", 60*s.busyShare())
 		case s.Break > s.length()/2:

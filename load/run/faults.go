@@ -83,7 +83,7 @@ func (f *faults) sync(i int, since time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		f.marks[i].Error = "the node does not get what it is to hold: " + err.Error()
+		f.marks[i].Error = "the node did not recover its data: " + err.Error()
 		return
 	}
 	f.marks[i].Synced = time.Since(since).Seconds()

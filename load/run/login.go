@@ -40,7 +40,7 @@ func advice(err error, token string) string {
 	case c == "token_expired":
 		return "Get new tokens, and compare the clocks of this machine and the node."
 	case c == "token_invalid" || c == "closed_4401":
-		return "The node does not believe the token, which is " + identity.Describe(token) +
+		return "The node does not accept the token, which is " + identity.Describe(token) +
 			". Its --issuer and --audience must name these; with loadtest issuer, give the node's --audience here, and the issuer's key as --issuer-key."
 	case retryAfter(err) > 0 || retryable[c]:
 		return "The node has no room just now: try again, or raise its limits of connections."

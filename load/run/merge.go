@@ -63,7 +63,7 @@ func checkParts(parts []*report.Outcome) error {
 	for _, p := range parts {
 		switch {
 		case p.Part == nil || !p.Part.Valid():
-			return fmt.Errorf("the test of %s of %s is no part: it ran without --part, or is merged already", p.Scenario, p.Began.Format(time.DateTime))
+			return fmt.Errorf("the test of %s of %s is not a part: it ran without --part, or is merged already", p.Scenario, p.Began.Format(time.DateTime))
 		case !p.Part.StartAt.Equal(first.Part.StartAt):
 			return fmt.Errorf("parts %s and %s did not run together: --start-at was %s and %s",
 				first.Part, p.Part, first.Part.StartAt.Format(time.RFC3339), p.Part.StartAt.Format(time.RFC3339))

@@ -66,7 +66,7 @@ func TestMerge(t *testing.T) {
 		return x
 	}
 	for want, parts := range map[string][]*report.Outcome{
-		"part 2/2 is missing": {a}, "part 1/2 is there twice": {a, b, a}, "is no part": {o, a},
+		"part 2/2 is missing": {a}, "part 1/2 is there twice": {a, b, a}, "is not a part": {o, a},
 		"different tests":      {a, changed(func(x *report.Outcome) { x.Seed++ })},
 		"did not run together": {a, changed(func(x *report.Outcome) { x.Part.StartAt = time.Now() })},
 		"versions are damaged": {a, changed(func(x *report.Outcome) { x.Part.Seen = []byte{1} })},

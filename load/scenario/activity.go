@@ -95,7 +95,7 @@ func (p *parser) weekday(into *int) func(string, *yaml.Node) {
 		text = strings.TrimSpace(text)
 		day := slices.IndexFunc(weekdays, func(d string) bool { return strings.EqualFold(d, text) || strings.EqualFold(d[:3], text) })
 		if day < 0 {
-			p.fail(n.Line, path, "%s is no day as mon or Monday", strconv.Quote(cut(text)))
+			p.fail(n.Line, path, "%s is not a day such as mon or Monday", strconv.Quote(cut(text)))
 			return
 		}
 		*into = day

@@ -127,7 +127,7 @@ func TestActivitiesThatAreRefused(t *testing.T) {
 		shift + "zone: Europe/Berlin}]":            "want an offset",
 		shift + "share: 0.5}]":                     "add up to 0.5",
 		shift + "calls: 20}]":                      "103 minutes of an hour",
-		shift + "days: [funday]}]":                 "no day as mon",
+		shift + "days: [funday]}]":                 "not a day such as mon",
 		"kind: day, shifts: [{start: '08:00'}]":    "shifts[0].end: missing",
 		"shifts: [{start: '08:00', end: '24:00'}]": "need kind: day",
 		"phases: [{for: 1s, rate: 1, to: 900}]":    "2700 users are needed",

@@ -45,7 +45,7 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	if f := s.Disturb.Flicker; f.Share > 0 && f.Every == 0 {
 		say("flicker", "every is missing: how often a phone loses its network")
 	} else if f.Share > 0 && s.Population.Mobile == 0 {
-		say("flicker", "it is phones that flicker: set population.mobile")
+		say("flicker", "only phones flicker: set population.mobile")
 	}
 	for i, storm := range s.Disturb.Storms {
 		if storm.At >= s.Duration {

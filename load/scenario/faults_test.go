@@ -55,7 +55,7 @@ func TestBadFaults(t *testing.T) {
 		"- {at: 23s, kind: restart, node: 1}":          "f.yaml:8: faults[3].at: node 1 is still being dealt with by faults[2]",
 		"- {at: 40s, kind: kill, node: 1, how: badly}": "f.yaml:8: faults[3].how: unknown field",
 		"- kill":                 "f.yaml:8: faults[3]: ",
-		"- {at: now, node: [1]}": `f.yaml:8: faults[3].at: "now" is no time`,
+		"- {at: now, node: [1]}": `f.yaml:8: faults[3].at: "now" is not a time`,
 	} {
 		_, err := Parse("f.yaml", []byte(shaken+"  "+last+"\n"))
 		var all Errors
@@ -67,8 +67,8 @@ func TestBadFaults(t *testing.T) {
 		"target: {nodes: 0}":                            "f.yaml:2: target.nodes: 0, want 1 to 9",
 		"faults: {at: 1s}":                              "f.yaml:2: faults: a mapping, want a list",
 		"connect: {token: 5s}":                          "f.yaml:2: connect.token: 5s, want 1m0s",
-		"objectives: [server.memory.growth <= 2]":       `f.yaml:2: objectives[0]: "2" is no growth as 2%/h`,
-		"objectives: [server.memory.growth <= many%/h]": `f.yaml:2: objectives[0]: "many%/h" is no growth`,
+		"objectives: [server.memory.growth <= 2]":       `f.yaml:2: objectives[0]: "2" is not a growth rate such as 2%/h`,
+		"objectives: [server.memory.growth <= many%/h]": `f.yaml:2: objectives[0]: "many%/h" is not a growth rate`,
 	} {
 		_, err := Parse("f.yaml", []byte("name: a\n"+text+"\n"))
 		if err == nil || !strings.HasPrefix(err.Error(), want) {

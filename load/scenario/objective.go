@@ -114,7 +114,7 @@ func (p *parser) objective(s *Scenario, path string, n *yaml.Node) {
 func ParseObjective(text string) (Objective, error) {
 	parts := strings.Fields(text)
 	if len(parts) != 3 {
-		return Objective{}, fmt.Errorf("%s is not as `received.p99 <= 100ms`", strconv.Quote(cut(text)))
+		return Objective{}, fmt.Errorf("%s is not of the form `received.p99 <= 100ms`", strconv.Quote(cut(text)))
 	}
 	o := Objective{Text: strings.Join(parts, " "), Metric: parts[0], Op: parts[1]}
 	unit, ok := units[o.Metric]
@@ -137,7 +137,7 @@ func parseLimit(unit Unit, text string) (float64, error) {
 	case Time:
 		d, err := parse.Duration(text)
 		if err != nil {
-			return 0, fmt.Errorf("%s is no time as 500us, 100ms or 2s", strconv.Quote(cut(text)))
+			return 0, fmt.Errorf("%s is not a time such as 500us, 100ms or 2s", strconv.Quote(cut(text)))
 		}
 		return float64(d), nil
 	case Bytes:
@@ -146,13 +146,13 @@ func parseLimit(unit Unit, text string) (float64, error) {
 		digits, ok := strings.CutSuffix(text, "%/h")
 		v, err := strconv.ParseFloat(digits, 64)
 		if err != nil || !ok || !(v >= 0 && v < 1e9) {
-			return 0, fmt.Errorf("%s is no growth as 2%%/h", strconv.Quote(cut(text)))
+			return 0, fmt.Errorf("%s is not a growth rate such as 2%%/h", strconv.Quote(cut(text)))
 		}
 		return v, nil
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(v >= 0 && v < 1e18) {
-		return 0, fmt.Errorf("%s is no number from 0", strconv.Quote(cut(text)))
+		return 0, fmt.Errorf("%s is not a number from 0", strconv.Quote(cut(text)))
 	}
 	return v, nil
 }
@@ -162,7 +162,7 @@ func parseBytes(text string) (float64, error) {
 	v, err := strconv.ParseFloat(digits, 64)
 	factor, ok := map[string]float64{"": 1, "B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}[text[len(digits):]]
 	if err != nil || !ok || !(v >= 0 && v < 1e9) {
-		return 0, fmt.Errorf("%s is no size as 800MiB or 2GiB", strconv.Quote(cut(text)))
+		return 0, fmt.Errorf("%s is not a size such as 800MiB or 2GiB", strconv.Quote(cut(text)))
 	}
 	return v * factor, nil
 }

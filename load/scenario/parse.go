@@ -137,7 +137,7 @@ func (p *parser) mapping(path string, n *yaml.Node, known fields) {
 		read, ok := known[key.Value]
 		switch {
 		case key.Kind != yaml.ScalarNode || key.Tag == "!!merge":
-			p.fail(key.Line, path, "%s is no name of a field", kind(key))
+			p.fail(key.Line, path, "%s is not a field name", kind(key))
 		case !ok:
 			p.fail(key.Line, at, "unknown field%s", suggest(key.Value, known))
 		case seen[key.Value] > 0:

@@ -41,7 +41,7 @@ func (p *parser) integer(into *int, least, most int) func(string, *yaml.Node) {
 		v, err := strconv.Atoi(strings.ReplaceAll(text, "_", ""))
 		switch {
 		case err != nil:
-			p.fail(n.Line, path, "%s is no whole number", strconv.Quote(cut(text)))
+			p.fail(n.Line, path, "%s is not a whole number", strconv.Quote(cut(text)))
 		case v < least || v > most:
 			p.fail(n.Line, path, "%d, want %d to %d", v, least, most)
 		default:
@@ -58,7 +58,7 @@ func (p *parser) seed(into *uint64) func(string, *yaml.Node) {
 		}
 		v, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			p.fail(n.Line, path, "%s is no whole number from 0", strconv.Quote(cut(text)))
+			p.fail(n.Line, path, "%s is not a whole number from 0", strconv.Quote(cut(text)))
 			return
 		}
 		*into = v
@@ -74,7 +74,7 @@ func (p *parser) number(into *float64, least, most float64) func(string, *yaml.N
 		v, err := strconv.ParseFloat(text, 64)
 		switch {
 		case err != nil || math.IsNaN(v):
-			p.fail(n.Line, path, "%s is no number", strconv.Quote(cut(text)))
+			p.fail(n.Line, path, "%s is not a number", strconv.Quote(cut(text)))
 		case v < least || v > most:
 			p.fail(n.Line, path, "%g, want %g to %g", v, least, most)
 		default:
@@ -92,7 +92,7 @@ func (p *parser) duration(into *time.Duration, least, most time.Duration) func(s
 		v, err := parse.Duration(text)
 		switch {
 		case err != nil:
-			p.fail(n.Line, path, "%s is no time as 500ms, 10s or 2m", strconv.Quote(cut(text)))
+			p.fail(n.Line, path, "%s is not a time such as 500ms, 10s or 2m", strconv.Quote(cut(text)))
 		case v < least || v > most:
 			p.fail(n.Line, path, "%s, want %s to %s", v, least, most)
 		default:
@@ -175,7 +175,7 @@ func (p *parser) clock(into *time.Duration) func(string, *yaml.Node) {
 		}
 		t, err := time.Parse("15:04", text)
 		if err != nil {
-			p.fail(n.Line, path, `%s is no time of the day as "08:45"`, strconv.Quote(cut(text)))
+			p.fail(n.Line, path, `%s is not a time of day such as "08:45"`, strconv.Quote(cut(text)))
 			return
 		}
 		*into = time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute

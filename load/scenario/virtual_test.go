@@ -10,10 +10,10 @@ func TestInvalidVirtualFields(t *testing.T) {
 	for text, want := range map[string]string{
 		"name: a\npopulation:\n  virtual: 1.01":                "f.yaml:3: population.virtual: 1.01, want 0 to 1",
 		"name: a\npopulation:\n  virtual: -0.1":                "f.yaml:3: population.virtual: -0.1, want 0 to 1",
-		"name: a\npopulation:\n  virtual: 95%":                 `f.yaml:3: population.virtual: "95%" is no number`,
-		"name: a\npopulation:\n  virtual: .nan":                `f.yaml:3: population.virtual: ".nan" is no number`,
-		"name: a\npopulation:\n  virtual: .inf":                `f.yaml:3: population.virtual: ".inf" is no number`,
-		"name: a\npopulation:\n  virtual: true":                `f.yaml:3: population.virtual: "true" is no number`,
+		"name: a\npopulation:\n  virtual: 95%":                 `f.yaml:3: population.virtual: "95%" is not a number`,
+		"name: a\npopulation:\n  virtual: .nan":                `f.yaml:3: population.virtual: ".nan" is not a number`,
+		"name: a\npopulation:\n  virtual: .inf":                `f.yaml:3: population.virtual: ".inf" is not a number`,
+		"name: a\npopulation:\n  virtual: true":                `f.yaml:3: population.virtual: "true" is not a number`,
 		"name: a\npopulation:\n  virtual: [1]":                 "f.yaml:3: population.virtual: a list, want a number",
 		"name: a\npopulation:\n  virtual:":                     "f.yaml:3: population.virtual: nothing, want a number",
 		"name: a\npopulation:\n  virtual: 0.5\n  virtual: 0.5": "f.yaml:4: population.virtual: set twice, first in line 3",
@@ -22,7 +22,7 @@ func TestInvalidVirtualFields(t *testing.T) {
 		"name: a\npopulation:\n  virtual: 1\n  stored: 1":      "f.yaml:4: population.stored: 1, want 2 to 2000000",
 		"name: a\npopulation:\n  virtual: 1\n  stored: 199":    "f.yaml:4: population.stored: 199 people altogether, and 200 of them come",
 		"name: a\npopulation:\n  stored: 20":                   "f.yaml:3: population.stored: 20 people altogether, and 200 of them come",
-		"name: a\npopulation:\n  stored: all":                  `f.yaml:3: population.stored: "all" is no whole number`,
+		"name: a\npopulation:\n  stored: all":                  `f.yaml:3: population.stored: "all" is not a whole number`,
 	} {
 		_, err := Parse("f.yaml", []byte(text))
 		if err == nil || !strings.Contains(err.Error(), want) {

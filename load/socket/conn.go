@@ -30,7 +30,7 @@ const (
 
 // Errors for a server that violates the protocol.
 var (
-	ErrFrame = errors.New("socket: the other side's bytes are no frame for a client")
+	ErrFrame = errors.New("socket: the server sent an invalid frame")
 	ErrLarge = errors.New("socket: a frame of more than 1 MiB")
 )
 

@@ -38,7 +38,7 @@ type Target struct {
 func ParseTarget(text string, secure *tls.Config) (Target, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return Target{}, fmt.Errorf("%q is no address of a node as http://127.0.0.1:8080", text)
+		return Target{}, fmt.Errorf("%q is not a node's URL such as http://127.0.0.1:8080", text)
 	}
 	t := Target{URL: strings.TrimRight(text, "/"), host: u.Host, addr: u.Host, prefix: strings.TrimRight(u.Path, "/")}
 	t.path = t.prefix + "/v1/stream"

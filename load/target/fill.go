@@ -34,7 +34,7 @@ func FreePolicy(tenant presence.TenantID, p Policy) presence.Policy {
 func (s *Stored) write(dir string, at time.Time, feed bool) error {
 	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
-		return fmt.Errorf("people to be stored beforehand: %w", err)
+		return fmt.Errorf("filling the store: %w", err)
 	}
 	var failed atomic.Pointer[error]
 	var waiting sync.WaitGroup
@@ -68,7 +68,7 @@ func (s *Stored) write(dir string, at time.Time, feed bool) error {
 		err = *first
 	}
 	if err != nil {
-		return fmt.Errorf("people to be stored beforehand: %w", err)
+		return fmt.Errorf("filling the store: %w", err)
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func (f *Fleet) settled(ctx context.Context) error {
 			return nil
 		}
 		if pause.For(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("the nodes are no cluster after %s: %w", readyTime, missing)
+			return fmt.Errorf("the nodes have not formed a cluster after %s: %w", readyTime, missing)
 		}
 	}
 }

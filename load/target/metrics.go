@@ -101,7 +101,7 @@ const collections = 3
 func scrape(ctx context.Context, admin string, into *Sample) error {
 	return get(ctx, strings.TrimRight(admin, "/")+"/metrics", func(r io.Reader) error {
 		if parseMetrics(io.LimitReader(r, mostMetrics), into) == 0 {
-			return fmt.Errorf("metrics: %s/metrics has none of a node's", admin)
+			return fmt.Errorf("metrics: %s/metrics has no Rollcall metrics", admin)
 		}
 		return nil
 	})

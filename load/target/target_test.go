@@ -87,7 +87,7 @@ func TestScrape(t *testing.T) {
 		}
 	}
 	text = "nothing 1\n"
-	if _, err := Scrape(t.Context(), []string{s.URL}); err == nil || !strings.Contains(err.Error(), "none of a node's") {
+	if _, err := Scrape(t.Context(), []string{s.URL}); err == nil || !strings.Contains(err.Error(), "no Rollcall metrics") {
 		t.Errorf("metrics of something else: %v", err)
 	}
 }

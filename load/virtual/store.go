@@ -32,7 +32,7 @@ func (g *Gateway) Store(ctx context.Context, from int, told func(done int)) erro
 		working.Go(func() {
 			for u := next.Add(1) - 1; u < int64(len(g.users)); u = next.Add(1) - 1 {
 				if err := g.store(ctx, g.users[u]); err != nil {
-					failed(fmt.Errorf("user %d of those who do not come could not be stored: %w", u, err))
+					failed(fmt.Errorf("storing absent user %d: %w", u, err))
 					return
 				}
 				done.Add(1)

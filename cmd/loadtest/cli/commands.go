@@ -15,21 +15,21 @@ import (
 
 // commands lists the load tester's commands for kong.
 type commands struct {
-	Smoke   Smoke       `cmd:"" help:"The scenario smoke: does it work at all? Ten seconds."`
-	Run     Run         `cmd:"" help:"Carry out a scenario."`
+	Smoke   Smoke       `cmd:"" help:"Run the ten-second smoke scenario, to see that everything works."`
+	Run     Run         `cmd:"" help:"Run a scenario."`
 	List    List        `cmd:"" help:"List the scenarios that come with the program."`
-	Show    Show        `cmd:"" help:"Print a scenario's file, to make one of your own from."`
+	Show    Show        `cmd:"" help:"Print a scenario's file, as a template for your own."`
 	Compare Compare     `cmd:"" help:"Compare two tests, or several runs of each."`
-	Merge   Merge       `cmd:"" help:"Make one report of the parts of a test."`
-	Clean   Clean       `cmd:"" help:"Remove what a test that was killed has left at nodes that run."`
+	Merge   Merge       `cmd:"" help:"Merge the parts of a test into one report."`
+	Clean   Clean       `cmd:"" help:"Remove the data that a killed test has left on running nodes."`
 	Table   Table       `cmd:"" help:"Print the medians of tests as a Markdown table."`
-	Figures Figures     `cmd:"" help:"Measure what this machine does: the table of docs/performance.md, in 12 minutes."`
-	Growth  Growth      `cmd:"" help:"Plot time and memory for a person, by connections and by stored people."`
+	Figures Figures     `cmd:"" help:"Measure the table of docs/performance.md on this machine. Takes 12 minutes."`
+	Growth  Growth      `cmd:"" help:"Plot CPU time and memory against the number of connections and of stored users."`
 	Sizing  sizingFlags `cmd:"" help:"Measure clusters of 1 to 9 nodes and fit the cost model of docs/sizing.md, in 12 minutes."`
-	Issuer  Issuer      `cmd:"" help:"Serve as the issuer of tokens that the nodes of a cluster under test believe."`
+	Issuer  Issuer      `cmd:"" help:"Run a token issuer for the nodes of a cluster under test."`
 
-	Floor Floor       `cmd:"" hidden:"" help:"Pass states on and do nothing else: what a test with --floor starts."`
-	Serve serve.Flags `cmd:"" hidden:"" help:"Be a node: what a test without --target starts."`
+	Floor Floor       `cmd:"" hidden:"" help:"Run the minimal fan-out server that --floor starts."`
+	Serve serve.Flags `cmd:"" hidden:"" help:"Run a node, as a test without --target does."`
 }
 
 // Exit codes other than 0.
@@ -65,7 +65,7 @@ func self() ([]string, error) {
 // Parser returns the parser of the load tester's command line. name is the program name shown in the help.
 func Parser(name string) *kong.Kong {
 	return kong.Must(&commands{}, kong.Name(name), kong.UsageOnError(), flagtypes.Option(),
-		kong.Description("Loads Rollcall with people who look real. Start with: "+name+" smoke"))
+		kong.Description("Load-tests Rollcall with simulated users. Start with: "+name+" smoke"))
 }
 
 // Main runs the command in os.Args. It returns on success and exits the process otherwise.

@@ -15,7 +15,7 @@ import (
 // Compare holds the flags of loadtest compare.
 type Compare struct {
 	Before    string `arg:"" help:"JSON of the earlier test; for several runs a directory, or a pattern in quotes."`
-	After     string `arg:"" help:"The same of the later test."`
+	After     string `arg:"" help:"The same for the later test."`
 	FailAbove string `placeholder:"20%" help:"End with status 1 when a figure is worse by more than this, and by more than noise."`
 }
 
@@ -43,7 +43,7 @@ func (c *Compare) gate(out io.Writer, a, b []*report.Outcome) error {
 	percent, err := strconv.ParseFloat(digits, 64)
 	switch {
 	case err != nil || !isPercent || !(percent >= 0):
-		return fmt.Errorf("--fail-above %q is no percentage as 20%%", c.FailAbove)
+		return fmt.Errorf("--fail-above %q is not a percentage such as 20%%", c.FailAbove)
 	case len(a) < gateRuns || len(b) < gateRuns:
 		return fmt.Errorf("--fail-above needs %d runs or more on each side, not %d and %d", gateRuns, len(a), len(b))
 	case slices.ContainsFunc(slices.Concat(a, b), func(o *report.Outcome) bool { return !o.Valid() || !o.SameLoad(a[0]) }):

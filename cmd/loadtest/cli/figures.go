@@ -18,12 +18,12 @@ import (
 
 // Figures holds the flags of loadtest figures.
 type Figures struct {
-	Scenarios []string `arg:"" optional:"" help:"Of the scenarios that are measured, only these. Default: all."`
+	Scenarios []string `arg:"" optional:"" help:"Measure only these scenarios. Default: all."`
 
 	Into     string        `placeholder:"FILE" help:"Markdown file whose part between the markers figures:begin and figures:end is rewritten. Default: print the table."`
-	Runs     int           `default:"3" help:"Tests of each kind, of which the table has the medians; long ones are carried out once."`
-	Scale    float64       `default:"1" help:"Another size of all tests, as 0.1 for a tenth of the people."`
-	Duration time.Duration `help:"Another length of all loads."`
+	Runs     int           `default:"3" help:"Runs of each test; the table shows their medians. Long tests run once."`
+	Scale    float64       `default:"1" help:"Scale all tests, such as 0.1 for a tenth of the users."`
+	Duration time.Duration `help:"Override the length of all loads."`
 }
 
 // figureTests lists the scenarios behind the performance table, in the order in which they run.
@@ -137,7 +137,6 @@ func noteInvalid(table *strings.Builder, nodes, floors report.Measured) {
 		fmt.Fprintf(table, "\nThe load tester was the bottleneck in runs of %s: on a machine of their own the nodes may do better.\n", strings.Join(names, ", "))
 	}
 }
-
 
 // writePart puts table between the markers of part in the Markdown file. If file is empty, it prints the table.
 func writePart(out io.Writer, file, part, table string) error {

@@ -22,8 +22,8 @@ type Hosting struct {
 	Join         []string `placeholder:"SEED" help:"Gossip address of a node of the cluster, as 10.0.0.1:7946. May be repeated. Default: asked of the first --admin."`
 	Cluster      string   `help:"Name of the cluster. Default: asked of the first --admin, else rollcall."`
 	Secrets      string   `type:"existingdir" placeholder:"DIR" help:"Certificates and gossip keys for the load gateway, as the certs command makes them. Needed beyond loopback addresses."`
-	GossipListen string   `placeholder:"HOST:PORT" help:"Where the cluster reaches the load gateway's membership. Default: a free port of the address that leads to --join."`
-	PeerListen   string   `placeholder:"HOST:PORT" help:"Where it reaches its data port. Default: a free port beside it."`
+	GossipListen string   `placeholder:"HOST:PORT" help:"Gossip address of the load gateway. Default: a free port of the address that leads to --join."`
+	PeerListen   string   `placeholder:"HOST:PORT" help:"Data port address of the load gateway. Default: a free port on the same host."`
 }
 
 // certificateLife is the validity of the certificates for nodes that the load tester starts.

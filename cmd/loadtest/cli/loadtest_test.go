@@ -196,7 +196,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		"smoke --users=-5":                      "at least 2 people",
 		"smoke --duration=-5s":                  "duration: -5s, want 1s to 24h",
 		"show nothing":                          "there are smoke",
-		"run smoke --target 127.0.0.1:1":        "no address of a node",
+		"run smoke --target 127.0.0.1:1":        "not a node's URL",
 		"run smoke --target http://127.0.0.1:1": "no node answers",
 		"run smoke --node /nonexistent":         "--node",
 		"compare loadtest_test.go main.go":      "not the JSON of a load test",

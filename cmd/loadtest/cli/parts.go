@@ -58,7 +58,7 @@ func parseStart(text string, now time.Time) (time.Time, error) {
 	if t, err := (parse.Reference{Now: now, Zone: now.Location()}).Time(text); err == nil {
 		return t, nil
 	}
-	return time.Time{}, fmt.Errorf("--start-at %q is no time as 14:30 or %s", text, now.UTC().Format(time.RFC3339))
+	return time.Time{}, fmt.Errorf("--start-at %q is not a time such as 14:30 or %s", text, now.UTC().Format(time.RFC3339))
 }
 
 // Merge holds the flags of loadtest merge.

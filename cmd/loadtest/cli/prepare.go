@@ -21,13 +21,13 @@ import (
 type Own struct {
 	Node    string `type:"existingfile" help:"Another build of the node's program. Default: the node that is in this program."`
 	Data    string `help:"Directory for its data and its log, kept afterwards. Default: a temporary one, removed."`
-	NoFsync bool   `name:"no-fsync" help:"It does not force commits to the disk."`
-	Floor   bool   `help:"Instead of a node: a program that passes states on and does nothing else, to compare a node with."`
+	NoFsync bool   `name:"no-fsync" help:"Start the node with --no-fsync."`
+	Floor   bool   `help:"Test a minimal fan-out server instead of a node, as a baseline."`
 }
 
 // Remote holds the flags for testing nodes that are already running.
 type Remote struct {
-	Target       []string `placeholder:"URL" help:"Public address of a node; more are further nodes of its cluster, used in turn."`
+	Target       []string `placeholder:"URL" help:"Public URL of a node. Repeat it for more nodes of the cluster, which are used in turn."`
 	Admin        []string `placeholder:"URL" help:"Address of a node's admin listener, for its CPU and memory. One for each target, to compare with others."`
 	TokenCommand string   `name:"token-command" placeholder:"CMD" help:"Shell command that reads 'tenant user' lines and prints an access token for each."`
 	TokenFile    string   `placeholder:"FILE" help:"File with an access token a line, one for each person."`
@@ -35,7 +35,7 @@ type Remote struct {
 	Clients      string   `and:"clients" placeholder:"FILE" help:"With --token-url: file with a line for each person, 'id secret' or 'id secret account password'."`
 	Scope        []string `help:"With --token-url: scopes to ask for."`
 	Audience     string   `help:"With --issuer or --token-url: the nodes' --audience. Default with --issuer: api://rollcall-loadtest."`
-	Issuer       string   `placeholder:"URL" help:"URL of a loadtest issuer, whose tokens the nodes believe."`
+	Issuer       string   `placeholder:"URL" help:"URL of a loadtest issuer, whose tokens the nodes accept."`
 	IssuerKey    string   `name:"issuer-key" default:"loadtest.key" help:"With --issuer: its key."`
 }
 
@@ -117,7 +117,7 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 	program := []string{o.Node}
 	if o.Node == "" {
 		if program, err = self(); err != nil {
-			return fmt.Errorf("this program cannot find itself, name a built node with --node: %w", err)
+			return fmt.Errorf("cannot find this program's executable, name a built node with --node: %w", err)
 		}
 	}
 	key, err := identity.NewKey()

@@ -232,7 +232,7 @@ func TestStartTimes(t *testing.T) {
 		}
 	}
 	for args, want := range map[string]string{
-		"--start-at soon": "is no time", "--start-at 2020-01-01T00:00Z": "too early", "--part 6/5": "is no part", "--part 1/2": "needs --target",
+		"--start-at soon": "is not a time", "--start-at 2020-01-01T00:00Z": "too early", "--part 6/5": "is not a part", "--part 1/2": "needs --target",
 	} {
 		if _, err := loadtest(t, strings.Fields("smoke "+args)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)

@@ -31,7 +31,7 @@ func (s *Smoke) Run(ctx context.Context, out io.Writer) error {
 
 // Run holds the flags of loadtest run.
 type Run struct {
-	Scenario string `arg:"" help:"Name of a scenario, as list has it, or a YAML file."`
+	Scenario string `arg:"" help:"Name of a scenario, as printed by list, or a YAML file."`
 	Options  `embed:""`
 }
 
@@ -42,12 +42,12 @@ func (r *Run) Run(ctx context.Context, out io.Writer) error {
 
 // Options holds the flags shared by smoke and run.
 type Options struct {
-	Seed     *uint64       `help:"Another seed than the scenario's: other people, other moments."`
-	Users    int           `help:"Another number of people; rates, hot users' watchers and publishes in flight change in proportion."`
-	Scale    float64       `help:"Another size of the test, as 0.1 for a tenth of the people; otherwise as --users."`
-	Duration time.Duration `help:"Another length of the load."`
-	Plain    bool          `help:"Lines instead of a table, as when the output is no terminal."`
-	Force    bool          `help:"Begin although this machine has too little of something."`
+	Seed     *uint64       `help:"Override the scenario's seed, which gives different users and timing."`
+	Users    int           `help:"Override the number of users; rates, hot users' watchers and publishes in flight change in proportion."`
+	Scale    float64       `help:"Scale the test, such as 0.1 for a tenth of the users. An alternative to --users."`
+	Duration time.Duration `help:"Override the length of the load."`
+	Plain    bool          `help:"Print lines instead of a table, as when the output is not a terminal."`
+	Force    bool          `help:"Run even if this machine lacks memory, descriptors or ports."`
 	Sources  int           `help:"Source addresses, of 127.0.0.2 and following, where the targets are on loopback. Default: as many as are needed."`
 
 	Files  `embed:""`
@@ -149,7 +149,7 @@ func (o *Options) scenario(name string) (*scenario.Scenario, error) {
 	}
 	switch {
 	case o.Scale != 0 && o.Users > 0:
-		return nil, errors.New("--scale and --users are two ways to say the same: give one")
+		return nil, errors.New("--scale and --users both set the size: give one")
 	case o.Scale < 0 || o.Scale > 1000 || o.Scale != o.Scale:
 		return nil, fmt.Errorf("--scale %g: use a factor above 0, up to 1000", o.Scale)
 	case o.Scale > 0:

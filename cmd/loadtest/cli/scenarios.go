@@ -33,7 +33,7 @@ func (*List) Run(out io.Writer) error {
 
 // Show holds the flags of loadtest show.
 type Show struct {
-	Name string `arg:"" help:"Name of a scenario, as list has it."`
+	Name string `arg:"" help:"Name of a scenario, as printed by list."`
 }
 
 // Run prints the scenario's file.

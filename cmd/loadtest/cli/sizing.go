@@ -18,7 +18,7 @@ import (
 
 // sizingFlags holds the flags of loadtest sizing.
 type sizingFlags struct {
-	Runs    int    `default:"3" help:"Tests of each kind, of which the tables have the medians."`
+	Runs    int    `default:"3" help:"Runs of each test; the tables show their medians."`
 	Reports string `placeholder:"DIR" help:"Directory that keeps each test's scenario and report. A test whose report is there is not run again. Default: a temporary one."`
 	Into    string `placeholder:"FILE" help:"Markdown file whose part between the markers sizing:begin and sizing:end is rewritten. Default: print the tables."`
 }

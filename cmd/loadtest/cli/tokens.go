@@ -22,7 +22,7 @@ func (o *Options) identities(ctx context.Context, p *prepared) (identity.People,
 	}
 	switch {
 	case o.TokenFile != "" && o.TokenURL != "", o.TokenFile+o.TokenURL != "" && o.TokenCommand+o.Issuer != "":
-		return nil, errors.New("--issuer, --token-command, --token-file and --token-url are four ways to tokens: give one")
+		return nil, errors.New("--issuer, --token-command, --token-file and --token-url are four sources of tokens: give one")
 	case o.TokenCommand != "":
 		return p.lasting(identity.RunCommand(ctx, o.TokenCommand, needs))
 	case o.TokenFile != "":

@@ -22,7 +22,7 @@ import (
 
 // Client calls a node's admin API. Commands embed it to get the flags --admin and --admin-token-file.
 type Client struct {
-	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's administration (--admin-listen)."`
+	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's admin API (--admin-listen)."`
 	Credential `embed:""`
 }
 
@@ -62,7 +62,7 @@ func StatusError(admin, path string, status int, body []byte) error {
 
 // Credential locates the admin token. No flag takes the token itself, because other users can read command lines.
 type Credential struct {
-	AdminTokenFile string `env:"ROLLCALL_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File whose first token is sent to the administration. Default: the token in ROLLCALL_ADMIN_TOKEN, if any."`
+	AdminTokenFile string `env:"ROLLCALL_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File whose first token is sent to the admin API. Default: the token in ROLLCALL_ADMIN_TOKEN, if any."`
 }
 
 func (a Credential) token() (string, error) {
@@ -77,7 +77,7 @@ func (a Credential) token() (string, error) {
 func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
 	u, err := url.Parse(o.Admin)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("--admin must be as http://127.0.0.1:8081, not %q", o.Admin)
+		return nil, fmt.Errorf("--admin must be a URL such as http://127.0.0.1:8081, not %q", o.Admin)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(o.Admin, "/")+path, body)
 	if err != nil {
@@ -92,7 +92,7 @@ func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) 
 	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("no node answers at %s, its --admin-listen is the address to give (%w)", o.Admin, err)
+		return nil, fmt.Errorf("no node answers at %s; give the address of its --admin-listen (%w)", o.Admin, err)
 	}
 	if res.StatusCode == http.StatusOK {
 		return res.Body, nil
