@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The engine in memory, without history. Without usage_stats it would call its makers.
+// centrifugoConfig selects the in-memory engine without history, and turns off the reporting of usage statistics.
 const centrifugoConfig = `{
 	"http_server": {"address": "127.0.0.1", "port": %d}, "http_api": {"key": "compare"},
 	"client": {"token": {"hmac_secret_key": "compare"}}, "channel": {"without_namespace": {"allow_subscribe_for_client": true}},
@@ -30,13 +30,13 @@ func startCentrifugo(ctx context.Context, r *run) (*server, error) {
 // centrifuge is Centrifugo's client protocol in protobuf.
 type centrifuge struct{ webSocket }
 
-// Field numbers of its Command and Reply.
+// Field numbers of Centrifugo's Command and Reply messages.
 const (
 	commandID, commandConnect, commandSubscribe      = 1, 4, 5
 	replyID, replyPush, replyConnect, replySubscribe = 1, 4, 5, 6
 )
 
-// appendCommand adds one whose request has a text as its first field.
+// appendCommand appends a length-prefixed command whose request has text as its first field.
 func appendCommand(b []byte, id int, kind protowire.Number, text string) []byte {
 	request := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), text)
 	m := protowire.AppendVarint(protowire.AppendTag(nil, commandID, protowire.VarintType), uint64(id))

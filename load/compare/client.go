@@ -15,25 +15,26 @@ import (
 
 // protocol is the client's side of one connection.
 type protocol interface {
-	// open says the first words. The connection goes on to watch its users, and confirms each and its sign-in.
+	// open starts the login. The connection must then watch its users, and call confirm for the login and for each
+	// watch.
 	open(c *conn)
-	// next handles the message at the start of in and returns its size; 0: it is not complete.
+	// next handles the message at the start of in and returns its size, or 0 if the message is incomplete.
 	next(c *conn, in []byte) (int, error)
 	publish(c *conn, user int, payload []byte)
 }
 
-// client has all connections, on one thread.
+// client serves all connections from one thread.
 type client struct {
 	*ledger
-	ports  []int // of the nodes, which take connections in turn
+	ports  []int // the nodes' ports; connections go to them in turn
 	poll   int
-	conns  []*conn // by user; then those that only publish
+	conns  []*conn // indexed by user, followed by the connections that only publish
 	ready  int
 	timers *wheel.Wheel
-	now    time.Time // of the last read
+	now    time.Time // time of the last read
 	in     []byte
 	events []unix.EpollEvent
-	err    error // the first
+	err    error // the first error
 }
 
 type conn struct {
@@ -54,12 +55,12 @@ func newClient(l *ledger, ports []int) (*client, error) {
 
 func (c *client) close() {
 	for _, one := range c.conns {
-		_ = unix.Close(one.fd) // all was counted
+		_ = unix.Close(one.fd)
 	}
 	_ = unix.Close(c.poll)
 }
 
-// signIns is how many connections are opened at a time.
+// signIns is the maximum number of concurrent logins.
 const signIns = 64
 
 // connect opens n more connections and waits until each watches its users.
@@ -85,10 +86,10 @@ func (c *client) add(p protocol) {
 	one.flush()
 }
 
-// maxWait is how long a server may get nowhere.
+// maxWait is how long a server may make no progress before the run fails.
 const maxWait = 30 * time.Second
 
-// until serves the connections and calls step in between, until that reports true.
+// until serves the connections and calls step between polls, until step returns true.
 func (c *client) until(ctx context.Context, step func() bool) error {
 	progress, since := -1, time.Now()
 	for c.now = since; c.err == nil && ctx.Err() == nil && !step(); c.now = time.Now() {
@@ -99,7 +100,7 @@ func (c *client) until(ctx context.Context, step func() bool) error {
 				maxWait, c.ready, len(c.conns), c.inFlight)
 		}
 		c.timers.Advance(c.now)
-		n, _ := unix.EpollWait(c.poll, c.events, 0) // the next turn tries again
+		n, _ := unix.EpollWait(c.poll, c.events, 0) // on error, the next iteration polls again
 		for _, e := range c.events[:max(n, 0)] {
 			c.conns[e.Fd].read()
 		}

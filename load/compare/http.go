@@ -8,7 +8,7 @@ import (
 	"fmt"
 )
 
-// poster publishes by HTTP, without waiting for the answer before. It gives the parts of a request.
+// poster is a protocol that publishes by pipelined HTTP requests. The function returns the parts of one request.
 type poster func(user int, payload []byte) (path, header, body string)
 
 func (poster) open(c *conn) { c.confirm(1) }
@@ -21,7 +21,8 @@ func (p poster) publish(c *conn, user int, payload []byte) {
 
 func (poster) next(_ *conn, in []byte) (int, error) { return response(in, "200") }
 
-// response is the size of the HTTP response at the start of in; 0: it is not complete.
+// response returns the size of the HTTP response at the start of in, or 0 if it is incomplete. Any other status is an
+// error.
 func response(in []byte, status string) (int, error) {
 	head, body, found := bytes.Cut(in, []byte("\r\n\r\n"))
 	_, length, _ := bytes.Cut(head, []byte("Content-Length: "))
@@ -38,10 +39,10 @@ func response(in []byte, status string) (int, error) {
 
 // webSocket is as much of RFC 6455 as these servers need: whole binary messages and pings.
 type webSocket struct {
-	first []byte // message, until the handshake is over
+	first []byte // the message to send once the handshake is complete
 }
 
-// First bytes of frames.
+// The first byte of each type of frame.
 const wsBinary, wsPing, wsPong = 0x82, 0x89, 0x8a
 
 func (w *webSocket) upgrade(c *conn, path, subprotocol string, first []byte) {
@@ -50,7 +51,7 @@ func (w *webSocket) upgrade(c *conn, path, subprotocol string, first []byte) {
 		"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: %s\r\n\r\n", path, c.port, subprotocol)
 }
 
-// frame sends one below 64 KiB, under a mask of zeros.
+// frame queues a WebSocket frame of less than 64 KiB. Its mask is zero, so the body needs no masking.
 func (c *conn) frame(kind byte, body []byte) {
 	if len(body) < 126 {
 		c.out = append(c.out, kind, 0x80|byte(len(body)))

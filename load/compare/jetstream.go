@@ -83,7 +83,8 @@ func freeAddresses(n int) (addresses []string, err error) {
 	return addresses, nil
 }
 
-// bucketConfig is the stream that CreateKeyValue of nats.go asks for, given only a name and the number of replicas.
+// bucketConfig is the stream configuration that CreateKeyValue of nats.go sends when given only a name and the number
+// of replicas.
 const bucketConfig = `{"name":"` + bucketStream + `","subjects":["` + keyPrefix + `>"],"num_replicas":%d,"storage":"file",` +
 	`"retention":"limits","discard":"new","max_msgs_per_subject":1,"max_consumers":-1,"max_msgs":-1,"max_bytes":-1,"max_msg_size":-1,` +
 	`"duplicate_window":120000000000,"allow_rollup_hdrs":true,"deny_delete":true,"allow_direct":true%s}`
@@ -116,7 +117,7 @@ func natsRequest(address, subject, body string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // the reply was read
+	defer func() { _ = c.Close() }()
 	if err := c.SetDeadline(time.Now().Add(time.Second)); err != nil {
 		return err
 	}

@@ -27,11 +27,11 @@ const (
 type keyValue struct {
 	style   watchStyle
 	inbox   string // prefix of reply subjects
-	replies int    // that the login still waits for
-	values  int    // stored values announced, less those received; values can arrive before their announcement
+	replies int    // replies that the login still waits for
+	values  int    // stored values announced minus those received; negative if values arrive first
 }
 
-// replySID is the subscription to the inbox. All others deliver values.
+// replySID is the ID of the subscription to the inbox. All other subscriptions deliver values.
 const replySID = "0"
 
 func (p *keyValue) open(c *conn) {
@@ -65,7 +65,7 @@ func (p *keyValue) request(c *conn, subject, kind, body string) {
 	c.printf("PUB %s %s%s %d\r\n%s\r\n", subject, p.inbox, kind, len(body), body)
 }
 
-// watch creates a consumer. The API wants a single filter repeated in the subject, as its suffix.
+// watch creates a consumer. With a single filter, the API requires that filter again as the subject's suffix.
 func (p *keyValue) watch(c *conn, sid int, suffix, filter string) {
 	name := fmt.Sprintf("w%d-%d", c.user, sid)
 	c.printf("SUB _INBOX.%s %d\r\n", name, sid)
@@ -98,7 +98,7 @@ func (p *keyValue) onMessage(c *conn, m *natsMessage) error {
 		if m.reply != nil {
 			c.printf("PUB %s 0\r\n\r\n", m.reply)
 		}
-	case isGet && (status == "204" || status == "404"): // after the last value, or instead of any
+	case isGet && (status == "204" || status == "404"): // ends the values, or means that there are none
 		p.replies--
 	case status != "":
 		return fmt.Errorf("got %q on %s", m.header, m.subject)

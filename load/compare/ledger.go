@@ -14,30 +14,30 @@ import (
 const (
 	contacts    = 50
 	payloadSize = 126
-	// A payload is JSON, with the user and the number of the user's publish.
+	// A payload is JSON that begins with the user and the sequence number of the user's publish.
 	payloadMark   = `{"~":"`
 	payloadFormat = payloadMark + `%08d%08d","availability":"Busy","activity":"InAMeeting","device":"Web","x":"%034d"}`
 )
 
-// ledger knows who watches whom, what was published and what has arrived. Contacts are mutual and lie at the same
-// distances from each user. One more user, the hot one, is watched by all and watches nobody.
+// ledger tracks watches, publishes and deliveries. Contacts are mutual, and their numbers are at the same offsets from
+// every user's. One extra user, the hot one, is watched by all and watches nobody.
 type ledger struct {
-	users     int  // also the number of the hot one
-	skips     bool // a newer publish stands for those before it
+	users     int  // number of ordinary users, and also the hot user's number
+	skips     bool // the server may skip a publish that a newer one has replaced
 	distances []int
-	place     []int // in a watcher's list by distance, from 1; 0: not watched
+	place     []int // maps an offset to its 1-based place in a watch list; 0 if not watched
 
-	seen      [][contacts + 1]int // by watcher and place, the number of the last publish; the hot user's first
-	published [][]publish         // by user
+	seen      [][contacts + 1]int // last publish received, by watcher and place; place 0 is the hot user
+	published [][]publish         // indexed by user
 	inFlight  int
-	delivered int // also by a newer one
+	delivered int // includes publishes that were replaced by a newer one
 	received  int
 	latencies *measure.Recorder
 }
 
 type publish struct {
 	due     time.Time
-	missing int // watchers
+	missing int // watchers that do not have it yet
 }
 
 func newLedger(users int, skips bool) *ledger {
@@ -65,7 +65,7 @@ func (l *ledger) watchedBy(watcher int) []int {
 	return list
 }
 
-// publish notes one and returns its payload.
+// publish records a publish and returns its payload.
 func (l *ledger) publish(user int, due time.Time) []byte {
 	p := publish{due, contacts}
 	if user == l.users {
@@ -76,7 +76,7 @@ func (l *ledger) publish(user int, due time.Time) []byte {
 	return fmt.Appendf(nil, payloadFormat, user, len(l.published[user]), 0)
 }
 
-// receive notes the payloads in a message of any protocol.
+// receive records every payload that it finds in a message of any protocol.
 func (l *ledger) receive(watcher int, message []byte, now time.Time) error {
 	for {
 		_, rest, found := bytes.Cut(message, []byte(payloadMark))

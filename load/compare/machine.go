@@ -15,10 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpus are where the server and the client run.
+// cpus holds the numbers of the CPUs on which the server and the client run.
 type cpus struct{ server, client int }
 
-// takeCPUs chooses the first and the last that this process may use, and moves all its threads to the client's.
+// takeCPUs chooses the first allowed CPU for the server and the last for the client, and pins this process's threads to
+// the latter.
 func takeCPUs() (cpus, error) {
 	runtime.LockOSThread()
 	var set unix.CPUSet
@@ -37,7 +38,7 @@ func takeCPUs() (cpus, error) {
 	c := cpus{allowed[0], allowed[len(allowed)-1]}
 	threads, err := os.ReadDir("/proc/self/task")
 	for _, t := range threads {
-		id, _ := strconv.Atoi(t.Name()) // all are numbers
+		id, _ := strconv.Atoi(t.Name()) // the names are thread IDs
 		err = errors.Join(err, pin(id, c.client))
 	}
 	return c, err
@@ -49,19 +50,19 @@ func pin(thread, cpu int) error {
 	return unix.SchedSetaffinity(thread, &set)
 }
 
-// pinned is a command that runs on the server's CPU.
+// pinned wraps a command line so that it runs on the server's CPU.
 func (c cpus) pinned(command ...string) []string {
 	return append([]string{"taskset", "-c", strconv.Itoa(c.server)}, command...)
 }
 
-// gauge is the CPU time that one write and one read of a payload over loopback take on the server's CPU
-// just now. Shared machines change their speed from minute to minute.
+// gauge measures the CPU time of one loopback write and read on the server's CPU. It serves as a yardstick, because the
+// speed of a shared machine varies from minute to minute.
 func (c cpus) gauge() (time.Duration, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = l.Close() }() // nothing is lost
+	defer func() { _ = l.Close() }()
 	from, err := dial(l.Addr().(*net.TCPAddr).Port)
 	if err != nil {
 		return 0, err
@@ -91,12 +92,12 @@ func (c cpus) gauge() (time.Duration, error) {
 func detach(c *net.TCPConn) (fd int, err error) {
 	raw, err := c.SyscallConn()
 	if err == nil {
-		_ = raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }) // it is open
+		_ = raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }) // fails only for a closed socket
 	}
 	return fd, errors.Join(err, c.Close())
 }
 
-// dial connects to a port of 127.0.0.1. The socket blocks.
+// dial opens a blocking socket to a port of 127.0.0.1.
 func dial(port int) (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -104,7 +105,7 @@ func dial(port int) (int, error) {
 	}
 	err = errors.Join(
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
-		unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // leaves its port free for the next run
+		unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // skip TIME_WAIT, so that the port is free for the next run
 		unix.Connect(fd, &unix.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}),
 	)
 	if err != nil {
@@ -113,7 +114,7 @@ func dial(port int) (int, error) {
 	return fd, nil
 }
 
-// transfer is a read or a write without Go's scheduler. One that would block has moved nothing.
+// transfer makes a read or write system call that bypasses Go's scheduler. It returns 0, nil if the call would block.
 func transfer(call uintptr, fd int, b []byte) (int, error) {
 	n, _, errno := unix.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 	switch {
@@ -129,16 +130,16 @@ func transfer(call uintptr, fd int, b []byte) (int, error) {
 
 func cpuTime(clock int32) time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(clock, &t) // a process that has ended fails the run by its sockets
+	_ = unix.ClockGettime(clock, &t) // if the process has exited, its sockets fail the run
 	return time.Duration(t.Nano())
 }
 
-// processTime is the CPU time of all threads of a process, by the clock of clock_getcpuclockid(3).
+// processTime returns the CPU time of all threads of a process, using the clock of clock_getcpuclockid(3).
 func processTime(pid int) time.Duration { return cpuTime(int32(^pid<<3 | 2)) }
 
-// resident is a process's memory in bytes.
+// resident returns a process's resident memory in bytes.
 func resident(pid int) float64 {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // as in cpuTime
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // if the process has exited, its sockets fail the run
 	var total, pages float64
 	_, _ = fmt.Sscan(string(text), &total, &pages)
 	return pages * float64(os.Getpagesize())

@@ -21,7 +21,7 @@ import (
 	"rollcall/load/target"
 )
 
-// options are the flags.
+// options holds the command-line flags.
 type options struct {
 	rounds, users        int
 	duration             time.Duration

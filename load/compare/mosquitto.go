@@ -11,7 +11,7 @@ import (
 
 const mqttBroker = "mosquitto" //nolint:misspell // that is its name
 
-// "user root" only keeps root from becoming a user that may not exist.
+// "user root" keeps a broker started by root from switching to a user that may not exist.
 const mosquittoConfig = "listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence false\nlog_type error\nuser root\n"
 
 func startMosquitto(ctx context.Context, r *run) (*server, error) {
@@ -22,7 +22,7 @@ func startMosquitto(ctx context.Context, r *run) (*server, error) {
 // mqtt is MQTT 3.1.1 at QoS 0.
 type mqtt struct{}
 
-// First bytes of packets.
+// The first byte of each type of packet.
 const mqttConnect, mqttConnAck, mqttPublish, mqttSubscribe, mqttSubAck = 0x10, 0x20, 0x30, 0x82, 0x90
 
 func (mqtt) send(c *conn, kind byte, body []byte) {
@@ -52,7 +52,7 @@ func (m mqtt) next(c *conn, in []byte) (int, error) {
 	case in[0] == mqttPublish:
 		return end, c.receive(c.user, body, c.now)
 	case in[0] == mqttConnAck && body[1] == 0:
-		list := []byte{0, 1} // the packet's number
+		list := []byte{0, 1} // the packet identifier
 		for _, u := range c.watchedBy(c.user) {
 			list = append(mqttString(list, topic(u)), 0)
 		}

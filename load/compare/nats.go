@@ -30,7 +30,7 @@ func (nats) publish(c *conn, user int, payload []byte) {
 	c.printf("PUB %s %d\r\n%s\r\n", topic(user), len(payload), payload)
 }
 
-// next takes a line. A payload is one of its own.
+// next handles one line. A payload arrives as a line of its own.
 func (nats) next(c *conn, in []byte) (int, error) {
 	line := in[:bytes.IndexByte(in, '\n')+1]
 	switch {

@@ -17,7 +17,8 @@ import (
 	"rollcall/wheel"
 )
 
-// nodeOf starts a node, or the floor, as the load tester does: with fsync, without quotas and pacing.
+// nodeOf returns a function that starts Rollcall or the floor server like the load tester does: with fsync, and without
+// quotas or pacing.
 func nodeOf(c target.Config) func(context.Context, *run) (*server, error) {
 	return func(ctx context.Context, r *run) (*server, error) {
 		key, err := identity.NewKey()
@@ -62,7 +63,7 @@ func (r *run) startNode(ctx context.Context, c target.Config, issuer *identity.I
 	}
 	s := &server{nodes: fleet.Nodes, skips: !c.Floor}
 	s.speak = func() protocol { return &native{users: users, tokens: tokens, acknowledges: !c.Floor} }
-	if !c.Floor { // a node takes two frames a second from a socket
+	if !c.Floor { // a socket may send only two frames a second, so the hot user publishes by HTTP
 		s.post = func(user int, payload []byte) (path, header, body string) {
 			return "/v1/publish", "Authorization: Bearer " + tokens[user], fmt.Sprintf(`{"source":"note","note":%q}`, payload)
 		}
@@ -81,10 +82,10 @@ type native struct {
 	known    map[string]bool // contacts whose state has arrived during the login
 	receiver trouter.Receiver
 	timer    wheel.Timer
-	nextAck  time.Time // at the earliest
+	nextAck  time.Time // earliest time for the next acknowledgement
 }
 
-// ackSpacing keeps below the 20 acknowledgements a second that a node takes.
+// ackSpacing keeps a connection below a node's limit of 20 acknowledgements a second.
 const ackSpacing = 55 * time.Millisecond
 
 func (p *native) encode(f *messages.ClientFrame) []byte {
@@ -163,7 +164,7 @@ func (p *native) acknowledge(now time.Time) {
 	}
 }
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (p *native) Fire(_ *wheel.Timer, now time.Time) {
 	p.acknowledge(now)
 	p.conn.flush()

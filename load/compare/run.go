@@ -15,7 +15,7 @@ import (
 	"rollcall/load/target"
 )
 
-// load has a rate, with publishes at random moments, or keeps a number of them in flight.
+// load describes a workload: publishes at random times with a mean rate, or a fixed number kept in flight.
 type load struct {
 	name     string
 	rate     float64
@@ -23,7 +23,7 @@ type load struct {
 	hot      bool
 }
 
-// run is one system's turn in a round.
+// run is the measurement of one system in one round.
 type run struct {
 	*options
 	system  system
@@ -59,7 +59,7 @@ func (r *run) play(ctx context.Context, loads []load) (err error) {
 	return err
 }
 
-// during serves the connections for a time.
+// during serves the connections for the duration d, and calls step between polls.
 func (r *run) during(ctx context.Context, d time.Duration, step func()) error {
 	end := time.Now().Add(d)
 	return r.client.until(ctx, func() bool {
@@ -85,12 +85,12 @@ func (r *run) connect(ctx context.Context) error {
 	return err
 }
 
-// reading is what has been used and done so far.
+// reading is a snapshot of resource use and delivery counts.
 type reading struct {
 	at                  time.Time
 	cpu                 time.Duration
 	memory              float64 // resident bytes
-	others              float64 // seconds of CPU
+	others              float64 // CPU seconds used by other processes
 	delivered, received int
 }
 
@@ -135,7 +135,7 @@ func (r *run) measure(ctx context.Context, l load) error {
 	return err
 }
 
-// publisher returns a function that publishes what is due. Users take turns in a random order.
+// publisher returns a function that sends the publishes that are due. Users take turns in a random order.
 func (r *run) publisher(ctx context.Context, l load) (func(), error) {
 	c := r.client
 	over := c.conns[:r.users+1]
@@ -154,7 +154,7 @@ func (r *run) publisher(ctx context.Context, l load) (func(), error) {
 	publish := func(due time.Time) {
 		user := order[turn%len(order)]
 		turn++
-		one := over[user%len(over)] // always the same, or the user's order is lost
+		one := over[user%len(over)] // always the same connection, to keep the user's publishes in order
 		one.protocol.publish(one, user, c.publish(user, due))
 		one.flush()
 	}
@@ -168,7 +168,7 @@ func (r *run) publisher(ctx context.Context, l load) (func(), error) {
 	}, nil
 }
 
-// posters is the number of connections that publish by HTTP.
+// posters returns the number of connections that publish by HTTP.
 func (l load) posters() int {
 	if l.hot {
 		return 1
@@ -177,5 +177,5 @@ func (l load) posters() int {
 }
 
 func (r *run) say(what, format string, args ...any) {
-	_, _ = fmt.Fprintf(r.log, "%-28s %-9s %s\n", r.system.name, what, fmt.Sprintf(format, args...)) // the table's write tells
+	_, _ = fmt.Fprintf(r.log, "%-28s %-9s %s\n", r.system.name, what, fmt.Sprintf(format, args...)) // best effort
 }

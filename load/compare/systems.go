@@ -18,20 +18,20 @@ import (
 	"rollcall/load/target"
 )
 
-// system is a column of the table.
+// system is one server under test, and a column of the table.
 type system struct {
 	name    string
 	start   func(context.Context, *run) (*server, error)
-	version []string // the command that prints it; only peers have one
+	version []string // the command that prints its version; set only for peers
 }
 
 const ours = "Rollcall"
 
-// comparison is what one table measures.
+// comparison defines the systems and loads of one table.
 type comparison struct {
-	part     string        // of the Markdown file, and the target of make
-	users    int           // unless a flag says otherwise
-	duration time.Duration // likewise
+	part     string        // name of the Markdown file's marked part, and of the make target
+	users    int           // default of -users
+	duration time.Duration // default of -duration
 	systems  []system
 	loads    []load
 	table    func(results, []system) string
@@ -65,26 +65,26 @@ func (o *options) builds(nodes int) (all []system) {
 
 func (s *system) isPeer() bool { return s.version != nil }
 
-// title is the name, with the version where the program knows it.
+// title returns the system's name, with its version if the program prints one.
 func (s *system) title() string {
 	if !s.isPeer() {
 		return s.name
 	}
-	text, _ := exec.Command(s.version[0], s.version[1:]...).Output() // one of them ends its help with a failure
+	text, _ := exec.Command(s.version[0], s.version[1:]...).Output() // ignore the status: one peer fails after printing its help
 	if version := regexp.MustCompile(`\d+\.\d+\.\d+`).Find(text); version != nil && string(version) != "0.0.0" {
 		return s.name + " " + string(version)
 	}
 	return s.name
 }
 
-// server is a system that runs.
+// server is a running system.
 type server struct {
 	nodes    []*target.Node
 	keys     *identity.KeyServer
 	speak    func() protocol
-	post     poster // publishes for the hot user; nil: its own connection does
-	postsAll bool   // and for all others
-	skips    bool   // states that a newer one has overtaken
+	post     poster // publishes for the hot user; if nil, that user's own connection does
+	postsAll bool   // post publishes for all other users too
+	skips    bool   // the server may skip a state that a newer one has replaced
 }
 
 func (s *server) stop() (err error) {
@@ -125,5 +125,5 @@ func (r *run) startPeer(ctx context.Context, program, file, text string) ([]*tar
 	return []*target.Node{n}, err
 }
 
-// topic is a user's name at the peers.
+// topic returns the user's topic or key name on the peers.
 func topic(user int) string { return fmt.Sprintf("p%08d", user) }

@@ -9,8 +9,8 @@ import (
 )
 
 type (
-	figures map[string]float64   // of one run
-	results map[string][]figures // by system
+	figures map[string]float64   // the figures of one run, by name
+	results map[string][]figures // the runs of each system
 )
 
 type row struct {
@@ -94,7 +94,7 @@ func (r results) markdown(systems []system, rows []row, cells func(row, []system
 	return text
 }
 
-// ratioCells follows each peer's figure with Rollcall's divided by it.
+// ratioCells returns a row's cells, with each peer's figure followed by the ratio of Rollcall's to it.
 func (r results) ratioCells(row row, systems []system) []string {
 	cells := []string{row.title}
 	own, measured := r.median(ours, row.figure)
