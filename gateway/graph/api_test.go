@@ -58,8 +58,7 @@ func TestErrorResponseFormat(t *testing.T) {
 	}
 }
 
-// TestResponseHasTheLoggedRequestID: the id that a request has in the log is the one that
-// the client is told; without one the API makes its own.
+// The client receives the request id that the log has. If no middleware has set one, the API generates it.
 func TestResponseHasTheLoggedRequestID(t *testing.T) {
 	w := start(t)
 	for _, given := range []string{"abc", ""} {
@@ -83,7 +82,7 @@ func TestUnknownPathsAndMethods(t *testing.T) {
 	alice := w.user("alice")
 	for _, path := range []string{
 		"/v1.0", "/v1.0/", "/v2.0/me/presence", "/v1.0/me/presence/setpresence/again", "/v1.0/me/manager",
-		"/v1.0/users/" + alice.user + "/presence/", // the slash at the end is none of its own
+		"/v1.0/users/" + alice.user + "/presence/", // a trailing slash is ignored
 		"/v1.0/users('" + alice.user + "'/presence", "/v1.0/communications('x')/presences", "/v1.0/subscription",
 	} {
 		r := alice.get(path)
@@ -105,7 +104,7 @@ func TestUnknownPathsAndMethods(t *testing.T) {
 	}
 }
 
-// TestRequestsDuringShutdown: clients repeat what is answered 503.
+// A node that shuts down responds with 503, which clients retry.
 func TestRequestsDuringShutdown(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -121,8 +120,8 @@ func TestRequestsDuringShutdown(t *testing.T) {
 	}
 }
 
-// TestThrottle is row 62: 1,500 requests of one application in one tenant are
-// taken, the next is not; nobody else is concerned.
+// An application may make 1,500 requests in one tenant, and the next is refused. Other applications and tenants are not
+// affected.
 func TestThrottle(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -151,8 +150,7 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
-// TestThrottleIsBounded: those with their full allowance go first; where all
-// are busy any one does.
+// A full throttle evicts idle applications first, and an arbitrary one if all are busy.
 func TestThrottleIsBounded(t *testing.T) {
 	var th graph.Throttle
 	add := func(from, n int, now time.Time) {
@@ -174,7 +172,7 @@ func TestThrottleIsBounded(t *testing.T) {
 	}
 }
 
-// TestPublishRate: six writes at once are one more than a source may.
+// Six writes at once exceed the burst of one source by one.
 func TestPublishRate(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")

@@ -21,7 +21,7 @@ type batchAnswer struct {
 	} `json:"responses"`
 }
 
-// batch sends one and gives the statuses in the order of the answers.
+// batch sends a batch and returns its response and the statuses in order.
 func (c caller) batch(t testing.TB, requests string) (batchAnswer, []int) {
 	t.Helper()
 	r := c.post("/v1.0/$batch", `{"requests":[`+requests+`]}`)
@@ -146,7 +146,7 @@ func TestInvalidBatchesAreRefused(t *testing.T) {
 	}
 }
 
-// TestBatchIsThrottledByItsRequests: what is in a batch counts one by one.
+// Each request in a batch counts against the rate limit.
 func TestBatchIsThrottledByItsRequests(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -199,8 +199,7 @@ func TestLargestBatch(t *testing.T) {
 	refused(t, app.post("/v1.0/$batch", batchOf(17, large)), http.StatusRequestEntityTooLarge, "RequestEntityTooLarge", "1024 KiB")
 }
 
-// TestConcurrentLargeBatchesAreLimited: four of one caller are read at a time; small ones and
-// those of others go on.
+// A caller may have four large batches in progress. Small batches and other callers are not affected.
 func TestConcurrentLargeBatchesAreLimited(t *testing.T) {
 	w := start(t)
 	alice, body := w.user("alice"), batchOf(4, idList(650))

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// The whole way without a socket: token (remembered), route, actor, JSON. The
-// store does not force its commits to the disk.
+// benchmark measures a request without a socket: cached token, routing, actor and JSON. The store does not sync to
+// disk.
 func benchmark(b *testing.B, method, path, body string) {
 	w := start(b)
 	alice := w.user("alice")
 	token, signed := alice.token(), began
-	// A request each 25 ms of the test's clock stays below the application's 50 a second, a write a second below the source's.
+	// Advance the test clock enough to stay within the rate limits: 25 ms per request, and a second per write.
 	step := 25 * time.Millisecond
 	if body == busy || strings.HasSuffix(path, "$batch") {
 		step = time.Second

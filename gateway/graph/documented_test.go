@@ -13,8 +13,7 @@ import (
 
 var docRow = regexp.MustCompile("(?m)^\\| `(GET|POST|PATCH|DELETE) /([^`]*)`")
 
-// TestDocumentedRoutes: docs/graph.md lists the paths that there are. One row
-// stands for the three addresses of a presence.
+// docs/graph.md must list every route. One row covers the three paths of a presence.
 func TestDocumentedRoutes(t *testing.T) {
 	text, err := os.ReadFile("../../docs/graph.md")
 	if err != nil {

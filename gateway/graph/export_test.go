@@ -9,7 +9,7 @@ import (
 // MaxApps bounds a Throttle.
 const MaxApps = maxApps
 
-// Throttle is what an API keeps of its applications.
+// Throttle exposes the per-application rate limiter to the tests.
 type Throttle struct{ throttle }
 
 // Admit takes one request of an application.

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// sound checks what holds for every answer: a status that is documented, and a
-// body that is Graph's error object exactly where the status is an error's.
+// sound checks that a response has a documented status, and has Graph's error object as its body exactly if the status
+// is an error.
 func sound(t *testing.T, r reply) {
 	t.Helper()
 	switch r.status {

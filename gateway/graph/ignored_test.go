@@ -123,7 +123,7 @@ func TestMisspelledDurationOfO365(t *testing.T) {
 	} {
 		w := start(t)
 		alice := w.user("alice")
-		if c.action != "setPresence" { // a preferred presence shows only beside a session
+		if c.action != "setPresence" { // a preferred presence is shown only while the user has a session
 			done(t, alice.post("/v1.0/me/presence/setPresence", `{"sessionId":"s","availability":"Away","activity":"Away","expirationDuration":"PT4H"}`), http.StatusOK)
 		}
 		done(t, alice.post("/v1.0/me/presence/"+c.action, c.body), http.StatusOK)

@@ -68,7 +68,7 @@ func TestNamesInLiterals(t *testing.T) {
 	}
 }
 
-// Clients that join GUIDs before they quote them have always been understood.
+// Some clients join GUIDs with commas before quoting them. That must keep working.
 func TestGUIDsInOneLiteral(t *testing.T) {
 	w := start(t)
 	alice, bob := w.user("alice"), w.user("bob")

@@ -42,7 +42,7 @@ const (
 	client   = "6f0f3c1e-6c1f-4f0e-a9be-00000000c11e"
 )
 
-// began lies ahead of the real time, at which a new wheel stands.
+// began is the test clock's start. It must be later than the real time, at which a new timer wheel starts.
 var began = time.Date(2050, 11, 22, 9, 0, 0, 0, time.UTC)
 
 var (
@@ -67,7 +67,7 @@ type world struct {
 	actors *actors.System
 	wheel  *wheel.Wheel
 	http   http.Handler
-	bare   http.Handler // without what is around every surface
+	bare   http.Handler // the API without the common middleware
 	key    ed25519.PrivateKey
 
 	verifier *auth.Verifier
@@ -82,14 +82,14 @@ func (w *world) time() time.Time {
 	return w.now
 }
 
-// pass lets time go on and waits until users have followed.
+// pass advances the clock and waits until the users' actors have caught up.
 func (w *world) pass(d time.Duration, users ...presence.UserID) {
 	w.t.Helper()
 	w.mu.Lock()
 	w.now = w.now.Add(d)
 	w.mu.Unlock()
 	w.wheel.Advance(w.time())
-	for _, u := range users { // an empty publish is answered behind what is being stored
+	for _, u := range users { // an empty publish returns only after the pending writes are stored
 		if _, err := w.actors.Publish(w.t.Context(), u, actors.Publish{}); err != nil {
 			w.t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func startWith(t testing.TB, demo bool) *world {
 	return w
 }
 
-// caller is who asks; its zero scopes are all that its kind of token can have.
+// caller makes requests as a user or an application. Without scopes it has all that its kind of token can have.
 type caller struct {
 	w      *world
 	tenant presence.TenantID
@@ -218,7 +218,7 @@ func (w *world) sign(claims map[string]any) string {
 	return text + "." + enc.EncodeToString(ed25519.Sign(w.key, []byte(text)))
 }
 
-// reply is what came back.
+// reply is an HTTP response.
 type reply struct {
 	status int
 	header http.Header
@@ -306,7 +306,7 @@ type graphError struct {
 	} `json:"error"`
 }
 
-// refused checks an error's status, code and that it names what it is about.
+// refused checks an error's status and code, and that its message contains names.
 func refused(t testing.TB, r reply, status int, code, names string) graphError {
 	t.Helper()
 	e := decoded[graphError](t, r)

@@ -74,7 +74,7 @@ func TestPresencesByFilter(t *testing.T) {
 	refused(t, reader.get("/v1.0/communications/presences"), http.StatusForbidden, "Forbidden", "Presence.Read.All")
 }
 
-// TestMetadata: it names what is served, and needs no token.
+// The metadata describes the served API and needs no token.
 func TestMetadata(t *testing.T) {
 	w := start(t)
 	r := w.serve(httptest.NewRequestWithContext(t.Context(), "GET", base+"/v1.0/$metadata", nil))

@@ -109,7 +109,7 @@ func TestManyPresences(t *testing.T) {
 					t.Errorf("entry %d is %s, asked was %s", i, p.ID, ids[i])
 				}
 			}
-			// Dave's id is, within this tenant, that of a user nobody has heard of.
+			// Within this tenant, Dave's id belongs to an unknown user.
 			want := []string{"Offline/Offline", "Busy/InACall", "Offline/Offline", "PresenceUnknown/PresenceUnknown", "Busy/InACall"}
 			if !slices.Equal(got, want) {
 				t.Errorf("%v, want %v", got, want)
@@ -118,7 +118,7 @@ func TestManyPresences(t *testing.T) {
 	}
 }
 
-// TestHead: what answers GET answers HEAD, with the same head and no body.
+// Every GET route also serves HEAD, with the same headers and no body.
 func TestHead(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -195,8 +195,7 @@ func TestIDListOfGetPresencesByUserID(t *testing.T) {
 	}
 }
 
-// TestStatusMessage is row 56: the owner sees the times, others the text, and
-// nobody anything after its end.
+// The owner sees a status message's times, others see only its text, and nobody sees it after it expires.
 func TestStatusMessage(t *testing.T) {
 	w := start(t)
 	alice, bob := w.user("alice"), w.user("bob")
@@ -258,7 +257,6 @@ func TestStatusMessageWithoutExpiryAndCleared(t *testing.T) {
 	}
 }
 
-// TestBlocked is row 57.
 func TestBlocked(t *testing.T) {
 	w := start(t)
 	alice, bob, carol := w.user("alice"), w.user("bob"), w.user("carol")
@@ -277,8 +275,7 @@ func TestBlocked(t *testing.T) {
 	}
 }
 
-// TestTenantsAreIsolated is about rows 58 to 60 as far as Graph can ask: an id is
-// always one of the caller's own tenant.
+// In the Graph API, an id always refers to a user of the caller's own tenant.
 func TestTenantsAreIsolated(t *testing.T) {
 	w := start(t)
 	alice, dave := w.user("alice"), w.user("dave")

@@ -194,7 +194,7 @@ func newCertificate(t *testing.T) string {
 	return base64.StdEncoding.EncodeToString(der)
 }
 
-// What becomes of a property in a request.
+// The ways in which a request's property can be handled.
 const (
 	applied = "applied"
 	refuses = "refused"

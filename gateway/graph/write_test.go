@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// actions are all writes with a body that each of them takes.
+// actions lists every write action with a valid body.
 var actions = map[string]struct {
 	body   string
 	status int
@@ -108,7 +108,7 @@ func TestReadPermissions(t *testing.T) {
 	}
 }
 
-// TestBadParameters: each names its field, and nothing is changed.
+// Each error names the invalid field, and the presence is unchanged.
 func TestBadParameters(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -161,8 +161,7 @@ func status(at, zone string) string {
 	return `{"statusMessage":{"message":{"content":"x","contentType":"text"},"expiryDateTime":{"dateTime":"` + at + `","timeZone":"` + zone + `"}}}`
 }
 
-// TestBodiesOfSDKs: what typed clients send beside the documented fields is no
-// mistake.
+// Extra fields that typed SDKs send are accepted.
 func TestBodiesOfSDKs(t *testing.T) {
 	w := start(t)
 	alice := w.user("alice")
@@ -185,8 +184,8 @@ func TestBodiesOfSDKs(t *testing.T) {
 	}
 }
 
-// TestLocationEndsWithTheDay: the day is that of the time zone which the request
-// names, by itself or in a batch; without one it is 24 hours. It is 9:00 UTC.
+// A location expires at midnight in the time zone that the request or its batch names, or else after 24 hours. The test
+// clock is at 9:00 UTC.
 func TestLocationEndsWithTheDay(t *testing.T) {
 	const set = `{"workLocationType":"office","placeId":"hq-3"}`
 	for prefer, lasts := range map[string]time.Duration{

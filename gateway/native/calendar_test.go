@@ -11,8 +11,8 @@ import (
 	"rollcall/messages"
 )
 
-// TestZeroLengthCalendarEntryIsRefusedAndTheRestStored: an entry without a length, which calendars have for
-// reminders, keeps no meeting out, and every surface says which it was.
+// Calendars use zero-length entries for reminders. Such an entry must not prevent the others from being stored, and
+// every API reports which entry was refused.
 func TestZeroLengthCalendarEntryIsRefusedAndTheRestStored(t *testing.T) {
 	clock := startClocked(t, front.Limits{})
 	n := clock.Node
@@ -25,7 +25,7 @@ func TestZeroLengthCalendarEntryIsRefusedAndTheRestStored(t *testing.T) {
 
 	meets := func(surface string, refused []string) {
 		t.Helper()
-		clock.ahead(2 * time.Second) // as often as a source may
+		clock.ahead(2 * time.Second) // stay within the publish rate limit
 		r := call(t, http.MethodGet, n.URL+"/v1/presence?user="+gatewaytest.MRI(t, "alice"), n.User(t, "alice"), "")
 		wants(t, r, `"InAMeeting"`)
 		if !slices.Equal(refused, want) {

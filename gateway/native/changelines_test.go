@@ -38,7 +38,7 @@ func TestFeedCanBeLimitedToSomeUsers(t *testing.T) {
 	expect(t, call(t, http.MethodGet, url+"?user="+alice, n.User(t, "alice"), ""), 403, "forbidden")
 }
 
-// The token of a reader whose users are quiet moves on, or it would grow older than the feed.
+// A reader's position must advance even if its users do not change, or it would fall out of the feed's retention.
 func TestChangesOfOthersMoveTheCheckpoint(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	n.ahead(10 * time.Minute) // timers fire by the real clock, which must not catch up
@@ -55,7 +55,7 @@ func TestChangesOfOthersMoveTheCheckpoint(t *testing.T) {
 	if c := live.next(); c.Item.Note == nil || c.Item.Note.Content != "two" {
 		t.Fatalf("got %+v, want no line before that of alice", c)
 	}
-	live.scan.Scan() // nothing is newer
+	live.scan.Scan() // the empty line that marks the end of the stored changes
 	n.ahead(6 * time.Second)
 	note("bob", "three")
 	c := live.next()

@@ -99,7 +99,7 @@ func TestChangesRefuseBadTokens(t *testing.T) {
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/changes?after="+token, n.App(t), ""), 400, "bad_id")
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/changes?after=invalid", n.App(t), ""), 400, "bad_id")
 
-	other := gatewaytest.Start(t, gatewaytest.Options{}) // another store: its tokens say nothing here
+	other := gatewaytest.Start(t, gatewaytest.Options{}) // a separate store, whose feed tokens are invalid here
 	connect(t, other, "alice", "a").publish(1, "Busy", "InACall")
 	token = line(t, call(t, http.MethodGet, other.URL+"/v1/changes?after=start", other.App(t), "")).Token
 	expect(t, call(t, http.MethodGet, n.URL+"/v1/changes?after="+token, n.App(t), ""), 410, "resync")

@@ -17,7 +17,7 @@ import (
 	"rollcall/messages"
 )
 
-// maxWait is how long a test waits for what must come.
+// maxWait is how long a test waits for an expected event.
 const maxWait = 30 * time.Second
 
 // message is any frame of the server.
@@ -66,7 +66,7 @@ func dial(t testing.TB, n *gatewaytest.Node, protocol string) *websocket.Conn {
 	return ws
 }
 
-// raw is a socket that has said nothing yet.
+// raw returns a socket that has not sent a hello yet.
 func raw(t testing.TB, n *gatewaytest.Node) *client {
 	t.Helper()
 	return &client{t: t, ws: dial(t, n, "rollcall.v1.json")}
@@ -128,7 +128,7 @@ func (c *client) next() message {
 	return m
 }
 
-// until reads frames, acknowledging batches, up to the first that fits.
+// until reads frames, acknowledging batches, and returns the first one for which fits is true.
 func (c *client) until(what string, fits func(message) bool) message {
 	c.t.Helper()
 	for deadline := time.Now().Add(maxWait); time.Now().Before(deadline); {
@@ -190,7 +190,7 @@ func (c *client) sees(user, availability string) messages.ItemJSON {
 	return found
 }
 
-// closed waits for the close frame and gives its code.
+// closed waits for the close frame and returns its code and reason.
 func (c *client) closed() (websocket.StatusCode, string) {
 	c.t.Helper()
 	for {
@@ -206,7 +206,7 @@ func (c *client) closed() (websocket.StatusCode, string) {
 	}
 }
 
-// answer of an HTTP request.
+// reply is the response to an HTTP request.
 type reply struct {
 	status int
 	header http.Header

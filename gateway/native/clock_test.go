@@ -42,13 +42,13 @@ func (c *clocked) ahead(d time.Duration) {
 	}
 }
 
-// pass is ahead, and fires what is due then.
+// pass advances the clock like ahead, and fires the timers that are then due.
 func (c *clocked) pass(d time.Duration) {
 	c.ahead(d)
 	c.Front.Wheel.Advance(c.now())
 }
 
-// stop makes the clock stand still: no rate allows anything again.
+// stop freezes the clock, so that rate limits do not refill.
 func (c *clocked) stop() {
 	now := c.now()
 	c.mu.Lock()

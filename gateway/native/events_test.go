@@ -14,7 +14,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-// stream of server-sent events.
+// eventStream is the client side of a stream of server-sent events.
 type eventStream struct {
 	t    *testing.T
 	scan *bufio.Scanner
@@ -125,7 +125,7 @@ func TestServerSentEvents(t *testing.T) {
 	}
 	s.stop()
 
-	// Last-Event-ID resumes: what was not acknowledged comes again, no snapshot.
+	// Last-Event-ID resumes the session: unacknowledged batches are resent, without a snapshot.
 	connect(t, n, "alice", "a").publish(1, "Busy", "InACall")
 	s = events(t, n, token, "phone", batch.id)
 	w = s.until("welcome")
@@ -136,14 +136,14 @@ func TestServerSentEvents(t *testing.T) {
 	if next.Seq != batch.Seq+1 {
 		t.Errorf("batch %+v after %d", next, batch.Seq)
 	}
-	for len(next.Items) == 0 { // all in it was overtaken
+	for len(next.Items) == 0 { // all updates in this batch were superseded
 		next = s.until("batch")
 	}
 	if len(next.Items) != 1 || next.Items[0].User != alice {
 		t.Errorf("batch %+v", next)
 	}
 
-	// The same endpoint by a socket supersedes the stream.
+	// A WebSocket for the same endpoint supersedes the stream.
 	connect(t, n, "bob", "phone")
 	if e := s.until("close"); e.close != 4409 {
 		t.Errorf("closed with %d", e.close)
@@ -185,7 +185,7 @@ func TestAcknowledgementsByURL(t *testing.T) {
 	if r := call(t, http.MethodPost, url+"ack", n.User(t, "bob"), `{"seq":0}`); r.status != http.StatusNoContent {
 		t.Errorf("an acknowledgement: %d %s", r.status, r.body)
 	}
-	b.do(1, map[string]any{"type": "watch"}) // the connection has not suffered
+	b.do(1, map[string]any{"type": "watch"}) // the connection still works
 }
 
 func TestEventStreamEndsWithItsToken(t *testing.T) {
@@ -203,8 +203,7 @@ func TestEventStreamEndsWithItsToken(t *testing.T) {
 	}
 }
 
-// TestHEADRequestsForStreams: to ask whether there is a stream neither opens one nor
-// takes the place of the one that is open.
+// A HEAD request neither opens a stream nor replaces the open one.
 func TestHEADRequestsForStreams(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	alice := n.User(t, "alice")

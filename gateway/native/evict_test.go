@@ -42,7 +42,7 @@ func TestClosedConnectionFreesItsSlot(t *testing.T) {
 		t.Error("a program that restarts has pushed another device out")
 	}
 	first = open("first", first.welcome.Session)
-	first.sees(bob, "Offline") // its list has stayed
+	first.sees(bob, "Offline") // its watch list was kept
 	end(first)
 	if m := hello(t, n, map[string]any{"token": token, "endpoint": "more"}).refused("too_many_endpoints"); m.RetryMS == 0 {
 		t.Errorf("the 301st at once: %+v", m)

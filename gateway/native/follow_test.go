@@ -15,7 +15,7 @@ import (
 	"rollcall/presence"
 )
 
-// heldFeed has one change, as soon as it is let go.
+// heldFeed is a feed that delivers one change after let is signaled.
 type heldFeed struct{ let chan struct{} }
 
 func (f *heldFeed) Changes(presence.TenantID, persistence.Token, int) ([]persistence.Change, persistence.Token, error) {

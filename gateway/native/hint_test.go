@@ -15,8 +15,8 @@ import (
 
 func leaving(m message) bool { return m.Type == "notice" && m.Code == "going_away" }
 
-// A node that closes asks its clients to come back to where they are, not all at
-// once. Who has not said hello is told nothing.
+// A closing node tells its clients to reconnect to the same address, with different delays. A client that has not sent
+// a hello gets no notice.
 func TestClosingNodeSendsAReconnectDelay(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	said, silent, stream := connect(t, n, "alice", "a"), raw(t, n), events(t, n, n.User(t, "bob"), "b", "")

@@ -12,8 +12,7 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// follow reads a feed until the test ends. It returns when the first heading of
-// the answer is there.
+// follow reads a feed until the test ends. It returns once the response header has arrived.
 func follow(t *testing.T, n *clocked) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -19,8 +19,7 @@ import (
 	"rollcall/presence"
 )
 
-// limitRow crosses one limit by one. Its name is that of a row of
-// docs/limits.md.
+// limitRow is a test that exceeds one limit by one. It is named after a row of docs/limits.md.
 type limitRow struct {
 	alone  bool // no neighbour: its clock is moved too
 	limits front.Limits
@@ -28,8 +27,7 @@ type limitRow struct {
 	cross  func(t *testing.T, n *clocked)
 }
 
-// Each limit is crossed on a node of its own, beside a neighbour's connection
-// that must go on as if nothing had happened.
+// Each limit is exceeded on a separate node, while another user's connection must stay unaffected.
 func TestLimits(t *testing.T) {
 	for name, row := range limitRows {
 		t.Run(name, func(t *testing.T) {
@@ -357,7 +355,7 @@ var limitRows = map[string]limitRow{
 	}},
 	"silence": {alone: true, cross: func(t *testing.T, n *clocked) {
 		c := connect(t, n.Node, "alice", "e")
-		c.watch(1) // nothing is under way any more that could time out
+		c.watch(1) // no request is left in progress that could time out
 		n.pass(61 * time.Second)
 		if code, reason := c.closed(); code != 4408 || reason != "silent" {
 			t.Errorf("closed with %d %q", code, reason)

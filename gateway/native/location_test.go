@@ -12,7 +12,7 @@ import (
 	"rollcall/messages"
 )
 
-// places says where somebody works, in one layer, through one surface.
+// places publishes a work location in one layer through one API.
 type places func(t *testing.T, n *gatewaytest.Node, layer, kind, place string)
 
 func post(path, body string, status int) places {
@@ -27,7 +27,7 @@ func post(path, body string, status int) places {
 	}
 }
 
-// surfaces are all that take a location.
+// surfaces lists every API that accepts a location.
 var surfaces = map[string]places{
 	"graph": post("/v1.0/me/presence/setLayerLocation", `{"workLocationType":"KIND","placeId":"PLACE"}`, http.StatusNoContent),
 	"graph, batch": post("/v1.0/$batch", `{"requests":[{"id":"1","method":"POST","url":"/me/presence/setLayerLocation",`+
@@ -48,8 +48,8 @@ var surfaces = map[string]places{
 	},
 }
 
-// A location that is unspecified is none, whatever surface it comes through: what
-// lies below it shows. With a place it says at least that.
+// In every API, an unspecified location counts as none, so the next lower layer is shown. If it has a place, that place
+// is shown.
 func TestUnspecifiedLocationClearsItsLayerInEveryAPI(t *testing.T) {
 	for name, put := range surfaces {
 		for _, layer := range []string{"manual", "automatic", "scheduled"} {

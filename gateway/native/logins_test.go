@@ -32,7 +32,7 @@ func crossBacklog(t *testing.T, n *clocked) {
 				refusals <- res
 				return
 			}
-			_ = ws.CloseNow() // it has said nothing
+			_ = ws.CloseNow() // no hello was sent
 		})
 	}
 	crowd.Wait()

@@ -9,8 +9,8 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-// TestMisspelledFrames: each is refused with the name that was meant, changes
-// nothing, and is no bad frame that would end the connection.
+// A frame with a misspelled field is refused with the correct name and changes nothing. It does not count as a bad
+// frame, which could end the connection.
 func TestMisspelledFrames(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	bob := gatewaytest.MRI(t, "bob")

@@ -14,8 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-// binary is a socket that speaks protobuf, encoded by the standard library of
-// protobuf and not by ours.
+// binary is a protobuf client. It uses the standard protobuf library, not the node's generated fast path.
 type binary struct {
 	t  *testing.T
 	ws *websocket.Conn

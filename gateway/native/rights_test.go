@@ -19,8 +19,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-// A feed shows everything of a tenant: it ends with the token that opened it,
-// and says so.
+// A feed exposes a whole tenant, so it must end, with an error line, when its token expires.
 func TestFeedEndsWithItsToken(t *testing.T) {
 	n := startClocked(t, front.Limits{})
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)

@@ -11,11 +11,10 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-// guestName is how a person of the guest tenant is called at home.
+// guestName returns the id by which the home tenant refers to a user of the guest tenant.
 func guestName(mri string) string { return devissuer.GuestTenant.String() + "/" + mri }
 
-// A token is honoured for 60 s beyond its exp; lived gives one that has d left
-// of that.
+// lived returns a token that is accepted for another d, including the 60 s of leeway after its exp.
 func lived(t *testing.T, n *gatewaytest.Node, login string, d time.Duration) string {
 	t.Helper()
 	return n.UserFor(t, login, d-time.Minute)

@@ -17,7 +17,7 @@ import (
 	"rollcall/messages"
 )
 
-// forms in which other programs write a GUID.
+// forms are the ways in which other programs write a GUID.
 var forms = []func(string) string{
 	func(s string) string { return s },
 	strings.ToUpper,
@@ -28,8 +28,7 @@ var forms = []func(string) string{
 	func(s string) string { return "\u00a0" + strings.ReplaceAll(s, "-", "\u2011") },
 }
 
-// sessionSurfaces say what an application's session is, or that there is none: with
-// an empty activity.
+// sessionSurfaces set an application's session through each API. An empty activity clears the session.
 var sessionSurfaces = map[string]func(t *testing.T, n *gatewaytest.Node, id, activity string){
 	"graph": func(t *testing.T, n *gatewaytest.Node, id, activity string) {
 		action, body := sessionAction(id, activity)
@@ -76,7 +75,7 @@ func text(t *testing.T, v any) string {
 	return string(b)
 }
 
-// wants an answer that is no error and has some text in it.
+// wants checks that a response is successful and contains part.
 func wants(t *testing.T, r reply, part string) {
 	t.Helper()
 	if r.status >= http.StatusBadRequest || !strings.Contains(r.body, part) || strings.Contains(r.body, `"error"`) {
@@ -90,8 +89,7 @@ func withGraph(now func() time.Time) gatewaytest.Options {
 	}}
 }
 
-// TestEverySpellingOfASessionIDFindsTheSameSession: whoever writes a session's GUID in whatever form
-// finds, replaces and clears the one session.
+// Any spelling of a session's GUID finds, replaces and clears the same session.
 func TestEverySpellingOfASessionIDFindsTheSameSession(t *testing.T) {
 	c := &clocked{}
 	n := gatewaytest.Start(t, withGraph(c.now))
@@ -105,7 +103,7 @@ func TestEverySpellingOfASessionIDFindsTheSameSession(t *testing.T) {
 		write := func(surface, activity string) {
 			form := rnd.IntN(len(forms))
 			t.Logf("%s, form %d: %q", surface, form, activity)
-			c.ahead(2 * time.Second) // as often as a source may
+			c.ahead(2 * time.Second) // stay within the publish rate limit
 			sessionSurfaces[surface](t, n, forms[form](id), activity)
 		}
 		for other := range sessionSurfaces {
@@ -121,7 +119,7 @@ func TestEverySpellingOfASessionIDFindsTheSameSession(t *testing.T) {
 	}
 }
 
-// TestEverySpellingOfAUserIDFindsTheSameUser: the same for the ids of people and tenants.
+// Any spelling of a user's or tenant's GUID refers to the same user.
 func TestEverySpellingOfAUserIDFindsTheSameUser(t *testing.T) {
 	c := &clocked{}
 	n := gatewaytest.Start(t, withGraph(c.now))
@@ -156,8 +154,7 @@ func TestEverySpellingOfAUserIDFindsTheSameUser(t *testing.T) {
 	}
 }
 
-// TestEndpointNamedByAnotherProgram: a phone's id in capitals is found by a server
-// that writes small letters.
+// An endpoint id in upper case is found by a server that writes it in lower case.
 func TestEndpointNamedByAnotherProgram(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	const id = "22553876-F5AB-4529-BFFB-CFE50AA89F87"

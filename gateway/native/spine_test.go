@@ -63,7 +63,7 @@ func TestListIsKeptWithoutSession(t *testing.T) {
 	b := connect(t, n, "bob", "bob-1")
 	b.watch(1, alice)
 	b.sees(alice, "Available")
-	b = connect(t, n, "bob", "bob-1") // no session: all anew
+	b = connect(t, n, "bob", "bob-1") // without a session id, so it starts a new session
 	if b.welcome.Resumed {
 		t.Error("resumed without a session")
 	}

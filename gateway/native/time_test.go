@@ -110,8 +110,8 @@ func TestByeFollowsPipelinedRequests(t *testing.T) {
 	}
 }
 
-// An answer tells the time at which it was written. With the time of its request, a client would date
-// its next write too early by as long as the request took.
+// A response carries the time at which it was written. With the time of the request instead, a client's next timestamp
+// would be too early by the request's duration.
 func TestSlowResponseCarriesTheTimeAtWhichItWasWritten(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})

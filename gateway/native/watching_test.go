@@ -76,7 +76,7 @@ func TestEventStreamWatchesTheUsersInItsQuery(t *testing.T) {
 	}
 }
 
-// acknowledged is how many states a node has heard back of.
+// acknowledged returns the number of states that clients have acknowledged to the node.
 func acknowledged(t *testing.T, n *clocked) float64 {
 	t.Helper()
 	families, err := n.Front.Registerer.(prometheus.Gatherer).Gather()
@@ -142,14 +142,14 @@ func TestTickets(t *testing.T) {
 	s := read(t, url, "", "")
 	seen := s.state(alice, "Offline")
 	s.stop()
-	expect(t, call(t, http.MethodGet, url, "", ""), 401, "token_invalid") // from a log, say
+	expect(t, call(t, http.MethodGet, url, "", ""), 401, "token_invalid") // as if the ticket had leaked from a log
 
 	n.pass(2 * time.Minute)
 	expect(t, call(t, http.MethodGet, late, "", ""), 401, "token_invalid")
 	last := seen.id
-	for range 2 { // EventSource comes back by itself
+	for range 2 { // EventSource reconnects automatically
 		s = read(t, url, "", last)
-		last = s.until("welcome").id // it may have seen no more
+		last = s.until("welcome").id // the welcome may be the only event that the client has seen
 		s.state(alice, "Offline")
 		s.stop()
 	}

@@ -113,7 +113,7 @@ func TestLeadersIncludeCountsFromAllNodes(t *testing.T) {
 	}
 }
 
-// BenchmarkBatch is what a batch of deliveries and its acknowledgement pay.
+// BenchmarkBatch measures the cost of counting a batch of deliveries and its acknowledgement.
 func BenchmarkBatch(b *testing.B) {
 	m := meterOf(NewLedger(still, nobody), 1, "192.0.2.1")
 	b.ReportAllocs()

@@ -59,7 +59,7 @@ func TestAddressPolicyChecksReceiverURLs(t *testing.T) {
 	}
 }
 
-// A name is not judged by itself: it may lead to a machine of one's own.
+// A host name is checked by its resolved address, which may be a local one.
 func TestNameThatResolvesToALoopbackAddress(t *testing.T) {
 	t.Parallel()
 	called := 0

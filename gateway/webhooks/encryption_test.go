@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// certified is a key with a certificate of its own.
+// certified returns a new key and a certificate for it.
 func certified(t *testing.T) (*rsa.PrivateKey, []byte) {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -35,7 +35,7 @@ func certified(t *testing.T) (*rsa.PrivateKey, []byte) {
 	return key, der
 }
 
-// opened is the data of a notification, read as Graph's documentation tells receivers to.
+// opened decrypts a notification's data as Graph's documentation describes.
 func opened(t *testing.T, key *rsa.PrivateKey, n told) (data map[string]string) {
 	t.Helper()
 	raw := func(text string) []byte {
@@ -94,7 +94,7 @@ func TestResourceDataIsEncryptedWithTheCertificate(t *testing.T) {
 	n.ask(n.User(t, "carol"), "PATCH", "subscriptions/"+made["id"].(string), object{
 		"encryptionCertificate": base64.StdEncoding.EncodeToString(der), "encryptionCertificateId": "newer",
 	}, http.StatusOK)
-	// The permissions of each moment count: whom alice blocks sees her offline.
+	// Current permissions apply: once alice blocks a subscriber, that subscriber sees her as offline.
 	mri := "8:orgid:" + id(t, "carol")
 	n.native(n.User(t, "alice"), "PUT", "/v1/me/blocks/"+mri)
 	got = r.next(t)

@@ -21,8 +21,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// authority is one that this process trusts, as nodes trust those of their system or of
-// SSL_CERT_FILE.
+// authority is a CA that this process trusts, as a node trusts those of its system or of SSL_CERT_FILE.
 var authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -42,7 +41,7 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// trustAuthority comes before the first connection: the process reads the file once.
+// trustAuthority must run before the first TLS connection, because the process reads the CA file only once.
 func trustAuthority(file string) (err error) {
 	if authority.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return err

@@ -56,7 +56,7 @@ func TestReceiverIsNotifiedOfChanges(t *testing.T) {
 	n.ask(token, "GET", path, nil, http.StatusNotFound)
 	n.ask(token, "PATCH", path, object{"expirationDateTime": later}, http.StatusNotFound)
 	n.set("bob", "Away", "Away")
-	// Another subscription is told later than this one would have been.
+	// A new subscription's notification arrives later than one for the old subscription would have.
 	n.ask(token, "POST", "subscriptions", wanted(r, "communications/presences/"+alice, time.Hour), http.StatusCreated)
 	n.set("alice", "Away", "Away")
 	if got := r.next(t); got.ResourceData.ID != alice {
@@ -86,8 +86,8 @@ func TestFailedCallIsRepeatedWithTheNewestState(t *testing.T) {
 	}
 }
 
-// A receiver may have taken what it did not answer well: it is told when the state is again
-// the one that it had before.
+// A receiver may have processed a call that failed. It must therefore be notified when the state returns to the
+// previous one.
 func TestRevertedStateIsSentAfterAFailedCall(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
@@ -105,7 +105,7 @@ func TestRevertedStateIsSentAfterAFailedCall(t *testing.T) {
 	}
 }
 
-// What a receiver has not taken when the node ends is told by the next process.
+// A change that is undelivered when the node stops is delivered after the restart.
 func TestUndeliveredChangeIsSentAfterARestart(t *testing.T) {
 	t.Parallel()
 	dir, r := t.TempDir()+"/data", newReceiver(t)
@@ -140,8 +140,8 @@ func TestLifecycle(t *testing.T) {
 	r.quiet(t)
 }
 
-// neighbourOfTheDead is told in time although others take a call and never answer: before
-// the first of these calls is given up.
+// neighbourOfTheDead checks that a healthy receiver is notified while other receivers hang, before the first of their
+// calls times out.
 func neighbourOfTheDead(t *testing.T, n *node, alive *receiver) {
 	dead := newReceiver(t)
 	end := make(chan struct{})

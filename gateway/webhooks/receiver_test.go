@@ -41,7 +41,7 @@ type told struct {
 	} `json:"encryptedContent"`
 }
 
-// receiver is a service that has asked to be told.
+// receiver is a test server that receives notifications.
 type receiver struct {
 	*httptest.Server
 	told chan told

@@ -72,7 +72,7 @@ func (n *node) await(what string, is func() bool) {
 	}
 }
 
-// owns says whether the node owns a demo user, all members being known to it.
+// owns reports whether the node knows all members and owns a demo user.
 func (n *node) owns(login string, members int) bool {
 	n.t.Helper()
 	of := devissuer.HomeTenant.String() + "/" + gatewaytest.MRI(n.t, login)
@@ -83,7 +83,7 @@ func (n *node) owns(login string, members int) bool {
 	return len(r.Members) == members && r.Shards.Settled && r.User.Owner == r.Self
 }
 
-// tells says whether the node has a subscription to tell of.
+// tells reports whether the node hosts a subscription.
 func (n *node) tells() bool {
 	return strings.Contains(n.get("/metrics"), "\nrollcall_notification_subscriptions 1\n")
 }
@@ -106,8 +106,7 @@ func pairWithOwner(t *testing.T) (old, next *node) {
 	return old, next
 }
 
-// The node that calls a slow receiver hands the subscription over: the other one waits for
-// the end of that call, and tells nothing twice.
+// When a subscription moves during a slow call, the new node waits for that call to end and sends nothing twice.
 func TestStatesStayInOrderWhenTheOwnerMoves(t *testing.T) {
 	const attempts = 5
 	for range attempts {
@@ -157,7 +156,7 @@ func handOverDuringCall(t *testing.T) (conclusive bool) {
 	return true
 }
 
-// A process that follows this one has the next state to tell.
+// The node must finish its call before it exits, since the next process sends the next state.
 func TestShutdownWaitsForTheCallInProgress(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)

@@ -62,7 +62,7 @@ type transport string
 const (
 	plain    transport = "plain"
 	overTLS  transport = "TLS"
-	unpolled transport = "unpolled" // TLS that hides its descriptor: the way of other systems
+	unpolled transport = "unpolled" // TLS without access to its descriptor, as on other platforms
 )
 
 func (over transport) start(s *httptest.Server) {

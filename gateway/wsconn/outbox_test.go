@@ -97,7 +97,7 @@ func TestSlowReader(t *testing.T) {
 	})
 }
 
-// shortenTimeouts shortens the write timeout, which bounds the handshake too, behind that.
+// shortenTimeouts shortens the write timeout after the handshake, which uses the same timeout.
 func (c *Conn) shortenTimeouts(timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,9 +124,8 @@ func TestWriteTimeout(t *testing.T) {
 	})
 }
 
-// A peer that takes 16 KiB within each WriteTimeout is slow, not gone, however
-// long the whole backlog takes. In virtual time over a pipe: a kernel moves the
-// window of a full socket in steps of its own.
+// A peer that reads 16 KiB within each WriteTimeout is kept, however long the whole backlog takes. The test uses
+// virtual time and a pipe, because a kernel opens the window of a full socket in unpredictable steps.
 func TestSteadySlowReaderIsKept(t *testing.T) {
 	for pause, kept := range map[time.Duration]bool{9 * time.Second: true, 11 * time.Second: false} {
 		t.Run(pause.String(), func(t *testing.T) {
@@ -223,8 +222,8 @@ func (c *deadlined) SetWriteDeadline(at time.Time) error {
 	return c.TCPConn.SetWriteDeadline(at)
 }
 
-// One flush of more than the socket takes: the drain goroutine goes on where
-// the write stopped, and its deadline does not outlive it.
+// If a flush exceeds the socket buffer, the drain goroutine continues where the write stopped, and clears its deadline
+// when it is done.
 func TestFlushLargerThanTheSocketBuffer(t *testing.T) {
 	s := serve(t, &Config{OutboxLimit: 8 << 20}, nil)
 	p, c := dial(t, s)
@@ -252,8 +251,7 @@ func TestFlushLargerThanTheSocketBuffer(t *testing.T) {
 	p.want(0x81, "later")
 }
 
-// The echo of a close waits behind a backlog nobody reads, but not for as long
-// as a write may take.
+// The reply to a close frame waits behind an unread backlog, but for less than the write timeout.
 func TestPeerClosesWithoutReading(t *testing.T) {
 	s := serve(t, &Config{WriteTimeout: time.Hour, answerWait: 50 * time.Millisecond}, nil)
 	p, c := dial(t, s)

@@ -11,7 +11,7 @@ type brittleConn struct{ net.Conn }
 
 func (brittleConn) Write([]byte) (int, error) { panic("as told") }
 
-// A panic over what is sent ends that connection: nobody waits for its outbox.
+// A panic while writing ends that connection, and nothing stays blocked on its outbox.
 func TestPanicInTheOutboxEndsTheConnection(t *testing.T) {
 	logged := captureLog(t)
 	here, there := net.Pipe()

@@ -170,7 +170,7 @@ func TestStreamWriteTimeout(t *testing.T) {
 	within(t, st.Done(), "the end by write timeout")
 }
 
-// The peer of a stream says nothing, but its system acknowledges what it is sent.
+// The peer of a stream sends no data, but its TCP stack acknowledges what it receives.
 func TestStreamLastHeardFollowsTCPAcknowledgements(t *testing.T) {
 	s := serveStream(t, &Config{}, nil)
 	p, st, _ := openStream(t, s)

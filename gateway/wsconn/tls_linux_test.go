@@ -24,7 +24,7 @@ import (
 	"rollcall/internal/skip"
 )
 
-// wireTap lies below a client's TLS.
+// wireTap is the transport underneath a client's TLS connection.
 type wireTap struct {
 	net.Conn
 	holding bool // what is written stays in held
@@ -172,7 +172,8 @@ func TestPeerClosingTLSEndsTheConnection(t *testing.T) {
 	})
 }
 
-// A stream has no length: only the last record of TLS tells its end from a cut. It follows all that waits.
+// A stream has no length, so only TLS's close_notify distinguishes its end from a truncation. That alert must follow
+// all queued data.
 func TestStreamOverTLSEndsWithItsLastRecord(t *testing.T) {
 	streams := make(chan *Stream, 1)
 	s := &server{Server: httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

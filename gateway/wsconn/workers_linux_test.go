@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Callbacks that block hold up nobody else, however many they are, and the
-// pool keeps no more goroutines than it should and none at the end.
+// Any number of blocked callbacks must not delay other connections. Afterwards the pool keeps only its idle limit of
+// goroutines, and none once it is closed.
 func TestBlockedCallbacksDoNotDelayOtherConnections(t *testing.T) {
 	const blocked = maxIdleWorkers + 10
 	cfg := &Config{}
