@@ -3,15 +3,16 @@ version: "2"
 run:
   allow-serial-runners: true # waits for the linter of another clone, where it would fail
 
-# layout_test.go checks imports. A linter that is added here needs its line in tools/linters.
 linters:
   default: none
   enable:
     - bodyclose
     - copyloopvar
+    - depguard
     - errcheck
     - errorlint
     - forbidigo
+    - funlen
     - govet
     - ineffassign
     - misspell
@@ -20,6 +21,146 @@ linters:
     - unconvert
     - unused
   settings:
+    funlen:
+      lines: 60
+      statements: -1
+    depguard:
+      rules:
+        # The layers, from the bottom. Each rule lists the packages of the project that its layer may import.
+        basics:
+          files: ["${base-path}/{limit,shard,saved}/**", "!$test"]
+          list-mode: lax
+          deny: &project [{pkg: rollcall/, desc: imports only point down}]
+        rules:
+          files: ["${base-path}/{presence,trouter,replication/protocol}/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved]
+        values:
+          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,inbound,norace,order,parse,pause,rawsocket,skip,spelling}/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/pause]
+        client:
+          files: ["${base-path}/client/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/limit, rollcall/presence, rollcall/trouter, rollcall/messages, rollcall/internal/pause]
+        cluster:
+          files: ["${base-path}/cluster/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
+            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
+            rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
+            rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/cluster]
+        store:
+          files: ["${base-path}/persistence/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
+            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
+            rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
+            rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/persistence]
+        # From here on each rule lists the layers above it.
+        replication:
+          files: ["${base-path}/replication/**", "${base-path}/internal/{replicated,policy,revocation,histories}/**", "!$test"]
+          deny:
+            - {pkg: rollcall/actors, desc: imports only point down}
+            - {pkg: rollcall/changefeed, desc: imports only point down}
+            - {pkg: rollcall/gateway, desc: imports only point down}
+            - {pkg: rollcall/internal/admin, desc: imports only point down}
+            - {pkg: rollcall/internal/node, desc: imports only point down}
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/load, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        actors:
+          files: ["${base-path}/actors/**", "${base-path}/changefeed/**", "!$test"]
+          deny:
+            - {pkg: rollcall/gateway, desc: imports only point down}
+            - {pkg: rollcall/internal/admin, desc: imports only point down}
+            - {pkg: rollcall/internal/node, desc: imports only point down}
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/load, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        protocols:
+          files: ["${base-path}/gateway/*/**", "${base-path}/web/**", "${base-path}/internal/**", "!${base-path}/gateway/gatewaytest/**", "!${base-path}/internal/{admin,node}/**", "!$test"]
+          deny:
+            - {pkg: rollcall/gateway$, desc: imports only point down}
+            - {pkg: rollcall/internal/admin, desc: imports only point down}
+            - {pkg: rollcall/internal/node, desc: imports only point down}
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/load, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        admin:
+          files: ["${base-path}/internal/admin/**", "!$test"]
+          deny:
+            - {pkg: rollcall/gateway$, desc: imports only point down}
+            - {pkg: rollcall/internal/node, desc: imports only point down}
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/load, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        node:
+          files: ["${base-path}/internal/node/**", "!$test"]
+          deny:
+            - {pkg: rollcall/gateway$, desc: imports only point down}
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/load, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        load-tester:
+          files: ["${base-path}/load/**", "!$test"]
+          deny:
+            - {pkg: rollcall/client, desc: imports only point down}
+            - {pkg: rollcall/cmd, desc: imports only point down}
+            - {pkg: rollcall/test, desc: imports only point down}
+        # The rules and the basics do no I/O and take no locks. forbidigo keeps them from reading the clock.
+        pure:
+          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol}/**", "!$test"]
+          list-mode: lax
+          allow: [net/netip, net/url]
+          deny: [{pkg: net}, {pkg: os}, {pkg: sync}, {pkg: syscall}]
+        # Each large dependency is confined to the folders that are about it.
+        badger:
+          files: [$all, "!${base-path}/persistence/**", "!$test"]
+          deny: [{pkg: github.com/dgraph-io}]
+        memberlist:
+          files: [$all, "!${base-path}/cluster/**", "!$test"]
+          deny: [{pkg: github.com/hashicorp/memberlist}]
+        protoactor:
+          files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
+          deny: [{pkg: github.com/asynkron/protoactor-go}]
+        http:
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/node,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          deny: [{pkg: net/http}]
+        command-line:
+          files: [$all, "!${base-path}/{cmd,load/view}/**", "!$test"]
+          deny: [{pkg: github.com/alecthomas/kong}, {pkg: github.com/charmbracelet}]
+        yaml:
+          files: [$all, "!${base-path}/{cmd,load/scenario}/**", "!$test"]
+          deny: [{pkg: go.yaml.in/yaml}]
+        tracing:
+          files: [$all, "!${base-path}/{tracing,cmd/serve}/**", "!$test"]
+          deny: [{pkg: go.opentelemetry.io}]
+        histograms:
+          files: [$all, "!${base-path}/load/measure/**", "!$test"]
+          deny: [{pkg: github.com/HdrHistogram}]
+        json:
+          files: [$all, "!${base-path}/gateway/internal/lenientjson/**", "!$test"]
+          deny: [{pkg: github.com/go-json-experiment}]
+        websocket-server:
+          files: [$all, "!${base-path}/gateway/wsconn/**", "!$test"]
+          deny: [{pkg: github.com/gobwas}]
+        websocket-client:
+          files: [$all, "!${base-path}/client/**", "!$test"]
+          deny: [{pkg: github.com/coder/websocket}]
+        jose:
+          files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
+          deny: [{pkg: github.com/go-jose}]
     forbidigo:
       analyze-types: true
       forbid:
@@ -29,6 +170,9 @@ linters:
         - pattern: ^time\.Sleep$
           pkg: ^time$
           msg: wait for a condition, a channel or a timer that can be stopped
+        - pattern: ^time\.(Now|Since|Until|After|AfterFunc|Tick|NewTimer|NewTicker)$
+          pkg: ^time$
+          msg: a pure package gets the time as an argument
         - pattern: ^testing\.\w+\.Skip(f|Now)?$
           msg: use skip.OutsideCI, or say in a nolint comment where CI runs the test
     nolintlint:
@@ -39,7 +183,15 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: ^cmd/
+      - path-except: ^(limit|shard|saved|presence|trouter|replication/protocol)/
+        text: a pure package
+        linters: [forbidigo]
+      - path: _test\.go$
+        text: a pure package
+        linters: [forbidigo]
+      - path: _test\.go$
+        linters: [funlen]
+      - path: (^cmd/|apicheck/)
         text: only the programs under cmd print
         linters: [forbidigo]
       - path: (_test\.go|^actors/testnet/.*)$ # the network of tests, in virtual time

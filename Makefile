@@ -12,7 +12,7 @@ TESTFLAGS := -vet=off -p $(call cpus_plus,1)
 QUICKFLAGS := -vet=off -p $(call cpus_plus,3)
 # The packages that take longest begin, so that none is left alone at the end. Tests in virtual time have no deadline
 # to miss while they give way to the other row of tools/beside.
-VIRTUAL_TIME := ./actors ./cluster ./changefeed
+VIRTUAL_TIME := ./actors ./actors/internal/endpoint ./cluster ./changefeed
 REAL_TIME := ./persistence ./cmd/node ./load/run ./cmd/loadtest/cli ./cluster/gossip
 # Go has a second build of the race detector, with vector instructions.
 RACE_ENV := $(shell grep -qsw avx2 /proc/cpuinfo && echo GOAMD64=v3)
