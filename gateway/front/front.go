@@ -82,8 +82,6 @@ type Front struct {
 	metrics *counts
 	refused *ratelog.Log
 	pages   atomic.Pointer[pages]
-
-	tokenRefusals *prometheus.CounterVec
 }
 
 // New returns a Front. It does not validate c.
@@ -98,16 +96,15 @@ func New(c Config) *Front {
 	f.SetOrigins(c.Origins)
 	f.Conns.refused = func(why Refused) { f.RefuseConnection(why) }
 	f.Conns.proxies, f.Conns.usage = c.Proxies, c.Usage
-	f.tokenRefusals = newTokenRefusals(c.Registerer)
 	f.callers.init()
 	f.tenants.init()
 	return f
 }
 
 type counts struct {
-	requests, tokens, connections *prometheus.CounterVec
-	panics, enumeration           prometheus.Counter
-	latency                       *prometheus.HistogramVec
+	requests, tokens, tokenRefusals, connections *prometheus.CounterVec
+	panics, enumeration                          prometheus.Counter
+	latency                                      *prometheus.HistogramVec
 }
 
 func newCounts(r prometheus.Registerer) *counts {
@@ -118,6 +115,9 @@ func newCounts(r prometheus.Registerer) *counts {
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "rollcall", Name: "tokens_refused_total", Help: "Tokens refused, by code.",
 		}, []string{"code"}),
+		tokenRefusals: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "token_refusals_total", Help: "Tokens refused, by the check that failed; the log says what came and what is wanted.",
+		}, []string{"reason"}),
 		connections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "rollcall", Name: "connections_refused_total",
 			Help: "Connections closed unheard: too many of one address, too few open files; or not accepted for an error.",
@@ -138,17 +138,9 @@ func newCounts(r prometheus.Registerer) *counts {
 	for why := range unheard {
 		m.connections.WithLabelValues(string(why))
 	}
-	r.MustRegister(m.requests, m.tokens, m.connections, m.panics, m.enumeration, m.latency)
-	return m
-}
-
-func newTokenRefusals(r prometheus.Registerer) *prometheus.CounterVec {
-	c := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: "rollcall", Name: "token_refusals_total", Help: "Tokens refused, by the check that failed; the log says what came and what is wanted.",
-	}, []string{"reason"})
 	for _, reason := range auth.Reasons() {
-		c.WithLabelValues(string(reason))
+		m.tokenRefusals.WithLabelValues(string(reason))
 	}
-	r.MustRegister(c)
-	return c
+	r.MustRegister(m.requests, m.tokens, m.tokenRefusals, m.connections, m.panics, m.enumeration, m.latency)
+	return m
 }

@@ -44,7 +44,7 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 // refuseToken counts a refusal, and warns once a minute for each reason.
 func (f *Front) refuseToken(err error) {
 	reason := auth.ReasonOf(err)
-	f.tokenRefusals.WithLabelValues(string(reason)).Inc()
+	f.metrics.tokenRefusals.WithLabelValues(string(reason)).Inc()
 	f.Log.Debug("token refused", "reason", err)
 	if reason != auth.ReasonMissing {
 		f.refused.Warn("clients", "a token was refused: "+string(reason), "error", err)

@@ -10,6 +10,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -22,14 +23,12 @@ import (
 
 	"rollcall/actors"
 	"rollcall/cluster"
-	"rollcall/cluster/gossip"
-	"rollcall/cluster/peers"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
+	"rollcall/internal/parse"
 	"rollcall/internal/unread"
 	"rollcall/messages"
 	"rollcall/panics"
-	"rollcall/replication"
 )
 
 // Config holds the parts of a node that the API uses.
@@ -40,18 +39,11 @@ type Config struct {
 	Drain    Drain
 	Registry *prometheus.Registry
 	Panics   *panics.Log
+	Member   Member
 
-	ID      string         // the node's member id
-	Profile gossip.Profile // the node's name and version
-	Program string         // the line that --version prints
-	Demo    bool           // the development issuer's users can sign in
-
-	Cluster string                    // the cluster's name; empty for a standalone node
-	Gossip  func() *gossip.Gossip     // returns nil while the node is not a member of a cluster
-	Peers   func() []peers.Status     // called only after Gossip has returned a value
-	Copies  func() replication.Status // returns the state of replication
-	Joined  func() error              // returns the reason why the node has not finished joining, or nil
-	Ready   func() error              // returns the reason why the node should get no traffic, or nil
+	Program string       // the line that --version prints
+	Demo    bool         // the development issuer's users can sign in
+	Ready   func() error // returns the reason why the node should get no traffic, or nil
 
 	Tokens    func() []string                             // returns the valid admin tokens; may be nil
 	Settings  func() []SettingReport                      // if nil, GET /admin/v1/config answers 404
@@ -85,15 +77,11 @@ func New(c Config) *API {
 	f := c.Front
 	a := &API{
 		config: c, front: f, actors: f.Actors, log: f.Log, now: f.Now,
-		names: resolver{f.Verifier, c.Demo}, policies: &policies{front: f},
-		view: &clusterView{
-			actors: f.Actors, id: c.ID, profile: c.Profile, cluster: c.Cluster,
-			gossip: c.Gossip, peers: c.Peers, copies: c.Copies, joined: c.Joined,
-		},
+		names: resolver{f.Verifier, c.Demo}, policies: &policies{front: f}, view: &clusterView{c.Member, f.Actors},
 	}
 	c.Registry.MustRegister(a.view)
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
-	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.ID, name: c.Profile.Name}
+	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
 	a.surveys = newSurveyServer(surveyTopics(local, a.localDiagnosis), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
@@ -129,7 +117,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/revocations", withQuery(a, a.listRevocations))
 	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(a, a.revoke))
 	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(a, a.liftRevocation))
-	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.config.ID, cluster: a.config.Cluster}
+	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))
 	mux.HandleFunc("GET /admin/v1/digests", accepts(store.digests))
@@ -212,4 +200,53 @@ func (a *API) explainToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, a.front.Verifier.Explain(r.Context(), body.Token))
+}
+
+// Drain controls the drain of a node.
+type Drain interface {
+	Begin()
+	Status() DrainStatus
+	Wait(ctx context.Context, progress func(DrainStatus)) (DrainStatus, error)
+}
+
+// DrainStatus is the progress of a drain.
+type DrainStatus struct {
+	ShardsLeft    int    `json:"shardsLeft"`
+	Users         int    `json:"usersHandedOver"`
+	EndpointsLeft int    `json:"endpointsLeft"`
+	Moved         int    `json:"endpointsMoved"`
+	ElapsedMS     int64  `json:"elapsedMs"`
+	Done          bool   `json:"done"`            // everything that other nodes can take has moved
+	Note          string `json:"note,omitempty"`  // explains why shards remain if no other node can take them
+	Error         string `json:"error,omitempty"` // the reason why the drain ended early
+}
+
+// drainWrite is the timeout for writing one line of a drain's progress.
+const drainWrite = 5 * time.Second
+
+// drain serves POST /admin/v1/drain. With ?wait it streams one DrainStatus per second, as lines of JSON, until the
+// drain is over. Without it, it returns the current status. The drain continues if the caller disconnects.
+func (a *API) drain(w http.ResponseWriter, r *http.Request) {
+	wait, err := parse.Bool(cmp.Or(r.URL.Query().Get("wait"), "true"))
+	if err != nil {
+		front.WriteError(w, messages.ErrBadRequest.With("wait: "+err.Error()))
+		return
+	}
+	a.config.Drain.Begin()
+	if !wait || !r.URL.Query().Has("wait") {
+		front.WriteJSON(w, http.StatusAccepted, a.config.Drain.Status())
+		return
+	}
+	rc := http.NewResponseController(w)
+	_ = rc.SetReadDeadline(time.Time{}) // the server's read timeout would cancel the request during the wait
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(http.StatusOK)
+	_, _ = a.config.Drain.Wait(r.Context(), func(d DrainStatus) { // the last line carries the result
+		line, _ := json.Marshal(d) // cannot fail
+		_ = rc.SetWriteDeadline(time.Now().Add(drainWrite))
+		if _, err := w.Write(append(line, '\n')); err == nil {
+			_ = rc.Flush() // an error means that the caller has disconnected
+		}
+	})
 }

@@ -142,7 +142,7 @@ type ForgetReport struct {
 
 // forget serves POST /admin/v1/forget?member=<name or id>.
 func (a *API) forget(w http.ResponseWriter, r *http.Request) {
-	g := a.view.gossip()
+	g := a.view.Gossip()
 	if g == nil {
 		front.WriteError(w, messages.ErrBadRequest.With("this node is not part of a cluster"))
 		return
@@ -156,23 +156,28 @@ func (a *API) forget(w http.ResponseWriter, r *http.Request) {
 	front.WriteJSON(w, http.StatusOK, ForgetReport{members(forgotten, table), members(untold, table)})
 }
 
-// clusterView describes the cluster as this node sees it. Its fields are documented in Config.
+// Member describes this node and its place in the cluster.
+type Member struct {
+	ID      string
+	Profile gossip.Profile            // the node's name and version
+	Cluster string                    // the cluster's name; empty for a standalone node
+	Gossip  func() *gossip.Gossip     // returns nil while the node is not a member of a cluster
+	Peers   func() []peers.Status     // called only after Gossip has returned a value
+	Copies  func() replication.Status // returns the state of replication
+	Joined  func() error              // returns the reason why the node has not finished joining, or nil
+}
+
+// clusterView reports the cluster as this node sees it.
 type clusterView struct {
-	actors  *actors.System
-	id      string
-	profile gossip.Profile
-	cluster string
-	gossip  func() *gossip.Gossip
-	peers   func() []peers.Status
-	copies  func() replication.Status
-	joined  func() error
+	Member
+	actors *actors.System
 }
 
 // report returns the cluster as this node sees it.
 func (v *clusterView) report() *ClusterReport {
-	c, i, copies := v.actors.Cluster().Status(), v.actors.Interest(), v.copies()
+	c, i, copies := v.actors.Cluster().Status(), v.actors.Interest(), v.Copies()
 	r := &ClusterReport{
-		Self: v.id, Epoch: c.Table.Epoch, TableHash: fmt.Sprintf("%016x", c.Table.Hash()),
+		Self: v.ID, Epoch: c.Table.Epoch, TableHash: fmt.Sprintf("%016x", c.Table.Hash()),
 		Shards: shards(&c), Peers: []peers.Status{},
 		Moves:  MoveReport{UnderWay: c.UnderWay, Done: c.Done, Users: c.Users, Conflicts: c.Conflicts},
 		Copies: CopyReport{Durability: copies.Durability, Unsettled: copies.OutOfSync, Pulls: copies.Pulls, Extra: copies.Extra},
@@ -181,19 +186,19 @@ func (v *clusterView) report() *ClusterReport {
 			Digests: i.Digests, Differences: i.Differences,
 		},
 	}
-	membership := v.gossip()
+	membership := v.Gossip()
 	if membership == nil {
 		for _, m := range c.Table.Members {
-			r.Members = append(r.Members, describe(m, v.profile, "alive", started(m), c.Table))
+			r.Members = append(r.Members, describe(m, v.Profile, "alive", started(m), c.Table))
 		}
 		return r
 	}
 	g := membership.Status()
-	r.Cluster, r.Peers = v.cluster, v.peers()
+	r.Cluster, r.Peers = v.Cluster, v.Peers()
 	r.Gossip = &GossipReport{
 		Addr: g.Addr, Seeds: append([]string{}, g.Seeds...), LastJoin: g.LastJoin, Joined: g.Joined, Expect: g.Expect, Health: g.Health,
 	}
-	if err := v.joined(); err != nil {
+	if err := v.Joined(); err != nil {
 		r.Gossip.NotReady = err.Error()
 	}
 	r.Members = members(g.Members, c.Table)
@@ -203,7 +208,7 @@ func (v *clusterView) report() *ClusterReport {
 // membersAway returns the ids of dead members that stored users. A dead member is one that vanished without announcing
 // it.
 func (v *clusterView) membersAway() (ids []string) {
-	g := v.gossip()
+	g := v.Gossip()
 	if g == nil {
 		return nil
 	}
@@ -216,10 +221,10 @@ func (v *clusterView) membersAway() (ids []string) {
 }
 
 func (v *clusterView) nameOrID(id string) string {
-	if id == v.id {
-		return cmp.Or(v.profile.Name, id)
+	if id == v.ID {
+		return cmp.Or(v.Profile.Name, id)
 	}
-	if g := v.gossip(); g != nil {
+	if g := v.Gossip(); g != nil {
 		return cmp.Or(g.NameOf(id), id)
 	}
 	return id
@@ -288,13 +293,13 @@ func (*clusterView) Describe(out chan<- *prometheus.Desc) {
 
 // Collect exports the members' names and versions, and this node's gossip keys.
 func (v *clusterView) Collect(out chan<- prometheus.Metric) {
-	known := []gossip.Peer{{Member: topology.Member{ID: v.id}, Profile: v.profile}}
-	if g := v.gossip(); g != nil {
+	known := []gossip.Peer{{Member: topology.Member{ID: v.ID}, Profile: v.Profile}}
+	if g := v.Gossip(); g != nil {
 		known = g.Status().Members
 	}
 	for _, p := range known {
 		out <- prometheus.MustNewConstMetric(memberInfoDesc, prometheus.GaugeValue, 1, p.ID, cmp.Or(p.Profile.Name, p.ID), p.Profile.Version)
-		if p.ID != v.id {
+		if p.ID != v.ID {
 			continue
 		}
 		primary := 1.0

@@ -62,7 +62,7 @@ func (a *API) diagnose(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) localDiagnosis(ctx context.Context, seconds int) (Diagnosis, error) {
 	d := Diagnosis{
-		ID: a.view.id, Name: a.config.Profile.Name, Time: a.now().UTC(), Cluster: a.view.report(), Profiles: map[string][]byte{},
+		ID: a.view.ID, Name: a.view.Profile.Name, Time: a.now().UTC(), Cluster: a.view.report(), Profiles: map[string][]byte{},
 		Program: fmt.Sprintf("%s, %d CPUs", a.config.Program, runtime.GOMAXPROCS(0)),
 	}
 	d.note("not ready", a.config.Ready())

@@ -97,7 +97,7 @@ func survey[A any](ctx context.Context, s *surveyor, topic string, question any)
 	var wg sync.WaitGroup
 	for i, m := range members {
 		failed[i] = fmt.Errorf("it is %s and takes no part in the cluster", m.State)
-		if m.Admitted || m.ID == s.view.id {
+		if m.Admitted || m.ID == s.view.ID {
 			wg.Go(func() {
 				defer s.panics.One("a question to a node")
 				got[i], failed[i] = askNode[A](ctx, s, m.ID, topic, question)

@@ -236,16 +236,18 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 }
 
 func (n *Node) newAdmin(c *Config) *admin.API {
-	a := admin.Config{
-		Front: n.Front, Clients: n.native, Store: n.store, Drain: n.drain, Registry: n.registry, Panics: n.panics,
-		ID: n.self.ID, Profile: gossip.Profile{Name: c.Name, Version: c.Build.Version}, Program: c.Build.String(), Demo: c.Issuer != nil,
-		Gossip: n.gossip.Load, Copies: n.replicator.Status, Joined: n.joined, Ready: n.readyForClients,
-		Tokens: c.Server.AdminTokens, Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
+	m := admin.Member{
+		ID: n.self.ID, Profile: gossip.Profile{Name: c.Name, Version: c.Build.Version},
+		Gossip: n.gossip.Load, Copies: n.replicator.Status, Joined: n.joined,
 	}
 	if c.Cluster != nil {
-		a.Cluster, a.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }
+		m.Cluster, m.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }
 	}
-	return admin.New(a)
+	return admin.New(admin.Config{
+		Front: n.Front, Clients: n.native, Store: n.store, Drain: n.drain, Registry: n.registry, Panics: n.panics,
+		Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients,
+		Tokens: c.Server.AdminTokens, Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
+	})
 }
 
 // followersPerTenant is the maximum number of concurrent readers of one tenant's change feed.

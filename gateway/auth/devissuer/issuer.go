@@ -2,15 +2,24 @@ package devissuer
 
 import (
 	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/signer"
 	"rollcall/presence"
+	"rollcall/saved"
 )
 
 // TokenLife is the lifetime of the tokens that /token returns.
@@ -118,4 +127,130 @@ func (i *Issuer) AppToken(t presence.TenantID, life time.Duration) (string, erro
 func (i *Issuer) sign(life time.Duration, claims map[string]any) (string, error) {
 	claims["jti"] = rand.Text()
 	return i.signer.Sign(signer.Token{Issuer: i.name, Audience: i.audience, Issued: i.now(), Life: life}, claims)
+}
+
+const pemType = "PRIVATE KEY"
+
+// loadKey reads the key from path. If the file does not exist, it generates a key and stores it with mode 0600. It
+// never overwrites an invalid file.
+func loadKey(path string) (*ecdsa.PrivateKey, error) {
+	if path == "" {
+		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return createKey(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if info.Mode().Perm()&0o077 != 0 {
+		return nil, fmt.Errorf("%s can be read by others (mode %v): run chmod 600 on it, or remove it for a new key", path, info.Mode().Perm())
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = saved.Text(data); err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return parseKey(path, data)
+}
+
+func parseKey(path string, data []byte) (*ecdsa.PrivateKey, error) {
+	block, _ := pem.Decode(data)
+	if block == nil || block.Type != pemType {
+		return nil, fmt.Errorf("%s holds no PEM %s", path, pemType)
+	}
+	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	key, ok := parsed.(*ecdsa.PrivateKey)
+	if !ok || key.Curve != elliptic.P256() {
+		return nil, fmt.Errorf("%s holds no P-256 key", path)
+	}
+	return key, nil
+}
+
+// createKey generates a key, writes it to a temporary file and links that file to path. So a crash leaves no partial
+// key, and nodes that create a key at the same time all use the first one.
+func createKey(path string) (*ecdsa.PrivateKey, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".key-*") // mode 0600
+	if err != nil {
+		return nil, err
+	}
+	_, err = f.Write(pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}))
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err == nil {
+		err = os.Link(f.Name(), path)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		key, err = loadKey(path)
+	}
+	return key, errors.Join(err, os.Remove(f.Name()))
+}
+
+// The demo tenants. Alice, Bob and Carol belong to HomeTenant. Dave belongs to GuestTenant, for trying out presence
+// across organisations.
+var (
+	HomeTenant  = presence.TenantID{0x5c, 0x0a, 0x7a, 0x10, 0x9d, 0x3e, 0x4b, 0x61, 0x8f, 0x21, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01}
+	GuestTenant = presence.TenantID{0x5c, 0x0a, 0x7a, 0x10, 0x9d, 0x3e, 0x4b, 0x61, 0x8f, 0x21, 0x00, 0x00, 0x00, 0x00, 0x00, 0x02}
+)
+
+// DemoApp is the demo application's id, the same in both tenants.
+const DemoApp = "0d3a44a2-6c1f-4f0e-a9be-000000000100"
+
+// Person is an entry of the demo directory.
+type Person struct {
+	Login       string // the value for /token?user=
+	ID          string // the user's GUID: oid in tokens, id in Graph answers
+	Tenant      presence.TenantID
+	DisplayName string
+	GivenName   string
+	Surname     string
+	Mail        string // also the user principal name
+	JobTitle    string
+}
+
+// Demo is the demo directory. It must not be modified. Its ids are fixed, so that stored presence still matches the
+// users after a restart.
+var Demo = []Person{
+	{
+		Login: "alice", ID: "a11ce000-6c1f-4f0e-a9be-000000000001", Tenant: HomeTenant,
+		DisplayName: "Alice Archer", GivenName: "Alice", Surname: "Archer",
+		Mail: "alice@home.example", JobTitle: "Product Manager",
+	},
+	{
+		Login: "bob", ID: "b0b00000-6c1f-4f0e-a9be-000000000002", Tenant: HomeTenant,
+		DisplayName: "Bob Baker", GivenName: "Bob", Surname: "Baker",
+		Mail: "bob@home.example", JobTitle: "Support Engineer",
+	},
+	{
+		Login: "carol", ID: "ca401000-6c1f-4f0e-a9be-000000000003", Tenant: HomeTenant,
+		DisplayName: "Carol Cooper", GivenName: "Carol", Surname: "Cooper",
+		Mail: "carol@home.example", JobTitle: "Designer",
+	},
+	{
+		Login: "dave", ID: "da4e0000-6c1f-4f0e-a9be-000000000004", Tenant: GuestTenant,
+		DisplayName: "Dave Dyer", GivenName: "Dave", Surname: "Dyer",
+		Mail: "dave@guest.example", JobTitle: "Consultant",
+	},
+}
+
+// Find looks a person up by login name.
+func Find(login string) (Person, bool) {
+	i := slices.IndexFunc(Demo, func(p Person) bool { return p.Login == login })
+	if i < 0 {
+		return Person{}, false
+	}
+	return Demo[i], true
 }
