@@ -3,6 +3,6 @@
 //	loadtest smoke                       ten seconds against a node of its own
 //	loadtest list, loadtest show NAME    the scenarios that come with it
 //	loadtest run NAME|FILE.yaml [--target URL ...] [--users N] [--seed N]
-//	loadtest compare A.json B.json       what has become better and worse
+//	loadtest compare A.json B.json       the differences between two tests
 //	loadtest issuer                      tokens for a cluster that is to be loaded
 package main

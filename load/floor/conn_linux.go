@@ -108,7 +108,7 @@ func cut(b []byte) (payload, rest []byte, ok bool) {
 		}
 		n, at = int(binary.BigEndian.Uint16(b[2:])), 4
 	case 127:
-		return nil, b, false // larger than what clients send
+		return nil, b, false // no client sends a frame this large
 	}
 	if len(b) < at+4+n {
 		return nil, b, false

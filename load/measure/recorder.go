@@ -128,9 +128,9 @@ func NewRecorder(now time.Time) *Recorder {
 	return r
 }
 
-// Record adds one latency sample. who selects the stripe, so concurrent callers should pass different values.
-func (r *Recorder) Record(l Latency, who int32, d time.Duration) {
-	s := &r.current[l][int(uint32(who))%len(r.current[l])]
+// Record adds one latency sample. key selects the stripe, so concurrent callers should pass different values.
+func (r *Recorder) Record(l Latency, key int32, d time.Duration) {
+	s := &r.current[l][int(uint32(key))%len(r.current[l])]
 	us := min(max(int64(d/time.Microsecond), 0), longest)
 	s.mu.Lock()
 	_ = s.h.RecordValue(us) // cannot fail: us is within the histogram's range

@@ -59,8 +59,8 @@ func (x *conflict) found(c *client, code string) bool {
 	return true
 }
 
-// told reports whether the other run, if there is one, has had time to notice this one.
-func (x *conflict) told() bool {
+// otherNotified reports whether the other run, if there is one, has had time to notice this one.
+func (x *conflict) otherNotified() bool {
 	x.mu.Lock()
 	noticed, returning := x.noticed, x.returning
 	x.mu.Unlock()

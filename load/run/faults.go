@@ -132,8 +132,8 @@ func (f *faults) begun() bool {
 	return len(f.marks) > 0 || !f.surgeEnd.IsZero()
 }
 
-// told returns a short description of each fault so far.
-func (f *faults) told() (texts []string) {
+// descriptions returns a short description of each fault so far.
+func (f *faults) descriptions() (texts []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, m := range f.marks {

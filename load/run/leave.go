@@ -23,7 +23,7 @@ func (r *Run) leave(ctx context.Context) {
 	if r.cfg.isPart() {
 		_ = pause.For(ctx, clockSlack) // other parts may still be measuring; an interrupt skips the wait
 	}
-	r.await(r.conflict.told)
+	r.await(r.conflict.otherNotified)
 	r.enter(Leaving)
 	if r.cfg.SignOut {
 		r.signOut(ctx)

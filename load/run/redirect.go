@@ -187,8 +187,8 @@ func (p *retry) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// scheduleRetry resends the request after a random delay, and no sooner than told. c.mu must be held.
-func (c *client) scheduleRetry(id uint64, told time.Duration) {
+// scheduleRetry resends the request after a random delay, and no sooner than minWait. c.mu must be held.
+func (c *client) scheduleRetry(id uint64, minWait time.Duration) {
 	if id == watchID { // one retry covers all frames of the watch list
 		if c.watchRetry {
 			return
@@ -198,7 +198,7 @@ func (c *client) scheduleRetry(id uint64, told time.Duration) {
 	p := &retry{id: id, client: c, line: c.transport}
 	p.timer.Target = p
 	wait := minBackoff/2 + time.Duration(rand.Int64N(int64(minBackoff/2))) // not seeded: retries depend on the node
-	c.run.wheel.Schedule(&p.timer, time.Now().Add(max(wait, told)))
+	c.run.wheel.Schedule(&p.timer, time.Now().Add(max(wait, minWait)))
 }
 
 func (p *retry) do() {

@@ -189,7 +189,7 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 	s.moments, s.at = append(s.moments, m), append(s.at, now)
 	progress := Progress{
 		Moment: m, Phase: s.phase, Elapsed: now.Sub(s.entered), Length: s.run.cfg.length(s.phase),
-		Connected: m.Connected, Devices: len(s.run.clients), Behind: int(s.run.behind.Load()), Faults: s.run.faults.told(),
+		Connected: m.Connected, Devices: len(s.run.clients), Behind: int(s.run.behind.Load()), Faults: s.run.faults.descriptions(),
 	}
 	progress.Server, progress.Histograms, progress.Last = s.latest, p.Histograms, last
 	s.mu.Unlock()

@@ -6,5 +6,5 @@
 //	Program --> Start --> Node  --ready--> URL, Admin
 //	                       '-- Stop: SIGTERM, then SIGKILL
 //	Scrape  --> CPU, memory, deliveries of a node, over /metrics
-//	Need.Check --> what is too little, and what to change
+//	Need.Check --> missing resources, with advice
 package target

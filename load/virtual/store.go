@@ -20,9 +20,9 @@ const (
 )
 
 // Store fills the cluster with the users numbered from and above, as if they had been active earlier. It publishes one
-// preferred state, Away for a week, for each. told receives the number of stored users periodically and at the end. It
+// preferred state, Away for a week, for each. progress receives the number of stored users periodically and at the end. It
 // is called from one goroutine and must not block.
-func (g *Gateway) Store(ctx context.Context, from int, told func(done int)) error {
+func (g *Gateway) Store(ctx context.Context, from int, progress func(done int)) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)
 	var next, done atomic.Int64
@@ -46,9 +46,9 @@ func (g *Gateway) Store(ctx context.Context, from int, told func(done int)) erro
 		for {
 			select {
 			case <-tick.C:
-				told(int(done.Load()))
+				progress(int(done.Load()))
 			case <-over:
-				told(int(done.Load()))
+				progress(int(done.Load()))
 				return
 			}
 		}

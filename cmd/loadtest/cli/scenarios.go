@@ -46,12 +46,12 @@ func (s *Show) Run(out io.Writer) error {
 	return err
 }
 
-// load reads a scenario from a file if what contains a dot or a slash. Otherwise what names a shipped scenario.
-func load(what string) (*scenario.Scenario, error) {
-	if !strings.ContainsAny(what, "./"+string(filepath.Separator)) {
-		return scenario.Load(what)
+// load reads a scenario from a file if name contains a dot or a slash. Otherwise it loads the shipped scenario.
+func load(name string) (*scenario.Scenario, error) {
+	if !strings.ContainsAny(name, "./"+string(filepath.Separator)) {
+		return scenario.Load(name)
 	}
-	f, err := os.Open(what)
+	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func load(what string) (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scenario.Parse(what, text)
+	return scenario.Parse(name, text)
 }
 
 // Table holds the flags of loadtest table.
