@@ -108,8 +108,9 @@ var order = []string{
 }
 
 func TestOrderOfSessions(t *testing.T) {
-	if len(order) != len(byClient.pairs()) {
-		t.Fatalf("the order has %d of %d pairs", len(order), len(byClient.pairs()))
+	released := slices.DeleteFunc(byClient.pairs(), func(p pair) bool { return p.activity > lastReleased })
+	if len(order) != len(released) {
+		t.Fatalf("the order has %d of %d pairs", len(order), len(released))
 	}
 	for i, high := range order {
 		for _, low := range order[i:] {

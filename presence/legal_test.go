@@ -21,7 +21,10 @@ func TestPairs(t *testing.T) {
 	} {
 		legal := strings.Fields(tt.legal)
 		for a := range Availability(12) {
-			for act := range Activity(20) {
+			for act := range Activity(255) {
+				if act > lastReleased && act.known() {
+					continue // see TestManualListsTheLegalPairs
+				}
 				want := false
 				for _, l := range legal {
 					want = want || l == a.String()+"/"+act.String()

@@ -36,8 +36,9 @@ func roundTrip[T ~uint8](t *testing.T, names []string, text func(T) string, read
 func TestValueNames(t *testing.T) {
 	roundTrip(t, strings.Fields("PresenceUnknown Available AvailableIdle Busy BusyIdle DoNotDisturb BeRightBack Away Offline"),
 		Availability.String, ParseAvailability)
-	roundTrip(t, strings.Fields("PresenceUnknown Available Away BeRightBack Busy DoNotDisturb InACall InAConferenceCall Inactive "+
-		"InAMeeting Offline OffWork OutOfOffice Presenting UrgentInterruptionsOnly Focusing"), Activity.String, ParseActivity)
+	released := strings.Fields("PresenceUnknown Available Away BeRightBack Busy DoNotDisturb InACall InAConferenceCall Inactive " +
+		"InAMeeting Offline OffWork OutOfOffice Presenting UrgentInterruptionsOnly Focusing")
+	roundTrip(t, append(released, activityNames[lastReleased+1:]...), Activity.String, ParseActivity)
 	roundTrip(t, strings.Fields("Unknown Desktop Web Mobile App"), Device.String, ParseDevice)
 	roundTrip(t, strings.Fields("Unspecified Office Remote TimeOff"), LocationType.String, ParseLocationType)
 	roundTrip(t, strings.Fields("Invalid Meeting Focus OutOfOffice"), EntryKind.String, ParseEntryKind)
