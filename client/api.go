@@ -13,28 +13,27 @@ import (
 	"rollcall/presence"
 )
 
-// API makes single requests, without a connection. It needs no Close, and its methods may be
-// called from any goroutine.
+// API makes HTTP requests without keeping a connection. It is safe for concurrent use and needs no Close.
 //
-// A request goes to the next address when a node cannot be reached or goes away, and is sent
-// again when a user has moved, the token has ended, or reads come too fast. Other refusals are
-// an *Error, whose RetryAfter says when to try again.
+// A request is sent to the next address if a node is unreachable or shutting down. It is retried if the user has moved
+// to another node, the token has expired, or reads are rate-limited. Other refusals are returned as an [*Error], whose
+// RetryAfter is the time to wait.
 //
-// A write carries the time at which it was sent, so that a copy delayed in a proxy cannot replace a
-// later write. The first write, and the first after ten minutes without one, asks the node for the time.
+// A write carries the time at which it was sent, so that a copy delayed in a proxy cannot replace a later write. The
+// first write, and the first after ten minutes without one, asks the node for the time.
 type API struct {
 	cfg   Config
 	nodes []gateway
-	turn  atomic.Int64 // the node that is asked first, modulo their number
+	turn  atomic.Int64 // index of the node to try first, modulo len(nodes)
 	clock clusterClock
 
 	mu        sync.Mutex
 	token     string
 	renewAt   time.Time
-	askTimeAt time.Time // no node is asked for the time before this
+	askTimeAt time.Time // do not ask for the cluster's time before this
 }
 
-// NewAPI uses Server, Servers, Token, HTTP and Log of the Config. Errors are ErrConfig.
+// NewAPI returns an API. It uses the fields Server, Servers, Token, HTTP and Log of cfg. Errors wrap [ErrConfig].
 func NewAPI(cfg Config) (*API, error) {
 	to, err := cfg.complete()
 	if err != nil {
@@ -44,7 +43,7 @@ func NewAPI(cfg Config) (*API, error) {
 	return &API{cfg: cfg, nodes: to.all}, nil
 }
 
-// Post is NewAPI and Publish in one, for a script that publishes once.
+// Post is shorthand for [NewAPI] followed by [API.Publish], for programs that publish once.
 func Post(ctx context.Context, cfg Config, s Source) (presence.Version, error) {
 	a, err := NewAPI(cfg)
 	if err != nil {
@@ -53,8 +52,8 @@ func Post(ctx context.Context, cfg Config, s Source) (presence.Version, error) {
 	return a.Publish(ctx, s)
 }
 
-// Publish returns when the source is stored. An application names the user with For. A Device
-// lives with its connection and cannot be published here.
+// Publish publishes a source and returns the version of the user's presence once it is stored. An application names the
+// user with [For]. A [Device] needs a connection and cannot be published here.
 func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 	var done struct {
 		Version          string
@@ -84,7 +83,8 @@ func (cfg *Config) warnOfUnknown(names []string) {
 	}
 }
 
-// One request has 64 KiB, into which maxNamed of the longest ids fit. Names can be longer.
+// Limits on the list of users in one request. A request may have 64 KiB, which is enough for maxNamed ids of the
+// maximum length. Names can be longer than ids, so the bytes are limited too.
 const (
 	maxNamed     = 380
 	maxListBytes = 63 << 10
@@ -94,8 +94,8 @@ type userList struct {
 	Users []string `json:"users"`
 }
 
-// Read returns the presence of any number of users, one for each and in their order. They are
-// named as for Client.Watch.
+// Read returns the presence of the given users, in the same order. It accepts any number of users, in the forms that
+// [Client.Watch] accepts.
 func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
 	texts := make([]string, len(users))
 	for i, user := range users {
@@ -119,20 +119,20 @@ func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
 	return all, nil
 }
 
-// Blocked lists whom the token's user has blocked, by id: see IDs.
+// Blocked returns the ids of the users that the token's user has blocked. See [API.IDs].
 func (a *API) Blocked(ctx context.Context) ([]string, error) {
 	var got userList
 	err := a.call(ctx, request{method: http.MethodGet, path: "/v1/me/blocks"}, &got)
 	return got.Users, err
 }
 
-// Block makes the token's user appear Offline to another. The block of a name that the cluster has
-// never seen is stored too, and Config.Log gets a warning.
+// Block makes the token's user appear Offline to the given user. If the cluster has never seen that name, the block is
+// still stored and Config.Log gets a warning.
 func (a *API) Block(ctx context.Context, user string) error {
 	return a.block(ctx, http.MethodPut, user)
 }
 
-// Unblock takes a Block back.
+// Unblock undoes [API.Block].
 func (a *API) Unblock(ctx context.Context, user string) error {
 	return a.block(ctx, http.MethodDelete, user)
 }
@@ -148,18 +148,18 @@ func (a *API) block(ctx context.Context, method, user string) error {
 	return err
 }
 
-// Settings are what people decide about themselves.
+// Settings are a user's personal settings.
 type Settings struct {
-	LastSeen bool `json:"lastSeen"` // others are shown Presence.LastActive
+	LastSeen bool `json:"lastSeen"` // whether others see Presence.LastActive
 }
 
-// Settings returns those of the token's user.
+// Settings returns the settings of the token's user.
 func (a *API) Settings(ctx context.Context) (s Settings, err error) {
 	err = a.call(ctx, request{method: http.MethodGet, path: "/v1/me/settings"}, &s)
 	return s, err
 }
 
-// SetSettings replaces those of the token's user.
+// SetSettings replaces the settings of the token's user.
 func (a *API) SetSettings(ctx context.Context, s Settings) error {
 	return a.call(ctx, request{method: http.MethodPut, path: "/v1/me/settings", body: s}, nil)
 }

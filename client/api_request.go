@@ -16,7 +16,7 @@ import (
 	"rollcall/messages"
 )
 
-// Refusals that an API deals with by itself.
+// Errors that an API handles itself.
 var (
 	errRate         = &Error{Code: "rate_limited"}
 	errTokenExpired = &Error{Code: "token_expired"}
@@ -25,21 +25,21 @@ var (
 	errConflict     = &Error{Code: "version_conflict"}
 )
 
-// maxAnswer is far above what the answer to a request can take, in bytes.
+// maxAnswer is the maximum size of a response body in bytes. Real responses are much smaller.
 const maxAnswer = 16 << 20
 
 type request struct {
 	method, path string
-	body         any // nil: none
+	body         any // sent as JSON, unless nil
 	ifMatch      string
 	readOnly     bool  // a POST that changes nothing
 	mayBeEmpty   bool  // the answer may have no body
-	sentAt       int64 // set by call for each attempt of a write; 0: none
+	sentAt       int64 // timestamp of a write, set by call for each attempt; 0 if there is none
 }
 
 func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.readOnly }
 
-// call makes a request and reads the JSON of its answer, unless into is nil.
+// call sends a request, with retries, and decodes the JSON response into into, unless that is nil.
 func (a *API) call(ctx context.Context, r request, into any) error {
 	return a.retry(ctx, func(to *gateway, token string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -53,7 +53,7 @@ func (a *API) call(ctx context.Context, r request, into any) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = body.Close() }() // it was read
+		defer func() { _ = body.Close() }()
 		text, err := io.ReadAll(io.LimitReader(body, maxAnswer))
 		if err != nil {
 			return unreached(to.server, err)
@@ -72,7 +72,8 @@ func decodeJSON(text []byte, into any) error {
 	return nil
 }
 
-// retry repeats an attempt as the comment of API says.
+// retry calls attempt until it succeeds or fails permanently. The documentation of API lists the errors that are
+// retried.
 func (a *API) retry(ctx context.Context, attempt func(to *gateway, token string) error) error {
 	at, others, retries, renewed := int(a.turn.Load())%len(a.nodes), len(a.nodes)-1, 0, false
 	for {
@@ -107,8 +108,8 @@ func needsToken(err error) bool {
 	return errors.Is(err, errTokenExpired) || errors.Is(err, errTokenInvalid)
 }
 
-// perhapsElsewhere says whether another node may do what one has not. A 5xx without a code is
-// that of a proxy which does not reach its node.
+// perhapsElsewhere reports whether another node might succeed after err. A 5xx response without an error code comes
+// from a proxy that cannot reach its node.
 func perhapsElsewhere(err error) bool {
 	var e *Error
 	if errors.As(err, &e) {
@@ -117,7 +118,7 @@ func perhapsElsewhere(err error) bool {
 	return !errors.Is(err, ErrProtocol)
 }
 
-// bearer is the token in use, or a new one shortly before its end.
+// bearer returns the cached token, or fetches a new one if it is about to expire.
 func (a *API) bearer(ctx context.Context) (string, error) {
 	now := time.Now()
 	a.mu.Lock()
@@ -142,14 +143,14 @@ func (a *API) dropToken() {
 	a.renewAt = time.Time{}
 }
 
-// send makes one attempt and returns the body of a success, which the caller closes.
+// send makes one attempt. On success it returns the response body, which the caller must close.
 func (a *API) send(ctx context.Context, to *gateway, token string, r request) (io.ReadCloser, error) {
 	resp, err := a.roundTrip(ctx, to, token, r)
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
-		defer func() { _ = resp.Body.Close() }() // it was read
+		defer func() { _ = resp.Body.Close() }()
 		return nil, explainToken(refused(to.server, resp), token)
 	}
 	return resp.Body, nil

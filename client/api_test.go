@@ -133,7 +133,7 @@ var feedFaults = map[string]struct {
 	"a line without end":   {[]exchange{{"POST a t1", 200, strings.Repeat("x", 1<<20)}}, "", client.ErrProtocol},
 }
 
-func TestFeedGoesOnWhereItWas(t *testing.T) {
+func TestFeedResumesAtItsPosition(t *testing.T) {
 	for name, tt := range feedFaults {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

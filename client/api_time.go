@@ -15,12 +15,12 @@ const (
 
 	// maxSampleAge is the age of the clock's sample at which a write asks for the time first.
 	maxSampleAge = 10 * time.Minute
-	// noTimePause is the period in which writes carry no timestamp after a server has sent no time.
+	// noTimePause is how long writes go without a timestamp after a server has failed to report its time.
 	noTimePause = time.Minute
 )
 
-// sentAt returns the timestamp for a write that is about to be sent to a node, and asks that node
-// for the time if necessary. It returns 0 if the server does not tell the time, as older nodes do not.
+// sentAt returns the timestamp for a write that is about to be sent, and asks the node for the time if necessary. It
+// returns 0 if the node does not report its time, as is the case with older nodes.
 func (a *API) sentAt(ctx context.Context, to *gateway, token string) (int64, error) {
 	if !a.clock.sampledWithin(maxSampleAge, time.Now()) {
 		a.mu.Lock()
@@ -44,14 +44,14 @@ func (a *API) sentAt(ctx context.Context, to *gateway, token string) (int64, err
 	return a.clock.next(time.Now()), nil
 }
 
-// askTime returns a node's time, or 0 if the answer has none. An error means that the node cannot
-// be reached or goes away; a proxy reports that with 502, 503 or 504.
+// askTime returns a node's time, or 0 if the response has none. An error means that the node is unreachable or shutting
+// down; a proxy reports that with 502, 503 or 504.
 func (a *API) askTime(ctx context.Context, to *gateway, token string) (int64, error) {
 	resp, err := a.roundTrip(ctx, to, token, request{method: http.MethodGet, path: "/v1/time"})
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read
+	defer func() { _ = resp.Body.Close() }()
 	switch resp.StatusCode {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		if err := refused(to.server, resp); perhapsElsewhere(err) {
@@ -70,7 +70,7 @@ func (a *API) askTime(ctx context.Context, to *gateway, token string) (int64, er
 	return answer.Time, nil
 }
 
-// observeTime gives the clock the time in the header of an answer, if there is one.
+// observeTime updates the clock from the time header of a response, if there is one.
 func (a *API) observeTime(h http.Header) {
 	if sample, err := strconv.ParseInt(h.Get(timeHeader), 10, 64); err == nil {
 		a.clock.observe(sample, time.Now())

@@ -10,38 +10,38 @@ import (
 	"rollcall/messages"
 )
 
-// maxCalls bounds the requests that wait for an answer.
+// maxCalls is the maximum number of requests that may wait for an answer.
 const maxCalls = 256
 
-// call is a request on its way. It stays until it is answered and is sent again
-// over each new connection, in the order in which the calls were made.
+// call is a request that has not been answered yet. Unanswered calls are resent in their original order on each new
+// connection.
 type call struct {
-	id    uint64 // 0: no answer is wanted
+	id    uint64 // 0 if no answer is wanted
 	frame *messages.ClientFrame
-	sent  bool      // over the present connection
-	link  bool      // made by this package, for the present connection only
-	after time.Time // not to be sent before
-	wish  []string  // users that a watch has newly put on the list
-	syncs bool      // the last of those that tell the node the whole list
-	left  bool      // nobody waits for the answer
+	sent  bool      // sent on the current connection
+	link  bool      // made by the client itself, and valid only on the current connection
+	after time.Time // do not send before this time
+	wish  []string  // the users that this watch request adds to the list
+	syncs bool      // this is the last of the calls that send the whole watch list
+	left  bool      // the caller has stopped waiting for the answer
 	done  chan answer
 
 	user   string  // id of the user that a sent publish names; empty if it names none
 	answer *answer // received, but not acted on until earlier calls that overlap are answered
 
-	retries int   // after its user had moved
+	retries int   // number of resends because the user had moved to another node
 	skipped error // see answer.skipped
-	holds   bool  // while it is put off, later calls wait
+	holds   bool  // later calls must wait while this one is postponed
 }
 
 type answer struct {
 	done    *messages.Done
 	err     error
-	users   []string // of a watch, who caused err
-	skipped error    // why a watch was sent again without some users
+	users   []string // the users who caused err, for a watch request
+	skipped error    // the reason why a watch request was resent without some users
 }
 
-// do makes a request and waits for its answer.
+// do sends a request and waits for its answer.
 func (c *Client) do(ctx context.Context, f *messages.ClientFrame) (*messages.Done, error) {
 	k := &call{frame: f}
 	if err := c.enqueue(k); err != nil {
@@ -55,14 +55,14 @@ func (c *Client) do(ctx context.Context, f *messages.ClientFrame) (*messages.Don
 	return a.done, a.err
 }
 
-// enqueue gives a call its number and its turn.
+// enqueue assigns an id to k and queues it for sending.
 func (c *Client) enqueue(k *call) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.add(k)
 }
 
-// add is enqueue for those who hold c.mu.
+// add is like enqueue, but c.mu must be held.
 func (c *Client) add(k *call) error {
 	if c.state.Status == Ended {
 		return c.ended()
@@ -85,7 +85,7 @@ func (c *Client) number(k *call) {
 	k.id, k.frame.Id = c.lastCall, c.lastCall
 }
 
-// ended is what calls return after the end; c.mu is held.
+// ended returns the error for calls on a client that has ended. c.mu must be held.
 func (c *Client) ended() error {
 	if err := c.state.Err; err != nil {
 		return fmt.Errorf("%w: %w", ErrClosed, err)
@@ -106,9 +106,8 @@ func (c *Client) await(ctx context.Context, k *call) (answer, error) {
 	return answer{}, fmt.Errorf("no answer while %s: %w", s.Status, ctx.Err())
 }
 
-// abandon forgets a call that nobody waits for. If it was sent its answer will
-// find no taker. A device's state is kept: of its unsent publishes the
-// last one counts.
+// abandon removes a call whose caller has stopped waiting; a late answer is ignored. A publish of the device's state
+// stays queued, and replaces older abandoned ones that are unsent.
 func (c *Client) abandon(k *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,7 +122,7 @@ func (c *Client) abandon(k *call) {
 	nudge(c.wake)
 }
 
-// answered takes the answer to the call with this number; c.mu is held.
+// answered handles the answer to the call with the given id. c.mu must be held.
 func (c *Client) answered(id uint64, a answer, now time.Time) {
 	i := slices.IndexFunc(c.calls, func(k *call) bool { return k.id == id && k.sent })
 	if i < 0 {
@@ -133,9 +132,9 @@ func (c *Client) answered(id uint64, a answer, now time.Time) {
 	c.settleAnswered(now)
 }
 
-// settleAnswered completes or reschedules the calls that have an answer. A call stays while an
-// earlier one that overlaps it is in flight. That one may have to be sent again, with a newer
-// timestamp, and would undo this call unless this call is repeated after it; c.mu is held.
+// settleAnswered completes or reschedules the calls that have an answer. A call stays queued while an earlier,
+// overlapping call is in flight. The earlier call may be resent with a newer timestamp, and would undo the later one
+// unless that is resent too. c.mu must be held.
 func (c *Client) settleAnswered(now time.Time) {
 	for i := 0; i < len(c.calls); i++ {
 		k := c.calls[i]
@@ -155,7 +154,7 @@ func (c *Client) settleAnswered(now time.Time) {
 	}
 }
 
-// settle draws the consequences of an answer for what the client remembers.
+// settle updates the client's device state and watch list according to an answer.
 func (c *Client) settle(k *call, a *answer) {
 	c.cfg.warnOfUnknown(a.done.GetUnknown())
 	switch f := k.frame.Frame.(type) {
@@ -166,7 +165,7 @@ func (c *Client) settle(k *call, a *answer) {
 			if f.Publish.Clear {
 				c.device = nil
 			}
-			c.calls = slices.DeleteFunc(c.calls, (*call).repeatsDevice) // older
+			c.calls = slices.DeleteFunc(c.calls, (*call).repeatsDevice) // queued repetitions carry an older state
 		}
 	case *messages.ClientFrame_Watch:
 		if a.err != nil {
@@ -186,10 +185,10 @@ func (c *Client) settle(k *call, a *answer) {
 	}
 }
 
-// perhapsDone says whether a request was carried out, or may have been.
+// perhapsDone reports whether a request that ended with err was, or may have been, carried out.
 func perhapsDone(err error) bool { return err == nil || errors.Is(err, messages.ErrTimeout) }
 
-// failAll ends every waiting call; c.mu is held.
+// failAll fails every waiting call. c.mu must be held.
 func (c *Client) failAll() {
 	for _, k := range c.calls {
 		if k.done != nil {
@@ -204,14 +203,14 @@ func (k *call) isWrite() bool {
 	return k.frame.GetPublish() != nil || k.frame.GetWatch() != nil || k.frame.GetBye() != nil
 }
 
-// tellsDevice says whether a call publishes the device's state, repeatsDevice
-// whether it is this package that does so again.
+// tellsDevice reports whether k publishes the device's state. repeatsDevice reports whether k is also an automatic
+// repetition by the client.
 func (k *call) tellsDevice() bool   { return k.frame.GetPublish().GetSource() == "client" }
 func (k *call) repeatsDevice() bool { return k.link && k.tellsDevice() }
 
-// nextCall is the oldest call that has still to be sent, and otherwise when one
-// that was put off has its turn. The device's state is not repeated while there is a
-// newer one that may yet be refused, nor after SignOut, whose bye it would undo; c.mu is held.
+// nextCall returns the oldest call that is ready to be sent. If there is none, it returns the time at which a postponed
+// call becomes ready. The device's state is not repeated while a newer publish is unanswered, nor after SignOut, which
+// it would undo. c.mu must be held.
 func (c *Client) nextCall(now time.Time) (next *call, later time.Time) {
 	newer := c.signOut || slices.ContainsFunc(c.calls, func(k *call) bool { return !k.link && k.tellsDevice() })
 	for _, k := range c.calls {

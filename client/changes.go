@@ -19,33 +19,33 @@ import (
 	"rollcall/messages"
 )
 
-// FromStart is a Feed.After before the oldest change that is kept.
+// FromStart is a value for Feed.After that starts at the oldest retained change.
 const FromStart = "start"
 
-// ErrResync ends a feed in which changes may be missing. To go on take FeedEnd, then Read the
-// users, then Follow after that token. Match it with errors.Is.
-var ErrResync error = &Error{Code: "resync", Text: "changes may be missing: read the users' presence anew"}
+// ErrResync ends a feed from which changes may be missing. To recover, get a token from [API.FeedEnd], call [API.Read]
+// for the users, and call [API.Follow] with that token. Match it with [errors.Is].
+var ErrResync error = &Error{Code: "resync", Text: "changes may be missing: read the users' presence again"}
 
-// Feed says which changes of the application's tenant to follow.
+// Feed selects the changes that [API.Follow] returns from the application's tenant.
 type Feed struct {
-	// Users are any number of GUIDs, MRIs or names, without a tenant. None means all,
-	// and then no change has a UserName: see API.IDs.
+	// Users lists any number of GUIDs, MRIs or names, without a tenant. If it is empty, all users are followed and
+	// changes have no UserName; see [API.IDs].
 	Users []string
-	// After is the token to go on from, or FromStart. Empty is from now on.
+	// After is the token after which to resume, or [FromStart]. If it is empty, the feed starts now.
 	After string
-	// Checkpoint gets the token to keep for After: when the loop has dealt with a change, and
-	// when the feed has moved on without one. It is called in the loop's goroutine.
+	// Checkpoint, if not nil, receives the token to save for After. It is called in the loop's goroutine after the loop
+	// body has handled a change, and when the feed has advanced without one.
 	Checkpoint func(token string)
 }
 
 // Change is one visible change of a user's presence.
 type Change struct {
 	Presence
-	Token string // Feed.After for the changes behind this one
-	Late  bool   // a newer change of the user came before
+	Token string // pass as Feed.After to resume after this change
+	Late  bool   // a newer change of the same user was delivered earlier
 }
 
-// feedSilence is two of the node's signs of life and some time for the way.
+// feedSilence is how long a feed may be silent. It covers two of the node's keep-alives and some network delay.
 const feedSilence = time.Minute
 
 // FeedEnd returns the token after the newest change.
@@ -55,17 +55,17 @@ func (a *API) FeedEnd(ctx context.Context) (end string, err error) {
 		if err := r.read(ctx, to, token); err != nil || r.After != "" {
 			return err
 		}
-		return fmt.Errorf("%s is of a release that gives no token without a change", to.server)
+		return fmt.Errorf("%s runs an older release that returns no token until there is a change", to.server)
 	})
 	return r.After, err
 }
 
-// Follow yields every visible change at least once, where Client.Watch may skip to the newest.
-// It needs an application's token with Presence.Changes.Read.All. After a change of nodes some
-// changes come again: compare their versions.
+// Follow returns an iterator that yields every visible change at least once, unlike [Client.Watch], which may skip to
+// the newest. It needs an application's token with Presence.Changes.Read.All. Some changes are repeated after a switch
+// to another node; compare versions to detect them.
 //
-// Once a node has answered it goes on over lost connections, restarts and the end of tokens. An
-// error is the last thing yielded: that of ctx, ErrResync, or a refusal that does not pass.
+// Once a node has answered, the iterator survives lost connections, restarts and expired tokens. It stops after
+// yielding an error, which is the error of ctx, [ErrResync] or a permanent refusal.
 func (a *API) Follow(ctx context.Context, f Feed) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		r := feedReader{Feed: f, api: a, live: true, yield: yield}
@@ -79,19 +79,19 @@ func (a *API) Follow(ctx context.Context, f Feed) iter.Seq2[Change, error] {
 	}
 }
 
-// feedReader reads one answer after the other. After is its position.
+// feedReader reads the change feed over successive HTTP responses. Feed.After is its current position.
 type feedReader struct {
 	Feed
 	api    *API
 	live   bool
-	wanted map[string]string // ids, with their names; empty: all
+	wanted map[string]string // maps the ids of followed users to their names; empty to follow all
 	yield  func(Change, error) bool
 
-	lines   int  // read so far, but for errors
+	lines   int  // number of lines read so far, not counting error lines
 	stopped bool // the caller has left the loop
 }
 
-// resolveUsers replaces Users by their ids, with which take can filter the whole feed too.
+// resolveUsers replaces the names in Users with ids, so that take can also filter a feed of all users.
 func (r *feedReader) resolveUsers(ctx context.Context) error {
 	users, err := distinct(r.Users, anyTenant)
 	if err != nil {
@@ -116,10 +116,10 @@ func (r *feedReader) wants(id string) bool {
 	return ok || len(r.wanted) == 0
 }
 
-// follow returns nil only when the caller has left the loop.
+// follow reads the feed and reconnects after transient errors. It returns nil only if the caller has left the loop.
 func (r *feedReader) follow(ctx context.Context) error {
 	for tries := 0; ; tries++ {
-		var broke error // an answer that had begun
+		var broke error // the error that interrupted a response after its first line
 		err := r.api.retry(ctx, func(to *gateway, token string) error {
 			before := r.lines
 			err := r.read(ctx, to, token)
@@ -151,8 +151,8 @@ func (r *feedReader) follow(ctx context.Context) error {
 	}
 }
 
-// open asks for the users' changes. Where they are too many, or the node is of the first
-// release, it asks for all, and take leaves the others out.
+// open requests the changes of r.Users. If there are too many users, or the node runs the first release, it requests
+// all changes and take filters them.
 func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.ReadCloser, error) {
 	path := fmt.Sprintf("/v1/changes?checkpoints=true&follow=%t&after=%s", r.live, url.QueryEscape(r.After))
 	if n := len(r.Users); n > 0 && n <= maxNamed {
@@ -164,7 +164,7 @@ func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.Re
 	return r.api.send(ctx, to, token, request{method: http.MethodGet, path: path})
 }
 
-// read takes the lines of one answer. A last line that is cut off is left out.
+// read processes the lines of one response. It ignores a truncated last line.
 func (r *feedReader) read(ctx context.Context, to *gateway, token string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -174,11 +174,11 @@ func (r *feedReader) read(ctx context.Context, to *gateway, token string) error 
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }() // nothing more is wanted
+	defer func() { _ = body.Close() }()
 	for lines := bufio.NewReaderSize(body, maxLine); !r.stopped && ctx.Err() == nil; {
 		silence.Reset(feedSilence)
 		line, err := lines.ReadSlice('\n')
-		silence.Stop() // the caller may take its time
+		silence.Stop() // time spent in the caller's loop body is not silence
 		switch {
 		case errors.Is(err, io.EOF) && !r.live:
 			return nil
@@ -195,10 +195,10 @@ func (r *feedReader) read(ctx context.Context, to *gateway, token string) error 
 	return context.Cause(ctx)
 }
 
-// maxLine is far above what an item and a token take, in bytes.
+// maxLine is the maximum length of a line of the feed in bytes. Real lines are much shorter.
 const maxLine = 128 << 10
 
-// take reads a change, a checkpoint, a sign of life or an error.
+// take processes one line of the feed: a change, a checkpoint, a keep-alive or an error.
 func (r *feedReader) take(text []byte) error {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil

@@ -17,91 +17,86 @@ import (
 	"rollcall/trouter"
 )
 
-// Config says who connects, to where, and who is told. Token and one of Server
-// and Servers are needed, the zero value of everything else is a good one.
+// Config configures a [Client] or an [API]. Token is required, as is Server or Servers. All other fields are optional.
 type Config struct {
-	// Server is the address that the node prints, http:// or https://.
+	// Server is the address of a node, beginning with http:// or https://.
 	Server string
-	// Servers are further addresses, of nodes of the same cluster. When one
-	// cannot be reached or ends the connection, the next has its turn.
+	// Servers lists further nodes of the same cluster. If a node is unreachable or closes the connection, the client
+	// tries the next.
 	Servers []string
-	// Token supplies an access token of one and the same user or application. It is asked for
-	// each connection and again before the token ends, and should return one
-	// with some life left. StaticToken wraps a fixed one.
+	// Token returns an access token, always for the same user or application. It is called for each connection and
+	// shortly before the token expires, and should return a token that is not about to expire. See [StaticToken].
 	Token func(ctx context.Context) (string, error)
-	// Endpoint names this device or process among the user's: 1-64 of
-	// [A-Za-z0-9_.:-], not used by two at a time. Empty is a new random one.
+	// Endpoint identifies this device or process among those of the user. It consists of 1 to 64 characters of
+	// [A-Za-z0-9_.:-], and only one client may use it at a time. If it is empty, a random id is used.
 	Endpoint string
 	// Device is the kind of device, by default Desktop.
 	Device presence.Device
-	// Connections is how many the client may open, by default one. Each watches 1,000 users
-	// and is one of the user's 20 endpoints. They are opened when Watch needs them.
+	// Connections is the maximum number of connections; the default is one. Each can watch 1,000 users and counts as
+	// one of the user's 20 endpoints. They are opened when Watch needs them.
 	Connections int
-	// Encoding is how frames travel.
+	// Encoding selects the wire format; the default is [Proto].
 	Encoding Encoding
-	// OnChange gets every change, OnState the newest state of the connection.
-	// They are called from one goroutine, never at the same time, and must not
-	// call Close. A panic in one is logged, by slog.Default if Log is nil, and later calls are
-	// still made. Without OnChange, read Changes.
+	// OnChange is called with changes of watched users, and OnState with the newest state of the connection. They are
+	// called from one goroutine, never concurrently, and must not call Close. A panic in either is recovered and
+	// logged, to [slog.Default] if Log is nil. If OnChange is nil, read [Client.Changes] instead.
 	OnChange func(Presence)
 	OnState  func(State)
-	// HTTP makes the connection; nil is a client of its own that honours the
-	// proxy settings of the environment.
+	// HTTP is the HTTP client to connect with. If it is nil, a private client is used that honours the environment's
+	// proxy settings.
 	HTTP *http.Client
-	// Log gets a line for each lost connection, for calendar entries that a node refuses, and for names
-	// in a write or a watch that the cluster has never seen; nil logs nothing.
+	// Log receives messages about lost connections, refused calendar entries, and user names that the cluster has never
+	// seen. If it is nil, they are discarded.
 	Log *slog.Logger
 
-	panicLog *slog.Logger                      // Log, but never one that discards
-	named    bool                              // Endpoint was given
-	jitter   func(time.Duration) time.Duration // between 0 and the argument
+	panicLog *slog.Logger                      // Log, or slog.Default if Log was nil
+	named    bool                              // the caller has set Endpoint
+	jitter   func(time.Duration) time.Duration // returns a random duration between 0 and its argument
 }
 
-// StaticToken is a Config.Token for a token that somebody else keeps fresh, or
-// that need not outlive the program. When it ends, so does the client.
+// StaticToken returns a function for Config.Token that always returns token. The client ends when the token expires.
 func StaticToken(token string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) { return token, nil }
 }
 
-// Client is one endpoint's connection to Rollcall, kept up until Close. All
-// methods may be called at any time from any goroutine.
+// Client is the connection of one endpoint to Rollcall. It reconnects automatically until it is closed. It is safe for
+// concurrent use.
 type Client struct {
 	*pool
 	cfg      Config
 	gateways gateways
-	first    bool          // of the pool: its state is the one that the caller is told
-	wake     chan struct{} // the writer may have something to do
-	over     chan struct{} // closed when it connects no more
+	first    bool          // this is the pool's first connection, whose state the caller sees
+	wake     chan struct{} // signals the writer that there may be something to send
+	over     chan struct{} // closed when the client stops reconnecting
 
 	mu       sync.Mutex
 	state    State
 	moved    chan struct{} // closed and replaced when state changes
-	failures int           // attempts and connections that have ended
+	failures int           // number of attempts and connections that have ended
 	home     presence.TenantID
 	session  session
-	watched  map[string]userRef  // wanted users, by id
-	latest   map[string]Presence // of watched users
-	capacity int                 // of the list at the node
-	calls    []*call             // not answered, oldest first
+	watched  map[string]userRef  // the users to watch, by id
+	latest   map[string]Presence // the newest presence of each watched user, by id
+	capacity int                 // the number of users that the node lets this endpoint watch
+	calls    []*call             // unanswered requests, oldest first
 	lastCall uint64
-	device   *messages.SourcePublish // the device's state, for reconnects
-	used     time.Time               // when its user was last there
-	active   time.Time               // when the node was last told so
+	device   *messages.SourcePublish // the device's state, republished after a reconnect
+	used     time.Time               // time of the user's last activity on this device
+	active   time.Time               // time at which activity was last reported to the node
 	signOut  bool
 }
 
-// session is what survives a connection.
+// session is the delivery state that survives a reconnect.
 type session struct {
 	id       string
 	receiver trouter.Receiver
 	lost     time.Time
-	heard    time.Time // last word of the node before that
-	inherits bool      // the node may have others on its list, of an earlier process or that it did not let go of
-	synced   bool      // the node is known to have the list of this one
+	heard    time.Time // time of the last frame from the node before the connection was lost
+	inherits bool      // the node's list may have extra users, from an earlier process or a failed Unwatch
+	synced   bool      // the node is known to have this client's watch list
 }
 
-// New starts a client that connects in the background, however long that takes.
-// Errors are ErrConfig.
+// New returns a client that connects in the background and keeps retrying. Errors wrap [ErrConfig].
 func New(cfg Config) (*Client, error) {
 	to, err := cfg.complete()
 	if err != nil {
@@ -126,9 +121,8 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Dial is New that waits for the first connection. When every address was tried
-// once it returns the last error instead of trying again. ctx bounds the waiting
-// only.
+// Dial is like [New], but waits for the first connection. If every address has failed once, it returns the last error.
+// ctx limits only the wait, not the lifetime of the client.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -188,16 +182,16 @@ func notInEndpoint(r rune) bool {
 	return !strings.ContainsRune("_.:-", r)
 }
 
-// Endpoint is this client's endpoint id.
+// Endpoint returns the client's endpoint id.
 func (c *Client) Endpoint() string { return c.cfg.Endpoint }
 
-// Changes carries what OnChange would get. It is closed when the client has ended
-// and everything was read, by Close at once. An unread change is replaced by a
-// newer one, user by user.
+// Changes returns a channel that delivers the changes of watched users if Config.OnChange is nil. An unread change is
+// replaced by a newer one of the same user. Close closes the channel at once. If the client ends for another reason, it
+// is closed after the remaining changes have been read.
 func (c *Client) Changes() <-chan Presence { return c.changes }
 
-// Presence is the newest presence of a watched user; false before the first. It is Stale while the
-// client is disconnected, and after its end.
+// Presence returns the newest presence of a watched user, or false if none has arrived yet. The result is marked Stale
+// while the client is disconnected or has ended.
 func (c *Client) Presence(user string) (Presence, bool) {
 	for _, m := range c.connections() {
 		if p, ok := m.newest(user); ok {
@@ -219,12 +213,11 @@ func (c *Client) newest(user string) (Presence, bool) {
 	return p, ok
 }
 
-// Close ends the connection and waits for everything that the client started.
-// Its place among the user's endpoints is free at once.
-// The user's device stays present for the tenant's grace (15 s by default), so
-// that a restart does not show; use SignOut to leave at once.
+// Close closes the connection and waits for the client's goroutines. The endpoint no longer counts against the user's
+// limit. The device stays online for the tenant's grace period (15 s by default), so that watchers do not notice a
+// restart. Use [Client.SignOut] to go offline at once.
 func (c *Client) Close() error {
-	c.lists.Lock() // no connection is added from here on
+	c.lists.Lock() // prevents Watch from adding a connection during the stop
 	c.stop()
 	c.lists.Unlock()
 	c.wg.Wait()
@@ -234,14 +227,13 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// SignOut ends the device's session, forgets the list of watched users on the
-// node, and closes the client whatever the node says. It waits for the node's
-// answer as long as ctx lasts.
+// SignOut ends the device's session and deletes the watch list on the node. It waits for the node's answer until ctx is
+// done, and then closes the client in any case.
 func (c *Client) SignOut(ctx context.Context) error {
 	for _, m := range c.connections()[1:] {
 		if m.State().Status == Connected {
 			soon, cancel := context.WithTimeout(ctx, closing)
-			_ = m.bye(soon) // it has no device, and its list ends by itself
+			_ = m.bye(soon) // best effort: this connection has no device, and its list expires anyway
 			cancel()
 		}
 	}
@@ -259,11 +251,10 @@ func (c *Client) bye(ctx context.Context) error {
 	return err
 }
 
-// Publish tells the node what a source says now and returns when it is stored,
-// with the version of the user's presence. If the answer gets lost or the user has
-// moved it is sent again; when ctx ends first the outcome is not known, and publishing the
-// same again is right. A Device goes on to show what it was asked for last unless
-// the node refuses it.
+// Publish publishes a source and returns the version of the user's presence once it is stored. It resends the request
+// if the answer is lost or the user has moved to another node. If ctx is done first, the outcome is unknown and it is
+// safe to publish the same source again. The client keeps trying to publish the latest [Device] even then, unless the
+// node refuses it.
 func (c *Client) Publish(ctx context.Context, s Source) (presence.Version, error) {
 	f := s.frame()
 	done, err := c.do(ctx, &messages.ClientFrame{Frame: &messages.ClientFrame_Publish{Publish: f}})
@@ -273,12 +264,11 @@ func (c *Client) Publish(ctx context.Context, s Source) (presence.Version, error
 	return presence.Version(done.Version), nil
 }
 
-// activeEvery spares the node: fading begins after minutes.
+// activeEvery is the minimum interval between reports of activity. More are not needed, because fading takes minutes.
 const activeEvery = 15 * time.Second
 
-// Active says that somebody uses the device now, which keeps Available from
-// fading. It never waits; calls in quick succession count as one. Activity while
-// there is no connection is told with the next one.
+// Active reports that the user is using the device now, which keeps Available from fading to idle. It does not block,
+// and coalesces frequent calls. Activity while disconnected is reported after the next reconnect.
 func (c *Client) Active() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -292,8 +282,8 @@ func (c *Client) Active() {
 	nudge(c.wake)
 }
 
-// idle is how long nobody has used the device. A machine that slept counts by the
-// clock on the wall; c.mu is held.
+// idle returns the time since the device was last used. It also checks the wall clock, because the monotonic clock
+// stops while the machine sleeps. c.mu must be held.
 func (c *Client) idle(now time.Time) time.Duration {
 	return max(now.Sub(c.used), now.Round(0).Sub(c.used.Round(0)), 0)
 }

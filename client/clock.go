@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// driftDivisor takes 0.02 % off the elapsed time, which is more than a local clock gains.
+	// driftDivisor reduces the elapsed time by 0.02 %, which is more than a local clock can run fast.
 	driftDivisor = 5000
-	// maxLead is the largest lead of the last timestamp over a new sample that is kept. A larger
-	// lead comes from a clock that was wrong.
+	// maxLead is how far the last timestamp may be ahead of a new sample. A larger lead must come from a wrong clock,
+	// and is discarded.
 	maxLead = time.Minute
 )
 
@@ -24,7 +24,7 @@ type clusterClock struct {
 	last         int64     // the latest result of next
 }
 
-// observe records a time that a node has sent. Zero, which stands for none, is ignored.
+// observe records a time that a node has sent. It ignores 0, which means that the node sent none.
 func (c *clusterClock) observe(sample int64, now time.Time) {
 	if sample <= 0 {
 		return

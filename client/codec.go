@@ -8,17 +8,17 @@ import (
 	"rollcall/messages"
 )
 
-// Encoding is how frames travel; it changes nothing else.
+// Encoding is the wire format of frames. It does not affect behaviour.
 type Encoding uint8
 
-// The encodings. Proto is the smaller one, JSON can be read in a proxy's log.
+// The encodings. Proto is more compact, and JSON is readable in a proxy's log.
 const (
 	Proto Encoding = iota
 	JSON
 )
 
-// codec turns frames into messages of one subprotocol. A message that decode does not
-// understand is ErrProtocol.
+// codec encodes and decodes the frames of one subprotocol. decode returns ErrProtocol for a message that it does not
+// understand.
 type codec interface {
 	subprotocol() string
 	kind() websocket.MessageType

@@ -16,7 +16,7 @@ type jsonCodec struct{}
 func (jsonCodec) subprotocol() string         { return "rollcall.v1.json" }
 func (jsonCodec) kind() websocket.MessageType { return websocket.MessageText }
 
-// jsonOut is every field that a client's frame can have.
+// jsonOut has the fields of all frames that a client sends.
 type jsonOut struct {
 	Type     string `json:"type"`
 	ID       uint64 `json:"id,omitempty"`
@@ -114,7 +114,7 @@ func sourceJSON(p *messages.SourcePublish) *jsonSource {
 
 func jsonTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) }
 
-// jsonIn is every field that a server's frame can have.
+// jsonIn has the fields of all frames that a server sends.
 type jsonIn struct {
 	Type         string              `json:"type"`
 	ID           uint64              `json:"id"`
@@ -225,8 +225,8 @@ func version(s string) (uint64, error) {
 	return uint64(v), nil
 }
 
-// millis reads a time that only decorates an item: one that cannot be read is as
-// good as none.
+// millis parses an RFC 3339 time into Unix milliseconds. It returns 0 for invalid text, because these times are only
+// informational.
 func millis(s string) int64 {
 	t, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil {

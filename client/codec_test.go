@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestBothEncodingsReadTheSame(t *testing.T) {
+func TestBothEncodingsDecodeToTheSameFrames(t *testing.T) {
 	full := messages.ProtoItem(alice, 77, presence.State{
 		Availability: presence.Busy, Activity: presence.ActInACall, Device: presence.Web, LastActive: 1_700_000_000_000,
 		OutOfOffice: true, OutOfOfficeMessage: "gone", Note: presence.Note{Content: "n<", Pinned: true, Published: 1_700_000_000_001, Expiry: 1_700_000_000_002},

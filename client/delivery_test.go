@@ -210,7 +210,7 @@ func TestLostConnectionResumes(t *testing.T) {
 	})
 }
 
-func TestDroppedInTheMiddleOfABatch(t *testing.T) {
+func TestConnectionDroppedInTheMiddleOfABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())
@@ -240,7 +240,7 @@ func TestDroppedInTheMiddleOfABatch(t *testing.T) {
 	})
 }
 
-func TestNewSessionCountsFromOneAndTellsTheListAgain(t *testing.T) {
+func TestNewSessionRestartsNumberingAndResendsTheWatchList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())

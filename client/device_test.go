@@ -37,7 +37,7 @@ func device(t *testing.T, c *client.Client, a presence.Availability) func() erro
 }
 
 // What the client says again by itself tells for how long nobody has used the device.
-func TestRepeatTellsForHowLongNobodyWasThere(t *testing.T) {
+func TestRepeatedDeviceStateCarriesTheIdleTime(t *testing.T) {
 	for name, tt := range map[string]struct {
 		resumed bool
 		active  time.Duration // after the connection was lost; 0: not at all
@@ -94,7 +94,7 @@ func TestRepeatTellsForHowLongNobodyWasThere(t *testing.T) {
 
 // The caller gives up waiting, which does not take back what was asked for: it is what
 // the device shows, also after a new connection.
-func TestLastWordOfADeviceStands(t *testing.T) {
+func TestLatestDeviceStateIsKept(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cleared  bool
 		answered *messages.Error // late; nil: it is done
@@ -162,7 +162,7 @@ func TestLastWordOfADeviceStands(t *testing.T) {
 }
 
 // Without a connection only the last of what was asked for is said, once there is one.
-func TestOnlyTheLastWordWaitsForAConnection(t *testing.T) {
+func TestOnlyTheLatestDeviceStateIsQueuedWhileDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		var open atomic.Bool

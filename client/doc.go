@@ -1,11 +1,10 @@
-// Package client is the Go SDK: a Client keeps a user or an application connected
-// to Rollcall, publishes, and follows whom it watches. An API makes single requests:
-// reads, the change feed, blocks, settings and policies.
+// Package client is the Go SDK for Rollcall.
 //
-// A Client owns the connection, the retries, the token's renewal, the list of watched
-// users and the acknowledgements. The caller says what it wants once; a lost
-// connection, a restarted node or an expired token are not its business, though
-// State and Config.OnState tell.
+// A [Client] keeps a user or an application connected, publishes presence and watches other users. An [API] makes
+// single HTTP requests: it reads presence, follows the change feed, and manages blocks, settings and policies.
+//
+// A Client reconnects, renews its token, restores its watch list and acknowledges updates automatically. Use
+// [Client.State] or Config.OnState to observe the connection.
 //
 //	Publish, Watch --> calls, oldest first --> writer --> WebSocket
 //	                      ^  kept until answered             |
@@ -16,16 +15,17 @@
 //	                                                 |
 //	                                                 +--> cumulative ack
 //
-// Order. Changes of one user come with rising versions; some may be skipped when
-// the caller is slow, the newest never is. There is no order between users.
-// Requests reach the node in the order in which they were made, also over a
-// reconnect. Each write carries the cluster's time at which it was sent, so a copy that was
-// delayed in a proxy cannot replace a later write of the same Client or API.
+// # Ordering
 //
-// Memory is bounded by the number of watched users, however slow the caller is.
-// Nothing is durable here: the node keeps the list and the presence. A request
-// whose answer was lost is sent again; all of them say what is, so twice is
-// once.
+// The changes of one user arrive with increasing versions. A slow caller may miss intermediate changes, but never the
+// newest. Changes of different users are not ordered.
 //
-// Every goroutine belongs to a Client, and Close waits for all of them.
+// Requests reach the node in the order in which they were made, even across a reconnect. A request whose answer was
+// lost is sent again, which is safe because all requests are idempotent. Each write carries the cluster's time at
+// which it was sent, so a copy that was delayed in a proxy cannot replace a later write of the same Client or API.
+//
+// # Resources
+//
+// Memory use is bounded by the number of watched users, however slow the caller is. The client stores nothing on
+// disk; the node keeps the watch list and the presence. [Client.Close] waits for all of the client's goroutines.
 package client

@@ -9,31 +9,29 @@ import (
 	"rollcall/messages"
 )
 
-// Error is a refusal by the node: a stable Code (listed in docs/limits.md), a
-// text that says what to do, and how long to wait before the same request may
-// succeed (0: waiting does not help). Match it with errors.As.
+// Error is a request that the node has refused. It has a stable Code (listed in docs/limits.md), a Text that explains
+// the problem, and RetryAfter, which is 0 if retrying does not help. Match it with [errors.As].
 type Error = messages.Error
 
 // Errors that callers match with errors.Is.
 var (
-	// ErrClosed is what every call returns once the client has ended, together
-	// with the reason if it was not Close.
+	// ErrClosed is returned by all calls after the client has ended. Unless Close ended it, the error also wraps the
+	// reason.
 	ErrClosed = errors.New("client: closed")
-	// ErrConfig marks a Config that cannot work.
+	// ErrConfig means that a Config is invalid.
 	ErrConfig = errors.New("client: bad configuration")
-	// ErrProtocol marks a node that sends what the protocol does not know.
+	// ErrProtocol means that the node sent a message that the client does not understand.
 	ErrProtocol = errors.New("client: not understood")
 	// ErrUserChanged ends a Client whose Config.Token has returned a token of another user or application.
 	ErrUserChanged = errors.New("client: the token is another user's, make a new Client for that user")
-	// ErrSilent ends a connection on which nothing was heard for too long.
+	// ErrSilent means that a connection was dropped because the node sent nothing for too long.
 	ErrSilent = errors.New("client: the node went silent")
 )
 
-// Closed is the node's reason to end a connection; codes are those of
-// docs/protocol.md.
+// Closed is the error for a connection that the node has closed. The codes are listed in docs/protocol.md.
 type Closed struct {
 	Code int
-	Text string // the node's own words, may be empty
+	Text string // the reason in the close frame; may be empty
 }
 
 func (e *Closed) Error() string {
@@ -47,15 +45,15 @@ func (e *Closed) Error() string {
 	return text
 }
 
-// Refused lists the users that a Watch was not granted, because the endpoint
-// watches as many as it may. All others of the call are watched.
+// Refused is the error for users that [Client.Watch] could not add because the watch list is full. The other users of
+// the call are watched.
 type Refused struct{ Users []string }
 
 func (e *Refused) Error() string {
-	return "client: the endpoint watches as many users as it may, unwatch some first or raise Config.Connections; refused: " + someUsers(e.Users)
+	return "client: the endpoint has reached its limit of watched users, unwatch some first or raise Config.Connections; refused: " + someUsers(e.Users)
 }
 
-// someUsers names the first users of a list, and counts the others.
+// someUsers formats the first three users of a list and the number of the remaining ones.
 func someUsers(users []string) string {
 	const shown = 3
 	text := strings.Join(users[:min(shown, len(users))], ", ")
@@ -65,25 +63,25 @@ func someUsers(users []string) string {
 	return text
 }
 
-// Unwrap makes errors.As find the node's own refusal.
+// Unwrap returns [messages.ErrWatchLimit].
 func (e *Refused) Unwrap() error { return messages.ErrWatchLimit }
 
-// ending is what follows the end of a connection. The zero value is another
-// attempt after the usual back-off.
+// ending describes how to proceed after a connection has ended. The zero value means to reconnect after the usual
+// back-off.
 type ending struct {
 	final  bool
-	failed bool // the third in a row is final
-	fresh  bool // the session is not to be resumed
+	failed bool // counts towards maxFailures, at which the client ends
+	fresh  bool // start a new session instead of resuming
 	wait   time.Duration
 }
 
 const maxFailures = 3
 
-// usersOnly is how a node of the first release refuses an application. Another node of its
-// cluster may be newer.
+// usersOnly is the start of the error text with which the first release refuses an application's connection. The client
+// retries, because another node of the cluster may be newer.
 const usersOnly = "a stream belongs to a user"
 
-// endingOfCode is what follows a close code.
+// endingOfCode returns how to proceed after a close code.
 func endingOfCode(code int) ending {
 	switch messages.CloseCodes[uint16(code)].Reconnect {
 	case messages.ReconnectNever:
@@ -98,8 +96,7 @@ func endingOfCode(code int) ending {
 	return ending{}
 }
 
-// endingOf classifies why a connection ended. An unknown cause is
-// retried.
+// endingOf returns how to proceed after a connection has ended with err. Unknown errors are retried.
 func endingOf(err error) ending {
 	var c *Closed
 	var e *Error

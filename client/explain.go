@@ -11,36 +11,36 @@ import (
 	"rollcall/presence"
 )
 
-// ExplainOptions is a question for API.Explain. The zero value asks about the token's user, now.
+// ExplainOptions are the parameters of [API.Explain]. The zero value explains the current presence of the token's user.
 type ExplainOptions struct {
-	User     string    // others need an administrator's token
-	Viewer   string    // adds what this user sees, and why
-	At       time.Time // a moment within the history
-	If       []string  // assumptions that change nothing, such as "blocked" or "policy awayAfter=20m"
-	TimeZone string    // of the times in texts, such as "Europe/Berlin"; empty is UTC
+	User     string    // the user to explain; any user but the token's own needs an administrator's token
+	Viewer   string    // if set, also explain what this user sees
+	At       time.Time // if set, explain this past moment, which must be within the history
+	If       []string  // hypothetical conditions, such as "blocked" or "policy awayAfter=20m"; nothing is stored
+	TimeZone string    // zone for the times in texts, such as "Europe/Berlin"; empty means UTC
 }
 
-// Explanation says why a user is shown so. Its texts are plain English for people to read.
+// Explanation describes why a user has a certain presence. Its texts are in English and meant for people.
 type Explanation struct {
 	Summary  string    // the answer in one sentence
-	Now      time.Time // by the node's clock
+	Now      time.Time // the node's current time
 	At       time.Time // the moment that is explained
-	Since    time.Time // zero when not known
+	Since    time.Time // when this presence began; zero if unknown
 	Presence Presence
-	Rule     string // that won: noSession, preferred, call, focus, meeting, session or idle
+	Rule     string // the deciding rule: noSession, preferred, call, focus, meeting, session or idle
 	Sources  []ExplainedSource
-	Next     *Transition    // if nothing is published; of a past moment, the change that followed
-	Viewer   *ExplainedView // if one was asked for
+	Next     *Transition    // the next change if nothing is published; for a past moment, the change that followed
+	Viewer   *ExplainedView // nil unless ExplainOptions.Viewer was set
 
-	History   []Transition  // all of it, oldest first, whatever At is
-	Retention time.Duration // of History; zero where the tenant keeps none
+	History   []Transition  // the whole history, oldest first, regardless of At
+	Retention time.Duration // how long the history is kept; zero if the tenant keeps none
 
-	Node     string // whose data this is
-	Stale    bool   // the answer may be old; Warnings say why
+	Node     string // the node whose data was used
+	Stale    bool   // the answer may be outdated; Warnings has the reasons
 	Warnings []string
 }
 
-// ExplainedSource is what one source has said, and what came of it. Times that do not apply are zero.
+// ExplainedSource describes one source and its effect on the presence. Times that do not apply are zero.
 type ExplainedSource struct {
 	Key        string
 	Kind       string // device, app, calendar, call, preferred, location or note
@@ -49,12 +49,12 @@ type ExplainedSource struct {
 	SaidAt     time.Time
 	Until      time.Time
 	LastActive time.Time
-	Node       string // through which it spoke
+	Node       string // the node that the device is connected to
 	Outcome    string // won, lost, shown, upcoming or ended
 	Reason     string
 }
 
-// ExplainedView is what one viewer sees of the user.
+// ExplainedView describes how one viewer sees the user.
 type ExplainedView struct {
 	User     string
 	View     string // Full, Hidden or Unknown
@@ -74,7 +74,7 @@ type Transition struct {
 	Gap          bool // changes before this one are missing
 }
 
-// Explain says why a user is shown so, now or at a moment of their history.
+// Explain explains why a user has a certain presence, now or at a moment in their history.
 func (a *API) Explain(ctx context.Context, o ExplainOptions) (Explanation, error) {
 	query := url.Values{"if": o.If}
 	for name, value := range map[string]string{"user": o.User, "viewer": o.Viewer, "tz": o.TimeZone} {
@@ -92,7 +92,7 @@ func (a *API) Explain(ctx context.Context, o ExplainOptions) (Explanation, error
 	return got.read()
 }
 
-// explanationJSON hides the fields whose form on the wire differs.
+// explanationJSON is the wire form of an Explanation. It shadows the fields whose JSON types differ.
 type explanationJSON struct {
 	Explanation
 	UserName string
@@ -110,7 +110,7 @@ type explanationJSON struct {
 
 func (j *explanationJSON) read() (e Explanation, err error) {
 	e = j.Explanation
-	e.Retention, _ = presence.ParseDuration(j.History.Retention) // which refuses zero
+	e.Retention, _ = presence.ParseDuration(j.History.Retention) // a retention of zero fails to parse, which also yields 0
 	for _, entry := range j.History.Entries {
 		e.History = append(e.History, entry.read())
 	}
@@ -130,7 +130,7 @@ type transitionJSON struct {
 	Availability, Activity string
 }
 
-// read takes a state that this version does not know for PresenceUnknown.
+// read converts j to a Transition. Unknown availabilities and activities become PresenceUnknown.
 func (j *transitionJSON) read() Transition {
 	t := j.Transition
 	t.Availability, _ = presence.ParseAvailability(j.Availability)

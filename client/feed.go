@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// feed holds what the caller has not taken yet: the newest presence per user, in
-// the order in which the users first changed, and the newest state. A caller
-// that is slow skips; it never makes the feed grow.
+// feed buffers updates until the caller takes them: the newest presence of each user, in the order in which the users
+// first changed, and the newest connection state. A slow caller misses intermediate updates, so the buffer stays
+// bounded.
 type feed struct {
-	wake chan struct{} // there may be something to take
+	wake chan struct{} // signals deliver that the buffer has changed
 
 	mu     sync.Mutex
 	order  []string
@@ -39,7 +39,7 @@ func (f *feed) putState(s State) {
 	nudge(f.wake)
 }
 
-// drop forgets a user that is watched no longer.
+// drop discards the buffered presence of a user who is no longer watched.
 func (f *feed) drop(user string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -47,7 +47,7 @@ func (f *feed) drop(user string) {
 		return
 	}
 	delete(f.newest, user)
-	defer nudge(f.wake) // it may be on offer just now
+	defer nudge(f.wake) // deliver may be blocked on sending this user's presence
 	for i, u := range f.order {
 		if u == user {
 			f.order = append(f.order[:i], f.order[i+1:]...)
@@ -73,7 +73,7 @@ func (f *feed) peek() (Presence, bool) {
 	return f.newest[f.order[0]], true
 }
 
-// taken removes what peek returned, unless something newer has taken its place.
+// taken removes p, a result of peek, from the buffer, unless a newer presence has replaced it.
 func (f *feed) taken(p Presence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,8 +84,8 @@ func (f *feed) taken(p Presence) {
 	f.order = f.order[1:]
 }
 
-// deliver hands everything to the caller, one thing at a time. It returns when
-// ctx ends, or when all is delivered after over was closed.
+// deliver passes buffered updates to the caller's callbacks or to changes, one at a time. It returns when ctx is done,
+// or when over is closed and the buffer is empty.
 func (f *feed) deliver(ctx context.Context, over <-chan struct{}, c *Config, changes chan<- Presence) {
 	defer f.deliverState(c)
 	for ctx.Err() == nil {
@@ -105,7 +105,7 @@ func (f *feed) deliver(ctx context.Context, over <-chan struct{}, c *Config, cha
 		select {
 		case out <- p:
 			f.taken(p)
-		case <-f.wake: // perhaps a newer one
+		case <-f.wake: // p may have been replaced, so peek again
 		case <-done:
 			if _, more := f.peek(); !more {
 				return
@@ -121,8 +121,8 @@ func (f *feed) deliverState(c *Config) {
 	}
 }
 
-// callBack runs a function of the Config in a goroutine of the client, where the program could not
-// recover from its panic.
+// callBack calls one of the Config's callbacks and logs a panic in it. The callback runs on a goroutine of the client,
+// where the program could not recover.
 func (cfg *Config) callBack(name string, f func()) {
 	defer func() {
 		if p := recover(); p != nil {

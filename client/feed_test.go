@@ -2,7 +2,7 @@ package client
 
 import "testing"
 
-func TestNewerPresenceThatComesDuringAHandOverIsKept(t *testing.T) {
+func TestPresenceThatArrivesDuringADeliveryIsKept(t *testing.T) {
 	f := newFeed()
 	f.put(Presence{User: "a", Version: 1})
 	f.put(Presence{User: "b", Version: 1})

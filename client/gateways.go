@@ -10,14 +10,14 @@ import (
 	"rollcall/messages"
 )
 
-// gateway is one address of the service.
+// gateway is the address of one node.
 type gateway struct {
-	server string    // as the caller or another gateway has called it
+	server string    // the address as given in the Config or in a node's hint
 	stream string    // URL of the WebSocket
-	asks   time.Time // not to be bothered before
+	asks   time.Time // do not connect before this time, as the node has requested
 }
 
-// maxAddress bounds the address in a hint, in bytes.
+// maxAddress is the maximum length of a node's address in bytes.
 const maxAddress = 1024
 
 func newGateway(server string) (gateway, error) {
@@ -35,27 +35,26 @@ func newGateway(server string) (gateway, error) {
 	return gateway{server: server, stream: u.String()}, nil
 }
 
-// base is the URL that the paths of plain requests are added to.
+// base returns the URL prefix for HTTP requests.
 func (g *gateway) base() string {
 	rest := strings.TrimPrefix(strings.TrimPrefix(g.stream, "http"), "ws")
 	return "http" + strings.TrimSuffix(rest, "/v1/stream")
 }
 
-// private says whether nobody on the way can read what is said.
+// private reports whether the connection uses TLS.
 func (g *gateway) private() bool {
 	return strings.HasPrefix(g.stream, "https:") || strings.HasPrefix(g.stream, "wss:")
 }
 
-// gateways are the addresses to connect to, and which one has its turn. They
-// belong to the goroutine that connects.
+// gateways holds the configured addresses and selects the one to connect to. Only the connecting goroutine uses it.
 type gateways struct {
 	all     []gateway
 	turn    int
-	hinted  *gateway // has its turn instead of all[turn]
+	hinted  *gateway // an address from a node's hint, used instead of all[turn]; may be nil
 	changed time.Time
 }
 
-// gateways reads the addresses, each once.
+// gateways parses Server and Servers, and removes duplicates.
 func (cfg *Config) gateways() (g gateways, err error) {
 	servers := cfg.Servers
 	if cfg.Server != "" || len(servers) == 0 {
@@ -82,8 +81,7 @@ func (g *gateways) present() *gateway {
 	return &g.all[g.turn]
 }
 
-// next gives the turn to the next one in the list that may be bothered, or to
-// the one that may be soonest. With one address it is that one again.
+// next selects the next address that may be contacted now, or else the one with the shortest wait.
 func (g *gateways) next(now time.Time) {
 	g.hinted = nil
 	best := -1
@@ -100,7 +98,7 @@ func (g *gateways) next(now time.Time) {
 	g.turn = best
 }
 
-// follow gives the turn to the address of a hint.
+// follow selects the address that a hint has named.
 func (g *gateways) follow(to gateway) {
 	g.hinted = nil
 	for i := range g.all {
@@ -112,14 +110,14 @@ func (g *gateways) follow(to gateway) {
 	g.hinted = &to
 }
 
-// hint is where a gateway that goes away sends its clients, and when.
+// hint is a departing node's advice on where and when to reconnect.
 type hint struct {
-	to    gateway // zero: wherever the client likes
+	to    gateway // zero if the node names no address
 	delay time.Duration
 }
 
-// readHint takes from a notice what can be followed. An address that would give
-// the token to whoever listens, where it was private before, cannot.
+// readHint extracts the hint from a notice. It ignores an address without TLS if the current connection has TLS,
+// because that would expose the token.
 func readHint(n *messages.Notice, from *gateway) *hint {
 	h := &hint{delay: time.Duration(min(max(n.DelayMs, 0), maxBackoff.Milliseconds())) * time.Millisecond}
 	if to, err := newGateway(n.Url); err == nil && (to.private() || !from.private()) {
@@ -128,19 +126,19 @@ func readHint(n *messages.Notice, from *gateway) *hint {
 	return h
 }
 
-// hindsight is for how long after a change of gateways word of the connection
-// before may overtake that of the present one.
+// hindsight is how long after a switch of nodes the cluster may still mistake the client's previous connection for the
+// newer one.
 const hindsight = 30 * time.Second
 
-// mistaken says whether the end of a connection may be a mistake of gateways that
-// do not agree yet which of two connections of this client is the newer one.
+// mistaken reports whether err may be a false "superseded" close. That can happen shortly after a switch, while nodes
+// disagree about which of the client's two connections is newer.
 func (g *gateways) mistaken(err error) bool {
 	var c *Closed
 	return errors.As(err, &c) && c.Code == int(messages.CloseSuperseded) && time.Since(g.changed) < hindsight
 }
 
-// route decides where to connect next, and how long to wait before. A hint is
-// waited for as long as it says, and longer by those who get one after another.
+// route selects the next address and returns the delay before connecting. After a hint the delay is the hinted one,
+// plus the usual back-off if this is not the first try.
 func (c *Client) route(e ending, h *hint, tries int) time.Duration {
 	g, now := &c.gateways, time.Now()
 	var wait time.Duration

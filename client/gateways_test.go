@@ -66,7 +66,7 @@ func at(t *testing.T, began time.Time, want time.Duration, what string) {
 	}
 }
 
-func TestNextAddressHasItsTurn(t *testing.T) {
+func TestClientTriesTheNextAddressAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b", "c")
 		w["a"].stop()
@@ -94,7 +94,7 @@ func TestNextAddressHasItsTurn(t *testing.T) {
 	})
 }
 
-func TestOneAddressByEitherName(t *testing.T) {
+func TestSingleAddressWorksAsServerOrServers(t *testing.T) {
 	for name, change := range map[string]func(*client.Config){
 		"Server":  func(c *client.Config) { c.Server = "http://a" },
 		"Servers": func(c *client.Config) { c.Servers = []string{"http://a", "http://a/", "http://a"} },
@@ -130,7 +130,7 @@ func TestDialTriesEveryAddressOnce(t *testing.T) {
 	})
 }
 
-func TestDelayIsAskedByOneAddressOnly(t *testing.T) {
+func TestRetryDelayAppliesOnlyToTheAddressThatAskedForIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
 		full := func(seconds int) func(http.ResponseWriter) bool {
@@ -226,7 +226,7 @@ func TestHintWithoutAnAddress(t *testing.T) {
 	}
 }
 
-func TestHintedGatewayThatIsGone(t *testing.T) {
+func TestClientFallsBackWhenTheHintedNodeIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
 		w["a"].start(w.config("a", "b"))
@@ -265,7 +265,7 @@ func TestHintsInARowWaitLonger(t *testing.T) {
 
 // Word of the connection before may reach a gateway late, and end the present
 // one; where a client has stayed, another process has its endpoint.
-func TestSupersededByItself(t *testing.T) {
+func TestClientSurvivesBeingSupersededByItsOwnOldConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
 		c := w["a"].start(w.config("a", "b"))
@@ -289,7 +289,7 @@ func TestSupersededByItself(t *testing.T) {
 	})
 }
 
-func TestTwoWithOneEndpointDoNotGoOnForEver(t *testing.T) {
+func TestTwoClientsWithOneEndpointStopSupersedingEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
 		c := w["a"].start(w.config("a", "b"))
@@ -308,7 +308,7 @@ func TestTwoWithOneEndpointDoNotGoOnForEver(t *testing.T) {
 	})
 }
 
-func TestHintsThatAreNotFollowed(t *testing.T) {
+func TestUnsafeOrInvalidHintsAreIgnored(t *testing.T) {
 	for name, tt := range map[string]struct {
 		from  string
 		n     *messages.Notice

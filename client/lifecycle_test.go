@@ -77,7 +77,7 @@ func TestCloseCodes(t *testing.T) {
 	}
 }
 
-func TestPausesGrowAndEndWithSuccess(t *testing.T) {
+func TestBackoffGrowsAndResetsAfterSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		var refusals atomic.Int32
@@ -119,7 +119,7 @@ func TestPausesGrowAndEndWithSuccess(t *testing.T) {
 
 // A cluster that is restarted again and again: whoever was connected for some
 // seconds in between is not kept waiting for as long as if nothing had answered.
-func TestShortConnectionShortensThePause(t *testing.T) {
+func TestShortConnectionShortensTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		cfg := client.Jitter(n.config(), func(most time.Duration) time.Duration { return most })
@@ -139,7 +139,7 @@ func TestShortConnectionShortensThePause(t *testing.T) {
 	})
 }
 
-func TestPausesAreDrawnFromAllBelow(t *testing.T) {
+func TestBackoffIsRandomUpToItsMaximum(t *testing.T) {
 	for tries, want := range []time.Duration{1, 2, 4, 8, 16, 30, 30, 30} {
 		if got := client.Backoff(tries); got != want*time.Second {
 			t.Errorf("after %d tries the longest pause is %s, want %ds", tries, got, want)
@@ -162,7 +162,7 @@ func TestPausesAreDrawnFromAllBelow(t *testing.T) {
 	})
 }
 
-func TestRefusedHandshakeSaysWhenToComeBack(t *testing.T) {
+func TestClientObeysRetryAfterOfARefusedHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		var refused atomic.Bool

@@ -15,24 +15,23 @@ import (
 	"rollcall/messages"
 )
 
-// link is one connection. Its goroutine reads; a second one writes, a third
-// renews the token. serve waits for all.
+// link is one WebSocket connection. serve reads from it, and runs two more goroutines that write and renew the token.
 type link struct {
 	c        *Client
 	to       *gateway
 	ws       *websocket.Conn
 	token    string
-	ctx      context.Context // ends with the connection, by cancel with the reason
+	ctx      context.Context // cancelled, with the reason as its cause, when the connection ends
 	cancel   context.CancelCauseFunc
 	expiring chan struct{}
 	ping     time.Duration
-	most     int   // bytes of a message to the node
-	timed    bool  // the welcome had the node's time, so writes carry theirs
-	hint     *hint // touched by the reader alone
+	most     int   // maximum size of a message to the node, in bytes
+	timed    bool  // the node has sent its time, so writes carry timestamps
+	hint     *hint // accessed only by the reading goroutine
 
 	// Guarded by c.mu.
 	liveness
-	refused *Error // the last error about no request in particular
+	refused *Error // the last error frame that had no request id
 	frames  limit.Bucket
 	acks    limit.Bucket
 }
@@ -40,7 +39,7 @@ type link struct {
 const (
 	defaultPing = 25 * time.Second
 	defaultMost = 16 << 10
-	// closing bounds the close handshake.
+	// closing is the timeout of the close handshake.
 	closing = time.Second
 )
 
@@ -50,7 +49,7 @@ func newLink(c *Client, token string) *link {
 	return l
 }
 
-// open connects and introduces itself; after an error nothing is left open.
+// open connects and completes the hello exchange. After an error the connection is closed.
 func (l *link) open() error {
 	ws, err := l.c.dial(l.to, l.hear)
 	if err != nil {
@@ -60,12 +59,12 @@ func (l *link) open() error {
 	l.ws = ws
 	if err = l.greet(); err != nil {
 		l.cancel(err)
-		_ = ws.CloseNow() // the reason is err
+		_ = ws.CloseNow()
 	}
 	return err
 }
 
-// greet says hello and waits for the welcome.
+// greet sends the hello and waits for the welcome.
 func (l *link) greet() error {
 	ctx, cancel := context.WithTimeout(l.c.ctx, stepTimeout)
 	defer cancel()
@@ -108,8 +107,8 @@ func (l *link) hello() *messages.ClientFrame {
 	return &messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: h}}
 }
 
-// welcome prepares for what follows: of a session that goes on only the rest is
-// due, in a new one every watched user is told again.
+// welcome applies the node's welcome and marks the client as connected. A resumed session resends only unanswered
+// calls; a new session also resends the watch list.
 func (l *link) welcome(w *messages.Welcome) {
 	c := l.c
 	l.ping, l.most = time.Duration(w.PingMs)*time.Millisecond, int(w.MaxMessage)
@@ -126,7 +125,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	s := &c.session
 	s.receiver.SetLazy(w.LazyAcks)
 	if w.Resumed {
-		s.receiver.Ack() // the hello has said it
+		s.receiver.Ack() // the hello has already carried this acknowledgement
 	} else {
 		s.receiver.Reset(0)
 		s.synced = false
@@ -136,7 +135,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	c.move(State{Status: Connected, Resumed: w.Resumed, User: w.User, UserName: w.UserName, URL: w.Url, Server: l.to.server})
 }
 
-// serve works until the connection is over and says why it ended.
+// serve runs the connection until it ends, and returns the reason.
 func (l *link) serve() error {
 	var wg sync.WaitGroup
 	wg.Go(l.writeAll)
@@ -144,7 +143,7 @@ func (l *link) serve() error {
 	err := l.readAll()
 	l.cancel(err)
 	wg.Wait()
-	_ = l.ws.CloseNow() // the reason is known
+	_ = l.ws.CloseNow()
 	return context.Cause(l.ctx)
 }
 
@@ -163,8 +162,8 @@ func (l *link) readAll() error {
 	}
 }
 
-// calmly makes a panic over what a node has sent the end of the session, as with what
-// is not understood: the program that uses this client goes on.
+// calmly calls do and converts a panic into ErrProtocol. A bug in handling a frame then ends the session, and not the
+// caller's program.
 func (l *link) calmly(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -198,7 +197,7 @@ func (l *link) write(ctx context.Context, b []byte) error {
 	return l.ws.Write(ctx, l.c.codec.kind(), b)
 }
 
-// lost turns a failed read or write into the reason for the end.
+// lost converts a read or write error into the reason why the connection ended.
 func (l *link) lost(err error) error {
 	var c websocket.CloseError
 	if !errors.As(err, &c) {
@@ -213,7 +212,7 @@ func (l *link) lost(err error) error {
 	return closed
 }
 
-// close ends the connection in good form, but soon.
+// close performs the close handshake, and gives up after the closing timeout.
 func (l *link) close(code websocket.StatusCode, text string) {
 	t := time.AfterFunc(closing, func() { l.cancel(nil) })
 	defer t.Stop()
@@ -253,8 +252,8 @@ func (l *link) handle(f *messages.ServerFrame) {
 	nudge(c.wake)
 }
 
-// onError without a number is about the last frame, of which only a sign of
-// activity expects none: then the device's session is gone.
+// onError handles an error frame. An error without an id may answer an activity frame, which has none. If it reports
+// that the device's session is gone, the device's state is published again.
 func (l *link) onError(id uint64, e *Error, users []string, now time.Time) {
 	if id != 0 {
 		l.c.answered(id, answer{err: e, users: users}, now)
@@ -262,12 +261,11 @@ func (l *link) onError(id uint64, e *Error, users []string, now time.Time) {
 	}
 	l.refused = e
 	if errors.Is(e, messages.ErrNoSession) && l.c.device != nil {
-		_ = l.c.add(l.c.deviceCall()) // connected, so it is taken
+		_ = l.c.add(l.c.deviceCall()) // cannot fail while connected
 	}
 }
 
-// receive takes a batch: what is new goes to the caller, all of it is
-// acknowledged; c.mu is held.
+// receive records a batch for acknowledgement and passes its new items to the caller. c.mu must be held.
 func (c *Client) receive(b *messages.Batch, now time.Time) {
 	r := &c.session.receiver
 	if !r.SizedBatch(b.Seq, b.SizeVT(), now) {
@@ -279,7 +277,7 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 			continue
 		}
 		p := shown(it, now)
-		p.UserName = cmp.Or(u.name, p.UserName) // a node forgets names with the connection
+		p.UserName = cmp.Or(u.name, p.UserName) // the node forgets names when the connection ends
 		c.latest[it.User] = p
 		c.feed.put(p)
 	}

@@ -2,13 +2,13 @@ package client
 
 import "time"
 
-// The kernel of a hung node keeps its connections open, so the client asks the node itself.
+// Timing of pings. The client must ping, because the kernel of a hung node keeps its connections open.
 const (
 	// pingAfter, minPongWait and the first back-off add up to less than 10 s.
 	pingAfter   = 5 * time.Second
 	minPongWait = 3 * time.Second
-	// A node may send updates and hear nothing. These two apply while frames arrive that are no
-	// replies. They add up to less than the 28 s after which the node shows the device as gone.
+	// These two apply while the node sends updates but no replies, so it may not be receiving. Their sum is below the
+	// 28 s after which the node shows the device as gone.
 	pingAfterReply = 10 * time.Second
 	deafPongWait   = 12 * time.Second
 	// pongWaitFactor is the ratio of the wait for a pong to the slowest recent one. It keeps the
@@ -18,17 +18,17 @@ const (
 	pongMemory = time.Minute
 )
 
-// liveness decides when a node is pinged, and when it is given up.
+// liveness decides when to ping a node and when to give up on it.
 type liveness struct {
 	heard     time.Time
-	heardWall time.Time // the same by the wall clock, which goes on while the machine sleeps
-	replied   time.Time // when the node last showed that it hears the client
-	pinged    time.Time // zero: no ping is unanswered
+	heardWall time.Time // heard by the wall clock, which keeps running while the machine sleeps
+	replied   time.Time // time of the node's last reply to a frame of the client
+	pinged    time.Time // time of the unanswered ping; zero if there is none
 	slowest   time.Duration
 	slowestAt time.Time
 }
 
-// reply notes the answer to a frame of the client. Any such answer counts as the pong.
+// reply records that the node has answered a frame. Any answer counts as a pong.
 func (v *liveness) reply(now time.Time) {
 	if took := now.Sub(v.pinged); !v.pinged.IsZero() && took > v.recent(now) {
 		v.slowest, v.slowestAt = took, now
@@ -49,7 +49,7 @@ func (v *liveness) pingAt() time.Time {
 	return v.heard.Add(min(pingAfter, v.replied.Sub(v.heard)+pingAfterReply))
 }
 
-// deadline returns when the node is given up. No silence may last longer than limit.
+// deadline returns the time at which to give up on the node. It is at most limit after the last frame.
 func (v *liveness) deadline(limit time.Duration) time.Time {
 	if v.pinged.IsZero() {
 		return v.heard.Add(limit)

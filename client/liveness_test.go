@@ -28,7 +28,7 @@ func (n *node) expectReconnect() {
 	}
 }
 
-func TestSilentNodeIsLeft(t *testing.T) {
+func TestClientDisconnectsFromASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		_, p := watchingAlice(t, n, n.config())
@@ -42,7 +42,7 @@ func TestSilentNodeIsLeft(t *testing.T) {
 	})
 }
 
-func TestNodeThatSendsAndDoesNotHearIsLeft(t *testing.T) {
+func TestClientDisconnectsFromANodeThatSendsButNeverReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())
@@ -67,7 +67,7 @@ func TestNodeThatSendsAndDoesNotHearIsLeft(t *testing.T) {
 	})
 }
 
-func TestBusyNodeIsKept(t *testing.T) {
+func TestClientStaysWithASlowNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())

@@ -194,7 +194,7 @@ func TestWatchWithoutRefusedUsersKeepsItsPlace(t *testing.T) {
 	})
 }
 
-func TestOptionsAsDevelopersPassThem(t *testing.T) {
+func TestCommonConfigMistakesAreToleratedOrExplained(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")
 	foreign := must(must(devissuer.New(devissuer.Config{URL: n.URL + "/dev", Audience: "api://other"})).UserToken("bob", devissuer.TokenLife))

@@ -7,7 +7,7 @@ import (
 )
 
 // What a node sends ends no program that uses this package, and leaves nothing locked.
-func TestPanicOverAFrameIsNotUnderstood(t *testing.T) {
+func TestPanicWhileHandlingAFrameBecomesErrProtocol(t *testing.T) {
 	l := &link{c: &Client{cfg: Config{Log: slog.New(slog.DiscardHandler)}}}
 	err := l.calmly(func() error { l.handle(nil); return nil })
 	if !errors.Is(err, ErrProtocol) {

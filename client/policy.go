@@ -12,31 +12,31 @@ import (
 	"rollcall/presence"
 )
 
-// Policy is what a tenant's administrator decides; docs/protocol.md has the details.
+// Policy holds the settings that a tenant's administrator controls. See docs/protocol.md for details.
 type Policy struct {
 	Version        presence.Version    // set by the node
 	Org            string              // the name in endpoint URLs
-	Federation     presence.Federation // how Tenants is read
+	Federation     presence.Federation // whether Tenants is an allow list, a block list or unused
 	Tenants        []string            // GUIDs
 	PrivacyMode    bool                // nobody outside the tenant sees its users
-	LastSeen       bool                // others are shown Presence.LastActive
-	IdleAfter      time.Duration       // without use of a device
-	AwayAfter      time.Duration       // the same
-	Grace          time.Duration       // for which a device without a connection still counts
-	ChangeInterval time.Duration       // the least between two changes shown of one user
-	Quotas         map[string]int      // by the protocol's names, such as "endpoints"
-	History        *time.Duration      // for which causes are kept; zero keeps none. Nil leaves it, and comes from nodes without history
+	LastSeen       bool                // whether others see Presence.LastActive
+	IdleAfter      time.Duration       // inactivity after which Available becomes AvailableIdle
+	AwayAfter      time.Duration       // inactivity after which Available becomes Away
+	Grace          time.Duration       // how long a disconnected device still counts as online
+	ChangeInterval time.Duration       // minimum time between two announced changes of a user
+	Quotas         map[string]int      // keyed by the protocol's names, such as "endpoints"
+	History        *time.Duration      // how long the causes of changes are kept; nil leaves it unchanged, or means that the node has no history
 }
 
-// Policy returns that of a tenant, named by its GUID. It needs a token of one of the tenant's
-// applications with Presence.Policy.ReadWrite.All.
+// Policy returns the policy of the tenant with the given GUID. It needs a token of one of the tenant's applications
+// with Presence.Policy.ReadWrite.All.
 func (a *API) Policy(ctx context.Context, tenant string) (Policy, error) {
 	p, _, err := a.policy(ctx, tenant, request{method: http.MethodGet})
 	return p, err
 }
 
-// UpdatePolicy reads a tenant's policy, lets change alter it, and returns it as stored. Where
-// the node has a newer one by then, change is called again with that.
+// UpdatePolicy reads a tenant's policy, calls change to modify it, and returns the stored result. If the policy was
+// modified concurrently, change is called again with the newer one.
 func (a *API) UpdatePolicy(ctx context.Context, tenant string, change func(*Policy)) (Policy, error) {
 	for retries := 0; ; retries++ {
 		p, fields, err := a.policy(ctx, tenant, request{method: http.MethodGet})
@@ -52,8 +52,8 @@ func (a *API) UpdatePolicy(ctx context.Context, tenant string, change func(*Poli
 	}
 }
 
-// policy also returns all fields of the answer: a PUT resets those that it leaves out, and a
-// newer node may have more than Policy.
+// policy sends a request for a tenant's policy. It also returns the raw fields of the response, because a PUT resets
+// omitted fields and a newer node may have fields that Policy lacks.
 func (a *API) policy(ctx context.Context, tenant string, r request) (p Policy, fields map[string]any, err error) {
 	var text json.RawMessage
 	r.path = "/admin/v1/tenants/" + url.PathEscape(tenant) + "/policy"
@@ -78,7 +78,7 @@ func readPolicy(text []byte) (Policy, error) {
 	p.Federation, errs[2] = presence.ParseFederation(j.Federation)
 	duration := func(text string) time.Duration {
 		d, err := presence.ParseDuration(text)
-		if text != presence.FormatDuration(0) { // which is not parsed
+		if text != presence.FormatDuration(0) { // zero is valid here, although ParseDuration refuses it
 			errs = append(errs, err)
 		}
 		return d
@@ -91,7 +91,7 @@ func readPolicy(text []byte) (Policy, error) {
 	return p, errors.Join(errs...)
 }
 
-// write puts the policy into the fields that it was read from.
+// write copies p into the raw fields of a response.
 func (p *Policy) write(fields map[string]any) {
 	fields["org"], fields["privacyMode"], fields["quotas"] = p.Org, p.PrivacyMode, p.Quotas
 	fields["federation"], fields["tenants"] = p.Federation.String(), p.Tenants
@@ -100,7 +100,7 @@ func (p *Policy) write(fields map[string]any) {
 	if p.History != nil {
 		fields["history"] = presence.FormatDuration(*p.History)
 	}
-	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses the name
+	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses this field
 		fields["lastSeen"] = p.LastSeen
 	}
 }

@@ -14,26 +14,26 @@ import (
 	"rollcall/presence"
 )
 
-// pool is what the connections of one client share. Each connection is a Client with an
-// endpoint and a list of its own. The first is the caller's; the others only watch.
+// pool holds the state that the connections of one client share. Each connection is a Client with its own endpoint and
+// watch list. The caller holds the first one; the others only watch.
 type pool struct {
 	codec   codec
 	http    *http.Client
 	feed    *feed
 	clock   clusterClock
 	changes chan Presence
-	ctx     context.Context         // of the connections
-	halt    context.CancelCauseFunc // ends them
-	stop    context.CancelFunc      // ends them, and the delivery to the caller
+	ctx     context.Context         // the context of all connections
+	halt    context.CancelCauseFunc // ends all connections
+	stop    context.CancelFunc      // ends all connections and the delivery to the caller
 	wg      sync.WaitGroup
-	user    atomic.Pointer[presence.UserID] // of the first welcome
+	user    atomic.Pointer[presence.UserID] // the user named in the first welcome
 
-	lists   sync.Mutex // held while users are given to members; taken before a member's mu
+	lists   sync.Mutex // guards members and the assignment of users to them; acquired before a member's mu
 	members []*Client
 }
 
-// start adds a connection. Its end for good is that of all, so that no user
-// goes unwatched without the caller's knowledge.
+// start adds a connection. If it ends permanently, all others end too, so that no user goes unwatched without the
+// caller noticing.
 func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 	c := &Client{
 		pool: p, cfg: cfg, gateways: to, first: len(p.members) == 0, wake: make(chan struct{}, 1), over: make(chan struct{}),
@@ -53,8 +53,8 @@ func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 	return c
 }
 
-// checkUser refuses a connection of another user than the first connection had. The client would
-// otherwise repeat one user's writes as the other's.
+// checkUser returns ErrUserChanged if a welcome names a different user than the first one did. The client would
+// otherwise resend one user's writes as another's.
 func (p *pool) checkUser(w *messages.Welcome) error {
 	user := presence.UserID{Tenant: tenantOf(w.Url), MRI: w.User}
 	p.user.CompareAndSwap(nil, &user)
@@ -70,20 +70,20 @@ func (p *pool) connections() []*Client {
 	return slices.Clone(p.members)
 }
 
-// grow adds a connection if Config.Connections allows it; c.lists is held. Its endpoint id
-// follows from the first one's, so that a restarted program has the same.
+// grow adds a connection if Config.Connections allows it. The new endpoint id is derived from the first one, so it is
+// stable across restarts. c.lists must be held.
 func (c *Client) grow() bool {
 	if len(c.members) >= c.cfg.Connections || c.ctx.Err() != nil {
 		return false
 	}
 	cfg := c.cfg
 	cfg.Endpoint = fmt.Sprintf("go-%.16x-%d", sha256.Sum256([]byte(cfg.Endpoint)), len(c.members))
-	to, _ := cfg.gateways() // New has read the same
+	to, _ := cfg.gateways() // cannot fail: New has validated the same addresses
 	c.start(cfg, to, c.homeTenant())
 	return true
 }
 
-// place gives users to the connections that have room, and returns the rest; c.lists is held.
+// place assigns users to connections that have room, and returns the users that did not fit. c.lists must be held.
 func (c *Client) place(users []string, w *watchCalls) (rest []string) {
 	for _, m := range c.members {
 		_, users = m.split(users)
@@ -99,8 +99,8 @@ func (c *Client) place(users []string, w *watchCalls) (rest []string) {
 	return users
 }
 
-// split divides users into those that this connection watches and the others. It learns
-// the names of the former.
+// split separates the users that this connection watches from the others. It also records the names of the watched
+// ones.
 func (c *Client) split(users []string) (own, others []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

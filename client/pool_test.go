@@ -40,7 +40,7 @@ func TestListIsSpreadOverConnections(t *testing.T) {
 	}
 }
 
-func TestEndOfAFurtherConnectionEndsTheClient(t *testing.T) {
+func TestClientStopsWhenAPooledConnectionFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		cfg := n.config()

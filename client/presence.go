@@ -7,28 +7,28 @@ import (
 	"rollcall/presence"
 )
 
-// Presence is what a watched user shows. Somebody whom the viewer may not see is
-// PresenceUnknown, somebody who has blocked the viewer is Offline.
+// Presence is the state of a user as the token's user sees it. A user whom the viewer may not see is PresenceUnknown,
+// and a user who has blocked the viewer is Offline.
 type Presence struct {
-	User         string // as the node calls it: see Client.Watch
+	User         string // the user's id: an MRI, or <tenant>/<mri> for another tenant
 	Version      presence.Version
 	Availability presence.Availability
 	Activity     presence.Activity
 	Device       presence.Device
-	LastActive   time.Time // zero when not said
+	LastActive   time.Time // zero if unknown or hidden
 	OutOfOffice  *OutOfOffice
 	Note         *NoteShown
 	Location     *LocationShown
-	Received     time.Time // when this client got it
-	UserName     string    // the identity provider's name, of a user who was asked for by it
-	Unknown      bool      // API.Read has asked for a name of which the cluster has never seen a presence
-	Stale        bool      // Client.Presence has no connection for this user now, so the state may be out of date
+	Received     time.Time // when this client received the state
+	UserName     string    // the identity provider's name, if the user was requested by name
+	Unknown      bool      // set by API.Read for a name of which the cluster has never seen a presence
+	Stale        bool      // set by Client.Presence while disconnected; the state may be out of date
 }
 
-// OutOfOffice is there while the user is out of office; Message may be empty.
+// OutOfOffice is set in a [Presence] while the user is out of office. Message may be empty.
 type OutOfOffice struct{ Message string }
 
-// NoteShown is a status note; its times are there for the user's own note only.
+// NoteShown is a user's status note. Published and Expiry are set only for the viewer's own note.
 type NoteShown struct {
 	Text              string
 	Pinned            bool
@@ -38,12 +38,12 @@ type NoteShown struct {
 // LocationShown is a work location and the layer that it comes from.
 type LocationShown struct {
 	Type    presence.LocationType
-	Source  string // as the node says it: Manual, Automatic, Scheduled
+	Source  string // Manual, Automatic or Scheduled
 	PlaceID string
 }
 
-// shown reads an item; availability and activity that this version does not
-// know are PresenceUnknown, so that a newer node does not stop an older client.
+// shown converts an item to a Presence. Unknown availabilities and activities become PresenceUnknown, so that a newer
+// node does not break an older client.
 func shown(it *messages.PresenceItem, now time.Time) Presence {
 	p := Presence{
 		User: it.User, UserName: it.UserName, Version: presence.Version(it.Version),

@@ -104,7 +104,7 @@ func publish(t *testing.T, c *client.Client, s client.Source) presence.Version {
 	return v
 }
 
-func TestEverySourceIsTakenByANode(t *testing.T) {
+func TestNodeAcceptsEverySource(t *testing.T) {
 	start := time.Now().Add(-time.Minute)
 	sources := map[string]client.Source{
 		"device":   client.Device{Availability: presence.Available},

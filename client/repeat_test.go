@@ -12,7 +12,7 @@ import (
 
 // What the client says again by itself, and the node cannot take at once, never
 // comes behind a newer state of the device.
-func TestRepeatedDeviceDoesNotOvertake(t *testing.T) {
+func TestRepeatedDeviceStateDoesNotOvertakeANewerOne(t *testing.T) {
 	for name, tt := range map[string]struct {
 		newer *messages.Error // what the node says to the newer state
 		late  bool            // only after the older one is due again

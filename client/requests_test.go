@@ -70,7 +70,7 @@ func TestTokenIsRenewedBeforeItEnds(t *testing.T) {
 	})
 }
 
-func TestWhenToRenew(t *testing.T) {
+func TestTokenRenewalTime(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	for name, tt := range map[string]struct {
 		token string
@@ -162,7 +162,7 @@ func TestRefusedUsersAreNamed(t *testing.T) {
 	})
 }
 
-func TestWishStandsWhenTheContextEnds(t *testing.T) {
+func TestWatchStaysQueuedAfterItsContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		var open atomic.Bool
@@ -231,7 +231,7 @@ func TestNamesOfUsers(t *testing.T) {
 	})
 }
 
-func TestRequestsAreSpreadOut(t *testing.T) {
+func TestRequestsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c := n.start(n.config())
@@ -259,7 +259,7 @@ func TestRequestsAreSpreadOut(t *testing.T) {
 	})
 }
 
-func TestTooLargeARequestIsRefusedHere(t *testing.T) {
+func TestClientRefusesAnOversizedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c := n.start(n.config())
@@ -293,7 +293,7 @@ func TestSignOut(t *testing.T) {
 	})
 }
 
-func TestReasonsThatAreFarApartDoNotAddUp(t *testing.T) {
+func TestFailuresFarApartDoNotEndTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c := n.start(n.config())

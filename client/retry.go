@@ -9,19 +9,19 @@ import (
 	"rollcall/messages"
 )
 
-// A caller's request about a user that has moved is sent again after 0.1, 0.2 .. 3.2 s.
+// A request for a user who has moved to another node is retried after 0.1 s, 0.2 s and so on, up to 3.2 s.
 const (
 	maxRetries = 6
 	firstRetry = 100 * time.Millisecond
 )
 
-// retryIn is the wait after a refusal, when the request was sent again so often.
+// retryIn returns the delay before the next attempt, given the error and the number of retries so far.
 func retryIn(err error, retries int) time.Duration {
 	return max(messages.ErrorOf(err).RetryAfter, firstRetry<<retries)
 }
 
-// again puts off a refused call, and reports whether it has: one of this package's own whenever
-// waiting helps, a caller's when the user has moved; c.mu is held.
+// again schedules a retry of a refused call and reports whether it did. The client's own calls are retried whenever
+// waiting can help; the caller's only if the user has moved. c.mu must be held.
 func (c *Client) again(k *call, err error, now time.Time) bool {
 	if err == nil {
 		return false
@@ -46,8 +46,8 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 	return true
 }
 
-// skipRefused makes a watch due again without the users who caused its refusal. It reports false if the
-// node has named none of its users, or all of them; c.mu is held.
+// skipRefused requeues a watch request without the users who caused its refusal. It reports false if the node named
+// none or all of the request's users. c.mu must be held.
 func (c *Client) skipRefused(k *call, a answer) bool {
 	rest := slices.DeleteFunc(slices.Clone(k.wish), func(u string) bool { return slices.Contains(a.users, u) })
 	if len(rest) == 0 || len(rest) == len(k.wish) {
@@ -60,8 +60,8 @@ func (c *Client) skipRefused(k *call, a answer) bool {
 	return true
 }
 
-// repeatAfter makes the later calls due again that k would undo. They get new numbers, so that
-// answers which are under way are ignored.
+// repeatAfter requeues the later calls that a retry of k would undo. They get new ids, so that answers already in
+// flight are ignored.
 func (c *Client) repeatAfter(k *call) {
 	for _, later := range c.calls[slices.Index(c.calls, k)+1:] {
 		if k.overlaps(later) {

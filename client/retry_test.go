@@ -40,7 +40,7 @@ func TestMovedPublishIsSentAgainInOrder(t *testing.T) {
 	})
 }
 
-func TestMovedIsToldWhenItDoesNotPass(t *testing.T) {
+func TestMovedErrorIsReturnedAfterTheLastRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())
@@ -55,7 +55,7 @@ func TestMovedIsToldWhenItDoesNotPass(t *testing.T) {
 }
 
 // The list of an earlier process is cleared before this one's users are added, never after.
-func TestPutOffReplacementDoesNotDropLaterUsers(t *testing.T) {
+func TestPostponedListReplacementKeepsUsersAddedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		cfg := n.config()

@@ -22,23 +22,23 @@ import (
 const (
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
-	// settled is how long a connection must have lasted for the next failure to
-	// count as the first. One that was up for less shortens the pause as well: by
-	// then it and the pause together have taken as long.
+	// settled is how long a connection must last to reset the failure count and the back-off. A shorter connection caps
+	// the back-off at about the remainder of this time.
 	settled = 10 * time.Second
-	// stepTimeout bounds each step of connecting: token, handshake, welcome.
+	// stepTimeout is the timeout for each step of connecting (token, handshake, welcome), and for each write or HTTP
+	// request.
 	stepTimeout = 15 * time.Second
-	// maxFrame is far above what a batch can take, in bytes.
+	// maxFrame is the maximum size of a received frame in bytes. Real batches are much smaller.
 	maxFrame = 1 << 20
 )
 
-// run connects again and again until the client is closed or it is pointless.
+// run reconnects until the client is closed or fails permanently.
 func (c *Client) run() {
 	tries, failures := 0, 0
 	for {
 		lasted, h, err := c.connect()
 		if cause := context.Cause(c.ctx); cause != nil {
-			if errors.Is(cause, context.Canceled) { // by Close
+			if errors.Is(cause, context.Canceled) { // Close was called, which is not an error
 				cause = nil
 			}
 			c.end(cause)
@@ -69,14 +69,13 @@ func (c *Client) run() {
 	}
 }
 
-// backoff is the longest wait before another attempt; the wait itself is drawn
-// evenly from all below, so that clients which lost the same node come back
-// spread out.
+// backoff returns the maximum delay before the next attempt. The actual delay is chosen at random below it, so that the
+// clients of a failed node do not all reconnect at once.
 func backoff(tries int) time.Duration {
 	return min(minBackoff<<min(tries, 10), maxBackoff)
 }
 
-// enough is after how many tries backoff is at least d.
+// enough returns the number of tries after which backoff reaches d, or its maximum.
 func enough(d time.Duration) (tries int) {
 	for backoff(tries) < min(d, maxBackoff) {
 		tries++
@@ -95,7 +94,7 @@ func (c *Client) pause(d time.Duration, err error) {
 	_ = pause.For(c.ctx, d)
 }
 
-// end is final: every waiting call gets the reason.
+// end moves the client to Ended and fails all waiting calls with err.
 func (c *Client) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,8 +102,8 @@ func (c *Client) end(err error) {
 	c.failAll()
 }
 
-// connect makes one connection and returns when it is over: how long it was up,
-// and where to go from there if the gateway has said so.
+// connect makes one connection and runs it until it ends. It returns how long the connection was up, the node's hint if
+// it sent one, and the reason for the end.
 func (c *Client) connect() (time.Duration, *hint, error) {
 	c.mu.Lock()
 	if c.state.Status != Connecting {
@@ -135,7 +134,7 @@ func (c *Client) token(ctx context.Context) (token string, err error) {
 	return token, err
 }
 
-// dial makes the handshake. A refusal in the protocol's error form is an *Error.
+// dial performs the WebSocket handshake. If the node refuses it, the error wraps an *Error.
 func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, stepTimeout)
 	defer cancel()
@@ -150,7 +149,7 @@ func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
 		return nil, dialError(to.server, resp, err)
 	}
 	if ws.Subprotocol() != c.codec.subprotocol() {
-		_ = ws.CloseNow() // nothing was said yet
+		_ = ws.CloseNow()
 		return nil, fmt.Errorf("%w: %s does not speak %s", ErrProtocol, to.server, c.codec.subprotocol())
 	}
 	ws.SetReadLimit(maxFrame)
@@ -164,7 +163,7 @@ func dialError(server string, resp *http.Response, err error) error {
 	return unreached(server, err)
 }
 
-// unreached says plainly that there is no connection.
+// unreached returns the error for a failed connection to server, with advice if the port may expect TLS.
 func unreached(server string, err error) error {
 	var u *url.Error
 	if errors.As(err, &u) {
@@ -181,7 +180,7 @@ func usesTLS(server string) bool {
 	return err == nil && (u.Scheme == "https" || u.Scheme == "wss")
 }
 
-// addressAdvice names the likely mistake in the address of a server that lacks a node's routes.
+// addressAdvice returns advice on the likely mistake in the address of a server that does not have a node's routes.
 func addressAdvice(server string) string {
 	if u, err := url.Parse(server); err == nil && strings.Trim(u.Path, "/") != "" {
 		return "the server must be the address of a node, without a route such as /v1"
@@ -189,7 +188,7 @@ func addressAdvice(server string) string {
 	return "the server must be the public address of a node, not its admin listener or another service"
 }
 
-// jsonError is a refusal in the answer to a request.
+// jsonError is the error object in an HTTP response.
 type jsonError struct {
 	Code, Message string
 	RetryAfterMs  int64
@@ -200,10 +199,10 @@ func (j *jsonError) refusal() *Error {
 	return &Error{Code: j.Code, Text: j.Message, RetryAfter: time.Duration(j.RetryAfterMs) * time.Millisecond}
 }
 
-// refused reads why a request or a handshake has failed.
+// refused converts an unsuccessful HTTP response to an error.
 func refused(server string, resp *http.Response) error {
 	var body struct{ Error jsonError }
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxFrame)) // what is missing is not understood
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxFrame)) // a truncated body fails to parse below, and the status is used instead
 	e := &Error{Code: "http_" + strconv.Itoa(resp.StatusCode), Text: "the answer was " + resp.Status}
 	if json.Unmarshal(text, &body) == nil && body.Error.Code != "" {
 		e = body.Error.refusal()
@@ -225,7 +224,7 @@ func refused(server string, resp *http.Response) error {
 	return e
 }
 
-// failure is an error frame as an error.
+// failure converts an error frame to an Error.
 func failure(f *messages.Failure) *Error {
 	return &Error{Code: f.Code, Text: f.Text, RetryAfter: time.Duration(f.RetryAfterMs) * time.Millisecond}
 }

@@ -7,11 +7,10 @@ import (
 	"rollcall/messages"
 )
 
-// Sleep says that the device goes to sleep, or that the program is about to be stopped for
-// a while. It is then shown as gone after the tenant's grace (15 s by default), until Wake,
-// Active or the next Publish of a Device. It returns when the node knows. Without a
-// connection there is nothing to say; after an error the node finds out by the silence,
-// within 30 s.
+// Sleep tells the node that the device is going to sleep, or that the program is about to be suspended. After the
+// tenant's grace period (15 s by default) the device is shown as gone, until Wake or Active is called or a [Device] is
+// published. Sleep waits for the node's answer, and does nothing while disconnected. If it fails, the node notices the
+// silence within 30 s.
 func (c *Client) Sleep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -32,14 +31,13 @@ func (c *Client) Sleep(ctx context.Context) error {
 	}
 	if err != nil {
 		c.abandon(k)
-		return fmt.Errorf("say that the device sleeps: %w", err)
+		return fmt.Errorf("report that the device sleeps: %w", err)
 	}
 	return nil
 }
 
-// Wake says that the device is awake again: it is shown as it was, and fades as if it had
-// been there all the time. It never waits. A connection that has ended meanwhile is made
-// anew by itself, which says the same.
+// Wake tells the node that the device is awake again. The device shows its previous state, and the sleep counts as idle
+// time. Wake does not block. If the connection was lost in the meantime, the automatic reconnect has the same effect.
 func (c *Client) Wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

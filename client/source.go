@@ -7,26 +7,24 @@ import (
 	"rollcall/presence"
 )
 
-// Source is one thing that can be said about a user; the types of this file are
-// all there are. Sources stand side by side: the node makes one presence of all
-// that are in force.
+// Source is one input to a user's presence: a [Device], [App], [Preferred], [Note], [Calendar], [Call] or [Location],
+// possibly wrapped in [Cleared] or [For]. The node combines all live sources into one presence.
 type Source interface {
-	// frame is the source in the words of the protocol.
+	// frame converts the source to its protocol message.
 	frame() *messages.SourcePublish
 }
 
-// Device is the state of this client's own device. It lasts as long as the
-// client is connected, and is published again after a reconnect that took
-// longer than the node waits. To publish it is to say that somebody is there, as
-// Active does. Activity may be left out where the availability has a plain one of
-// its name; the same goes for App and Preferred.
+// Device is the state of this client's device. It lasts while the client is connected, and is republished automatically
+// after a long disconnection. Publishing it counts as activity, like [Client.Active].
+//
+// Activity may be omitted if it has the same name as the availability. That also applies to [App] and [Preferred].
 type Device struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 }
 
-// App is the state that an application sees; it ends after Duration (5 minutes
-// to 4 hours, 0 is 5 minutes) unless it is published again under the same Key.
+// App is a state that an application sets for a user. It expires after Duration unless it is published again with the
+// same Key. Duration must be between 5 minutes and 4 hours; 0 means 5 minutes.
 type App struct {
 	Key          string
 	Availability presence.Availability
@@ -34,45 +32,42 @@ type App struct {
 	Duration     time.Duration
 }
 
-// Preferred is what the user wants to show whatever the devices say. Duration 0
-// is a day for Busy and DoNotDisturb and a week for the others. It shows only
-// while some Device or App is there.
+// Preferred is the state that the user chooses to show, overriding all devices. It is shown only while a [Device] or
+// [App] is live. A Duration of 0 means one day for Busy and DoNotDisturb, and a week otherwise.
 type Preferred struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 	Duration     time.Duration
 }
 
-// Note is the status note, up to 280 characters; Duration 0 keeps it until it is
-// replaced.
+// Note is a status note of up to 280 characters. A Duration of 0 keeps it until it is replaced.
 type Note struct {
 	Text     string
 	Pinned   bool
 	Duration time.Duration
 }
 
-// Calendar replaces the user's whole calendar, as far as presence reads it.
+// Calendar replaces all calendar entries that are stored for the user.
 type Calendar struct{ Entries []Entry }
 
-// Entry is a stretch of the calendar from Start until just before End. Message
-// is the automatic reply of an OutOfOffice entry.
+// Entry is a calendar entry from Start until just before End. Message is the automatic reply of an OutOfOffice entry.
 type Entry struct {
 	Kind       presence.EntryKind
 	Start, End time.Time
 	Message    string
 }
 
-// Call is a call that the user takes part in; it ends after Duration (0 is 4
-// hours, which is the most) or with Cleared.
+// Call is a call that the user takes part in. It ends after Duration, or when it is [Cleared]. A Duration of 0 means 4
+// hours, which is also the maximum.
 type Call struct {
 	Key        string
-	Parties    int // the user too
+	Parties    int // number of participants, including the user
 	Presenting bool
 	Duration   time.Duration
 }
 
-// Location is where the user works; a Manual one hides an Automatic one, which
-// hides a Scheduled one. Duration 0 keeps it until it is replaced.
+// Location is the place where the user works. The Manual layer takes precedence over Automatic, and Automatic over
+// Scheduled. A Duration of 0 keeps it until it is replaced.
 type Location struct {
 	Layer    presence.Layer
 	Type     presence.LocationType
@@ -80,12 +75,11 @@ type Location struct {
 	Duration time.Duration
 }
 
-// Cleared takes back what the source said. Of App and Call only the Key counts,
-// of Location the Layer, of the others nothing.
+// Cleared removes a published source. Only the source's type is used, together with the Key of an [App] or [Call], or
+// the Layer of a [Location].
 type Cleared struct{ Source Source }
 
-// For names the user that an application publishes for; see Post. A user's own
-// token publishes for nobody else.
+// For names the user for whom an application publishes a source. A user's token can publish only for that user.
 type For struct {
 	User   string
 	Source Source

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Status is where a client stands.
+// Status is the phase of a client's connection.
 type Status uint8
 
 // The statuses. Ended is final.
 const (
 	Connecting Status = iota
 	Connected
-	Waiting // for the next attempt
+	Waiting // waiting for the next attempt to connect
 	Ended
 )
 
@@ -25,18 +25,18 @@ func (s Status) String() string {
 	return fmt.Sprintf("Status(%d)", uint8(s))
 }
 
-// State is a client's connection at one moment.
+// State describes a client's connection at one moment.
 type State struct {
 	Status  Status
 	Since   time.Time // when Status began
 	Err     error     // why the last connection or attempt ended; nil while connected
-	Retry   time.Time // of Waiting: when the next attempt begins
-	Resumed bool      // of Connected: nothing was missed and nothing is sent again
+	Retry   time.Time // when the next attempt begins, if Status is Waiting
+	Resumed bool      // the connection has resumed the previous session, so no update was missed
 	User    string    // the token's user, known after the first connection
 	URL     string    // the endpoint's Trouter URL, for front ends that watch on its behalf
-	Server  string    // of Connected: the address of the node
+	Server  string    // the address of the node, if Status is Connected
 
-	UserName string // of User, where the identity provider has names
+	UserName string // the name of User, if the identity provider uses names
 }
 
 func (s State) signedOut() bool {
@@ -44,22 +44,22 @@ func (s State) signedOut() bool {
 	return s.Status == Ended && errors.As(s.Err, &c) && c.Code == 1000
 }
 
-// State tells how the connection is now; of several, the first.
+// State returns the current state of the connection. If the client has several, it describes the first.
 func (c *Client) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state
 }
 
-// watchState also returns a channel that is closed when the state changes, and
-// how many attempts and connections have ended.
+// watchState returns the state, a channel that is closed when the state changes, and the number of attempts and
+// connections that have ended.
 func (c *Client) watchState() (s State, moved <-chan struct{}, failures int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state, c.moved, c.failures
 }
 
-// move changes the state; c.mu is held.
+// move sets the state and notifies its observers. c.mu must be held.
 func (c *Client) move(s State) {
 	s.Since = time.Now()
 	if s.User == "" {

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// renewAhead is how long before a token's end a new one is asked for, unless
-	// the token's whole life is short.
+	// renewAhead is how long before its expiry a token is renewed. Short-lived tokens are renewed after three quarters
+	// of their remaining life.
 	renewAhead = 2 * time.Minute
-	// renewAgain is the pause after a token that could not be renewed.
+	// renewAgain is the delay before retrying a failed renewal.
 	renewAgain = 10 * time.Second
 )
 
-// fetchToken calls Config.Token. It also takes a token as a file or an Authorization header has it.
+// fetchToken calls Config.Token, and removes surrounding white space and a "Bearer" prefix from the result.
 func (cfg *Config) fetchToken(ctx context.Context) (string, error) {
 	token, err := cfg.Token(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func (cfg *Config) fetchToken(ctx context.Context) (string, error) {
 
 var jwtForm = regexp.MustCompile(`^[\w-]+\.[\w-]+\.[\w-]*$`)
 
-// explainToken adds the likely cause to a refusal of a token. The node does not tell it to callers.
+// explainToken adds the likely cause to an error about an invalid token. The node does not reveal the cause to callers.
 func explainToken(err error, token string) error {
 	if !errors.Is(err, errTokenInvalid) {
 		return err
@@ -50,9 +50,8 @@ func explainToken(err error, token string) error {
 		err, fmt.Sprint(claims.Iss), fmt.Sprint(claims.Aud))
 }
 
-// renew keeps the connection's token fresh until the connection ends. Where that
-// fails, the node closes the connection and the next one needs a new token.
-// A token of another user ends the client at once.
+// renew replaces the connection's token before it expires, until the connection ends. If renewal keeps failing, the
+// node closes the connection. A token of another user ends the client at once.
 func (l *link) renew() {
 	wait := renewIn(l.token, time.Now())
 	for {
@@ -86,7 +85,7 @@ func isOtherUser(err error) bool {
 	return errors.As(err, &e) && errors.Is(e, messages.ErrForbidden) && e.Text == "the token is another user's"
 }
 
-// replaceToken hands the node a newer token, if there is one.
+// replaceToken fetches a token and sends it to the node if it differs from the current one.
 func (l *link) replaceToken() error {
 	fresh, err := l.c.token(l.ctx)
 	if err != nil || fresh == l.token {
@@ -107,8 +106,8 @@ func (l *link) replaceToken() error {
 	return err
 }
 
-// renewIn is the time until a token should be replaced; of one that does not
-// show its end, for ever: the node warns before it.
+// renewIn returns the time until a token should be replaced. If the token has no readable expiry, it returns the
+// maximum duration, and the client relies on the node's warning.
 func renewIn(token string, now time.Time) time.Duration {
 	end, ok := expiry(token)
 	if !ok {
@@ -118,8 +117,8 @@ func renewIn(token string, now time.Time) time.Duration {
 	return max(left-min(renewAhead, left/4), 0)
 }
 
-// expiry reads the end of a JWT's life. Nothing is verified: it only says when
-// to ask for another one.
+// expiry returns the expiry time of a JWT. It does not verify the token, because the time is only used to schedule the
+// renewal.
 func expiry(token string) (time.Time, bool) {
 	var claims struct {
 		Exp float64 `json:"exp"`

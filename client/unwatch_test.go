@@ -13,7 +13,7 @@ import (
 )
 
 // An Unwatch that does not even fit into the queue leaves everything as it was.
-func TestUnwatchThatFailsHereChangesNothing(t *testing.T) {
+func TestUnwatchThatFailsLocallyChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		c, p := watchingAlice(t, n, n.config())

@@ -12,18 +12,18 @@ import (
 	"rollcall/presence"
 )
 
-// anyTenant stands in for the home tenant while that is not known.
+// anyTenant is a placeholder for the home tenant until that is known.
 var anyTenant = presence.TenantID(presence.NameGUID([16]byte{}, "unknown home tenant"))
 
-// userRef is a user as the caller has named them.
+// userRef is a parsed reference to a user.
 type userRef struct {
-	id   string // as the node calls the user; the text while that depends on an unknown home tenant
-	name string // the identity provider's, if the caller has used it
-	text string // for requests. A name stays a name, so that a node without names refuses it
+	id   string // the node's id for the user; equal to text if the id depends on a home tenant that is not yet known
+	name string // the identity provider's name, if the caller used one
+	text string // the form for requests; a name is sent as a name, so that a node without names refuses it
 }
 
-// parseUser reads a user. An id is the MRI, of another tenant's user with the tenant before it.
-// While the home tenant is not known, one of its users named with the tenant keeps that.
+// parseUser parses a user's id or name. The resulting id is the MRI, prefixed with the tenant unless that is home.
+// While home is unknown, a tenant that the caller gave is always kept.
 func parseUser(user string, home presence.TenantID) (userRef, error) {
 	if home == (presence.TenantID{}) {
 		home = anyTenant
@@ -47,14 +47,14 @@ func parseUser(user string, home presence.TenantID) (userRef, error) {
 	return userRef{id, name, text}, nil
 }
 
-// canonical is the id of a user.
+// canonical returns the node's id for a user.
 func canonical(user string, home presence.TenantID) (string, error) {
 	u, err := parseUser(user, home)
 	return u.id, err
 }
 
-// distinct returns each valid user once, as text for a request, and an error about the others.
-// A name goes before an id.
+// distinct returns each valid user once, in the form for requests, and an error that lists the invalid ones. If a user
+// is given both by name and by id, the name is kept.
 func distinct(users []string, home presence.TenantID) ([]string, error) {
 	var invalid []error
 	texts := make([]string, 0, len(users))
@@ -85,12 +85,12 @@ func badUser(user string) error {
 		"%.64q names no user: use 8:orgid:<guid>, a GUID, <tenant>/8:orgid:<guid>, or a name where the identity provider has names", user))
 }
 
-// chunks cuts a list into parts of at most so many users and bytes of JSON.
+// chunks splits users into parts with at most most entries, whose JSON takes at most bytes.
 func chunks(users []string, most, bytes int) [][]string {
 	var out [][]string
 	from, size := 0, 0
 	for i, u := range users {
-		quoted, _ := json.Marshal(u) // a text cannot fail
+		quoted, _ := json.Marshal(u) // cannot fail for a string
 		if i-from == most || i > from && size+len(quoted) > bytes {
 			out = append(out, users[from:i])
 			from, size = i, 0
@@ -103,9 +103,8 @@ func chunks(users []string, most, bytes int) [][]string {
 	return out
 }
 
-// IDs returns the id of each user, in their order, as Presence.User and Blocked have it. Nodes store
-// no names, so an application finds its users in the feed of a whole tenant by these. The id of a
-// name never changes.
+// IDs returns the id of each user, in the same order and in the form of Presence.User. Nodes do not store names, so an
+// application needs these ids to recognise its users in the feed of a whole tenant. The id of a name never changes.
 func (a *API) IDs(ctx context.Context, users ...string) ([]string, error) {
 	items, err := a.items(ctx, "/v1/ids", users)
 	if err != nil {
@@ -118,13 +117,13 @@ func (a *API) IDs(ctx context.Context, users ...string) ([]string, error) {
 	return ids, nil
 }
 
-// answeredItem is an item of an answer about a list of users.
+// answeredItem is one item in the response to a request with a list of users.
 type answeredItem struct {
 	messages.ItemJSON
 	Unknown bool
 }
 
-// items posts any number of users to a route that answers with an item for each.
+// items posts users to a route that returns one item per user. It splits long lists into several requests.
 func (a *API) items(ctx context.Context, path string, users []string) ([]answeredItem, error) {
 	all := make([]answeredItem, 0, len(users))
 	for _, part := range chunks(users, maxNamed, maxListBytes) {

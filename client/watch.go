@@ -12,38 +12,34 @@ import (
 	"rollcall/trouter"
 )
 
-// A watch frame holds at most this much: the node takes 200 users in at most
-// 16 KiB.
+// Limits on one watch frame. The node accepts 200 users in a frame of at most 16 KiB.
 const (
 	watchUsers = 200
 	watchBytes = 12 << 10
 )
 
-// Watch follows users, named by MRI (8:orgid:<guid>), by GUID alone, or, in
-// another tenant, by <tenant>/<mri>. Each one's presence comes as a change, at
-// once what it is and then what becomes of it. Those watched already are left
-// as they are. More than 1,000 need Config.Connections.
+// Watch starts watching users. Each user's current presence is delivered as a change, followed by later changes. Users
+// who are already watched are not affected. To watch more than 1,000 users, set Config.Connections.
 //
-// Where the identity provider has names instead of GUIDs, such as auth0|123, a name
-// can stand for the MRI, and comes back in Presence.UserName. Config.Log gets a warning
-// about names that the cluster has never seen.
+// A user is given as an MRI (8:orgid:<guid>), as a bare GUID, or as <tenant>/<mri> for another tenant. If the identity
+// provider uses names such as auth0|123, a name can replace the MRI and is returned in Presence.UserName. Config.Log
+// gets a warning about names that the cluster has never seen.
 //
-// It returns when the node has stored the list. Refused tells whom it has no
-// room for. Users who are invalid, or whom the node refuses, are named in the error and do not keep
-// the others from being watched. Watching lists who is watched after any error. When ctx
-// ends first the wish stands, and is carried out when the node can be reached.
+// Watch returns when the node has stored the list. The error names invalid and refused users, and wraps [Refused] if
+// the list is full; the other users are still watched. [Client.Watching] returns the resulting list. If ctx is done
+// first, the request stays queued until the node can be reached.
 func (c *Client) Watch(ctx context.Context, users ...string) error {
 	users, err := distinct(users, c.homeTenant())
 	w := watchCalls{errs: []error{err}}
 	for round := 0; round < max(c.cfg.Connections, 1) && len(users) > 0; round++ {
 		c.lists.Lock()
 		rest := c.place(users, &w)
-		if round == 0 { // the node has the last word on what fits
+		if round == 0 { // send the overflow anyway, and let the node decide what fits
 			c.addUsers(rest, &w)
 			rest = nil
 		}
 		c.lists.Unlock()
-		users = append(w.wait(ctx), rest...) // a policy may allow shorter lists than was known
+		users = append(w.wait(ctx), rest...) // retry refused users on other connections; the policy may allow shorter lists than assumed
 	}
 	if len(users) > 0 {
 		w.errs = append(w.errs, &Refused{users})
@@ -55,9 +51,9 @@ func (c *Client) Watch(ctx context.Context, users ...string) error {
 func (c *Client) addUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	users, _ = distinct(users, c.home) // they are valid; the home tenant may be known by now
+	users, _ = distinct(users, c.home) // already validated; repeated because the home tenant may be known by now
 	if len(users) > 0 && c.session.synced && c.session.inherits {
-		c.sync(nil) // so that whoever is new to us is new to the node
+		c.sync(nil) // replace the node's list first, or it would send no state for users that are still on it
 	}
 	for _, u := range users {
 		c.want(u)
@@ -68,7 +64,7 @@ func (c *Client) addUsers(users []string, w *watchCalls) {
 	w.add(c, calls, err)
 }
 
-// want notes a valid user as watched. A name that is known stays; c.mu is held.
+// want adds a valid user to c.watched. It keeps a name that is already known. c.mu must be held.
 func (c *Client) want(user string) {
 	u, _ := parseUser(user, c.home)
 	if c.watched[u.id].name != "" {
@@ -81,7 +77,7 @@ func (c *Client) want(user string) {
 	}
 }
 
-// asked gives watched users as the caller has named them; c.mu is held.
+// asked converts the ids of watched users to the form in which the caller gave them. c.mu must be held.
 func (c *Client) asked(ids []string) []string {
 	users := make([]string, len(ids))
 	for i, id := range ids {
@@ -90,10 +86,9 @@ func (c *Client) asked(ids []string) []string {
 	return users
 }
 
-// Unwatch ends following users: after it there is no change of theirs, save one
-// that is being handed over just now. Like Watch it stands when ctx ends before
-// the node has answered. Where there is no room for the request (overloaded) they
-// are followed as before.
+// Unwatch stops watching users. No further changes of theirs are delivered, except one whose delivery is already in
+// progress. If ctx is done before the node answers, the request stays queued. If too many requests are waiting, Unwatch
+// returns the error "overloaded" and the users stay watched.
 func (c *Client) Unwatch(ctx context.Context, users ...string) error {
 	users, err := distinct(users, c.homeTenant())
 	w := watchCalls{errs: []error{err}}
@@ -122,7 +117,7 @@ func (c *Client) removeUsers(users []string, w *watchCalls) {
 	w.add(c, calls, err)
 }
 
-// Watching lists the wanted users, in no order; by name where Watch got one.
+// Watching returns the watched users in no particular order. Users that were given by name are returned by name.
 func (c *Client) Watching() []string {
 	users := []string{}
 	for _, m := range c.connections() {
@@ -153,7 +148,7 @@ func (w *watchCalls) add(over *Client, calls []*call, err error) {
 	w.errs = append(w.errs, err)
 }
 
-// wait takes the answers, and returns the users that found no room.
+// wait waits for all answers, and returns the users that did not fit on their list.
 func (w *watchCalls) wait(ctx context.Context) (refused []string) {
 	for _, p := range w.pending {
 		a, err := p.over.await(ctx, p.call)
@@ -184,7 +179,7 @@ func (c *Client) addAll(users []string, make func([]string) *call) ([]*call, err
 	return calls, nil
 }
 
-// forget drops users from everything but the node; c.mu is held.
+// forget removes users from the client's own state, without notifying the node. c.mu must be held.
 func (c *Client) forget(users []string) {
 	for _, u := range users {
 		if name, err := canonical(u, c.home); err == nil {
@@ -197,15 +192,15 @@ func (c *Client) forget(users []string) {
 	}
 }
 
-// parts cuts a list into what fits into one frame each.
+// parts splits users into lists that each fit into one watch frame.
 func parts(users []string) [][]string { return chunks(users, watchUsers, watchBytes) }
 
 func watchFrame(r *messages.WatchRequest) *messages.ClientFrame {
 	return &messages.ClientFrame{Frame: &messages.ClientFrame_Watch{Watch: r}}
 }
 
-// settleHome learns the home tenant from the endpoint's URL and gives its users
-// the ids that the node uses; c.mu is held.
+// settleHome takes the home tenant from the endpoint's URL, and recomputes the ids of the watched users with it. c.mu
+// must be held.
 func (c *Client) settleHome(endpointURL string) {
 	home := tenantOf(endpointURL)
 	if c.home != (presence.TenantID{}) || home == (presence.TenantID{}) {

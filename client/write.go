@@ -12,22 +12,22 @@ import (
 	"rollcall/messages"
 )
 
-// Somewhat less than the node allows a connection, which is 120 frames a minute
-// and 20 acknowledgements a second.
+// Rates at which the client sends. They are a little below the node's limits of 120 frames a minute and 20
+// acknowledgements a second.
 var (
 	frameRate = limit.Rate{Count: 100, Per: time.Minute, Burst: 20}
 	ackRate   = limit.Rate{Count: 18, Per: time.Second, Burst: 9}
 )
 
-// graceLeft is what a connection may be lost for without the device's session
-// ending on the node, with something to spare.
+// graceLeft is how long a connection may be down before the device's state is republished. It is safely below the
+// node's default grace period.
 const graceLeft = 10 * time.Second
 
-// sleepCheck is how soon a machine that has slept finds its connection dead: timers stand still
-// in a sleep.
+// sleepCheck is the longest time that the writer waits. Timers stop while a machine sleeps, so this bounds the delay in
+// noticing a dead connection after it wakes.
 const sleepCheck = 5 * time.Second
 
-// writeAll sends whatever is due until the connection or the client ends.
+// writeAll sends frames as they become due, until the connection or the client ends.
 func (l *link) writeAll() {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -59,8 +59,8 @@ func (l *link) writeAll() {
 	}
 }
 
-// broken follows a failed write. Why the node closed the connection may still be
-// on its way to the reader, which is given a moment.
+// broken ends the connection after a failed write. It first gives the reader a moment to receive the node's close
+// frame, which has a better reason.
 func (l *link) broken(err error) {
 	t := time.NewTimer(closing)
 	defer t.Stop()
@@ -71,8 +71,8 @@ func (l *link) broken(err error) {
 	}
 }
 
-// next is the message to send now. Without one it is how long nothing will be
-// due unless something happens. ErrSilent means that the node is gone.
+// next returns the message to send now or, if there is none, how long to wait for the next one. It returns ErrSilent if
+// the node has stopped responding.
 func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	c := l.c
 	c.mu.Lock()
@@ -93,8 +93,8 @@ func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	return nil, max(wake.Sub(now), time.Millisecond), nil
 }
 
-// nextAck, nextRequest and nextPing each give a message that is due, or when one
-// will be; the zero time is never. c.mu is held.
+// nextAck, nextRequest and nextPing each return a message that is due, or else the time at which one will be; the zero
+// time means never. c.mu must be held.
 func (l *link) nextAck(now time.Time) ([]byte, time.Time, error) {
 	r := &l.c.session.receiver
 	due, owed := r.AckDue()
@@ -124,13 +124,13 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 			k.frame.SentAt = uint64(c.clock.next(now))
 		}
 		if user := k.frame.GetPublish().GetUser(); user != "" {
-			k.user, _ = canonical(user, c.home) // the node refuses an invalid one
+			k.user, _ = canonical(user, c.home) // an invalid user is refused by the node
 		}
 		b, err := c.codec.encode(k.frame)
 		if err != nil {
 			return nil, now, err
 		}
-		if len(b) > l.most && k.frame.GetToken() == nil { // a token has a limit of its own
+		if len(b) > l.most && k.frame.GetToken() == nil { // the node has a separate size limit for tokens
 			c.answered(k.sending(), answer{err: tooLarge(len(b), l.most)}, now)
 			continue
 		}
@@ -144,7 +144,6 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 	}
 }
 
-// nextPing asks the node for a sign of life.
 func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
 	due := l.pingAt()
 	if !l.pinged.IsZero() {
@@ -158,19 +157,19 @@ func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
 	return b, now, err
 }
 
-// sending marks a call as sent and returns its number.
+// sending marks k as sent and returns its id.
 func (k *call) sending() uint64 {
 	k.sent = true
 	return k.id
 }
 
 func tooLarge(size, most int) *Error {
-	return &Error{Code: "too_large", Text: fmt.Sprintf("the request takes %d bytes and the node takes %d, send less at once", size, most)}
+	return &Error{Code: "too_large", Text: fmt.Sprintf("the request has %d bytes and the node accepts at most %d, send less at once", size, most)}
 }
 
-// repeat makes everything unanswered due again on a new connection, after what
-// the node may have lost: the list of watched users and, with device or if its last
-// repetition got no answer, the device's state; c.mu is held.
+// repeat requeues all unanswered calls for a new connection. Before them it queues the state that the node may have
+// lost: the watch list and the device's state. The latter is sent if device is true or its last repetition was not
+// answered. c.mu must be held.
 func (c *Client) repeat(device bool) {
 	device = device || slices.ContainsFunc(c.calls, (*call).repeatsDevice)
 	c.calls = slices.DeleteFunc(c.calls, func(k *call) bool { return k.link })
@@ -183,14 +182,13 @@ func (c *Client) repeat(device bool) {
 		c.sync(waiting)
 	}
 	if device && c.device != nil {
-		_ = c.add(c.deviceCall()) // own requests are always taken
+		_ = c.add(c.deviceCall()) // cannot fail: the client's own calls are not limited
 	}
 	c.calls = append(c.calls, waiting...)
 }
 
-// sync tells the node the list, but for what waiting calls are about to tell. The
-// first of the frames replaces what an earlier process has left there under the
-// same endpoint id; c.mu is held.
+// sync sends the watch list to the node, except for the users that the waiting calls will add. If the node's list may
+// have extra users, the first frame replaces it. c.mu must be held.
 func (c *Client) sync(waiting []*call) {
 	told := map[string]bool{}
 	for _, k := range waiting {
@@ -213,7 +211,7 @@ func (c *Client) sync(waiting []*call) {
 	c.session.synced = len(all) == 0
 	for i, part := range all {
 		f := watchFrame(&messages.WatchRequest{Add: part, Replace: i == 0 && c.session.inherits})
-		_ = c.add(&call{frame: f, link: true, syncs: i == len(all)-1}) // own requests are always taken
+		_ = c.add(&call{frame: f, link: true, syncs: i == len(all)-1}) // cannot fail: the client's own calls are not limited
 	}
 }
 

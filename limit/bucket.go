@@ -10,11 +10,11 @@ import (
 // ErrRate is returned by Rate.Validate and Quota.Validate.
 var ErrRate = errors.New("limit: out of range")
 
-// Never is the retry time under a Rate or Quota that allows nothing.
+// Never is the retry delay that is returned for a Rate or Quota that allows nothing.
 const Never time.Duration = math.MaxInt64
 
-// Rate allows Count takes in each Per on average and Burst at once. A rate with
-// a field below 1 allows nothing.
+// Rate allows Count events in each Per on average, and Burst events at once. A rate with a field below 1 allows
+// nothing.
 type Rate struct {
 	Count int
 	Per   time.Duration
@@ -29,16 +29,14 @@ func (r Rate) Validate() error {
 	return nil
 }
 
-// Bucket is a token bucket of 16 bytes. The zero value is full. A token comes
-// back after Per/Count rounded up to a nanosecond, so the rate is never
-// exceeded; a wall clock set back gives no token and takes none.
+// Bucket is a token bucket of 16 bytes. The zero value is full. One token is added every Per/Count, rounded up to a
+// nanosecond, so the rate is never exceeded. Setting the clock back neither adds nor removes tokens.
 type Bucket struct {
-	last int64 // unix ns of the latest Take
-	debt int64 // ns until the bucket is full, at last
+	last int64 // time of the last update, in Unix nanoseconds
+	debt int64 // nanoseconds until the bucket is full, counted from last
 }
 
-// Take takes a token if there is one. If not, nothing changes and retryAfter is
-// the time until there is, when nobody else takes it.
+// Take removes a token if one is available. Otherwise it returns false and the time until the next token is added.
 func (b *Bucket) Take(now time.Time, rate Rate) (ok bool, retryAfter time.Duration) {
 	if rate.Count < 1 || rate.Per < 1 || rate.Burst < 1 {
 		return false, Never
@@ -53,11 +51,11 @@ func (b *Bucket) Take(now time.Time, rate Rate) (ok bool, retryAfter time.Durati
 	return true, 0
 }
 
-// Full reports that every token has come back: a full bucket may be forgotten
-// and replaced by a zero one.
+// Full reports whether the bucket has all its tokens. A full bucket is equivalent to the zero value and can be
+// discarded.
 func (b *Bucket) Full(now time.Time) bool { return b.settle(now.UnixNano()) == 0 }
 
-// settle moves the bucket to a time and returns its debt there.
+// settle refills the bucket up to now and returns the remaining debt.
 func (b *Bucket) settle(now int64) int64 {
 	if passed := now - b.last; passed > 0 {
 		b.debt = max(b.debt-passed, 0)

@@ -110,7 +110,7 @@ func TestClockJumpsAreHarmless(t *testing.T) {
 	}
 }
 
-func TestChangedRateHoldsAtOnce(t *testing.T) {
+func TestChangedRateAppliesAtOnce(t *testing.T) {
 	wide, narrow := limit.Rate{Count: 1, Per: time.Second, Burst: 100}, limit.Rate{Count: 1, Per: time.Second, Burst: 2}
 	var b limit.Bucket
 	for range 100 {

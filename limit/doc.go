@@ -1,12 +1,9 @@
-// Package limit says how often something may be done, and how much of it goes in
-// one piece: Bucket bounds a rate, Window the number of different things touched
-// in a time, Page the bytes of a message.
+// Package limit implements limits on rates and sizes. [Bucket] limits a rate, [Window] the number of distinct targets
+// in a period, and [Page] the bytes in a message.
 //
-// It owns the arithmetic only. It never reads a clock, takes a lock or knows
-// whom a limit is for: the caller keeps a Bucket or Window where it keeps the
-// limited thing (a socket, a user, a tenant), hands in the time, and maps a
-// refusal to its own error. The numbers (Rate, Quota) are handed to each call,
-// so that a changed policy holds at once and nothing is stored twice.
+// The package reads no clock and takes no lock. The caller keeps a Bucket or Window with the socket, user or tenant
+// that it limits, passes the time, and converts a refusal to its own error. The [Rate] or [Quota] is passed to each
+// call, so a changed policy applies at once.
 //
 //	Bucket, Rate{Count: 2, Per: 1 s, Burst: 3}
 //
@@ -20,7 +17,6 @@
 //	    |step|step|  ...  |step|now |    a target counts for the hour after its
 //	     gone ^---- counted ------^      last use, and at most a step longer
 //
-// Both err on the strict side by small amounts that their types state, and a
-// clock that jumps back or forth neither locks anybody out for the length of
-// the jump nor opens more than one burst (Bucket) or one window (Window).
+// Both round towards the strict side, by the small amounts that their documentation gives. A jump of the clock locks
+// nobody out for the length of the jump, and allows at most one extra burst or window.
 package limit

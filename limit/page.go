@@ -1,17 +1,16 @@
 package limit
 
-// Page fills a message, or one write, by the bytes that go into it. An item too
-// large for a page has one to itself.
+// Page counts the bytes of the items that go into one message or write. An item that is larger than Room gets a page of
+// its own.
 type Page struct {
-	Room int // bytes
-	Used int // of them
+	Room int // capacity in bytes
+	Used int // bytes taken so far
 }
 
-// Fits tells whether there is room for one thing more. False: the page is full,
-// and the thing is the first of the next one.
+// Fits reports whether an item of the given size can be added. An empty page accepts any item.
 func (p *Page) Fits(size int) bool { return p.Used <= 0 || size <= p.Room-p.Used }
 
-// Take makes room for one thing more if it fits.
+// Take adds an item of the given size if it fits, and reports whether it did.
 func (p *Page) Take(size int) bool {
 	if !p.Fits(size) {
 		return false
@@ -20,7 +19,7 @@ func (p *Page) Take(size int) bool {
 	return true
 }
 
-// Pages cuts a list into pages, which share its memory. An empty one has none.
+// Pages splits list into pages of at most room bytes. The pages are subslices of list. An empty list has no pages.
 func Pages[T any](room int, list []T, size func(T) int) (pages [][]T) {
 	for len(list) > 0 {
 		n, page := 0, Page{Room: room}

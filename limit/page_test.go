@@ -11,7 +11,7 @@ import (
 
 // Whatever is to be sent: all of it goes, in order, and no page holds more than
 // it may, but for one thing that is larger by itself.
-func TestPagesHoldAllAndNoMore(t *testing.T) {
+func TestPagesKeepAllItemsWithinTheLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		room := rapid.IntRange(1, 1000).Draw(t, "room")
 		sizes := rapid.SliceOf(rapid.IntRange(1, 1500)).Draw(t, "sizes")

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// MaxQuota is the largest Quota.Max; a Window of it takes 512 KiB.
+// MaxQuota is the largest Quota.Max. A Window with that many targets takes 512 KiB.
 const MaxQuota = 1 << 16
 
-// Quota allows Max different targets in each Per. One with a field out of range
-// allows nothing.
+// Quota allows Max distinct targets in any period of length Per. A quota with a field out of range allows nothing.
 type Quota struct {
 	Max int           // 1 to MaxQuota
 	Per time.Duration // a second or more
@@ -27,38 +26,35 @@ func (q Quota) valid() bool {
 	return q.Max >= 1 && q.Max <= MaxQuota && q.Per >= time.Second
 }
 
-// step is a 32nd of Per in ns, rounded up: no target may leave early.
+// step returns Per/32 in nanoseconds. It rounds up, so that no target expires early.
 func (q Quota) step() int64 { return (int64(q.Per)-1)/steps + 1 }
 
-// Window counts the different targets used in the time before now. The zero
-// value is an empty one and holds no memory beside itself.
+// Window counts the distinct targets that were used within a sliding period. The zero value is an empty window.
 //
-// It errs twice, both by little. A target counts for at least Per after its
-// last use and at most Per/32 (3.2 %) longer, which is the strict side. Targets
-// are told apart by 26 bits of their hash, so at n counted targets a new one is
-// taken for a known one, and passes uncounted, once in 67 million / n times: 1 in
-// 3,355 at 20,000. Memory is 4 bytes a slot in a table at most 7/8 full: 256 B
-// at 50 targets, 1 KiB at 200, 32 KiB at 5,000, 128 KiB at 20,000.
+// The count is approximate in two ways. A target is counted for at least Per after its last use, and for at most Per/32
+// (3.2 %) longer. Targets are identified by 26 bits of their hash, so with n counted targets a new one passes uncounted
+// with a probability of n in 67 million.
+//
+// A Window takes 256 B for 50 targets, 1 KiB for 200, 32 KiB for 5,000 and 128 KiB for 20,000.
 type Window struct {
 	slots []uint32 // fingerprint << 6 | step; 0 is free
-	start int64    // unix ns at which the present step began
-	step  uint8    // 0 to 63, the present step
-	old   uint8    // steps since the oldest target was last used, at least
+	start int64    // start of the current step, in Unix nanoseconds
+	step  uint8    // number of the current step, 0 to 63
+	old   uint8    // lower bound on the age of the oldest target, in steps
 	used  int32
 }
 
-// steps is how many steps a Per has. A step number has room for twice as many,
-// so that one from before the window cannot pass for one in it.
+// steps is the number of steps in one Per. Step numbers have room for twice as many, so that an expired step cannot be
+// mistaken for a current one.
 const (
 	steps    = 32
 	stepBits = 6
 	stepMask = 1<<stepBits - 1
 )
 
-// Add notes a use of target, a keyed hash of its name (hash/maphash). A
-// target that counts already is always allowed, and counts on from now. A new
-// one is refused, and not noted, when Max others count; it is useless to ask
-// again for a new one before retryAfter, when the oldest may have left.
+// Add records a use of target, which should be a keyed hash of its name (see hash/maphash). A target that is already
+// counted is always allowed, and its period restarts. A new target is refused if quota.Max others are counted;
+// retryAfter is then the earliest time after which the oldest may have expired.
 func (w *Window) Add(target uint64, now time.Time, quota Quota) (ok bool, retryAfter time.Duration) {
 	if !quota.valid() {
 		return false, Never
@@ -84,7 +80,7 @@ func (w *Window) Add(target uint64, now time.Time, quota Quota) (ok bool, retryA
 	return true, 0
 }
 
-// Len is the number of targets that count at now under quota.
+// Len returns the number of targets that are counted at now.
 func (w *Window) Len(now time.Time, quota Quota) int {
 	if quota.valid() {
 		w.move(now.UnixNano(), quota.step())
@@ -92,8 +88,8 @@ func (w *Window) Len(now time.Time, quota Quota) int {
 	return int(w.used)
 }
 
-// move goes to the step of a time and drops the targets that count no more. A
-// clock set back begins the present step anew.
+// move advances the window to the time ns and removes expired targets. If the clock was set back, the current step
+// restarts.
 func (w *Window) move(ns, length int64) {
 	passed := (ns - w.start) / length
 	switch {
@@ -108,20 +104,20 @@ func (w *Window) move(ns, length int64) {
 	}
 }
 
-// The table of a Window: open addressing, linear probing, at most 7/8 full.
-// Targets leave only by a rebuild, so a search ends at the first free slot.
+// A Window's slots are a hash table with open addressing and linear probing. Targets are removed only by a rebuild, so
+// a search can stop at the first free slot.
 
-// holds tells whether so many slots are enough. A node has two windows for each caller, and a search in a full
-// table still reads two or three cache lines only.
+// holds reports whether a table with that many slots is at most 7/8 full. The high load saves memory, since a node has
+// two windows per caller, and a search still reads only two or three cache lines.
 func holds(slots, targets int) bool { return 8*targets <= 7*slots }
 
-// fingerprint is 26 bits of a target's hash, never 0.
+// fingerprint reduces a target's hash to 26 bits. It never returns 0.
 func fingerprint(target uint64) uint32 {
 	return max(uint32((target*0x9e3779b97f4a7c15)>>(32+stepBits)), 1)
 }
 
-// find is the slot of a fingerprint, or the free one where it belongs; -1 in a
-// table without slots.
+// find returns the slot that holds a fingerprint, or the free slot where it belongs. It returns -1 if the table has no
+// slots.
 func (w *Window) find(mark uint32) (i int, known bool) {
 	if len(w.slots) == 0 {
 		return -1, false
@@ -135,11 +131,10 @@ func (w *Window) find(mark uint32) (i int, known bool) {
 	return i, false
 }
 
-// age is the number of steps since a slot's target was last used.
+// age returns the number of steps since a slot's target was last used.
 func (w *Window) age(slot uint32) int { return int((uint32(w.step) - slot) & stepMask) }
 
-// sweep drops the targets that count no more when passed more steps are over.
-// It runs once a step at most.
+// sweep removes the targets that have expired once passed more steps have elapsed. It runs at most once per step.
 func (w *Window) sweep(passed int) {
 	kept, oldest := 0, 0
 	for _, slot := range w.slots {
@@ -159,8 +154,8 @@ func (w *Window) sweep(passed int) {
 	w.rebuild(size, passed)
 }
 
-// rebuild moves to a table of another size what counts when passed more steps
-// are over.
+// rebuild moves the targets to a new table of the given size. It drops those that have expired once passed more steps
+// have elapsed.
 func (w *Window) rebuild(size, passed int) {
 	slots := w.slots
 	w.slots, w.used = make([]uint32, size), 0

@@ -74,7 +74,7 @@ func (e exact) within(now time.Time, d time.Duration) (n int) {
 	return n
 }
 
-func TestWindowLiesBetweenPerAndAStepMore(t *testing.T) {
+func TestTargetExpiresWithinOneStepAfterPer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		quota := limit.Quota{
 			Max: rapid.IntRange(1, 60).Draw(t, "max"),
@@ -111,7 +111,7 @@ func TestWindowLiesBetweenPerAndAStepMore(t *testing.T) {
 	})
 }
 
-func TestMemoryIsBoundedAndGivenBack(t *testing.T) {
+func TestMemoryIsBoundedAndReleased(t *testing.T) {
 	day := limit.Quota{Max: 20_000, Per: 24 * time.Hour}
 	var w limit.Window
 	refused := 0
@@ -145,7 +145,7 @@ func TestMemoryIsBoundedAndGivenBack(t *testing.T) {
 	}
 }
 
-func TestAContactListTakesLittleRoom(t *testing.T) {
+func TestWindowOfAContactListIsSmall(t *testing.T) {
 	for targets, want := range map[int]int{51: 256, 200: 1 << 10} {
 		var w limit.Window
 		for i := range targets {
@@ -198,7 +198,7 @@ func TestQuotasThatAllowNothing(t *testing.T) {
 	}
 }
 
-func TestAnyHashWillDo(t *testing.T) {
+func TestWindowAcceptsAnyHashValue(t *testing.T) {
 	var w limit.Window
 	quota := limit.Quota{Max: 3, Per: time.Hour}
 	for _, h := range []uint64{0, 1 << 63, ^uint64(0)} {

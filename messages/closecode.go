@@ -2,7 +2,7 @@ package messages
 
 import "time"
 
-// Codes of the native protocol with which a node closes a connection, beside those of RFC 6455.
+// WebSocket close codes of the native protocol, in addition to those of RFC 6455.
 const (
 	CloseToken      uint16 = 4401
 	CloseForbidden  uint16 = 4403
@@ -12,28 +12,29 @@ const (
 	CloseGoingAway  uint16 = 4503
 )
 
-// Reconnect says when a client connects again after a close code.
+// Reconnect specifies whether and when a client should reconnect after a close code.
 type Reconnect uint8
 
-// ReconnectLater, with the usual back-off, is also for codes that are not in CloseCodes.
+// The values of Reconnect. ReconnectLater means after the usual back-off, and also applies to codes that are not in
+// [CloseCodes].
 const (
 	ReconnectLater Reconnect = iota
 	ReconnectNever
-	ReconnectFixed // when the client has been corrected: the same again has the same end
+	ReconnectFixed // after the client has been fixed; a plain retry fails in the same way
 	ReconnectToken // with a new token
 	ReconnectWait  // after CloseWait
 )
 
-// CloseWait is the pause after ReconnectWait.
+// CloseWait is the delay before reconnecting for [ReconnectWait].
 const CloseWait = 30 * time.Second
 
-// CloseCode is what a close code means to a client.
+// CloseCode describes how a client should react to a close code.
 type CloseCode struct {
 	Reconnect Reconnect
 	Advice    string // for the client's developer; may be empty
 }
 
-// CloseCodes are those of docs/protocol.md.
+// CloseCodes describes the close codes that are listed in docs/protocol.md.
 var CloseCodes = map[uint16]CloseCode{
 	1000:            {ReconnectNever, "signed out"},
 	1002:            {ReconnectFixed, "this client and the node do not understand each other"},

@@ -9,7 +9,7 @@ import (
 )
 
 // The manual says of each code what clients do.
-func TestCloseCodesAreThoseOfTheManual(t *testing.T) {
+func TestCloseCodesMatchTheManual(t *testing.T) {
 	b, err := os.ReadFile("../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// FromUser is the message form of u.
+// FromUser converts u to a message.
 func FromUser(u presence.UserID) *User {
 	m := &struct {
 		User
@@ -19,8 +19,7 @@ func FromUser(u presence.UserID) *User {
 	return &m.User
 }
 
-// ToUser reads a user; ErrBadID for a tenant that is not 16 bytes or an MRI
-// that is none.
+// ToUser converts a message to a user id. It returns [presence.ErrBadID] if the tenant or the MRI is invalid.
 func ToUser(m *User) (presence.UserID, error) {
 	if len(m.GetTenant()) != len(presence.TenantID{}) {
 		return presence.UserID{}, fmt.Errorf("%w: tenant of %d bytes", presence.ErrBadID, len(m.GetTenant()))
@@ -32,8 +31,8 @@ func ToUser(m *User) (presence.UserID, error) {
 	return presence.UserID{Tenant: presence.TenantID(m.Tenant), MRI: mri}, nil
 }
 
-// FromElement is the message form of e. Its value has a message even if that says
-// nothing: without one it would read as cleared.
+// FromElement converts e to a message. An empty value still gets a submessage, because a missing one means that the
+// element is cleared.
 func FromElement(e presence.Element) *Element {
 	m := &Element{Key: string(e.Key), Version: uint64(e.Stamp.Version), Node: e.Stamp.Node, Expires: e.Expires}
 	switch v := e.Value.(type) {
@@ -61,9 +60,8 @@ func FromElement(e presence.Element) *Element {
 	return m
 }
 
-// ToElement reads an element; a value of a kind that this version does not know
-// is an error, never taken for cleared. A location without type and place is none:
-// it hides no other layer.
+// ToElement converts a message to an element. A value of an unknown kind is an error, and is never mistaken for a
+// cleared element. A location without type and place is treated as cleared, so that it hides no other layer.
 func ToElement(m *Element) (presence.Element, error) {
 	e := presence.Element{
 		Key:     presence.Key(m.GetKey()),
@@ -114,7 +112,7 @@ func toSession(s *Session) presence.Session {
 	}
 }
 
-// FromNote is the message form of a note; nil for the zero note.
+// FromNote converts n to a message. It returns nil for the zero note.
 func FromNote(n presence.Note) *Note {
 	if n == (presence.Note{}) {
 		return nil
@@ -126,12 +124,12 @@ func noteOf(n presence.Note) *Note {
 	return &Note{Content: n.Content, Pinned: n.Pinned, Published: n.Published, Expiry: n.Expiry}
 }
 
-// ToNote reads a note; nil is the zero note.
+// ToNote converts a message to a note. It returns the zero note for nil.
 func ToNote(n *Note) presence.Note {
 	return presence.Note{Content: presence.ReadNote(n.GetContent()), Pinned: n.GetPinned(), Published: n.GetPublished(), Expiry: n.GetExpiry()}
 }
 
-// FromCalendar is the message form of c.
+// FromCalendar converts c to a message.
 func FromCalendar(c presence.Calendar) *Calendar {
 	m := &Calendar{}
 	for _, e := range c.Entries {
@@ -140,7 +138,7 @@ func FromCalendar(c presence.Calendar) *Calendar {
 	return m
 }
 
-// ToCalendar reads a calendar.
+// ToCalendar converts a message to a calendar.
 func ToCalendar(m *Calendar) presence.Calendar {
 	var c presence.Calendar
 	for _, e := range m.GetEntries() {
@@ -151,7 +149,7 @@ func ToCalendar(m *Calendar) presence.Calendar {
 	return c
 }
 
-// FromLocation is the message form of l; nil for the zero location.
+// FromLocation converts l to a message. It returns nil for the zero location.
 func FromLocation(l presence.Location) *Location {
 	if l == (presence.Location{}) {
 		return nil
@@ -163,12 +161,12 @@ func locationOf(l presence.Location) *Location {
 	return &Location{Type: uint32(l.Type), PlaceId: l.PlaceID}
 }
 
-// ToLocation reads a location.
+// ToLocation converts a message to a location.
 func ToLocation(l *Location) presence.Location {
 	return presence.Location{Type: presence.LocationType(l.GetType()), PlaceID: l.GetPlaceId()}
 }
 
-// FromState is the message form of s.
+// FromState converts s to a message.
 func FromState(s presence.State) *State {
 	return &State{
 		Availability: uint32(s.Availability), Activity: uint32(s.Activity), Device: uint32(s.Device),
@@ -178,7 +176,7 @@ func FromState(s presence.State) *State {
 	}
 }
 
-// ToState reads a state.
+// ToState converts a message to a state.
 func ToState(m *State) presence.State {
 	return presence.State{
 		Availability: presence.Availability(m.GetAvailability()), Activity: presence.Activity(m.GetActivity()),
@@ -190,7 +188,7 @@ func ToState(m *State) presence.State {
 	}
 }
 
-// FromMutation and ToMutation convert what a publish asks for.
+// FromMutation converts m to a message. IdleAfter is not included.
 func FromMutation(m presence.Mutation) *Mutation {
 	return &Mutation{
 		Op: uint32(m.Op), MustExist: m.MustExist, Repeat: m.Repeat,
@@ -198,7 +196,7 @@ func FromMutation(m presence.Mutation) *Mutation {
 	}
 }
 
-// ToMutation reads a mutation.
+// ToMutation converts a message to a mutation.
 func ToMutation(m *Mutation) (presence.Mutation, error) {
 	e, err := ToElement(m.GetElement())
 	return presence.Mutation{
@@ -206,7 +204,7 @@ func ToMutation(m *Mutation) (presence.Mutation, error) {
 	}, err
 }
 
-// FromPolicy is the message form of p.
+// FromPolicy converts p to a message.
 func FromPolicy(p presence.Policy) (*Policy, error) {
 	quotas, err := json.Marshal(p.Quotas)
 	if err != nil {
@@ -228,7 +226,7 @@ func FromPolicy(p presence.Policy) (*Policy, error) {
 	return m, nil
 }
 
-// ToPolicy reads a policy. It does not judge it: Policy.Check does.
+// ToPolicy converts a message to a policy. Use [presence.Policy.Check] to validate the result.
 func ToPolicy(m *Policy) (presence.Policy, error) {
 	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	p := presence.Policy{
@@ -255,10 +253,9 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 	return p, nil
 }
 
-const idSize = 16 // of a UUID
+const idSize = 16 // bytes in a UUID
 
-// FromUsers is the message form of a list, in its order: 16 bytes for each user
-// named by a UUID.
+// FromUsers converts a list of users to messages, keeping their order. A user whose MRI holds a UUID takes 16 bytes.
 func FromUsers(us []presence.UserID) []*UserRun {
 	var (
 		runs []*UserRun
@@ -288,8 +285,8 @@ func FromUsers(us []presence.UserID) []*UserRun {
 	return runs
 }
 
-// ToUsers reads a list of users; the first bad one fails it with ErrBadID. The names share their memory: a
-// caller that keeps one of them for long clones it.
+// ToUsers converts messages to a list of users. It returns [presence.ErrBadID] if any user is invalid. The MRIs share
+// one allocation, so clone an MRI that is kept for long.
 func ToUsers(runs []*UserRun) ([]presence.UserID, error) {
 	n := 0
 	for _, r := range runs {
@@ -331,7 +328,7 @@ func fromSubscription(s *presence.Subscription) *Subscription {
 	return m
 }
 
-// FromKnown is a Subscription that has only what its receiver knows.
+// FromKnown returns a Subscription that holds only the states that its receiver already has.
 func FromKnown(known []presence.Known) *Subscription {
 	m := &Subscription{}
 	m.setKnown(known)
@@ -355,8 +352,8 @@ func toSubscription(m *Subscription) *presence.Subscription {
 	}
 }
 
-// ToKnown is what the receiver of a subscription knows, nil if the message does not say it:
-// then the receiver is told everything once more.
+// ToKnown returns the states that a subscription's receiver already has. It returns nil if m has none or is
+// inconsistent; the receiver is then notified of all states again.
 func ToKnown(m *Subscription) (known []presence.Known) {
 	if len(m.GetStates()) != 2*len(m.GetKnown()) {
 		return nil
@@ -369,17 +366,17 @@ func ToKnown(m *Subscription) (known []presence.Known) {
 	return known
 }
 
-// StoredUser is one user as it lies in the presence store. Blocks and watches lie apart:
-// EncodeStored leaves them out and notes that blocks exist.
+// StoredUser is a user's main entry in the store. Blocks and watches are stored under separate keys.
 type StoredUser struct {
 	Record  presence.Record
 	State   presence.State
 	Version presence.Version
-	Wake    time.Time // zero: nothing changes by itself
-	Blocks  bool      // block elements lie beside it
+	Wake    time.Time // the next time at which the state changes without a write; zero if never
+	Blocks  bool      // the user has block elements
 }
 
-// EncodeStored appends nothing to the record and keeps no reference to it.
+// EncodeStored returns the stored form of u. It leaves out blocks and watches, and records whether blocks exist. It
+// neither modifies nor retains u.
 func EncodeStored(u *StoredUser) ([]byte, error) {
 	m := &Stored{State: FromState(u.State), Version: uint64(u.Version), Blocks: u.Blocks}
 	if !u.Wake.IsZero() {
@@ -397,7 +394,7 @@ func EncodeStored(u *StoredUser) ([]byte, error) {
 	return m.MarshalVT()
 }
 
-// DecodeStored reads what EncodeStored wrote; it checks every element.
+// DecodeStored decodes the result of [EncodeStored]. It fails if an element cannot be converted.
 func DecodeStored(b []byte) (*StoredUser, error) {
 	var m Stored
 	if err := m.UnmarshalVT(b); err != nil {
@@ -417,10 +414,10 @@ func DecodeStored(b []byte) (*StoredUser, error) {
 	return u, nil
 }
 
-// EncodeElement is the stored form of one block or watch element.
+// EncodeElement returns the stored form of a block or watch element.
 func EncodeElement(e presence.Element) ([]byte, error) { return FromElement(e).MarshalVT() }
 
-// DecodeElement reads what EncodeElement wrote.
+// DecodeElement decodes the result of [EncodeElement].
 func DecodeElement(b []byte) (presence.Element, error) {
 	var m Element
 	if err := m.UnmarshalVT(b); err != nil {

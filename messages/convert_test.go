@@ -99,7 +99,7 @@ func TestElementsSurviveTheirEncoding(t *testing.T) {
 
 // The smallest value of each kind has a message of its own, and can be read again.
 // A location that says nothing is none.
-func TestValuesThatSayNothingSurviveTheirEncoding(t *testing.T) {
+func TestEmptyValuesSurviveTheirEncoding(t *testing.T) {
 	for _, v := range []presence.Value{
 		presence.Session{}, presence.Preferred{}, presence.Note{}, presence.Calendar{}, presence.Call{},
 		presence.Location{}, presence.Block{}, presence.Watch{},

@@ -1,10 +1,8 @@
-// Package messages holds what is stored and what travels: the protobuf
-// messages, the one conversion between them and the types of package presence,
-// and the error codes every surface speaks.
+// Package messages defines the protobuf messages that are stored and sent, their conversions to and from the types of
+// package presence, and the error codes of all APIs.
 //
-//	presence.Record, State, Policy  <-- convert.go -->  Stored, State, Policy
-//	presence errors                 <-- errors.go  -->  Error (code, text, retry)
+// Functions named From, such as [FromState], convert a value to a message. Functions named To convert it back. [Item]
+// and [ProtoItem] give a state the form that clients receive, and [ErrorOf] does the same for an error.
 //
-// It does no I/O. Fields and numbers of a message are never reused, so that
-// stores and peers of an older version stay readable.
+// The package does no I/O. Field numbers are never reused, so that data and messages of older releases stay readable.
 package messages

@@ -20,15 +20,15 @@ type ItemJSON struct {
 	Note         *NoteJSON     `json:"note,omitempty"`
 	Location     *LocationJSON `json:"location,omitempty"`
 	Forced       *ForcedJSON   `json:"forced,omitempty"`
-	UserName     string        `json:"userName,omitempty"` // of a user whom the reader has called by name
+	UserName     string        `json:"userName,omitempty"` // set if the reader asked for the user by name
 }
 
-// OOFJSON is there while the user is out of office.
+// OOFJSON is present in an item while the user is out of office.
 type OOFJSON struct {
 	Message string `json:"message,omitempty"`
 }
 
-// NoteJSON is the status note; its times are shown to its owner only.
+// NoteJSON is the status note in an item. Only the note's owner sees Published and Expiry.
 type NoteJSON struct {
 	Content   string `json:"content"`
 	Pinned    bool   `json:"pinned,omitempty"`
@@ -36,21 +36,20 @@ type NoteJSON struct {
 	Expiry    string `json:"expiry,omitempty"`
 }
 
-// LocationJSON is where the user works.
+// LocationJSON is the work location in an item.
 type LocationJSON struct {
 	Type    string `json:"type"`
 	Source  string `json:"source"`
 	PlaceID string `json:"placeId,omitempty"`
 }
 
-// ForcedJSON is there, for the owner only, while a preferred presence is in
-// force.
+// ForcedJSON is present in a user's own item while a preferred presence is in force.
 type ForcedJSON struct {
 	Until string `json:"until,omitempty"`
 }
 
-// Item gives a state the form of the JSON subprotocol; user is how the viewer
-// calls the publisher.
+// Item converts a state to its JSON form. user is the publisher's id as the viewer writes it. An activity of a newer
+// release is shown as the availability's plain activity.
 func Item(user string, v presence.Version, s presence.State) ItemJSON {
 	it := ItemJSON{
 		User: user, Version: v.String(),
@@ -82,26 +81,26 @@ func rfc3339(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// EncodeItemJSON renders Item once for all who get it.
+// EncodeItemJSON returns the JSON encoding of [Item].
 func EncodeItemJSON(user string, v presence.Version, s presence.State) []byte {
 	b, err := json.Marshal(Item(user, v, s))
 	if err != nil {
-		panic(err) // strings, booleans and nothing else: cannot fail
+		panic(err) // unreachable: an item has only strings and booleans
 	}
 	return b
 }
 
-// EncodeItem renders a state as an encoded PresenceItem.
+// EncodeItem returns the protobuf encoding of [ProtoItem].
 func EncodeItem(user string, v presence.Version, s presence.State) []byte {
 	it := ProtoItem(user, v, s)
 	b, err := it.MarshalVT()
 	if err != nil {
-		panic(err) // a message without required fields cannot fail to encode
+		panic(err) // unreachable: the message has no required fields
 	}
 	return b
 }
 
-// ProtoItem gives a state the form of the binary subprotocol.
+// ProtoItem is like [Item] for the binary subprotocol.
 func ProtoItem(user string, v presence.Version, s presence.State) *PresenceItem {
 	it := &PresenceItem{
 		User: user, Version: uint64(v), Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),

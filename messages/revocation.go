@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// MaxRevocationText bounds each text of a revocation, in bytes.
+	// MaxRevocationText is the maximum length of each text field of a revocation, in bytes.
 	MaxRevocationText = 256
-	// revocationKept is how long a revocation is kept after it was lifted, or was made for tokens
-	// that all expire. A node that is away for longer brings the one before it back.
+	// revocationKept is how long a revocation is kept if it was lifted, or covers only tokens issued before some time.
+	// A node that is away for longer may restore the previous revocation.
 	revocationKept = 30 * 24 * time.Hour
 )
 
-// Key is the same for all revocations of one user, or of one application.
+// Key returns a string that identifies the revoked user or application.
 func (x *Revocation) Key() string { return string(x.Tenant) + x.Mri + "\x00" + x.Application }
 
-// Check must pass before the other methods are used.
+// Check validates x. It must succeed before the other methods are called.
 func (x *Revocation) Check() error {
 	if len(x.GetTenant()) != len(presence.TenantID{}) || (x.Mri == "") == (x.Application == "") {
 		return ErrBadRequest.With("name either a user or an application")
@@ -30,10 +30,10 @@ func (x *Revocation) Check() error {
 	return nil
 }
 
-// Made is when it was made or lifted.
+// Made returns the time at which x was created or lifted.
 func (x *Revocation) Made() time.Time { return time.UnixMilli(presence.Version(x.Version).Millis()) }
 
-// Replaces reports whether x counts in place of old, which may be nil. All nodes decide a tie alike.
+// Replaces reports whether x supersedes old, which may be nil. All nodes break a tie in the same way.
 func (x *Revocation) Replaces(old *Revocation) bool {
 	if old == nil || x.Version != old.Version {
 		return x.Version > old.GetVersion()
@@ -41,18 +41,19 @@ func (x *Revocation) Replaces(old *Revocation) bool {
 	return bytes.Compare(x.Encode(), old.Encode()) > 0
 }
 
-// Encode is MarshalVT, which cannot fail for texts and numbers.
+// Encode returns the protobuf encoding of x. It cannot fail, because x has only scalar fields.
 func (x *Revocation) Encode() []byte {
 	b, _ := x.MarshalVT()
 	return b
 }
 
-// InForce holds at once for one that begins when it is made, also where the clock is behind its maker's.
+// InForce reports whether x applies at now. A revocation that begins at its creation applies at once, even if the local
+// clock is behind the creator's.
 func (x *Revocation) InForce(now time.Time) bool {
 	return !x.Lifted && x.From <= max(now.UnixMilli(), x.Made().UnixMilli())
 }
 
-// Spent reports whether it need not be kept any more.
+// Spent reports whether x is old enough to be deleted.
 func (x *Revocation) Spent(now time.Time) bool {
 	return (x.Lifted || x.IssuedBefore != 0) && now.Sub(x.Made()) > revocationKept
 }

@@ -38,7 +38,7 @@ func TestListsOfUsersKeepTheirOrder(t *testing.T) {
 	})
 }
 
-func TestUsersOfATenantAreSmall(t *testing.T) {
+func TestUsersOfOneTenantAreEncodedCompactly(t *testing.T) {
 	list := make([]presence.UserID, 100)
 	for i := range list {
 		list[i] = presence.UserID{Tenant: tenant, MRI: fmt.Sprintf("8:orgid:ca401000-6c1f-4f0e-a9be-%012x", i)}

@@ -1,10 +1,8 @@
-// Package panics says what becomes of a panic in a node.
+// Package panics recovers and logs the panics of a node's goroutines.
 //
-// It owns the two ways and their lines in the log. A panic over one user, request or
-// message ends that alone; where a panic leaves something half done
-// that every user relies on, the node ends in order. Promise: a function that defers One or All
-// returns to its caller; locks are released, and waiting calls answered, by other defers
-// of the same function.
+// A panic while handling one user, request or message fails only that operation ([Log.One]). A panic that may leave
+// shared state inconsistent shuts the node down cleanly ([Log.All]). In both cases the function that deferred the call
+// returns to its caller, so it must release locks and answer waiting calls in other deferred functions.
 package panics
 
 import (
@@ -14,22 +12,21 @@ import (
 	"runtime/debug"
 )
 
-// Log is told of the panics in one part of a node.
+// Log handles the panics in one part of a node.
 type Log struct {
 	log   *slog.Logger
 	count func()
 	end   func(error)
 }
 
-// New gives the panics of a part to a log. count, unless nil, is called for each that
-// was the end of one thing. end ends the node in order and must not block; without it a
-// panic of the second kind ends the process on the spot.
+// New returns a Log that writes to log. count, if not nil, is called for each panic that One recovers. end shuts the
+// node down after a panic that All recovers, and must not block. If end is nil, All panics again.
 func New(log *slog.Logger, count func(), end func(error)) *Log {
 	return &Log{log: log, count: count, end: end}
 }
 
-// One is deferred where something of one user, request or message is handled: a panic
-// costs that and nothing else.
+// One recovers and logs a panic, and the node keeps running. Defer it in code that handles a single user, request or
+// message.
 func (l *Log) One(what string) {
 	r := recover()
 	if r == nil {
@@ -38,21 +35,22 @@ func (l *Log) One(what string) {
 	if l.count != nil {
 		l.count()
 	}
-	reason := fmt.Sprintf("%T", r) // the value may be what a user wrote
+	reason := fmt.Sprintf("%T", r) // log only the type, because the value may contain user data
 	if bug, ok := r.(runtime.Error); ok {
 		reason = bug.Error()
 	}
-	l.log.Error("a panic, which is a bug: what it was about is lost, the node goes on",
+	l.log.Error("a panic, which is a bug: one operation has failed, the node keeps running",
 		"at", what, "reason", reason, "stack", string(debug.Stack()))
 }
 
-// All is deferred in goroutines on whose memory every user of the node relies.
+// All recovers and logs a panic, and shuts the node down. Defer it in goroutines whose state all users of the node
+// depend on.
 func (l *Log) All(what string) {
 	r := recover()
 	if r == nil {
 		return
 	}
-	l.log.Error("a panic, which is a bug: the node cannot go on without this and ends, start it again",
+	l.log.Error("a panic, which is a bug: the node cannot continue and shuts down, restart it",
 		"at", what, "reason", r, "stack", string(debug.Stack()))
 	if l.end == nil {
 		panic(r)

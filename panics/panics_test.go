@@ -9,7 +9,7 @@ import (
 	"rollcall/panics"
 )
 
-func TestWhatBecomesOfAPanic(t *testing.T) {
+func TestPanicsAreRecoveredAndLogged(t *testing.T) {
 	var out bytes.Buffer
 	var counted int
 	var ended []string

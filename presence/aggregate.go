@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// State is what a user's presence is at one moment. It is comparable.
+// State is a user's presence at one moment. States can be compared with ==.
 type State struct {
 	Availability       Availability
 	Activity           Activity
-	Device             Device // behind the session that ranks highest
-	LastActive         int64  // unix ms, at any device; of who is offline see lastSeen; 0: not known, or not to be shown
+	Device             Device // the device of the highest-ranked session
+	LastActive         int64  // last activity on any device in Unix milliseconds; 0 if unknown or hidden
 	OutOfOffice        bool
 	OutOfOfficeMessage string
-	Note               Note // zero when none is live
+	Note               Note // zero if there is no live note
 	Location           Location
 	LocationSource     Source
-	Forced             bool  // the preferred presence decides; for the owner only
-	ForcedUntil        int64 // its end, unix ms, 0 never; for the owner only
+	Forced             bool  // a preferred presence is in force; shown to the user only
+	ForcedUntil        int64 // expiry of the preferred presence in Unix milliseconds, or 0 for never; shown to the user only
 }
 
-// Public is what others may get at most: without the times of the note and
-// without what tells a chosen presence from a true one.
+// Public returns the state that other users may see. It omits the times of the note and everything that would reveal a
+// preferred presence.
 func (s State) Public() State {
 	s.Note.Published, s.Note.Expiry = 0, 0
 	s.Forced, s.ForcedUntil = false, 0
@@ -33,8 +33,8 @@ func (s State) Public() State {
 	return s
 }
 
-// appearOffline makes who is offline by choice look like who is not there. The first
-// release names the device of theirs, and its last activity, which is not for others.
+// appearOffline makes a user who chose to appear offline look like one who is offline. States from the first release
+// include the device and last activity of such a user, which others must not see.
 func (s *State) appearOffline() {
 	if s.Device != DeviceUnknown {
 		s.Device, s.LastActive = DeviceUnknown, 0
@@ -45,8 +45,7 @@ func (s *State) appearOffline() {
 	}
 }
 
-// Seen is what a viewer gets; the owner gets the State itself. Hidden and
-// Unknown carry nothing of s.
+// Seen returns the state that a viewer with view v gets. The results for [Hidden] and [Unknown] do not depend on s.
 func (s State) Seen(v View) State {
 	switch v {
 	case Full:
@@ -57,9 +56,8 @@ func (s State) Seen(v View) State {
 	return State{Availability: PresenceUnknown, Activity: ActPresenceUnknown}
 }
 
-// Visible tells whether a viewer with a full view could tell s from o. Of somebody who is
-// there only whether the last activity is shown counts: else every keystroke would be
-// announced.
+// Visible reports whether a viewer with a full view would see a difference between s and o. For a user who is online it
+// ignores changes in the time of the last activity, or every keystroke would be announced.
 func (s State) Visible(o State) bool {
 	s, o = s.Public(), o.Public()
 	if s.Availability != Offline && s.LastActive != 0 && o.LastActive != 0 {
@@ -68,33 +66,31 @@ func (s State) Visible(o State) bool {
 	return s != o
 }
 
-// Rules are the fade times of a tenant: how long after its last activity an
-// Available session shows AvailableIdle, then Away. The zero value means
-// DefaultRules.
+// Rules are a tenant's settings for [Aggregate]. An Available session shows AvailableIdle after IdleAfter without
+// activity, and Away after AwayAfter. The zero value means [DefaultRules].
 type Rules struct {
 	IdleAfter, AwayAfter time.Duration
-	Unseen               bool // nobody is shown when somebody was there last
+	Unseen               bool // hide the "last seen" time of all users
 }
 
-// DefaultRules are those that Microsoft Graph documents for setPresence.
+// DefaultRules are the fade times that Microsoft Graph documents for setPresence.
 var DefaultRules = Rules{IdleAfter: 5 * time.Minute, AwayAfter: 10 * time.Minute}
 
-// Aggregate reduces a record to one state. It is a pure function of the
-// record's content, the millisecond of now, and the rules.
+// Aggregate computes a user's state from the record. The result depends only on the record, the millisecond of now, and
+// the rules.
 //
-// The state holds from now until just before next, where it differs; a zero
-// next means that it never changes by itself. next is always after now.
+// The state is valid from now until just before next, when it changes. next is always after now, or zero if the state
+// never changes without a write.
 //
-// It goes through time from change to change of what can be seen. An element that ends or
-// begins behind something greater is no step, so the cost grows with the record
-// and not with its square.
+// To find next, Aggregate steps only through the times at which the visible state may change. It skips elements that
+// are hidden by higher-ranked ones, so its cost is linear in the size of the record.
 func Aggregate(r *Record, now time.Time, rules Rules) (s State, next time.Time) {
 	return AggregateAfter(r, now, rules, State{})
 }
 
-// AggregateAfter is Aggregate for a user who was shown as last. Of sessions that show
-// the same the one of the device shown then stays, whichever is used: a change of the
-// device alone is a change to all who watch.
+// AggregateAfter is like [Aggregate] for a user whose previous state was last. If several sessions show the same
+// availability and activity, it keeps the device of last. Otherwise every switch between two devices would notify all
+// watchers.
 func AggregateAfter(r *Record, now time.Time, rules Rules, last State) (s State, next time.Time) {
 	var v view
 	v.read(r, now, rules, last)
@@ -108,19 +104,19 @@ func AggregateAfter(r *Record, now time.Time, rules Rules, last State) (s State,
 	return s, time.Time{}
 }
 
-// view is what Aggregate reads of a record, seen at one millisecond. Watches and
-// blocks may be many and are not in it.
+// view holds the parts of a record that Aggregate reads, evaluated at one millisecond. It leaves out watches and
+// blocks, of which there may be many.
 type view struct {
 	sessions, calls, locations []Element
 	preferred, note, calendar  Element
 	rules                      Rules
-	last                       Device // shown before
-	seen                       int64  // unix ms, see lastSeen
-	unseen                     bool   // that is not shown
+	last                       Device // the device of the previous state
+	seen                       int64  // "last seen" time in Unix milliseconds; see lastSeen
+	unseen                     bool   // the "last seen" time is hidden
 
 	ms    int64
 	until int64 // the first time after ms at which the state may differ
-	rule  Rule  // that has decided the state at ms
+	rule  Rule  // the rule that decided the state at ms
 
 	devices       devices
 	call          running
@@ -128,7 +124,7 @@ type view struct {
 	focus         stretch
 	outOfOffice   stretch
 	comingReplies []Entry
-	replies       []*Entry // of running entries, the one that counts last
+	replies       []*Entry // running entries that have an automatic reply; the last one is shown
 }
 
 func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
@@ -146,10 +142,10 @@ func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
 	v.comingReplies = entries
 }
 
-// holds notes that something that is seen stays as it is until some time.
+// holds records that the state may change at the given time, by lowering v.until.
 func (v *view) holds(until int64) { v.until = min(v.until, until) }
 
-// live is Element.liveAt for what is seen as long as it lives.
+// live reports whether e is live at v.ms. If it is, live records its expiry as a time at which the state may change.
 func (v *view) live(e *Element) bool {
 	if !e.liveAt(v.ms) {
 		return false
@@ -198,9 +194,9 @@ func (v *view) all() State {
 		best = v.busier(best, planned)
 	}
 	s.Availability, s.Activity = best.availability, best.activity
-	if best.availability != Offline { // else by choice: nothing may tell that a device is there
+	if best.availability != Offline { // a user who chose to appear offline must not reveal a device
 		v.holds(d.until)
-		s.Device, s.LastActive = d.device, max(d.active, v.seen) // a device that has left was used, too
+		s.Device, s.LastActive = d.device, max(d.active, v.seen) // v.seen covers devices that have disconnected
 	}
 	if s.OutOfOffice && best == (pair{Available, ActAvailable}) {
 		s.Activity = ActOutOfOffice
@@ -208,8 +204,8 @@ func (v *view) all() State {
 	return s
 }
 
-// busier raises what the sessions show by running calls and calendar entries.
-// Elements that would not raise it are skipped.
+// busier returns the highest-ranked of best, the running calls and the running calendar entries. planned reports
+// whether the calendar is live.
 func (v *view) busier(best pair, planned bool) pair {
 	meeting := best.inMeeting()
 	v.rule = RuleSession
@@ -234,8 +230,8 @@ func (v *view) busier(best pair, planned bool) pair {
 
 var focusing = pair{DoNotDisturb, ActFocusing}
 
-// inMeeting is what a meeting shows beside sessions that show a. Nobody active at any device
-// makes it BusyIdle; a call or focus time is activity by itself.
+// inMeeting returns the pair that a meeting shows if the user's sessions show a. It is BusyIdle if the user is inactive
+// on all devices.
 func (a pair) inMeeting() pair {
 	if a.availability == Available || a.availability == Busy || a.availability == DoNotDisturb {
 		return pair{Busy, ActInAMeeting}
@@ -243,7 +239,7 @@ func (a pair) inMeeting() pair {
 	return pair{BusyIdle, ActInAMeeting}
 }
 
-// fillLocation takes the first layer that has a live value.
+// fillLocation sets the location of s from the live layer with the highest precedence.
 func (v *view) fillLocation(s *State) {
 	first, until := len(layers), int64(math.MaxInt64)
 	for i := range v.locations {
@@ -262,18 +258,18 @@ func (v *view) fillLocation(s *State) {
 	v.holds(until)
 }
 
-// devices is what the live sessions show together, all that is seen of them.
+// devices summarizes a user's live sessions.
 type devices struct {
 	pair
-	device Device // behind the session that ranks highest
-	active int64  // unix ms, the latest of all live sessions
+	device Device // the device of the highest-ranked session
+	active int64  // the latest activity of any live session, in Unix milliseconds
 	live   bool
-	until  int64 // when any of these may differ
-	end    int64 // of the last session
+	until  int64 // the first time at which this summary may change
+	end    int64 // the expiry of the session that lives longest
 }
 
-// sessionView is what one session shows until it fades or ends. Of those that show the
-// same the one with the firmer hold counts, then the greater device.
+// sessionView is the state that one session shows until it fades or expires. Among sessions with the same pair, the one
+// with the greater hold wins, then the one with the greater device.
 type sessionView struct {
 	pair
 	device Device
@@ -281,13 +277,13 @@ type sessionView struct {
 	until  int64
 }
 
-// look finds the live session that ranks highest, and how long it and those like
-// it show the same.
+// look summarizes the sessions that are live at v.ms. It finds the highest-ranked one, and the time until which the
+// summary is valid.
 func (v *view) look() devices {
-	var some [50]sessionView // as many as are live at once
+	var some [50]sessionView // room for the most sessions that can be live, to avoid an allocation
 	best := some[:0]
 	d := devices{active: math.MinInt64, until: math.MaxInt64}
-	active := int64(math.MaxInt64) // until when d.active is the latest
+	active := int64(math.MaxInt64) // the time until which d.active is the latest activity
 	for i := range v.sessions {
 		e := &v.sessions[i]
 		s, ok := e.Value.(Session)
@@ -319,8 +315,8 @@ func (v *view) look() devices {
 	return d
 }
 
-// lasting says what sessions of one rank show, and until when. The one that
-// counts next takes over where those before it have ended.
+// lasting returns the pair and device that sessions of equal rank show, and the time at which they change. When the
+// winning session ends, the next one takes over; that is no change if it looks the same.
 func lasting(all []sessionView) (pair, Device, int64) {
 	first := slices.MinFunc(all, firmer)
 	later := slices.DeleteFunc(all, func(g sessionView) bool { return g.until <= first.until })
@@ -347,9 +343,8 @@ func firmer(a, b sessionView) int {
 	return cmp.Compare(b.device, a.device)
 }
 
-// sessionView is what one session shows: only Available times out. Of those that show the
-// same the device that was shown before has the firmest hold, so that it stays
-// whichever is used; else the one used last counts.
+// sessionView returns the state that s shows at v.ms. Only Available sessions fade. The hold breaks ties: the
+// previously shown device comes first, then the most recently used one.
 func (v *view) sessionView(s *Session, ends int64) sessionView {
 	g := sessionView{pair{s.Availability, s.Activity}, s.Device, s.LastActive, ends}
 	if s.Device == v.last && v.last != DeviceUnknown {
@@ -370,7 +365,7 @@ func (v *view) sessionView(s *Session, ends int64) sessionView {
 	return g
 }
 
-// running is the call that ranks highest, and until when there is one like it.
+// running is the pair of the highest-ranked live call, and the time at which the last call with that pair ends.
 type running struct {
 	pair
 	until int64
@@ -406,7 +401,7 @@ func (c Call) pair() pair {
 	return pair{Busy, ActInACall}
 }
 
-// sorted is c with its entries in the order of their start; c itself where they are.
+// sorted returns c with its entries ordered by start time. It copies the entries only if they are out of order.
 func (c Calendar) sorted() Calendar {
 	order := func(a, b *Entry) int {
 		if a.Start != b.Start {
@@ -424,19 +419,19 @@ func (c Calendar) sorted() Calendar {
 	return c
 }
 
-// stretch is a time without a gap in which entries of one kind run: that of now
-// or, while none runs, the next one.
+// stretch is an unbroken period covered by calendar entries of one kind. It is the current period, or the next one if
+// no entry is running.
 type stretch struct {
 	kind        EntryKind
 	from, until int64
-	rest        []Entry // sorted, those after it
+	rest        []Entry // the entries after this period, sorted
 }
 
 func stretchOf(kind EntryKind, entries []Entry) stretch {
 	return stretch{kind: kind, until: math.MinInt64, rest: entries}
 }
 
-// runs says whether an entry runs now.
+// runs advances s to v.ms and reports whether an entry is running at that time.
 func (v *view) runs(s *stretch) bool {
 	for v.ms >= s.until && len(s.rest) > 0 {
 		s.next()
@@ -470,7 +465,7 @@ func (s *stretch) next() {
 	s.rest = nil
 }
 
-// reply is the message of the running entry that has one and started last.
+// reply returns the automatic reply of the running out-of-office entry that started last, or "" if none has one.
 func (v *view) reply() string {
 	for ; len(v.comingReplies) > 0; v.comingReplies = v.comingReplies[1:] {
 		e := &v.comingReplies[0]

@@ -79,7 +79,7 @@ func TestNextMissesNoChange(t *testing.T) {
 	})
 }
 
-func TestAggregateTakesAnyNumbers(t *testing.T) {
+func TestAggregateHandlesExtremeValues(t *testing.T) {
 	extremes := []int64{-1 << 63, -1<<63 + 1, -1, 0, 1, 1<<63 - 2, 1<<63 - 1}
 	rapid.Check(t, func(t *rapid.T) {
 		pick := func(label string) int64 { return rapid.SampledFrom(extremes).Draw(t, label) }

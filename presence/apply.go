@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// Op is what a Mutation does. The zero Op is invalid.
+// Op is the operation of a [Mutation]. The zero Op is invalid.
 type Op uint8
 
-// The operations. Put replaces an element, Clear empties it, Touch says that a
-// session's user is active now and extends nothing, Lease moves the expiry of a
-// leased session.
+// The operations. Put replaces an element, and Clear empties it. Touch records activity on a session without extending
+// it. Lease changes the expiry of a leased session.
 const (
 	Put Op = iota + 1
 	Clear
@@ -21,14 +20,14 @@ const (
 	Lease
 )
 
-// Mutation is one change of a record. Expires is unix ms, 0 never; it counts
-// for Put and Lease. MustExist makes the change fail with ErrNoSession where
-// the key has no live element.
+// Mutation is one change to a [Record].
 //
-// The rest counts for sessions. IdleAfter is the fade time of the user's tenant, 0
-// that of DefaultRules. Repeat says that a client says by itself what it said before:
-// a session without a time of activity keeps the one it had. The value of a Lease
-// may be a Session, of which the time of activity counts.
+// Expires is in Unix milliseconds, or 0 for never, and applies to Put and Lease. If MustExist is set, the change fails
+// with [ErrNoSession] unless the key has a live element.
+//
+// The other fields apply to sessions. IdleAfter is the fade time of the user's tenant; 0 means the default. Repeat
+// marks a state that a client resends on its own: a session without a time of activity then keeps the stored time. The
+// Value of a Lease may be a [Session], of which only LastActive is used.
 type Mutation struct {
 	Op        Op
 	Key       Key
@@ -39,22 +38,20 @@ type Mutation struct {
 	Repeat    bool
 }
 
-// Apply makes all changes or, with an error, none. It returns the elements to
-// commit, stamped with at, each key once.
+// Apply applies all mutations, or none if it returns an error. It returns the elements to commit, each key once, with
+// the stamp at.
 //
-// A change that a restart may forget changes the record in place and yields
-// nothing: a Lease, a Touch of a session that had not faded, a Put of a leased
-// session that differs only in expiry and activity time. All else gets the new
-// stamp, also a Put of what is stored already and a Clear of nothing: another copy
-// may have been told something else since, and what was said last stays.
+// Changes that may be lost in a restart update the record but return no element. These are a Lease, a Touch of a
+// session that has not faded, and a Put of a leased session that differs only in expiry and time of activity. Every
+// other change gets the new stamp, even a Put of the stored value or a Clear of a missing key. Another replica may hold
+// a different value, and the latest write must win.
 //
-// ErrNoSession: MustExist, Touch or Lease names no live element. ErrValue,
-// ErrPair, ErrNote, ErrDuration, ErrBadID: the value is refused. ErrStale: at
-// does not exceed the stored stamp.
+// Apply returns [ErrNoSession] if MustExist, Touch or Lease names no live element, and [ErrStale] if at is not newer
+// than the stored stamp. For an invalid value it returns [ErrValue], [ErrPair], [ErrNote], [ErrDuration] or [ErrBadID].
 func (r *Record) Apply(ms []Mutation, at Stamp, now time.Time) (changed []Element, err error) {
 	b := batch{rec: *r, at: at, now: now}
 	if len(ms) > 1 {
-		b.rec = r.Clone() // one change alone is all or nothing by itself
+		b.rec = r.Clone() // needed for a rollback; a single mutation fails before it changes anything
 	}
 	for _, m := range ms {
 		if err := b.apply(m); err != nil {
@@ -73,7 +70,7 @@ type batch struct {
 }
 
 func (b *batch) apply(m Mutation) error {
-	if m.Key == ErasedKey { // or people could delete their history by unblocking this name
+	if m.Key == ErasedKey { // otherwise users could erase their history by unblocking this name
 		return fmt.Errorf("the name is reserved: %w", ErrBadID)
 	}
 	old, _ := b.rec.Get(m.Key)
@@ -122,9 +119,8 @@ func (b *batch) put(m Mutation, old Element) error {
 	return b.commit(e, old)
 }
 
-// vaguer tells whether a location says less than the one that it would replace: the
-// same type without the place. That one keeps its own end, so that a signal which
-// repeats does not hold an old place.
+// vaguer reports whether e and old are locations of the same type, and only old has a place. The old location is then
+// kept with its own expiry, so that a repeated signal cannot keep an outdated place alive.
 func vaguer(e, old Value) bool {
 	n, ok := e.(Location)
 	o, ok2 := old.(Location)
@@ -133,16 +129,16 @@ func vaguer(e, old Value) bool {
 
 var automaticKey = LocationKey(Automatic)
 
-// hides tells whether the user has chosen to appear offline. An automatic
-// location is then ignored: a place that changes shows that
-// somebody is there.
+// hides reports whether the user has chosen to appear offline. Automatic locations are then ignored, because a changing
+// place would reveal that the user is online.
 func (b *batch) hides() bool {
 	e, _ := b.rec.Get(PreferredKey)
 	p, ok := e.Value.(Preferred)
 	return ok && e.Live(b.now) && p.Availability == Offline
 }
 
-// repeated is a session that shows the same as before with the activity that is known.
+// repeated returns v with the LastActive of old, if v is a session that repeats old's state without a time of activity.
+// Otherwise it returns v unchanged.
 func repeated(v, old Value) Value {
 	s, ok := v.(Session)
 	o, known := old.(Session)
@@ -153,8 +149,8 @@ func repeated(v, old Value) Value {
 	return v
 }
 
-// renews tells whether e differs from old only in the expiry and activity time
-// of a leased session that shows the same before and after.
+// renews reports whether e only renews the leased session old: they differ at most in the time of activity, and either
+// both or neither have faded.
 func (b *batch) renews(old, e Value, m Mutation) bool {
 	o, ok := old.(Session)
 	n, ok2 := e.(Session)
@@ -165,7 +161,7 @@ func (b *batch) renews(old, e Value, m Mutation) bool {
 	return o == n
 }
 
-// faded tells whether what a session shows would change by activity now.
+// faded reports whether s has faded to idle under the fade time of m.
 func (b *batch) faded(s Session, m Mutation) bool {
 	return s.fades(b.now, cmp.Or(m.IdleAfter, DefaultRules.IdleAfter))
 }
@@ -181,7 +177,8 @@ func (b *batch) touch(m Mutation, old Element) error {
 	return nil
 }
 
-// used sets when a session was used last. It is stored if that shows.
+// used sets the last activity of a session to ms. It commits the element only if that changes whether the session has
+// faded.
 func (b *batch) used(old Element, s Session, ms int64, m Mutation) error {
 	faded := b.faded(s, m)
 	s.LastActive, s.Known = ms, 0
@@ -199,7 +196,7 @@ func (b *batch) lease(m Mutation, old Element) error {
 		return fmt.Errorf("%s has no lease: %w", m.Key, ErrValue)
 	}
 	if m.Expires <= b.now.UnixMilli() {
-		return fmt.Errorf("%s: lease ends before it starts: %w", m.Key, ErrDuration)
+		return fmt.Errorf("%s: the lease expires in the past: %w", m.Key, ErrDuration)
 	}
 	e := old
 	e.Expires = m.Expires
@@ -210,7 +207,7 @@ func (b *batch) lease(m Mutation, old Element) error {
 	return nil
 }
 
-// commit stamps e. Within one batch the last change of a key counts.
+// commit stamps e, stores it and adds it to the changed elements. If a batch changes a key twice, the last change wins.
 func (b *batch) commit(e, old Element) error {
 	e.Stamp = b.at
 	if old.Stamp != b.at || !b.again(e) {
@@ -223,7 +220,7 @@ func (b *batch) commit(e, old Element) error {
 	return nil
 }
 
-// again replaces e in what this batch has changed; false if that is not in it.
+// again replaces the element with e's key in b.changed. It reports false if this batch has not changed that key.
 func (b *batch) again(e Element) bool {
 	if e.Stamp != b.at {
 		return false
@@ -235,13 +232,13 @@ func (b *batch) again(e Element) bool {
 	return i >= 0
 }
 
-// set changes an element under its stamp.
+// set stores e without giving it a new stamp.
 func (b *batch) set(e Element) {
 	b.again(e)
 	b.store(e)
 }
 
-// store takes e as it is, also where Merge would keep the stored element.
+// store puts e into the record unconditionally, even if Merge would keep the stored element.
 func (b *batch) store(e Element) {
 	i, ok := b.rec.find(e.Key)
 	if !ok {
@@ -251,10 +248,9 @@ func (b *batch) store(e Element) {
 	b.rec.elements[i] = e
 }
 
-// Resolve gives changes of applications' sessions and of calls the keys under
-// which the record has what they name: the same GUID may have been written in
-// another form. A key that is there twice is changed once and cleared otherwise.
-// Clients' own sessions keep the names that their endpoints have. It changes ms.
+// Resolve matches mutations of app sessions and calls with stored elements whose id is the same GUID in another
+// spelling. It rewrites the keys in ms in place, and returns ms with a Clear appended for each further spelling that is
+// stored. The sessions of clients are not affected.
 func (r *Record) Resolve(ms []Mutation, now time.Time) []Mutation {
 	var clear []Mutation
 	for i := range ms {
@@ -272,7 +268,7 @@ func (r *Record) Resolve(ms []Mutation, now time.Time) []Mutation {
 	return append(ms, clear...)
 }
 
-// others are the keys of live elements that name the same as k in another form.
+// others returns the keys of the live elements whose id is the same GUID as k's in another spelling.
 func (r *Record) others(k Key, now time.Time) (keys []Key) {
 	id, ok := k.guid()
 	if !ok {
@@ -287,7 +283,7 @@ func (r *Record) others(k Key, now time.Time) (keys []Key) {
 	return keys
 }
 
-// guid is the one that an application has chosen for its session, or a call's.
+// guid returns the id of a call or an app session, if that id is a GUID.
 func (k Key) guid() (id [16]byte, ok bool) {
 	switch kind, name := k.Split(); kind {
 	case KindCall:

@@ -248,7 +248,7 @@ func TestApplyRefusesInvalidMutations(t *testing.T) {
 	}
 }
 
-func TestApplyTakesTheWholeRange(t *testing.T) {
+func TestApplyAcceptsValuesAtTheLimits(t *testing.T) {
 	u := newUser(t)
 	entries := make([]Entry, MaxEntries)
 	for i := range entries {
@@ -274,7 +274,7 @@ func TestApplyTakesTheWholeRange(t *testing.T) {
 	}
 }
 
-func TestNoteTakesItsEndFromEitherPlace(t *testing.T) {
+func TestNoteExpiryComesFromTheValueOrTheMutation(t *testing.T) {
 	u := newUser(t)
 	soon := u.ends(hour)
 	for _, m := range []Mutation{
@@ -291,7 +291,7 @@ func TestNoteTakesItsEndFromEitherPlace(t *testing.T) {
 
 // Two copies that were apart are told different things. After they have met, what was
 // said last holds, also where it was what that copy had all the time.
-func TestWhatWasSaidLastStays(t *testing.T) {
+func TestLatestWriteWinsEvenIfItChangesNothing(t *testing.T) {
 	for name, put := range map[string]Mutation{
 		"block":     {Op: Put, Key: BlockKey(bob), Value: Block{}},
 		"note":      {Op: Put, Key: NoteKey, Value: Note{Content: "back at 3"}},
@@ -324,8 +324,8 @@ func TestWhatWasSaidLastStays(t *testing.T) {
 	}
 }
 
-// TestVaguerLocation: the place stays with its own end until something else is said.
-func TestVaguerLocation(t *testing.T) {
+// TestLocationWithoutAPlaceKeepsTheStoredPlace: the place stays with its own end until something else is said.
+func TestLocationWithoutAPlaceKeepsTheStoredPlace(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	desk := Location{Type: LocationOffice, PlaceID: "hq-3"}
 	for name, tt := range map[string]struct {

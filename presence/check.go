@@ -10,19 +10,18 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds of what a record takes.
+// Limits on the contents of a record.
 const (
 	MaxEntries    = 256   // calendar entries
-	MaxParties    = 10000 // of one call
-	MaxTargets    = 1000  // watched by one endpoint
+	MaxParties    = 10000 // participants of one call
+	MaxTargets    = 1000  // users watched by one endpoint
 	MaxPlaceID    = 128   // bytes
-	MaxSessionID  = 128   // bytes; also of calls and endpoints
-	maxReplyBytes = 1120  // an automatic reply travels to every watcher, as a note does
+	MaxSessionID  = 128   // bytes; also applies to the ids of calls and endpoints
+	maxReplyBytes = 1120  // same as a note, because both are sent to every watcher
 )
 
-// checked turns a Put into an element, or says why not. It fills in an absent
-// activity time, brings a note's two expiries together and a calendar's entries in
-// order.
+// checked validates a Put and returns its element. It fills in a missing time of activity, makes a note's expiry equal
+// to the element's, and sorts calendar entries.
 func checked(m Mutation, ms int64) (Element, error) {
 	e := Element{Key: m.Key, Expires: m.Expires, Value: m.Value}
 	if err := checkKey(m.Key, m.Value); err != nil {
@@ -34,7 +33,7 @@ func checked(m Mutation, ms int64) (Element, error) {
 			v.LastActive = ms
 		}
 		if m.Expires == 0 {
-			return e, fmt.Errorf("session without an end: %w", ErrDuration)
+			return e, fmt.Errorf("a session needs an expiry: %w", ErrDuration)
 		}
 		e.Value = v
 	case Note:
@@ -42,13 +41,13 @@ func checked(m Mutation, ms int64) (Element, error) {
 			e.Expires = v.Expiry
 		}
 		if v.Expiry != 0 && v.Expiry != e.Expires {
-			return e, fmt.Errorf("note with two ends: %w", ErrValue)
+			return e, fmt.Errorf("the note's expiry differs from its element's: %w", ErrValue)
 		}
 		v.Expiry = e.Expires
 		e.Value = v
 	}
 	if e.Expires != 0 && e.Expires <= ms {
-		return e, fmt.Errorf("%s ends before it starts: %w", m.Key, ErrDuration)
+		return e, fmt.Errorf("%s expires in the past: %w", m.Key, ErrDuration)
 	}
 	err := checkValue(e.Value)
 	if c, ok := e.Value.(Calendar); ok {
@@ -57,8 +56,8 @@ func checked(m Mutation, ms int64) (Element, error) {
 	return e, err
 }
 
-// Check says whether an element that came from elsewhere is one that Apply
-// could have made: ErrBadID, ErrValue or the error of its kind if it is not.
+// Check validates an element that was received from another node. It accepts the elements that [Record.Apply] can
+// produce, and those with an activity of a newer release. Its errors wrap the same values as Apply's.
 func (e Element) Check() error {
 	if e.Value != nil {
 		if err := checkKey(e.Key, e.Value); err != nil {
@@ -220,7 +219,8 @@ func checkTargets(targets []UserID) error {
 	return nil
 }
 
-// later adds without wrapping: copies from elsewhere may hold any time.
+// later returns ms plus d, limited to the largest int64. Elements from other nodes may hold any time, so the sum could
+// overflow.
 func later(ms int64, d time.Duration) int64 {
 	step := max(d.Milliseconds(), 0)
 	if ms > math.MaxInt64-step {
@@ -229,8 +229,8 @@ func later(ms int64, d time.Duration) int64 {
 	return ms + step
 }
 
-// Bounds of user text and durations. Those of app sessions, and both defaults
-// of the preferred presence, are Microsoft Graph's; the rest are ours.
+// Limits on notes and durations. The limits of app sessions and the two default durations of a preferred presence are
+// taken from Microsoft Graph.
 const (
 	MaxNoteRunes = 280
 	MaxNoteBytes = 1120
@@ -243,8 +243,8 @@ const (
 	normalPreferred = 7 * day
 )
 
-// AppDuration is how long an app session lasts: 5 minutes when d is 0, else d,
-// which must lie in 5 minutes to 4 hours (Microsoft Graph's bounds), or ErrDuration.
+// AppDuration returns the lifetime of an app session that was requested for d. A d of 0 means 5 minutes. It returns
+// [ErrDuration] unless d is between [MinAppSession] and [MaxAppSession].
 func AppDuration(d time.Duration) (time.Duration, error) {
 	if d == 0 {
 		return MinAppSession, nil
@@ -255,9 +255,8 @@ func AppDuration(d time.Duration) (time.Duration, error) {
 	return d, nil
 }
 
-// PreferredDuration is how long a preferred presence lasts. When d is 0: one
-// day for Busy and DoNotDisturb, seven for the others (Microsoft Graph's
-// defaults). At most 366 days, or ErrDuration.
+// PreferredDuration returns the lifetime of a preferred presence that was requested for d. A d of 0 means one day for
+// Busy and DoNotDisturb, and seven days otherwise. It returns [ErrDuration] if d is negative or exceeds [MaxPreferred].
 func PreferredDuration(a Availability, d time.Duration) (time.Duration, error) {
 	switch {
 	case d < 0 || d > MaxPreferred:
@@ -295,11 +294,10 @@ func checkSubscription(s *Subscription, targets int) error {
 	return nil
 }
 
-// People's text is kept as it was sent, to the last blank. This file alone says what
-// it may be, and how it is written where the first release reads it too.
+// Text from users is kept exactly as it was sent. The functions below validate it, and escape it for the first release.
 
-// CheckNote allows up to 280 code points of text, in several lines if need be. All
-// else is ErrNote.
+// CheckNote validates the text of a note. It returns [ErrNote] if s has more than [MaxNoteRunes] code points, is not
+// UTF-8, or has control characters other than line breaks and tabs.
 func CheckNote(s string) error {
 	if n := utf8.RuneCountInString(s); n > MaxNoteRunes {
 		return fmt.Errorf("has %d characters, at most %d fit: %w", n, MaxNoteRunes, ErrNote)
@@ -310,8 +308,8 @@ func CheckNote(s string) error {
 	return nil
 }
 
-// CheckReply allows an automatic reply, a text of up to 1,120 bytes with lines. All
-// else is ErrValue.
+// CheckReply validates an automatic reply. It returns [ErrValue] if s takes more than 1,120 bytes, is not UTF-8, or has
+// control characters other than line breaks and tabs.
 func CheckReply(s string) error {
 	if n := len(WrittenReply(s)); n > maxReplyBytes {
 		return fmt.Errorf("has %d bytes, at most %d fit: %w", n, maxReplyBytes, ErrValue)
@@ -322,14 +320,14 @@ func CheckReply(s string) error {
 	return nil
 }
 
-// checkPlace allows the id or the name of a place: a text of one line.
+// checkPlace validates the id or name of a place, which must be a single line of text.
 func checkPlace(s string) error {
 	problem := breaks{}.problem(s)
 	switch at := strings.IndexFunc(s, isBreak); {
 	case len(s) > MaxPlaceID:
 		problem = fmt.Sprintf("has %d bytes, at most %d fit", len(s), MaxPlaceID)
 	case problem == "" && at >= 0:
-		problem = fmt.Sprintf("character %d begins another line or column, a place has one line", utf8.RuneCountInString(s[:at])+1)
+		problem = fmt.Sprintf("character %d is a line break or tab, but a place must be one line", utf8.RuneCountInString(s[:at])+1)
 	}
 	if problem != "" {
 		return fmt.Errorf("placeId: %s: %w", problem, ErrValue)
@@ -337,15 +335,14 @@ func checkPlace(s string) error {
 	return nil
 }
 
-// isBreak finds line breaks of any system, and tabs.
+// isBreak reports whether c is a tab or any kind of line break.
 func isBreak(c rune) bool {
 	return c >= '\t' && c <= '\r' || c == 0x85 || c == 0x2028 || c == 0x2029
 }
 
-// breaks are the line breaks and tabs that the first release refuses in a text, and
-// with it all else that another node sends at once. So between nodes and on disks
-// each is written as a character that Unicode leaves to programs: as many characters,
-// and never part of anybody's text.
+// breaks escapes the line breaks and tabs that the first release refuses in a text; that release would reject the whole
+// message that contains one. On disk and between nodes, each is replaced by a Unicode noncharacter. That keeps the
+// number of characters the same, and users' text may not contain these noncharacters.
 type breaks struct {
 	written, read *strings.Replacer
 	reserved      string
@@ -375,28 +372,27 @@ func (b breaks) write(s string) string {
 }
 
 func (b breaks) back(s string) string {
-	if !strings.Contains(s, "\xef\xb7") { // all that is reserved begins so
+	if !strings.Contains(s, "\xef\xb7") { // the first two bytes of every reserved character
 		return s
 	}
 	return b.read.Replace(s)
 }
 
-// WrittenNote is a note's text as nodes and disks have it; ReadNote gives it back.
+// WrittenNote escapes the line breaks and tabs in a note, for storage and for other nodes.
 func WrittenNote(s string) string { return noteBreaks.write(s) }
 
-// ReadNote is the opposite of WrittenNote.
+// ReadNote is the inverse of [WrittenNote].
 func ReadNote(s string) string { return noteBreaks.back(s) }
 
-// WrittenReply is an automatic reply as nodes and disks have it; ReadReply gives it
-// back.
+// WrittenReply escapes unusual line breaks in an automatic reply, for storage and for other nodes.
 func WrittenReply(s string) string { return replyBreaks.write(s) }
 
-// ReadReply is the opposite of WrittenReply.
+// ReadReply is the inverse of [WrittenReply].
 func ReadReply(s string) string { return replyBreaks.back(s) }
 
-// problem names what in a text could hide or reorder the text around it, or is no
-// text: controls, and bidirectional embeddings, overrides and isolates. It never
-// repeats the text.
+// problem describes why s is not acceptable, or returns "" if it is. It refuses invalid UTF-8, control characters,
+// reserved characters, and the bidirectional controls that could reorder surrounding text. The description never quotes
+// s.
 func (b breaks) problem(s string) string {
 	unsafe := func(c rune) bool {
 		return unicode.IsControl(c) && !isBreak(c) || c >= 0x202a && c <= 0x202e || c >= 0x2066 && c <= 0x2069 ||
@@ -407,7 +403,7 @@ func (b breaks) problem(s string) string {
 	}
 	if at := strings.IndexFunc(s, unsafe); at >= 0 {
 		c, _ := utf8.DecodeRuneInString(s[at:])
-		return fmt.Sprintf("character %d is %U, which controls or turns text: leave it out", utf8.RuneCountInString(s[:at])+1, c)
+		return fmt.Sprintf("character %d is %U, a control or text-direction character: remove it", utf8.RuneCountInString(s[:at])+1, c)
 	}
 	return ""
 }

@@ -63,7 +63,7 @@ func TestClockFollowsTime(t *testing.T) {
 	}
 }
 
-func TestAcceptRefusesWhatIsAhead(t *testing.T) {
+func TestAcceptRefusesVersionsTooFarAhead(t *testing.T) {
 	var c Clock
 	edge := Version((t0.UnixMilli()+5000)<<16 + 0xffff)
 	if err := c.Accept(edge, t0); err != nil {

@@ -294,7 +294,7 @@ func genCrowd(t *rapid.T) *Record {
 	return recordOf(elements)
 }
 
-func TestAggregateSaysWhatIsDefined(t *testing.T) {
+func TestAggregateMatchesTheReferenceImplementation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r, rules := genCrowd(t), genRules(t)
 		last := State{

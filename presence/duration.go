@@ -9,10 +9,9 @@ import (
 	"time"
 )
 
-// ParseDuration reads an ISO 8601 duration in any case, with a dot or a comma
-// before up to nine decimals, and what people and programs write for one: 1h30m,
-// 90 minutes, 01:30:00. Years and months have no fixed length: only zeros of them
-// are taken. No duration at all, signs and overflow are ErrDuration too.
+// ParseDuration parses a positive duration. It accepts ISO 8601 in any letter case, with up to nine decimals after a
+// dot or a comma, and the forms "1h30m", "90 minutes" and "01:30:00". Years and months must be zero, because they have
+// no fixed length. It returns [ErrDuration] for other text, including zero, a sign or an overflow.
 func ParseDuration(text string) (time.Duration, error) {
 	text = strings.ToUpper(PlainID(text))
 	if len(text) > 64 {
@@ -40,8 +39,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	return days + hours, nil
 }
 
-// In capitals: numbers with their units, hours with minutes and seconds, which may
-// have days before them, and what has no unit.
+// Patterns for upper-case durations that are not ISO 8601: a list of numbers with units, one such number,
+// [days.]hours:minutes:seconds, and a number without a unit.
 var (
 	amounts  = regexp.MustCompile(`^(?:[\d.,]+\s*[A-Z]+(?:\s*,?\s*(?:AND\s+)?|$))+$`)
 	measured = regexp.MustCompile(`([\d.,]+)\s*([A-Z]+)`)
@@ -57,7 +56,7 @@ var unitWords = map[string]time.Duration{
 	"Y": 0, "YEAR": 0, "YEARS": 0, "MONTH": 0, "MONTHS": 0,
 }
 
-// spoken reads a duration that is not ISO 8601.
+// spoken parses a duration that is not in ISO 8601 form.
 func spoken(text string) (sum time.Duration, err error) {
 	var parts [][]string
 	if m := clock.FindStringSubmatch(text); m != nil {
@@ -92,7 +91,8 @@ func badDuration() error {
 	return fmt.Errorf("want a positive ISO 8601 duration such as PT1H30M: %w", ErrDuration)
 }
 
-// units reads numbers, each followed by a letter of letters, in their order.
+// units returns the sum of the numbers in s. Each is followed by one of letters, in that order, and size holds the
+// letters' units.
 func units(s, letters string, size []time.Duration) (time.Duration, error) {
 	var sum time.Duration
 	for s != "" {
@@ -114,8 +114,8 @@ func units(s, letters string, size []time.Duration) (time.Duration, error) {
 	return sum, nil
 }
 
-// amount is so many units; of a unit without a fixed length, which is 0, there
-// may be none.
+// amount returns the decimal number s multiplied by unit. A unit of 0 stands for years or months, for which only the
+// number zero is accepted.
 func amount(s string, unit time.Duration) (time.Duration, error) {
 	whole, fraction, decimal := strings.Cut(strings.Replace(s, ",", ".", 1), ".")
 	n, err := strconv.ParseUint(whole, 10, 63)
@@ -141,8 +141,7 @@ func amount(s string, unit time.Duration) (time.Duration, error) {
 	return d + part, nil
 }
 
-// FormatDuration writes the ISO 8601 form, which ParseDuration reads back for
-// every positive d; others are PT0S.
+// FormatDuration returns d in ISO 8601 form, such as "PT1H30M". It returns "PT0S" if d is not positive.
 func FormatDuration(d time.Duration) string {
 	if d <= 0 {
 		return "PT0S"

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Key names an element of a record: a kind, or a kind, "/" and an id.
+// Key names an element of a record. It has the form "kind" or "kind/id".
 type Key string
 
 // The kinds of element.
@@ -26,19 +26,19 @@ const (
 	KindWatch     = "watch"
 )
 
-// Keys of the kinds that a record holds once.
+// The keys of the kinds that occur only once in a record.
 const (
 	PreferredKey Key = KindPreferred
 	NoteKey      Key = KindNote
 	CalendarKey  Key = KindCalendar
 )
 
-// SessionKey names a client's or an application's session.
+// SessionKey returns the key of the session with the given id.
 func SessionKey(id string) Key { return KindSession + "/" + Key(id) }
 
-// AppSessionKey names the session that an application keeps under an id of its
-// own choice. Clients' ids have no @, so the two never meet. With it the longest id
-// would not fit into a name: its digest stands for it.
+// AppSessionKey returns the key of a session whose id an application has chosen. It prefixes the id with "@", which
+// client ids cannot contain, so the two never collide. An id of the maximum length would not fit with the prefix, and
+// is replaced by its SHA-256 digest.
 func AppSessionKey(id string) Key {
 	if len(id) == MaxSessionID && isIDText(id) {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
@@ -46,31 +46,31 @@ func AppSessionKey(id string) Key {
 	return SessionKey("@" + id)
 }
 
-// CallKey names a call that the user takes part in.
+// CallKey returns the key of the call with the given id.
 func CallKey(id string) Key { return KindCall + "/" + Key(id) }
 
-// LocationKey names one layer of the work location.
+// LocationKey returns the key of one layer of the work location.
 func LocationKey(layer Layer) Key { return KindLocation + "/" + Key(layer.String()) }
 
-// BlockKey names the block of another user, who then sees Offline.
+// BlockKey returns the key of the element that blocks u.
 func BlockKey(u UserID) Key { return KindBlock + "/" + Key(u.String()) }
 
-// LastSeenKey names the setting that keeps from everybody when this user was there last. It
-// is a block of somebody who is nobody: nodes of the first release keep and copy it too.
+// LastSeenKey is the key of the setting that hides the user's "last seen" time. It has the form of a block of a
+// reserved user, so that nodes of the first release store and replicate it too.
 var LastSeenKey = BlockKey(UserID{Tenant: reservedTenant, MRI: "8:lastseen"})
 
 var reservedTenant = TenantID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}
 
-// WatchKey names the list of users that one endpoint of this user watches.
+// WatchKey returns the key of the list of users that an endpoint watches.
 func WatchKey(endpoint string) Key { return KindWatch + "/" + Key(endpoint) }
 
-// Split parts a key into kind and id; the id of a once-only kind is empty.
+// Split returns the kind and the id of k. The id is empty for kinds that occur only once.
 func (k Key) Split() (kind, rest string) {
 	kind, rest, _ = strings.Cut(string(k), "/")
 	return kind, rest
 }
 
-// Layer is a layer of the work location; a smaller one hides a greater one.
+// Layer identifies one of a user's work locations. A layer with a lower value takes precedence.
 type Layer uint8
 
 // The layers in order of precedence.
@@ -85,7 +85,7 @@ var layers = [...]struct {
 	source Source
 }{{"manual", SourceManual}, {"automatic", SourceAutomatic}, {"scheduled", SourceScheduled}}
 
-// String is the lower-case name, which is part of the stored key.
+// String returns the layer's name in lower case. The name is part of the stored key.
 func (l Layer) String() string {
 	if int(l) < len(layers) {
 		return layers[l].name
@@ -93,9 +93,8 @@ func (l Layer) String() string {
 	return "invalid"
 }
 
-// Value is the content of an element. The set is closed: Session, Preferred,
-// Note, Calendar, Call, Location, Block and Watch, each by value. Values, and
-// the slices inside them, are never changed once they are in a record.
+// Value is the content of an element. It is one of [Session], [Preferred], [Note], [Calendar], [Call], [Location],
+// [Block] and [Watch], never a pointer. A value, including its slices, must not be modified once it is in a record.
 type Value interface{ value() }
 
 // Session is one live client or application of the user.
@@ -103,32 +102,32 @@ type Session struct {
 	Availability Availability
 	Activity     Activity
 	Device       Device
-	App          bool   // kept by an application, not by a client of the user
-	Leased       bool   // lives with an endpoint, which renews the expiry
-	Application  uint32 // that keeps it, see Application; 0 for a client, or if nobody has said
-	LastActive   int64  // unix ms; Apply reads 0 as now
-	Known        int64  // unix ms, the last activity that is known where LastActive is assumed; not stored
+	App          bool   // kept by an application, not by one of the user's clients
+	Leased       bool   // tied to an endpoint, which renews the expiry
+	Application  uint32 // the owner of an app session (see [Application]); 0 for a client, or if unknown
+	LastActive   int64  // Unix milliseconds; Apply treats 0 as now
+	Known        int64  // the last reported activity while LastActive is only assumed, otherwise 0; not stored
 }
 
-// Preferred is the presence the user has chosen; it hides what sessions,
-// calendar and calls say, but shows nothing without a session.
+// Preferred is the presence that the user has chosen. It overrides sessions, calls and the calendar, but is shown only
+// while the user has a live session.
 type Preferred struct {
 	Availability Availability
 	Activity     Activity
 }
 
-// Note is the user's status message. Times are unix ms, 0 means never; Expiry
-// equals the element's expiry.
+// Note is the user's status message. Times are in Unix milliseconds. Expiry equals the element's expiry, and 0 means
+// never.
 type Note struct {
 	Content           string
 	Pinned            bool
 	Published, Expiry int64
 }
 
-// Calendar is what the user's mailbox says; at most MaxEntries entries.
+// Calendar holds the user's calendar entries, at most [MaxEntries].
 type Calendar struct{ Entries []Entry }
 
-// Entry runs from Start until just before End, both unix ms. Message is the
+// Entry is a calendar entry. It runs from Start until just before End, both in Unix milliseconds. Message is the
 // automatic reply of an OutOfOffice entry.
 type Entry struct {
 	Kind       EntryKind
@@ -136,11 +135,11 @@ type Entry struct {
 	Message    string
 }
 
-// Call is a call in progress. Parties counts the user too.
+// Call is a call in progress. Parties includes the user.
 type Call struct {
 	Parties     int
 	Presenting  bool
-	Application uint32 // that has said so, as in Session
+	Application uint32 // the application that reported the call; see [Application]
 }
 
 // Location is where the user works; PlaceID names a building or desk and may
@@ -150,16 +149,16 @@ type Location struct {
 	PlaceID string
 }
 
-// Block says that the user named in the key sees this user as Offline.
+// Block makes the record's user appear Offline to the user named in the key.
 type Block struct{}
 
-// Watch lists whom one endpoint watches, sorted by UserID.Compare and unique.
+// Watch lists the users that one endpoint watches. Targets is sorted by [UserID.Compare] and has no duplicates.
 type Watch struct {
 	Targets      []UserID
-	Subscription *Subscription // nil: a client comes for the changes
+	Subscription *Subscription // nil unless the changes are delivered by webhook
 }
 
-// NewWatch sorts a copy of targets and drops repeats.
+// NewWatch returns a Watch with a sorted copy of targets, without duplicates.
 func NewWatch(targets []UserID) Watch {
 	t := slices.Clone(targets)
 	slices.SortFunc(t, UserID.Compare)
@@ -175,63 +174,61 @@ func (Location) value()  {}
 func (Block) value()     {}
 func (Watch) value()     {}
 
-// Element is one register of a record. A nil Value is a cleared register: it
-// stays so that an older copy cannot come back, and its Expires is the end of
-// the value that it cleared.
+// Element is the value of one key in a record. A nil Value marks a cleared element. It is kept as a tombstone, so that
+// an older copy cannot restore the value, and its Expires is the expiry of the value that was cleared.
 type Element struct {
 	Key     Key
 	Stamp   Stamp
-	Expires int64 // unix ms, 0 never
+	Expires int64 // Unix milliseconds; 0 means never
 	Value   Value
 }
 
-// Live tells whether e counts at now: not cleared, and now before its expiry.
+// Live reports whether e has a value that has not expired at now.
 func (e Element) Live(now time.Time) bool { return e.liveAt(now.UnixMilli()) }
 
 func (e Element) liveAt(ms int64) bool {
 	return e.Value != nil && (e.Expires == 0 || ms < e.Expires)
 }
 
-// Bounds of a subscription, in bytes.
+// Limits on the fields of a [Subscription], in bytes.
 const (
-	MaxCallbackURL = 2048 // of the address that is told
-	MaxClientState = 512  // 128 characters
+	MaxCallbackURL = 2048
+	MaxClientState = 512 // room for 128 characters
 	MaxCertificate = 8 << 10
 	maxResource    = 64 << 10
 )
 
-// Subscription says where the changes of a list are told by HTTP calls. It ends with the
-// element that it is in.
+// Subscription describes a webhook that receives the changes of a [Watch]. It expires with its element.
 type Subscription struct {
-	Resource      string // whose changes, as it was asked for
-	URL           string // that is told of changes
-	Lifecycle     string // URL that is told of the subscription itself; may be empty
-	ClientState   string // goes with every call
-	Application   string // client id of the token that made it
-	Certificate   string // X.509 in DER; not empty: states go along, encrypted for its key
+	Resource      string // the Graph resource, as the subscriber wrote it
+	URL           string // receives change notifications
+	Lifecycle     string // URL that receives lifecycle notifications; may be empty
+	ClientState   string // sent with every notification
+	Application   string // client id of the token that created the subscription
+	Certificate   string // X.509 in DER; if set, notifications include the state, encrypted for this certificate
 	CertificateID string
-	Known         []Known // what the receiver needs no call for, by target; empty: nothing
+	Known         []Known // the state that the receiver already has of each target; may be empty
 
-	// LowerCaseMaker is set if the maker's name is an e-mail address with capitals. It is the MRI of that
-	// address in lower case, by which the revocation of another spelling finds the subscription.
+	// LowerCaseMaker is set if the creator's name is an e-mail address with upper-case letters. It is the MRI of that
+	// address in lower case, so that revoking another spelling of the address also finds this subscription.
 	LowerCaseMaker string
 }
 
-// Known is a state that a receiver has, or has seen when it subscribed.
+// Known is the state of one user that a webhook's receiver already has.
 type Known struct {
-	Version      Version // 0: it may not see the user
+	Version      Version // 0 if the subscriber may not see the user
 	Availability Availability
 	Activity     Activity
 }
 
-// subscriptionMark begins the id under which a subscription is kept. Clients' ids have
-// no @, so no client can connect as one.
+// subscriptionMark is the prefix of a subscription's id in its key. Client ids cannot contain it, so no client can
+// connect under a subscription's id.
 const subscriptionMark = "@"
 
-// SubscriptionKey names the list of a subscription with an id.
+// SubscriptionKey returns the key of the [Watch] that holds the subscription with the given id.
 func SubscriptionKey(id string) Key { return WatchKey(subscriptionMark + id) }
 
-// SubscriptionID is what SubscriptionKey was given; false for every other key.
+// SubscriptionID is the inverse of [SubscriptionKey]. It reports false for other keys.
 func (k Key) SubscriptionID() (string, bool) {
 	kind, id := k.Split()
 	id, ok := strings.CutPrefix(id, subscriptionMark)
@@ -241,23 +238,21 @@ func (k Key) SubscriptionID() (string, bool) {
 const (
 	counterBits = 16
 	maxMillis   = 1<<48 - 1
-	// MaxAhead is how far another node's clock may run ahead of ours before
-	// its stamps are refused.
+	// MaxAhead is how far another node's clock may be ahead of the local clock before its stamps are refused.
 	MaxAhead = 5 * time.Second
 )
 
-// Version is a time of the hybrid logical clock: 48 bits of unix milliseconds
-// and a 16-bit counter. Versions of one user only rise; the version of the last
-// visible change is the etag on the wire.
+// Version is a reading of a hybrid logical clock: 48 bits of Unix milliseconds and a 16-bit counter. The versions of
+// one user only increase. Clients use the version of the last visible change as an ETag.
 type Version uint64
 
-// Millis is the unix time in milliseconds inside v.
+// Millis returns the time part of v in Unix milliseconds.
 func (v Version) Millis() int64 { return int64(v >> counterBits) }
 
-// String is "A" and 20 digits, so that text order is version order.
+// String returns "A" followed by 20 digits, so that versions sort correctly as text.
 func (v Version) String() string { return fmt.Sprintf("A%020d", uint64(v)) }
 
-// ParseVersion reads exactly what String writes; all else is ErrValue.
+// ParseVersion parses the format of [Version.String]. It returns [ErrValue] for any other text.
 func ParseVersion(s string) (Version, error) {
 	if len(s) != 21 || s[0] != 'A' || s[1] < '0' || s[1] > '9' {
 		return 0, fmt.Errorf("version is not A and 20 digits: %w", ErrValue)
@@ -276,19 +271,17 @@ type Stamp struct {
 	Node    uint64
 }
 
-// Compare is negative, zero or positive as s is older than, equal to or newer
-// than o.
+// Compare returns -1, 0 or +1 if s is older than, equal to or newer than o.
 func (s Stamp) Compare(o Stamp) int {
 	return cmp.Or(cmp.Compare(s.Version, o.Version), cmp.Compare(s.Node, o.Node))
 }
 
-// Clock is a hybrid logical clock. The zero value is ready. It reads no time
-// itself and is not safe for concurrent use.
+// Clock is a hybrid logical clock. The zero value is ready to use. The caller supplies the time. A Clock is not safe
+// for concurrent use.
 type Clock struct{ last Version }
 
-// Next returns a version greater than anything the clock has returned or
-// observed, also when now went back. A counter that overflows borrows from the
-// next millisecond.
+// Next returns a version greater than any that the clock has returned or observed, even if now has gone backwards. If
+// the counter overflows, the version moves on to the next millisecond.
 func (c *Clock) Next(now time.Time) Version {
 	ms := min(max(now.UnixMilli(), 0), maxMillis)
 	c.last = max(c.last+1, Version(ms)<<counterBits)
@@ -298,12 +291,11 @@ func (c *Clock) Next(now time.Time) Version {
 // Last returns the highest version that the clock has returned or observed.
 func (c *Clock) Last() Version { return c.last }
 
-// Observe raises the clock to v without a check: for versions from the node's
-// own store.
+// Observe advances the clock to v without validating it. Use it for versions from the node's own store.
 func (c *Clock) Observe(v Version) { c.last = max(c.last, v) }
 
-// Accept observes a version of another node. One more than MaxAhead after now
-// is ErrClockAhead and leaves the clock as it was.
+// Accept advances the clock to a version from another node. If v is more than [MaxAhead] after now, Accept returns
+// [ErrClockAhead] and leaves the clock unchanged.
 func (c *Clock) Accept(v Version, now time.Time) error {
 	if ahead := v.Millis() - now.UnixMilli(); ahead > MaxAhead.Milliseconds() {
 		return fmt.Errorf("version is %d ms ahead: %w", ahead, ErrClockAhead)
@@ -312,9 +304,9 @@ func (c *Clock) Accept(v Version, now time.Time) error {
 	return nil
 }
 
-// compareElements is the total order behind Merge: the greater element wins.
-// Cleared beats kept and the longer life beats the shorter, so that what a lease
-// renewed without a new stamp survives a join.
+// compareElements defines the total order in which Merge keeps the greater element. With equal stamps, a cleared
+// element wins, then the later expiry, then the greater value. The expiry matters because a lease is renewed without a
+// new stamp.
 func compareElements(a, b Element) int {
 	if c := a.Stamp.Compare(b.Stamp); c != 0 {
 		return c
@@ -326,7 +318,7 @@ func compareElements(a, b Element) int {
 	)
 }
 
-// end makes "never" the latest time.
+// end maps an expiry of 0 (never) to the largest time, so that it sorts last.
 func end(expires int64) int64 {
 	if expires == 0 {
 		return math.MaxInt64
@@ -344,8 +336,8 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// compareValues is 0 only for equal content. Of two sessions the one active
-// later is greater.
+// compareValues orders two values, and returns 0 only if all their stored fields are equal. Of two sessions, the more
+// recently active one is greater.
 func compareValues(a, b Value) int {
 	if c := cmp.Compare(typeRank(a), typeRank(b)); c != 0 {
 		return c
@@ -427,7 +419,7 @@ func compareEntries(a, b Entry) int {
 	)
 }
 
-// compareSubscriptions is 0 only for equal content; having one is greater.
+// compareSubscriptions returns 0 only if all fields are equal. nil sorts first.
 func compareSubscriptions(a, b *Subscription) int {
 	if a == nil || b == nil {
 		return compareBool(a != nil, b != nil)

@@ -2,8 +2,8 @@ package presence
 
 import "errors"
 
-// Errors that callers match with errors.Is. Each comes wrapped in text that
-// names the offending field; the text never repeats note or message content.
+// Errors to match with [errors.Is]. They are wrapped in a message that names the invalid field. The message never
+// quotes a note or an automatic reply.
 var (
 	ErrBadID      = errors.New("presence: bad id")
 	ErrPair       = errors.New("presence: illegal availability and activity")
@@ -13,8 +13,7 @@ var (
 	ErrValue      = errors.New("presence: bad value")
 	ErrPolicy     = errors.New("presence: bad policy")
 	ErrClockAhead = errors.New("presence: clock too far ahead")
-	// ErrStale means that a change carried a stamp that does not exceed the
-	// stored one, so other copies would not take it: the caller's clock has
-	// not observed its own store.
+	// ErrStale means that the stamp of a change is not newer than the stored stamp, so replicas would ignore the
+	// change. It indicates that the caller's clock has not observed the stored versions.
 	ErrStale = errors.New("presence: stamp is not newer than the stored one")
 )

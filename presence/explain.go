@@ -2,61 +2,61 @@ package presence
 
 import "time"
 
-// Rule is the step of Aggregate that has decided an availability.
+// Rule identifies the step of [Aggregate] that decided an availability.
 type Rule uint8
 
 // The rules.
 const (
-	RuleNoSession Rule = iota // nothing shows without a session
-	RulePreferred             // the user's choice hides all else
+	RuleNoSession Rule = iota // the user has no live session and is Offline
+	RulePreferred             // the preferred presence overrides all other sources
 	RuleCall
 	RuleFocus
 	RuleMeeting
-	RuleSession // the session that ranks highest shows what it said
-	RuleIdle    // it has faded
+	RuleSession // the highest-ranked session is shown as published
+	RuleIdle    // the highest-ranked session has faded
 )
 
 var ruleNames = []string{"noSession", "preferred", "call", "focus", "meeting", "session", "idle"}
 
-// String is the name used on the wire.
+// String returns the name that is used on the wire.
 func (r Rule) String() string { return name(ruleNames, uint8(r)) }
 
-// Outcome is what has become of an Input.
+// Outcome is the effect that an [Input] has on the state.
 type Outcome uint8
 
 // The outcomes.
 const (
-	OutcomeWon   Outcome = iota // it decides the availability
-	OutcomeLost                 // it holds, and is not seen
-	OutcomeShown                // it is seen beside the availability
+	OutcomeWon   Outcome = iota // the input decides the availability
+	OutcomeLost                 // the input is live, but hidden by another
+	OutcomeShown                // the input is shown in addition to the availability, as a note is
 	OutcomeUpcoming
 	OutcomeEnded
 )
 
 var outcomeNames = []string{"won", "lost", "shown", "upcoming", "ended"}
 
-// String is the name used on the wire.
+// String returns the name that is used on the wire.
 func (o Outcome) String() string { return name(outcomeNames, uint8(o)) }
 
 // Input is one source of a presence: an element, or one entry of the calendar.
 type Input struct {
 	Element
 	Entry        Entry
-	Availability Availability // that it would show; PresenceUnknown: it has none to show
+	Availability Availability // the availability that the input would show, or PresenceUnknown if it has none
 	Activity     Activity
 	Outcome      Outcome
 }
 
-// Explanation is a state with the part that each source has in it. One input has won, unless
-// the rule is RuleNoSession.
+// Explanation is a state together with the effect of each source on it. Exactly one input has [OutcomeWon], unless Rule
+// is [RuleNoSession].
 type Explanation struct {
 	State  State
 	Rule   Rule
 	Inputs []Input
 }
 
-// Explain is the state of AggregateAfter, with reasons. It has no rules of its own: it runs
-// the same code, and asks that which step decided and what each source offered.
+// Explain returns the same state as [AggregateAfter], with the reasons for it. It runs the same code, so the two cannot
+// disagree.
 func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
 	var v view
 	v.read(r, now, rules, last)
@@ -81,7 +81,7 @@ func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
 	return x
 }
 
-// Winner is the input that decides the availability, or nil.
+// Winner returns the input that decides the availability, or nil if there is none.
 func (x *Explanation) Winner() *Input {
 	for i := range x.Inputs {
 		if x.Inputs[i].Outcome == OutcomeWon {
@@ -91,7 +91,8 @@ func (x *Explanation) Winner() *Input {
 	return nil
 }
 
-// add leaves one winner among equals: the session that was used last, or else the first.
+// add appends an input and keeps the winner unique. Of several equal winners it keeps the most recently used session,
+// or else the first.
 func (x *Explanation) add(in Input) {
 	if w := x.Winner(); w != nil && in.Outcome == OutcomeWon {
 		if s, ok := in.Value.(Session); ok && s.LastActive > w.Value.(Session).LastActive {
@@ -150,8 +151,8 @@ func (v *view) entryInput(calendar Element, e Entry) Input {
 	return in
 }
 
-// Around is the part of a calendar that bears on a moment: of each kind the running entry that
-// ends last, and the next to begin.
+// Around returns the entries that are relevant at now. For each kind, these are the running entry that ends last and
+// the next entry to begin.
 func (c Calendar) Around(now time.Time) (near Calendar) {
 	ms := now.UnixMilli()
 	for kind := Meeting; kind <= OutOfOffice; kind++ {

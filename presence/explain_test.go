@@ -83,7 +83,7 @@ func TestNoOlderCopyUndoesAnErasure(t *testing.T) {
 	})
 }
 
-func TestNoPublishErases(t *testing.T) {
+func TestMutationsCannotWriteTheErasureMarker(t *testing.T) {
 	var r Record
 	if _, err := r.Apply([]Mutation{{Op: Clear, Key: ErasedKey}}, Stamp{Version: 1}, t0); !errors.Is(err, ErrBadID) {
 		t.Errorf("unblocking the marker: %v", err)

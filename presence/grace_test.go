@@ -6,7 +6,7 @@ import (
 )
 
 // What a restart finds: the record as it was committed, without what is only in memory.
-func TestWhoWasInUseAfterARestart(t *testing.T) {
+func TestActiveSessionsDoNotFadeRightAfterARestart(t *testing.T) {
 	const idle = 5 * min1
 	for name, tt := range map[string]struct {
 		rest  time.Duration // without activity, after ten minutes of it

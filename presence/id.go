@@ -21,8 +21,8 @@ const (
 // TenantID is the UUID of an organisation. The zero value is invalid.
 type TenantID [16]byte
 
-// ParseTenant reads a UUID in every form that is written; anything else, and the
-// all-zero one, is ErrBadID.
+// ParseTenant parses a tenant's UUID in any of the forms that [GUIDText] accepts. It returns [ErrBadID] for other text
+// and for the zero UUID.
 func ParseTenant(s string) (TenantID, error) {
 	t, ok := anyGUID(s)
 	if !ok {
@@ -34,24 +34,23 @@ func ParseTenant(s string) (TenantID, error) {
 	return t, nil
 }
 
-// String gives the canonical lower-case form, which ParseTenant reads back.
+// String returns the UUID in its canonical lower-case form.
 func (t TenantID) String() string {
 	var b [guidLen]byte
 	putGUID(b[:], (*[16]byte)(&t))
 	return string(b[:])
 }
 
-// UserID names one user. It is comparable; two spellings of one user are equal
-// because ParseMRI, ParseTarget and OrgUser normalise.
+// UserID identifies a user. The MRI is the user's address within the tenant, such as "8:orgid:<guid>". UserIDs can be
+// compared with ==, because [ParseMRI], [ParseTarget] and [OrgUser] normalise the spelling.
 type UserID struct {
 	Tenant TenantID
 	MRI    string
 }
 
-// ParseMRI checks `<number>:<rest>`, 3 to 128 bytes of [A-Za-z0-9:._@+-], and
-// returns it normalised: `8:orgid:<guid>` becomes lower case, every other kind
-// keeps its letters. A GUID alone, as the directory and Graph have it, is a work
-// user. Failures are ErrBadID.
+// ParseMRI validates and normalises a user's address. An MRI has the form "<number>:<rest>" and consists of 3 to 128
+// bytes of [A-Za-z0-9:._@+-]. "8:orgid:<guid>" is converted to lower case; other kinds keep their case. A bare GUID
+// stands for "8:orgid:<guid>". Errors wrap [ErrBadID].
 func ParseMRI(s string) (string, error) {
 	mri, err := parseMRI(s)
 	if err == nil {
@@ -93,8 +92,7 @@ func parseMRI(s string) (string, error) {
 	return s, nil
 }
 
-// ParseTarget reads what a caller of tenant home names: a bare MRI is a user
-// of home, `<tenant>/<mri>` a user of that tenant. Failures are ErrBadID.
+// ParseTarget parses "<tenant>/<mri>", or a bare MRI of a user in the tenant home. Errors wrap [ErrBadID].
 func ParseTarget(s string, home TenantID) (UserID, error) {
 	if tenant, mri, ok := strings.Cut(s, "/"); ok {
 		t, err := ParseTenant(tenant)
@@ -113,17 +111,17 @@ func ParseTarget(s string, home TenantID) (UserID, error) {
 	return UserID{Tenant: home, MRI: mri}, nil
 }
 
-// appPrefix begins the MRI of an application.
+// appPrefix is the prefix of an application's MRI.
 const appPrefix = "28:"
 
-// AppMRI is how an application is called that reads as itself. ErrBadID means that
-// its id fits into no name.
+// AppMRI returns the MRI of an application that acts on its own behalf. It returns [ErrBadID] if the id app cannot be
+// part of an MRI.
 func AppMRI(app string) (string, error) { return ParseMRI(appPrefix + app) }
 
-// Application tells whether the name is an application's.
+// Application reports whether u is an application.
 func (u UserID) Application() bool { return strings.HasPrefix(u.MRI, appPrefix) }
 
-// OrgUser names the work user with this directory GUID.
+// OrgUser returns the user of tenant t with the given directory GUID.
 func OrgUser(t TenantID, guid string) (UserID, error) {
 	id, ok := anyGUID(guid)
 	if !ok {
@@ -132,14 +130,14 @@ func OrgUser(t TenantID, guid string) (UserID, error) {
 	return ParseTarget(OrgMRI(id), t)
 }
 
-// OrgMRI is the normalised name of the work user with this directory GUID.
+// OrgMRI returns the MRI "8:orgid:<guid>" for a directory GUID.
 func OrgMRI(id [16]byte) string {
 	var b [len(orgPrefix) + guidLen]byte
 	putGUID(b[copy(b[:], orgPrefix):], &id)
 	return string(b[:])
 }
 
-// AppendOrgUsers appends a work user for each 16 bytes of ids. Their names are parts of one string.
+// AppendOrgUsers appends a user of tenant t for each 16-byte GUID in ids. The users' MRIs share one allocation.
 func AppendOrgUsers(users []UserID, t TenantID, ids []byte) []UserID {
 	var name [len(orgPrefix) + guidLen]byte
 	copy(name[:], orgPrefix)
@@ -153,8 +151,7 @@ func AppendOrgUsers(users []UserID, t TenantID, ids []byte) []UserID {
 	return users
 }
 
-// OrgID is what OrgMRI was given; false for other users and for names that are
-// not normalised.
+// OrgID is the inverse of [OrgMRI]. It reports false for other kinds of MRI and for those that are not normalised.
 func OrgID(mri string) (id [16]byte, ok bool) {
 	if len(mri) != len(orgPrefix)+guidLen || mri[:len(orgPrefix)] != orgPrefix {
 		return id, false
@@ -163,8 +160,7 @@ func OrgID(mri string) (id [16]byte, ok bool) {
 	return id, lower && ok
 }
 
-// Valid tells whether u has a tenant and a normalised name, as all users have
-// that are stored.
+// Valid reports whether u has a tenant and a normalised MRI. All stored users are valid.
 func (u UserID) Valid() bool {
 	if u.Tenant == (TenantID{}) {
 		return false
@@ -173,25 +169,24 @@ func (u UserID) Valid() bool {
 	return err == nil && mri == u.MRI
 }
 
-// GUID returns the directory GUID of a work user; other kinds have none.
+// GUID returns the directory GUID of a user whose MRI is "8:orgid:<guid>". It reports false for other users.
 func (u UserID) GUID() (string, bool) {
 	return strings.CutPrefix(u.MRI, orgPrefix)
 }
 
-// Tracked tells whether this kind of address can have presence: people can
-// (8:, and the older 2: and 1:), telephone numbers, threads, bots and system
-// addresses cannot.
+// Tracked reports whether u can have a presence. People can (MRIs that begin with 8:, or the older 2: and 1:).
+// Telephone numbers, threads, bots and system addresses cannot.
 func (u UserID) Tracked() bool {
 	kind, _, _ := strings.Cut(u.MRI, ":")
 	return kind == "8" || kind == "2" || kind == "1"
 }
 
-// String is `<tenant>/<mri>`, which ParseTarget reads back.
+// String returns "<tenant>/<mri>", which [ParseTarget] accepts.
 func (u UserID) String() string {
 	return u.Tenant.String() + "/" + u.MRI
 }
 
-// Compare orders users by tenant, then MRI: the order of [Watch].Targets.
+// Compare orders users by tenant, then by MRI.
 func (u UserID) Compare(o UserID) int {
 	if u.Tenant != o.Tenant {
 		return bytes.Compare(u.Tenant[:], o.Tenant[:])
@@ -199,15 +194,16 @@ func (u UserID) Compare(o UserID) int {
 	return strings.Compare(u.MRI, o.MRI)
 }
 
-// Shard is the user's slice, below shard.Count. It is part of the on-disk format and
+// Shard returns the number of the user's shard, which is less than shard.Count. It is part of the on-disk format and
 // must never change.
 func (u UserID) Shard() uint16 { return uint16(u.Hash() % shard.Count) }
 
-// Hash is FNV-1a over the tenant's bytes and the MRI, mixed by the 64-bit
-// finaliser of MurmurHash3: the same on every node and for ever.
+// Hash returns the FNV-1a hash of the tenant and the MRI, mixed by the 64-bit finaliser of MurmurHash3. It is the same
+// on every node and must never change.
 func (u UserID) Hash() uint64 { return HashUser(u.Tenant[:], u.MRI) }
 
-// HashUser is UserID.Hash of a user whose parts lie in a key.
+// HashUser returns the same hash as [UserID.Hash] for a tenant and an MRI that are given separately, as in a storage
+// key.
 func HashUser[T string | []byte](tenant []byte, mri T) uint64 {
 	const offset, prime = 14695981039346656037, 1099511628211
 	h := uint64(offset)
@@ -220,7 +216,7 @@ func HashUser[T string | []byte](tenant []byte, mri T) uint64 {
 	return shard.Mix(h)
 }
 
-// isNumber refuses leading zeros: they would be a second spelling.
+// isNumber reports whether s is a decimal number without leading zeros, which would give one user two spellings.
 func isNumber(s string) bool {
 	if s == "" || s[0] == '0' {
 		return false
@@ -244,7 +240,7 @@ func isIDText(s string) bool {
 	return true
 }
 
-// guidAt is where the two digits of each byte begin in the text of a UUID.
+// guidAt holds, for each byte of a UUID, the offset of its two digits in the text form.
 var guidAt = [16]uint8{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34}
 
 const (
@@ -255,7 +251,8 @@ const (
 	lowerHex = 0x0f
 )
 
-// hexDigits is the value of each digit, marked where it is a capital letter.
+// hexDigits maps a character to its value as a hex digit. The bits capital and noDigit mark upper-case letters and
+// other characters.
 var hexDigits = func() (t [256]uint8) {
 	for i := range t {
 		t[i] = noDigit
@@ -269,8 +266,8 @@ var hexDigits = func() (t [256]uint8) {
 	return t
 }()
 
-// parseGUID reads the 36-character form of a UUID in any case; lower tells
-// whether it has no capital letter.
+// parseGUID parses the 36-character form of a UUID in any letter case. lower reports whether s has no upper-case
+// letter.
 func parseGUID(s string) (id [16]byte, lower, ok bool) {
 	if len(s) != guidLen || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
 		return id, false, false
@@ -284,7 +281,7 @@ func parseGUID(s string) (id [16]byte, lower, ok bool) {
 	return id, seen&capital == 0, seen&noDigit == 0
 }
 
-// putGUID writes the lower-case form.
+// putGUID writes the 36-character, lower-case form of id to text.
 func putGUID(text []byte, id *[16]byte) {
 	text = text[:guidLen]
 	text[8], text[13], text[18], text[23] = '-', '-', '-', '-'
@@ -293,12 +290,11 @@ func putGUID(text []byte, id *[16]byte) {
 	}
 }
 
-// Ids are compared as those who gave them mean them. This file alone decides
-// what two texts name the same thing; everything that reads an id asks it.
+// The functions below define which spellings name the same id. All code that parses ids uses them.
 
-// PlainID takes off an id what other programs put around and into it: blanks and
-// line ends, braces, marks without width, and letters, digits and hyphens in
-// forms that look like those of ASCII. Letter case stays.
+// PlainID cleans up an id that was copied from another program. It removes surrounding white space, braces and
+// parentheses, drops zero-width characters, and replaces full-width characters and dashes with ASCII. It keeps the
+// letter case.
 func PlainID(s string) string {
 	if isIDText(s) {
 		return s
@@ -312,8 +308,8 @@ func PlainID(s string) string {
 	return s
 }
 
-// SplitIDs parts ids that were written into one text, as in a cell of a spreadsheet
-// or behind one parameter: none has a comma or a semicolon in it.
+// SplitIDs splits the entries of list at commas and semicolons, which ids cannot contain. Several ids often share one
+// spreadsheet cell or one query parameter.
 func SplitIDs(list []string) []string {
 	if !slices.ContainsFunc(list, func(s string) bool { return strings.ContainsAny(s, ",;") }) {
 		return list
@@ -330,13 +326,13 @@ func SplitIDs(list []string) []string {
 }
 
 func plainRune(c rune) rune {
-	const wide, ascii = 0xff01, '!' // where the full-width forms of ASCII begin
+	const wide, ascii = 0xff01, '!' // the first full-width character, and its ASCII equivalent
 	switch {
 	case c < 0x80:
 		return c
 	case unicode.Is(unicode.Cf, c):
 		return -1
-	case unicode.Is(unicode.Pd, c), c == 0x2212: // hyphens, dashes, and the sign for minus
+	case unicode.Is(unicode.Pd, c), c == 0x2212: // hyphens, dashes and the minus sign
 		return '-'
 	case c >= wide && c < wide+('~'-ascii)+1:
 		return c - wide + ascii
@@ -344,8 +340,7 @@ func plainRune(c rune) rune {
 	return c
 }
 
-// anyGUID reads a GUID in every form that is written: in capitals, in braces,
-// without hyphens, as a URN.
+// anyGUID parses a GUID in any of the forms that GUIDText accepts.
 func anyGUID(s string) (id [16]byte, ok bool) {
 	if id, _, ok = parseGUID(s); ok {
 		return id, true
@@ -361,8 +356,8 @@ func anyGUID(s string) (id [16]byte, ok bool) {
 	return id, ok
 }
 
-// GUIDText is a GUID in its usual form, 36 characters in lower case; false for
-// what is none.
+// GUIDText returns a GUID in its canonical form of 36 lower-case characters. It accepts upper case, braces, missing
+// hyphens and the prefix "urn:uuid:". It reports false if s is not a GUID.
 func GUIDText(s string) (string, bool) {
 	id, ok := anyGUID(s)
 	var b [guidLen]byte
@@ -370,22 +365,22 @@ func GUIDText(s string) (string, bool) {
 	return string(b[:]), ok
 }
 
-// MaxUserName is in bytes, as OpenID Connect bounds sub.
+// MaxUserName is the maximum length of a user's name in bytes. It is OpenID Connect's limit for the sub claim.
 const MaxUserName = 255
 
-// NameGUID is the UUID of version 5 of a name (RFC 9562 section 5.5). Users are
-// stored under it, so it must never change.
+// NameGUID returns the version 5 UUID of a name (RFC 9562, section 5.5). Users are stored under it, so it must never
+// change.
 func NameGUID(namespace [16]byte, name string) [16]byte {
 	sum := sha1.Sum(append(namespace[:], name...))
 	sum[6], sum[8] = sum[6]&0x0f|0x50, sum[8]&0x3f|0x80
 	return [16]byte(sum[:16])
 }
 
-// IsNameGUID tells whether NameGUID could have made id.
+// IsNameGUID reports whether id has the form that [NameGUID] returns.
 func IsNameGUID(id [16]byte) bool { return id[6]>>4 == 5 && id[8]>>6 == 2 }
 
-// NamedUser is the work user whose identity provider gives a name instead of a GUID.
-// Letter case counts. Failures are ErrBadID.
+// NamedUser returns the id of a user whose identity provider supplies a name instead of a GUID. Names are
+// case-sensitive. Errors wrap [ErrBadID].
 func NamedUser(t TenantID, name string) (UserID, error) {
 	broken := func(r rune) bool { return unicode.IsControl(r) || r == utf8.RuneError }
 	if strings.TrimSpace(name) == "" || len(name) > MaxUserName || strings.ContainsFunc(name, broken) {
@@ -394,8 +389,8 @@ func NamedUser(t TenantID, name string) (UserID, error) {
 	return UserID{Tenant: t, MRI: OrgMRI(NameGUID(t, name))}, nil
 }
 
-// ParseNamed is ParseTarget that takes a name in place of the MRI too, and returns it.
-// `name:` in front marks a name that would be read as something else.
+// ParseNamed is like [ParseTarget], but also accepts a user's name in place of the MRI, and then returns that name. The
+// prefix "name:" marks a name that would otherwise be parsed as an id.
 func ParseNamed(s string, home TenantID) (u UserID, name string, err error) {
 	if u, err = ParseTarget(s, home); err == nil {
 		return u, "", nil
@@ -410,12 +405,12 @@ func ParseNamed(s string, home TenantID) (u UserID, name string, err error) {
 	if !marked {
 		name = strings.TrimFunc(name, invisible)
 	}
-	if home == (TenantID{}) || !marked && strings.Contains(strings.ToLower(name), orgPrefix) { // a mistyped id
+	if home == (TenantID{}) || !marked && strings.Contains(strings.ToLower(name), orgPrefix) { // probably a mistyped id, not a name
 		return UserID{}, "", err
 	}
 	u, err = NamedUser(home, name)
 	return u, name, err
 }
 
-// invisible reports whether c is white space or has no width, as the byte order mark that begins a saved list.
+// invisible reports whether c is white space or a zero-width character, such as a byte order mark.
 func invisible(c rune) bool { return unicode.IsSpace(c) || unicode.Is(unicode.Cf, c) }

@@ -90,7 +90,7 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-func TestDurationsThatAreNone(t *testing.T) {
+func TestInvalidDurationsGetHelpfulErrors(t *testing.T) {
 	for s, says := range map[string]string{
 		"30": "has no unit: write PT30M", "1:30": "has no unit", "P1M": "write days", "2 years": "write days", "soon": "such as PT1H30M",
 	} {

@@ -153,7 +153,7 @@ func genMutation(t *rapid.T) Mutation {
 	return m
 }
 
-func TestCopiesThatMeetInAnyOrderAreEqual(t *testing.T) {
+func TestReplicasMergedInAnyOrderAreEqual(t *testing.T) {
 	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		base := genRecord(t, "base")
@@ -223,7 +223,7 @@ func TestCommittedElementsRebuildTheRecord(t *testing.T) {
 	})
 }
 
-func TestKindTakesOnlyItsOwn(t *testing.T) {
+func TestKindReturnsOnlyElementsOfThatKind(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var r Record
 		for _, k := range rapid.SliceOf(rapid.StringMatching(`(session|sessio|call)?[ -0a]{0,3}`)).Draw(t, "keys") {

@@ -8,11 +8,10 @@ import (
 	"rollcall/shard"
 )
 
-// Federation says which other tenants a tenant trusts. Its numbers are stored.
+// Federation selects the other tenants that a tenant trusts. Its numeric values are stored and must not change.
 type Federation uint8
 
-// Open trusts everyone, AllowList only those on the list, BlockList everyone
-// else.
+// The federation modes. Open trusts all tenants, AllowList only the listed ones, and BlockList all but the listed ones.
 const (
 	Open Federation = iota
 	AllowList
@@ -21,64 +20,64 @@ const (
 
 var federationNames = []string{"Open", "AllowList", "BlockList"}
 
-// String is the PascalCase name.
+// String returns the name of the constant, such as "AllowList".
 func (f Federation) String() string { return name(federationNames, uint8(f)) }
 
-// ParseFederation reads a name in any case; others are ErrValue.
+// ParseFederation parses the name of a federation mode in any letter case. It returns [ErrValue] for an unknown name.
 func ParseFederation(s string) (Federation, error) {
 	n, err := parse(federationNames, s, "federation")
 	return Federation(n), err
 }
 
-// Bounds of a policy.
+// Limits on the fields of a policy.
 const (
 	MaxFederation = 1000 // tenants on the list
 	MaxOrg        = 64   // bytes
 	MaxHistory    = 7 * day
 )
 
-// DefaultHistory is how long the causes of changes are kept unless a policy says otherwise.
+// DefaultHistory is the default for how long the causes of changes are kept.
 const DefaultHistory = day
 
-// Rate is a token bucket: refilled by PerMinute, holding up to Burst.
+// Rate is a token bucket that gains PerMinute tokens a minute and holds up to Burst.
 type Rate struct{ PerMinute, Burst int }
 
-// Quotas bound what a tenant's users may ask for. A policy can only lower them.
+// Quotas limit the resources that a tenant's users may use.
 type Quotas struct {
-	Endpoints               int // of one user
+	Endpoints               int // per user
 	WatchesPerEndpoint      int
-	Watchers                int // of one user: more are refused
-	CoalesceAt              int // watchers of one user beyond which fan-out is slowed
+	Watchers                int // per user; further watchers are refused
+	CoalesceAt              int // changes of a user with this many watchers are sent less often
 	DevicePublish           Rate
 	UserPublish             Rate
-	TenantPublishPerUser    int // per minute, times the users of the tenant
-	TargetsHour, TargetsDay int // distinct users that one user may ask for
+	TenantPublishPerUser    int // per minute; multiplied by the number of the tenant's users
+	TargetsHour, TargetsDay int // distinct users that one user may read or watch
 }
 
-// DefaultQuotas are also the highest that a policy may set.
+// DefaultQuotas are the quotas of a new tenant. A policy may lower them, but not raise them.
 var DefaultQuotas = Quotas{
 	Endpoints: 20, WatchesPerEndpoint: MaxTargets, Watchers: 100_000, CoalesceAt: 10_000,
 	DevicePublish: Rate{PerMinute: 60, Burst: 5}, UserPublish: Rate{PerMinute: 300, Burst: 20},
 	TenantPublishPerUser: 20, TargetsHour: 5000, TargetsDay: 20_000,
 }
 
-// Policy is what a tenant's administrator decides. List is read by the
-// federation mode and ignored when Open.
+// Policy holds the settings that a tenant's administrator controls. List holds the tenants that Federation allows or
+// blocks, and is ignored if Federation is Open.
 type Policy struct {
 	Tenant         TenantID
 	Version        Version
-	Org            string // name for endpoint addresses, [A-Za-z0-9.-], may be empty
+	Org            string // the name in endpoint URLs, of [A-Za-z0-9.-]; may be empty
 	Federation     Federation
 	List           []TenantID
-	Privacy        bool // people outside the tenant see nothing
+	Privacy        bool // hide all users from viewers outside the tenant
 	Rules          Rules
-	Grace          time.Duration // from the last session's loss to Offline
-	ChangeInterval time.Duration // least time between two announced changes
+	Grace          time.Duration // how long a disconnected device still counts as online
+	ChangeInterval time.Duration // minimum time between two announced changes of a user
 	Quotas         Quotas
-	History        time.Duration // for which the causes of changes are kept; 0: not at all
+	History        time.Duration // how long the causes of changes are kept; 0 keeps none
 }
 
-// DefaultPolicy is open and private to nobody: how a tenant starts.
+// DefaultPolicy returns the policy of a new tenant, with open federation and privacy off.
 func DefaultPolicy(t TenantID) Policy {
 	return Policy{
 		Tenant: t, Federation: Open, Rules: DefaultRules,
@@ -86,8 +85,7 @@ func DefaultPolicy(t TenantID) Policy {
 	}
 }
 
-// Check returns ErrPolicy with the field and its bounds for the first field out
-// of bounds.
+// Check validates p. The error wraps [ErrPolicy] and names the first invalid field and its range.
 func (p *Policy) Check() error {
 	if p.Tenant == (TenantID{}) {
 		return fmt.Errorf("tenant is missing: %w", ErrPolicy)
@@ -166,12 +164,10 @@ func isOrg(s string) bool {
 	return true
 }
 
-// View is how much of a user's presence a viewer gets. The zero value shows
-// nothing.
+// View is the level at which a viewer sees a user's presence. The zero value reveals nothing.
 type View uint8
 
-// Unknown shows PresenceUnknown, Full everything that others may see, Hidden
-// Offline.
+// The views. Unknown shows PresenceUnknown, Full shows the public state, and Hidden shows Offline.
 const (
 	Unknown View = iota
 	Full
@@ -180,15 +176,15 @@ const (
 
 var viewNames = []string{"Unknown", "Full", "Hidden"}
 
-// String is the PascalCase name.
+// String returns the name of the constant, such as "Full".
 func (v View) String() string { return name(viewNames, uint8(v)) }
 
-// Trust is a policy compiled for deciding. It is immutable and may be shared.
+// Trust is the form of a [Policy] that [Decide] uses. It is immutable and safe for concurrent use.
 type Trust struct {
 	tenant     TenantID
 	federation Federation
 	privacy    bool
-	listed     []tenantKey // open addressing, power of two, zero = empty
+	listed     []tenantKey // hash set with open addressing; its length is a power of two, and a zero key is a free slot
 }
 
 type tenantKey struct{ hi, lo uint64 }
@@ -199,7 +195,7 @@ func keyOf(t TenantID) tenantKey {
 
 func (k tenantKey) slot() uint64 { return shard.Mix(k.hi ^ k.lo) }
 
-// Compile copies what Decide needs out of a policy that passed Check.
+// Compile returns the Trust for a policy. The policy must have passed [Policy.Check].
 func Compile(p *Policy) *Trust {
 	t := &Trust{tenant: p.Tenant, federation: p.Federation, privacy: p.Privacy}
 	size := 1
@@ -217,7 +213,8 @@ func Compile(p *Policy) *Trust {
 	return t
 }
 
-// find ends because the table always has an empty slot.
+// find returns the slot that holds k, or the free slot where it belongs. It terminates because the table always has a
+// free slot.
 func (t *Trust) find(k tenantKey) (slot uint64, found bool) {
 	mask := uint64(len(t.listed) - 1)
 	for i := k.slot() & mask; ; i = (i + 1) & mask {
@@ -247,26 +244,25 @@ func (t *Trust) lists(o TenantID) bool {
 	return found
 }
 
-// Decide says what viewer gets of publisher: vt and pt are the trusts of their
-// tenants, blocked tells that publisher has blocked viewer. Between tenants
-// both must trust each other and the publisher's must not be private; where
-// that fails the answer is Unknown whether blocked or not, so that it tells an
-// outsider nothing. A block is of a person: an application reads for many. A
-// missing trust, or one of another tenant, trusts nobody; a user without a tenant
-// sees nobody.
+// Decide returns the view that viewer has of publisher. vt and pt are the trusts of their tenants, and blocked reports
+// whether publisher has blocked viewer.
+//
+// Across tenants, both must trust each other and the publisher's tenant must not be private. Otherwise the result is
+// [Unknown], even for a blocked viewer, so that outsiders learn nothing. Blocks do not apply to applications, which
+// read on behalf of many people. A nil or mismatched Trust trusts nobody, and a viewer without a tenant sees nobody.
 func Decide(viewer, publisher UserID, vt, pt *Trust, blocked bool) View {
 	return DecideAccess(viewer, publisher, vt, pt, blocked).View()
 }
 
-// Access is the rule that decides what a viewer gets.
+// Access identifies the rule that decided a [View].
 type Access uint8
 
-// The rules of Decide.
+// The rules that [DecideAccess] returns.
 const (
 	AccessUnknown          Access = iota // a tenant or its policy is missing
 	AccessPrivacy                        // the publisher's tenant is private
-	AccessFederation                     // it does not trust the viewer's
-	AccessViewerFederation               // the viewer's does not trust it
+	AccessFederation                     // the publisher's tenant does not trust the viewer's
+	AccessViewerFederation               // the viewer's tenant does not trust the publisher's
 	AccessBlock
 	AccessSameTenant
 	AccessFederated
@@ -274,10 +270,10 @@ const (
 
 var accessNames = []string{"unknown", "privacy", "federation", "viewerFederation", "block", "sameTenant", "federated"}
 
-// String is the name used on the wire.
+// String returns the name that is used on the wire.
 func (a Access) String() string { return name(accessNames, uint8(a)) }
 
-// View is what a viewer gets under the rule.
+// View returns the view that the rule grants.
 func (a Access) View() View {
 	switch a {
 	case AccessSameTenant, AccessFederated:
@@ -288,7 +284,7 @@ func (a Access) View() View {
 	return Unknown
 }
 
-// DecideAccess is Decide with the reason.
+// DecideAccess is like [Decide], but returns the rule that applies.
 func DecideAccess(viewer, publisher UserID, vt, pt *Trust, blocked bool) Access {
 	access := AccessSameTenant
 	if viewer.Tenant != publisher.Tenant {

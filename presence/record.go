@@ -9,13 +9,12 @@ import (
 	"time"
 )
 
-// Record is everything known about one user: one element per key. It is a join
-// semilattice: Merge and Join are commutative, associative and idempotent, so
-// copies may meet in any order. The zero value is an empty record. One caller
-// at a time.
+// Record holds all data about one user, as one element per key. [Record.Merge] and [Record.Join] are commutative,
+// associative and idempotent, so replicas can be merged in any order. The zero value is an empty record. A Record is
+// not safe for concurrent use.
 type Record struct{ elements []Element }
 
-// Get returns the element of a key, cleared and expired ones too.
+// Get returns the element with key k, even if it is cleared or expired.
 func (r *Record) Get(k Key) (Element, bool) {
 	i, ok := r.find(k)
 	if !ok {
@@ -24,12 +23,11 @@ func (r *Record) Get(k Key) (Element, bool) {
 	return r.elements[i], true
 }
 
-// Elements returns all elements sorted by key, cleared and expired ones too.
-// The slice is the record's own: read only, and valid until the next change.
+// Elements returns all elements sorted by key, including cleared and expired ones. The caller must not modify the
+// slice, which is valid until the record changes.
 func (r *Record) Elements() []Element { return r.elements }
 
-// Kind returns the part of Elements that is of one kind. It builds no string:
-// Aggregate calls it for every kind it reads.
+// Kind returns the part of [Record.Elements] that has the given kind. It does not allocate.
 func (r *Record) Kind(kind string) []Element {
 	lo, once := r.find(Key(kind))
 	if once {
@@ -40,9 +38,8 @@ func (r *Record) Kind(kind string) []Element {
 	return rest[:sort.Search(len(rest), func(i int) bool { return !under(rest[i].Key, kind) })]
 }
 
-// Merge takes e if it is newer than what the record has under its key: by
-// stamp, and between equal stamps by a fixed order in which cleared, then the
-// longer life, then the greater content wins. It returns true if r changed.
+// Merge stores e if it is newer than the element with the same key, and reports whether r changed. If the stamps are
+// equal, a cleared element wins, then the later expiry, then the greater value.
 func (r *Record) Merge(e Element) bool {
 	i, ok := r.find(e.Key)
 	if !ok {
@@ -56,8 +53,7 @@ func (r *Record) Merge(e Element) bool {
 	return true
 }
 
-// Join merges every element of o, which stays as it is. It returns true if r
-// changed.
+// Join merges every element of o into r, and reports whether r changed. It does not modify o.
 func (r *Record) Join(o *Record) bool {
 	changed := false
 	for _, e := range o.elements {
@@ -68,22 +64,19 @@ func (r *Record) Join(o *Record) bool {
 	return changed
 }
 
-// Clone returns a copy that changes apart from r. Values are shared: they never
-// change.
+// Clone returns a copy that can be changed independently of r. The values are shared, because they are immutable.
 func (r *Record) Clone() Record { return Record{elements: slices.Clone(r.elements)} }
 
-// Compact drops expired and cleared elements once keep has passed since both
-// their end and their last change, and returns their keys. It is safe when keep
-// is longer than any copy can stay out of touch and than any session can last.
-// Registers of fixed keys (preferred, note, calendar, location) are few and
-// always stay: an older copy of them may never expire.
+// Compact removes expired and cleared elements once keep has passed since both their expiry and their last change. It
+// also calls [Record.Forget], and returns the keys of all removed elements.
 //
-// The elements that Forget drops go as well.
+// keep must be longer than a replica can be out of contact, and longer than a session can last. Preferred presence,
+// note, calendar and locations are never removed, because an older copy of them might never expire.
 func (r *Record) Compact(now time.Time, keep time.Duration) (dropped []Key) {
 	return append(r.Drop(func(e Element) bool { return e.Spent(now, keep) }), r.Forget()...)
 }
 
-// Drop removes the elements that gone picks and returns their keys.
+// Drop removes the elements for which gone returns true, and returns their keys.
 func (r *Record) Drop(gone func(Element) bool) (dropped []Key) {
 	r.elements = slices.DeleteFunc(r.elements, func(e Element) bool {
 		if !gone(e) {
@@ -95,12 +88,12 @@ func (r *Record) Drop(gone func(Element) bool) (dropped []Key) {
 	return dropped
 }
 
-// Spent tells whether Compact drops e.
+// Spent reports whether e is old enough for [Record.Compact] to remove it.
 func (e Element) Spent(now time.Time, keep time.Duration) bool {
 	return !e.Live(now) && max(e.Expires, e.Stamp.Version.Millis()) <= now.Add(-keep).UnixMilli() && !fixed(e.Key)
 }
 
-// Newest is the highest version of any element: a restarted clock observes it.
+// Newest returns the highest version of any element. A clock must observe it after a restart.
 func (r *Record) Newest() Version {
 	var v Version
 	for i := range r.elements {
@@ -109,11 +102,9 @@ func (r *Record) Newest() Version {
 	return v
 }
 
-// GraceLeases makes every leased session that would end before until (unix ms)
-// end at until, so that a new owner or a restart turns nobody offline before
-// the clients could renew. Renewals are not stored, so an old expiry says
-// nothing: an owner stores the end of a lease with EndLeases, and what is not
-// ended so may still be alive. Stamps do not change.
+// GraceLeases extends every leased session to at least until (Unix milliseconds). It gives clients time to renew after
+// a restart or a handover, so that nobody is shown offline by mistake. Renewals are not stored, so any session that
+// [Record.EndLeases] has not cleared may still be alive. Stamps do not change.
 func (r *Record) GraceLeases(until int64) {
 	sessions := r.Kind(KindSession)
 	for i := range sessions {
@@ -121,7 +112,7 @@ func (r *Record) GraceLeases(until int64) {
 	}
 }
 
-// GraceLease is GraceLeases for one session.
+// GraceLease is like [Record.GraceLeases] for the session with key k.
 func (r *Record) GraceLease(k Key, until int64) {
 	if i, ok := r.find(k); ok {
 		r.elements[i].grace(until)
@@ -134,8 +125,8 @@ func (e *Element) grace(until int64) {
 	}
 }
 
-// EndLeases clears every leased session whose time has come and returns the
-// elements to commit, stamped with at. The aggregate does not change by it.
+// EndLeases clears every leased session that has expired, and returns the elements to commit with the stamp at. The
+// user's state does not change.
 func (r *Record) EndLeases(at Stamp, now time.Time) (changed []Element) {
 	sessions := r.Kind(KindSession)
 	for i := range sessions {
@@ -153,8 +144,7 @@ func (r *Record) find(k Key) (int, bool) {
 	return i, i < len(r.elements) && r.elements[i].Key == k
 }
 
-// before tells whether k, which is not less than kind, still sorts before every
-// key of kind that has an id.
+// before reports whether k sorts before all keys of the form "kind/id". k must sort after kind itself.
 func before(k Key, kind string) bool {
 	return strings.HasPrefix(string(k), kind) && k[len(kind)] < '/'
 }
@@ -172,12 +162,11 @@ func fixed(k Key) bool {
 	return k == ErasedKey
 }
 
-// Activity at a device is not stored, or there would be a write for every few keys
-// pressed. Only the fade to idle is stored.
+// Input at a device is not stored, because that would cost a write for every few keystrokes. Only the moment at which a
+// session fades to idle is stored.
 
-// EndActivity stamps every leased session that has faded with the time at which it
-// did, and returns the elements to commit. Activity itself is not stored; so a session
-// without such a stamp was in use when it was heard of last.
+// EndActivity sets the stamp of every leased session that has faded to the time at which it faded, and returns the
+// elements to commit. A stored session without such a stamp was therefore still in use when it was last heard from.
 func (r *Record) EndActivity(node uint64, now time.Time, idleAfter time.Duration) (changed []Element) {
 	sessions := r.Kind(KindSession)
 	for i := range sessions {
@@ -194,7 +183,8 @@ func (r *Record) EndActivity(node uint64, now time.Time, idleAfter time.Duration
 	return changed
 }
 
-// Said is when something was said, unix ms: the stamp may be that of its fading.
+// Said returns the time at which e was published, in Unix milliseconds. For a session that [Record.EndActivity] has
+// restamped, it returns the time of the last activity.
 func (e Element) Said(idleAfter time.Duration) int64 {
 	at := e.Stamp.Version.Millis()
 	if s, ok := e.Value.(Session); ok && s.Leased && s.Availability == Available && at == later(s.LastActive, idleAfter) {
@@ -203,7 +193,7 @@ func (e Element) Said(idleAfter time.Duration) int64 {
 	return at
 }
 
-// NextFade is when a leased session fades next; zero: none does.
+// NextFade returns the next time at which a leased session fades to idle, or the zero time if none will.
 func (r *Record) NextFade(now time.Time, idleAfter time.Duration) (next time.Time) {
 	for _, e := range r.Kind(KindSession) {
 		s, ok := e.Value.(Session)
@@ -217,12 +207,12 @@ func (r *Record) NextFade(now time.Time, idleAfter time.Duration) (next time.Tim
 	return next
 }
 
-// GraceActivity lets devices that were in use when they were heard of last fade at until
-// (unix ms) at the earliest: they tell the time of their last activity when they are
-// heard of again. shown is what the user was shown as. Stamps do not change.
+// GraceActivity postpones the fading of sessions that were in use when they were last heard from, up to the time until
+// (Unix milliseconds). This gives their devices time to report their real last activity after a restart or a handover.
+// shown is the state that watchers saw last. Stamps do not change.
 func (r *Record) GraceActivity(shown State, now time.Time, until int64, idleAfter time.Duration) {
 	if shown.idle() {
-		return // also where the time of fading is not stored, as by older nodes
+		return // older nodes do not store the time of fading, so the state has to decide
 	}
 	sessions := r.Kind(KindSession)
 	for i := range sessions {
@@ -237,7 +227,7 @@ func (r *Record) GraceActivity(shown State, now time.Time, until int64, idleAfte
 	}
 }
 
-// idle tells whether s says that nobody is active at any device.
+// idle reports whether s implies that the user is inactive on all devices.
 func (s State) idle() bool {
 	switch s.Availability {
 	case AvailableIdle, BeRightBack, Away:
@@ -248,16 +238,16 @@ func (s State) idle() bool {
 	return false
 }
 
-// fades tells whether a session shows less than it says, for want of activity.
+// fades reports whether the session is Available but has been inactive for idleAfter or longer.
 func (s Session) fades(now time.Time, idleAfter time.Duration) bool {
 	return s.Availability == Available && now.UnixMilli() >= later(s.LastActive, idleAfter)
 }
 
-// known is the last activity of a session that somebody has told.
+// known returns the last activity that was actually reported, ignoring a time assumed by GraceActivity.
 func (s Session) known() int64 { return cmp.Or(s.Known, s.LastActive) }
 
-// LastUsed is the last activity at any device that is known (unix ms), also of sessions
-// that have ended and are not cleared.
+// LastUsed returns the latest reported activity on any device, in Unix milliseconds. It includes sessions that have
+// expired but are not yet cleared.
 func (r *Record) LastUsed() (ms int64) {
 	for _, e := range r.Kind(KindSession) {
 		if s, ok := e.Value.(Session); ok {
@@ -267,9 +257,9 @@ func (r *Record) LastUsed() (ms int64) {
 	return ms
 }
 
-// lastSeen is when others have seen the user last who is offline from now on and was shown
-// as last. For who was offline already it stays as it was: devices may have been there
-// since, hidden by choice, and that must look as if there had been none.
+// lastSeen returns the "last seen" time to show if the user is offline, given the previously shown state. If the user
+// was already shown as offline, the time does not change: devices may have been connected while the user chose to
+// appear offline, and watchers must not learn that.
 func (r *Record) lastSeen(last State) int64 {
 	switch last.Availability {
 	case PresenceUnknown:
@@ -280,16 +270,16 @@ func (r *Record) lastSeen(last State) int64 {
 	return max(last.LastActive, r.LastUsed())
 }
 
-// A user's application sessions and calls are bounded, however many ids are used.
+// Limits that keep a record small, however many ids applications use. Each applies to sessions and to calls separately.
 const (
-	MaxKept  = 30  // sessions of applications, and as many calls
-	MaxEnded = 100 // cleared sessions that a record remembers, and as many calls
+	MaxKept  = 30  // live app sessions or calls
+	MaxEnded = 100 // cleared sessions or calls that are remembered
 )
 
-// Application tells the application with a client id from others.
+// Application returns the hash of a client id, which identifies the application in a [Session] or [Call].
 func Application(id string) uint32 { return crc32.ChecksumIEEE([]byte(id)) }
 
-// applicationOf is the application behind a session or call; false for a device's.
+// applicationOf returns the application that owns an app session or a call. It reports false for other values.
 func applicationOf(v Value) (application uint32, ok bool) {
 	switch v := v.(type) {
 	case Session:
@@ -300,18 +290,17 @@ func applicationOf(v Value) (application uint32, ok bool) {
 	return 0, false
 }
 
-// appElement is what an application keeps for a user.
+// appElement describes an app session or a call, for choosing the ones to evict.
 type appElement struct {
 	key         Key
 	stamp       Stamp
 	application uint32
-	over        bool // its time is, nobody has cleared it
-	turn        int  // 1 is the newest of its application
+	over        bool // expired, but not yet cleared
+	turn        int  // position among its application's elements; 1 is the newest
 }
 
-// Surplus is what has to be cleared so that applications keep no more sessions than
-// MaxKept, and no more calls. Each application has its newest before any has a
-// second one: an application that keeps making new ids replaces its own.
+// Surplus returns the mutations that reduce app sessions and calls to [MaxKept] each. Every application keeps its
+// newest element before any keeps a second one, so an application that keeps inventing ids only evicts its own.
 func (r *Record) Surplus(now time.Time) (clear []Mutation) {
 	for _, kind := range []string{KindSession, KindCall} {
 		elements, n := r.Kind(kind), 0
@@ -353,9 +342,8 @@ func surplus(elements []Element, now time.Time) (clear []Mutation) {
 	return clear
 }
 
-// Forget drops the oldest cleared sessions beyond MaxEnded, and calls, and returns
-// their keys. Copies that hold the same forget the same. Should one that was out of
-// touch bring back what was ended here, it ends with its lease or its time.
+// Forget removes the oldest cleared sessions and calls beyond [MaxEnded] each, and returns their keys. Equal replicas
+// remove the same elements. If a stale replica later restores such a session, it lasts only until its own expiry.
 func (r *Record) Forget() (dropped []Key) {
 	for _, kind := range []string{KindSession, KindCall} {
 		elements, n := r.Kind(kind), 0
@@ -371,7 +359,7 @@ func (r *Record) Forget() (dropped []Key) {
 	return dropped
 }
 
-// forget drops the n oldest cleared elements of a kind.
+// forget removes the n oldest cleared elements of a kind.
 func (r *Record) forget(kind string, n int) []Key {
 	older := func(a, b Element) int { return cmp.Or(a.Stamp.Compare(b.Stamp), cmp.Compare(a.Key, b.Key)) }
 	var cleared []Element
@@ -388,26 +376,26 @@ func (r *Record) forget(kind string, n int) []Key {
 	})
 }
 
-// ErasedKey names the marker whose stamp says when a user's data was erased. It is a cleared
-// block, which nodes of every release keep for good, copy, and show to nobody.
+// ErasedKey is the key of the marker whose stamp records when a user's data was erased. The marker has the form of a
+// cleared block, which nodes of every release keep permanently, replicate, and never show.
 var ErasedKey = BlockKey(UserID{Tenant: reservedTenant, MRI: "8:erased"})
 
-// Erased is when the user's data was erased last; 0: never.
+// Erased returns the version of the user's latest erasure, or 0 if there was none.
 func (r *Record) Erased() Version {
 	e, _ := r.Get(ErasedKey)
 	return e.Stamp.Version
 }
 
-// Erase clears every element and returns those to commit, the marker first. at must be newer
-// than all of the record.
+// Erase clears every element and returns the elements to commit, starting with the erasure marker. The stamp at must be
+// newer than every stamp in the record.
 func (r *Record) Erase(at Stamp) []Element {
 	marker := Element{Key: ErasedKey, Stamp: at}
 	r.Merge(marker)
 	return append([]Element{marker}, r.ClearErased()...)
 }
 
-// ClearErased clears the elements that are older than the marker and returns them: a copy that
-// has missed the erasure may bring some that no other copy knew.
+// ClearErased clears the elements that are older than the erasure marker, and returns them. A replica that missed the
+// erasure may contribute such elements later.
 func (r *Record) ClearErased() (changed []Element) {
 	marker, ok := r.Get(ErasedKey)
 	if !ok {

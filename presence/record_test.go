@@ -135,7 +135,7 @@ func TestGetAndKindOfAnEmptyRecord(t *testing.T) {
 	}
 }
 
-func TestCloneIsApart(t *testing.T) {
+func TestCloneIsIndependent(t *testing.T) {
 	u := newUser(t)
 	u.must(u.client("1", "Busy/Busy", Web))
 	c := u.rec.Clone()

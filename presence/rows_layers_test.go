@@ -220,7 +220,7 @@ var viewerRows = []row{
 	}},
 }
 
-func TestHiddenAndUnknownCarryNothing(t *testing.T) {
+func TestHiddenAndUnknownViewsRevealNothing(t *testing.T) {
 	u := newUser(t)
 	u.must(u.client("1", "Available/Available", Desktop), u.calendar(OutOfOffice), u.works(Manual, LocationOffice),
 		Mutation{Op: Put, Key: NoteKey, Value: Note{Content: "secret"}})

@@ -61,7 +61,7 @@ func TestLastSeenIsHidden(t *testing.T) {
 }
 
 // What is assumed after a restart is no sign of anybody.
-func TestAssumedActivityIsNotSeen(t *testing.T) {
+func TestAssumedActivityIsNotShownAsLastSeen(t *testing.T) {
 	u := newUser(t)
 	m := u.client("1", "Available/Available", Desktop)
 	s := m.Value.(Session)

@@ -91,9 +91,9 @@ func replaced(a, b Key) error {
 	return nil
 }
 
-// TestResolveWhatIsThereTwice: a store may hold both forms, from a release to which
+// TestResolveClearsASecondSpellingOfAnID: a store may hold both forms, from a release to which
 // letters counted.
-func TestResolveWhatIsThereTwice(t *testing.T) {
+func TestResolveClearsASecondSpellingOfAnID(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	lower, upper := AppSessionKey(guid), AppSessionKey(strings.ToUpper(guid))
 	away := Session{Availability: Away, Activity: ActAway, App: true}

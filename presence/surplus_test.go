@@ -94,7 +94,7 @@ func TestARecordStaysSmall(t *testing.T) {
 }
 
 // Copies that have met agree on what is too much, and on what they forget.
-func TestCopiesAgreeOnWhatIsTooMuch(t *testing.T) {
+func TestReplicasAgreeOnTheSurplus(t *testing.T) {
 	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		crowded := func(label string) *Record {

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Availability is the base state. Its numbers are stored and must not change.
+// Availability is the main state of a user, such as Busy. Its numeric values are stored and must not change.
 type Availability uint8
 
-// The availabilities of Microsoft Graph's presence resource, and PresenceUnknown as
-// the zero value: a state that was never set reveals nothing.
+// The availabilities of Microsoft Graph's presence resource. PresenceUnknown is the zero value, so that a state that
+// was never set reveals nothing.
 const (
 	PresenceUnknown Availability = iota
 	Available
@@ -27,20 +27,21 @@ const (
 var availabilityNames = []string{"PresenceUnknown", "Available", "AvailableIdle", "Busy", "BusyIdle",
 	"DoNotDisturb", "BeRightBack", "Away", "Offline"}
 
-// String is the PascalCase name used on the wire.
+// String returns the name that is used on the wire, such as "DoNotDisturb".
 func (a Availability) String() string { return name(availabilityNames, uint8(a)) }
 
-// ParseAvailability reads a name in any case; others are ErrValue.
+// ParseAvailability parses the name of an availability in any letter case. It returns [ErrValue] for an unknown name.
 func ParseAvailability(s string) (Availability, error) {
 	n, err := parse(availabilityNames, s, "availability")
 	return Availability(n), err
 }
 
-// Activity is the detail shown beside an availability. Its numbers are stored
-// and must not change.
+// Activity is the detail that is shown with an availability, such as InACall. Its numeric values are stored and must
+// not change.
 type Activity uint8
 
-// The activities of Microsoft Graph's presence resource.
+// The activities of Microsoft Graph's presence resource. Add a new one at the end, and give it a row in the table
+// below.
 const (
 	ActPresenceUnknown Activity = iota
 	ActAvailable
@@ -234,10 +235,10 @@ func CheckAppSession(a Availability, act Activity) error { return byApp.check(pa
 // CheckPreferred returns [ErrPair] unless a user may choose the pair as preferred presence.
 func CheckPreferred(a Availability, act Activity) error { return byPreference.check(pair{a, act}) }
 
-// Device is the kind of client behind a session. Its numbers are stored.
+// Device is the kind of client that owns a session. Its numeric values are stored and must not change.
 type Device uint8
 
-// The devices; App is a session that an application keeps for a user.
+// The kinds of device. App marks a session that an application keeps for a user.
 const (
 	DeviceUnknown Device = iota
 	Desktop
@@ -248,16 +249,16 @@ const (
 
 var deviceNames = []string{"Unknown", "Desktop", "Web", "Mobile", "App"}
 
-// String is the PascalCase name used on the wire.
+// String returns the name that is used on the wire, such as "Desktop".
 func (d Device) String() string { return name(deviceNames, uint8(d)) }
 
-// ParseDevice reads a name in any case; others are ErrValue.
+// ParseDevice parses the name of a device in any letter case. It returns [ErrValue] for an unknown name.
 func ParseDevice(s string) (Device, error) {
 	n, err := parse(deviceNames, s, "device")
 	return Device(n), err
 }
 
-// LocationType says where somebody works. Its numbers are stored.
+// LocationType is the kind of place where a user works. Its numeric values are stored and must not change.
 type LocationType uint8
 
 // The work location types of Microsoft Graph's userWorkLocation.
@@ -270,16 +271,16 @@ const (
 
 var locationNames = []string{"Unspecified", "Office", "Remote", "TimeOff"}
 
-// String is the PascalCase name.
+// String returns the name that is used on the wire, such as "Office".
 func (l LocationType) String() string { return name(locationNames, uint8(l)) }
 
-// ParseLocationType reads a name in any case; others are ErrValue.
+// ParseLocationType parses the name of a location type in any letter case. It returns [ErrValue] for an unknown name.
 func ParseLocationType(s string) (LocationType, error) {
 	n, err := parse(locationNames, s, "location type")
 	return LocationType(n), err
 }
 
-// Source says which layer the shown work location came from.
+// Source identifies the layer that supplied the work location of a [State].
 type Source uint8
 
 // The sources of Microsoft Graph's userWorkLocation.
@@ -292,13 +293,13 @@ const (
 
 var sourceNames = []string{"None", "Manual", "Scheduled", "Automatic"}
 
-// String is the PascalCase name.
+// String returns the name that is used on the wire, such as "Manual".
 func (s Source) String() string { return name(sourceNames, uint8(s)) }
 
-// EntryKind is what a calendar entry means for presence. Its numbers are stored.
+// EntryKind is the type of a calendar entry. Its numeric values are stored and must not change.
 type EntryKind uint8
 
-// The calendar entries that count; a zero kind is invalid.
+// The kinds of calendar entry that affect presence. The zero EntryKind is invalid.
 const (
 	Meeting EntryKind = iota + 1
 	Focus
@@ -307,10 +308,10 @@ const (
 
 var entryNames = []string{"Invalid", "Meeting", "Focus", "OutOfOffice"}
 
-// String is the PascalCase name.
+// String returns the name that is used on the wire, such as "Meeting".
 func (k EntryKind) String() string { return name(entryNames, uint8(k)) }
 
-// ParseEntryKind reads a name in any case; others are ErrValue.
+// ParseEntryKind parses the name of an entry kind in any letter case. It returns [ErrValue] for an unknown name.
 func ParseEntryKind(s string) (EntryKind, error) {
 	n, err := parse(entryNames, s, "calendar entry")
 	if err == nil && n == 0 {
@@ -328,8 +329,8 @@ func name(names []string, n uint8) string {
 
 var gaps = strings.NewReplacer(" ", "", "-", "", "_", "", "\u00a0", "")
 
-// parse reads a name as it is shown to people, too: "Do not disturb". It compares
-// lengths: EqualFold alone would take non-ASCII look-alikes.
+// parse returns the index of s in names. It ignores letter case and separators, so "Do not disturb" is accepted. It
+// also compares lengths, because EqualFold alone would accept non-ASCII look-alikes.
 func parse(names []string, s, what string) (uint8, error) {
 	if i := slices.Index(names, s); i >= 0 {
 		return uint8(i), nil

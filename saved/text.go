@@ -1,6 +1,5 @@
-// Package saved reads text as programs save it: in UTF-8, with or without a byte
-// order mark, and in UTF-16, which Windows writes. It owns nothing, and never guesses
-// at older encodings.
+// Package saved decodes text files as editors and shells save them: UTF-8 with or without a byte order mark, or the
+// UTF-16 that Windows tools write. It has no state, and does not guess at legacy encodings.
 package saved
 
 import (
@@ -12,14 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-// ErrUTF16 is a text that begins as UTF-16 and does not go on as it.
+// ErrUTF16 is returned for text that starts as UTF-16 but is malformed.
 var ErrUTF16 = errors.New("looks like UTF-16 and is broken: save it as UTF-8")
 
 var mark = []byte("\ufeff")
 
-// Text gives a text in UTF-8, without a mark. Its first character must be one of
-// ASCII, as in all files and requests that are read here: a zero in the first two
-// bytes then tells which UTF-16 it is. Other bytes stay as they are.
+// Text converts b to UTF-8 without a byte order mark. The first character must be ASCII, so that a zero in the first
+// two bytes identifies UTF-16 and its byte order. Input that is not UTF-16 is not validated.
 func Text(b []byte) ([]byte, error) {
 	if rest, ok := bytes.CutPrefix(b, mark); ok {
 		return rest, nil

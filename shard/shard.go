@@ -1,8 +1,6 @@
-// Package shard holds what every part of a node knows of shards: how many there are, sets of
-// them, and the hash that spreads users over them.
+// Package shard defines the number of shards, sets of shards, and the hash functions that spread users over them.
 //
-// All of it is part of the on-disk format and of the protocol between nodes, so that it stays
-// as it is.
+// All of these are part of the on-disk format and of the protocol between nodes, and must not change.
 package shard
 
 import (
@@ -15,9 +13,8 @@ import (
 // Count is the number of shards that all users are divided into.
 const Count = 4096
 
-// Mix is the 64-bit finaliser of MurmurHash3: after it every bit of a hash depends on
-// all others, so that the lowest ones choose a shard evenly. It is part of the on-disk
-// format and of the protocol between nodes.
+// Mix is the 64-bit finaliser of MurmurHash3. Every bit of the result depends on all bits of h, so the low bits select
+// a shard evenly.
 func Mix(h uint64) uint64 {
 	h ^= h >> 33
 	h *= 0xff51afd7ed558ccd
@@ -26,8 +23,8 @@ func Mix(h uint64) uint64 {
 	return h ^ h>>33
 }
 
-// SplitMix is the output step of SplitMix64. Unlike Mix it does not keep 0, so every
-// number counts in a sum of hashes. Nodes compare such sums: it must not change.
+// SplitMix is the output function of SplitMix64. Unlike [Mix], it does not map 0 to 0, so 0 also affects a sum of
+// hashes.
 func SplitMix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -35,17 +32,17 @@ func SplitMix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// Set is a set of shards, empty at first. Shards are below Count: Add
-// and Has panic for others.
+// Set is a set of shard numbers. The zero value is empty. Add, Has and Remove panic if the number is not less than
+// [Count].
 type Set [Count / 64]uint64
 
-// ErrSet is returned for bytes that are no set of shards.
+// ErrSet is returned by [ParseSet] for input of the wrong length.
 var ErrSet = errors.New("shard: not a set of shards")
 
 // setBytes is the length of an encoded set.
 const setBytes = Count / 8
 
-// SetOf is the set of those numbers of a list that are shards.
+// SetOf returns the set of the numbers in list. It ignores those that are not less than [Count].
 func SetOf(list []uint16) (s Set) {
 	for _, n := range list {
 		if n < Count {
@@ -58,7 +55,7 @@ func SetOf(list []uint16) (s Set) {
 // Add puts a shard into the set.
 func (s *Set) Add(shard uint16) { s[shard/64] |= 1 << (shard % 64) }
 
-// Has says whether a shard is in the set.
+// Has reports whether a shard is in the set.
 func (s *Set) Has(shard uint16) bool { return s[shard/64]&(1<<(shard%64)) != 0 }
 
 // Remove takes a shard out of the set.
@@ -71,7 +68,7 @@ func (s *Set) Join(other *Set) {
 	}
 }
 
-// Len is the number of shards in the set.
+// Len returns the number of shards in the set.
 func (s *Set) Len() (n int) {
 	for _, w := range s {
 		n += bits.OnesCount64(w)
@@ -79,7 +76,7 @@ func (s *Set) Len() (n int) {
 	return n
 }
 
-// All yields the shards in rising order.
+// All returns an iterator over the shards in ascending order.
 func (s *Set) All() iter.Seq[uint16] {
 	return func(yield func(uint16) bool) {
 		for i, w := range s {
@@ -92,7 +89,7 @@ func (s *Set) All() iter.Seq[uint16] {
 	}
 }
 
-// Bytes is the set as a bitmap of 512 bytes, little endian.
+// Bytes encodes the set as a little-endian bitmap of 512 bytes.
 func (s *Set) Bytes() []byte {
 	b := make([]byte, 0, setBytes)
 	for _, w := range s {
@@ -101,8 +98,7 @@ func (s *Set) Bytes() []byte {
 	return b
 }
 
-// ParseSet reads what Bytes wrote. It returns ErrSet for anything of another
-// length.
+// ParseSet decodes the result of [Set.Bytes]. It returns [ErrSet] if b has another length.
 func ParseSet(b []byte) (s Set, err error) {
 	if len(b) != setBytes {
 		return s, ErrSet

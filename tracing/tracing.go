@@ -19,10 +19,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Config says where spans go.
+// Config configures the export of spans.
 type Config struct {
-	Exporter sdk.SpanExporter // nil: tracing is off
-	Ratio    float64          // of the traces that begin here, the share that is recorded
+	Exporter sdk.SpanExporter // nil turns tracing off
+	Ratio    float64          // fraction of the traces started on this node that are recorded
 }
 
 // Tracer makes the spans of one node. It is safe for concurrent use.
@@ -32,12 +32,12 @@ type Tracer struct {
 	now      func() time.Time
 }
 
-// New returns nil without an exporter. id and name are the node's.
+// New returns a Tracer for the node with the given id, name and version. It returns nil if c has no exporter.
 func New(c Config, id, name, version string, now func() time.Time) *Tracer {
 	if c.Exporter == nil {
 		return nil
 	}
-	about, _ := resource.New(context.Background(), // on an error it has what could be found
+	about, _ := resource.New(context.Background(), // after an error, the result has the attributes that could be detected
 		resource.WithAttributes(
 			attribute.String("service.name", "rollcall"), attribute.String("service.version", version),
 			attribute.String("service.instance.id", id), attribute.String("rollcall.node", name)),
@@ -50,14 +50,14 @@ func New(c Config, id, name, version string, now func() time.Time) *Tracer {
 // closeTime bounds the export of the last spans.
 const closeTime = 2 * time.Second
 
-// Close exports what is queued.
+// Close exports the queued spans and stops the tracer.
 func (t *Tracer) Close() {
 	if t == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
-	_ = t.provider.Shutdown(ctx) // a collector that is away does not fail a node's end
+	_ = t.provider.Shutdown(ctx) // an unreachable collector must not fail the node's shutdown
 }
 
 const header = "traceparent"
@@ -74,7 +74,7 @@ func (t *Tracer) WithParent(ctx context.Context, parent string) context.Context 
 	return withParent(ctx, parent)
 }
 
-// Begin starts a request's span, in the caller's trace or in a new one. It is nil when that is not sampled.
+// Begin starts a request's span, in the caller's trace or in a new one. It returns nil if the trace is not sampled.
 func (t *Tracer) Begin(ctx context.Context, name string, at time.Time) *Span {
 	if t == nil {
 		return nil
@@ -82,7 +82,7 @@ func (t *Tracer) Begin(ctx context.Context, name string, at time.Time) *Span {
 	return t.start(ctx, name, at, trace.SpanKindServer)
 }
 
-// Child starts a span below a parent. It is nil without a parent.
+// Child starts a span below the given traceparent. It returns nil if parent is empty.
 func (t *Tracer) Child(parent, name string, at time.Time) *Span {
 	if t == nil || parent == "" {
 		return nil
@@ -100,14 +100,14 @@ func (t *Tracer) start(ctx context.Context, name string, at time.Time, kind trac
 	return &Span{span: span, id: carrier[header], now: t.now}
 }
 
-// Span is one step. It is safe for concurrent use; one that is never ended is never exported.
+// Span is one timed step of a request. It is safe for concurrent use. A span is exported only after it has ended.
 type Span struct {
 	span trace.Span
 	id   string
 	now  func() time.Time
 }
 
-// ID is the traceparent for the span's children, empty of a nil Span.
+// ID returns the traceparent for child spans, or "" if s is nil.
 func (s *Span) ID() string {
 	if s == nil {
 		return ""
@@ -129,14 +129,14 @@ func (s *Span) SetInt(key string, value int) {
 	}
 }
 
-// End ends the span; only the first call counts.
+// End ends the span. Later calls do nothing.
 func (s *Span) End() {
 	if s != nil && s.span.IsRecording() {
 		s.span.End(trace.WithTimestamp(s.now()))
 	}
 }
 
-// Fail ends the span with an error's code. The error's text stays out: it may quote a user.
+// Fail ends the span with an error code. It takes no error text, because that may contain user data.
 func (s *Span) Fail(code string) {
 	if s != nil {
 		s.span.SetStatus(codes.Error, code)

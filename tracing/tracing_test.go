@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const caller = "00-000000000000000000000000000000a1-00000000000000b1-"
 
-func TestOffAllocatesNothing(t *testing.T) {
+func TestDisabledTracingAllocatesNothing(t *testing.T) {
 	off := New(Config{}, "n1", "first", "test", nil) // nor does it read a clock
 	defer off.Close()
 	if n := testing.AllocsPerRun(100, func() {
@@ -31,7 +31,7 @@ func TestOffAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestTheCallerDecidesElseTheRatio(t *testing.T) {
+func TestSamplingFollowsTheParentOrElseTheRatio(t *testing.T) {
 	for _, tt := range []struct {
 		parent string
 		ratio  float64
@@ -64,7 +64,7 @@ func (c stuck) Shutdown(context.Context) error {
 	return nil
 }
 
-func TestAStuckCollectorHoldsNobodyUp(t *testing.T) {
+func TestStuckCollectorDoesNotBlockSpans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const spans = 4000
 		collector := make(stuck)

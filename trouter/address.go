@@ -9,26 +9,25 @@ import (
 // ErrAddress is returned by ParseURL and Address.Validate.
 var ErrAddress = errors.New("trouter: not an endpoint address")
 
-// maxURL is the longest URL looked at, in bytes.
+// maxURL is the maximum length of a URL that ParseURL accepts, in bytes.
 const maxURL = 2 << 10
 
-// Address names an endpoint: where it is connected and for whom. It is a name,
-// not a permission; who may use it is decided by the caller.
+// Address identifies an endpoint and the node that it is connected to. Knowing an address grants no permission; the
+// caller must authorize its use.
 type Address struct {
 	Org      string // 1 to 64 bytes of [A-Za-z0-9._-], not "." or ".."
 	Tenant   string // UUID, lower case
-	Node     string // as Org
+	Node     string // same format as Org
 	Endpoint string // 32 lower-case hex digits, 128 random bits
 }
 
-// URL is where the endpoint's messages are posted:
-// base/trouter/org/tenant/node/endpoint/ . The address must be valid.
+// URL returns the endpoint's URL, base/trouter/org/tenant/node/endpoint/. The address must be valid.
 func (a Address) URL(base string) string {
 	return strings.TrimRight(base, "/") + "/trouter/" +
 		a.Org + "/" + a.Tenant + "/" + a.Node + "/" + a.Endpoint + "/"
 }
 
-// Validate returns ErrAddress and the part that is wrong.
+// Validate returns an error that wraps [ErrAddress] and names the invalid part, or nil if a is valid.
 func (a Address) Validate() error {
 	switch {
 	case !isName(a.Org):
@@ -43,11 +42,9 @@ func (a Address) Validate() error {
 	return nil
 }
 
-// ParseURL takes an endpoint URL that a client sends back. Clients append the
-// name of a service, and some double the slash before it; both are accepted and
-// dropped, as is upper case in the tenant. Everything else that URL would not
-// have written is ErrAddress: another base, a query, a fragment, an escape in a
-// part, a malformed escape in the service, more than 2 KiB.
+// ParseURL parses an endpoint URL that a client has sent back. It accepts an appended service name, doubled slashes and
+// an upper-case tenant. It returns [ErrAddress] for any other deviation from [Address.URL], such as another base, a
+// query, a fragment, a malformed escape or more than 2 KiB.
 func ParseURL(s, base string) (Address, error) {
 	if len(s) > maxURL {
 		return Address{}, fmt.Errorf("%w: longer than %d bytes", ErrAddress, maxURL)
@@ -120,8 +117,8 @@ func isUUID(s string) bool {
 		isHex(s[19:23], 4) && isHex(s[24:], 12)
 }
 
-// isService accepts a path segment, or none: word characters and well-formed
-// escapes of anything but a control byte or a separator.
+// isService reports whether s is a valid service name, which may be empty. It may contain word characters, and escapes
+// of any byte except control characters and slashes.
 func isService(s string) bool {
 	if s == "." || s == ".." {
 		return false
@@ -143,7 +140,7 @@ func isService(s string) bool {
 	return true
 }
 
-// unhex is the value of a hex digit, 255 for anything else.
+// unhex returns the value of a hex digit, or 255 if c is not one.
 func unhex(c byte) byte {
 	switch {
 	case '0' <= c && c <= '9':

@@ -100,7 +100,7 @@ func TestParseRefusesEverythingElse(t *testing.T) {
 	}
 }
 
-func TestLongestURLIsTaken(t *testing.T) {
+func TestLongestURLIsAccepted(t *testing.T) {
 	url := base + path + "/"
 	url += strings.Repeat("a", 2048-len(url))
 	if _, err := trouter.ParseURL(url, base); err != nil {

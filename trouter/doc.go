@@ -1,13 +1,11 @@
-// Package trouter decides what an endpoint is sent, when it is sent again and
-// when it is lost. It is the delivery half of presence without sockets.
+// Package trouter implements reliable delivery to one endpoint, without the socket: batching, acknowledgements,
+// resends and the detection of a lost endpoint.
 //
-// It owns the address of an endpoint (Address), the list of what the endpoint
-// has not acknowledged (Queue), the waiting times between sends (Backoff) and
-// the receiving side of the same rules (Receiver).
+// An [Address] names an endpoint. A [Queue] holds the items that the endpoint has not acknowledged, and a [Receiver]
+// is its counterpart in the client.
 //
-// It never reads a clock, starts a goroutine, takes a lock or does I/O: the
-// caller hands in the time and carries out what is returned. One Queue or
-// Receiver belongs to one goroutine (an actor) at a time.
+// The package reads no clock, starts no goroutine, takes no lock and does no I/O. The caller passes the time and acts
+// on the results. A Queue or Receiver is not safe for concurrent use.
 //
 //	Put ---> pending: newest item per publisher, order of first arrival
 //	            |
@@ -20,15 +18,13 @@
 //	            v                                         |
 //	         Ack(8) drops 7 and 8 <-----------------------+
 //
-// Ordering: versions of one publisher are handed out rising, provided they are
-// put rising; there is no order between publishers. A batch, once made, keeps
-// its number and its content until it is acknowledged.
+// Ordering: if a publisher's versions are put in increasing order, they are sent in that order. Different publishers
+// are not ordered. A batch keeps its number and content until it is acknowledged.
 //
-// Delivery: every item put is delivered at least once, or replaced by a newer
-// one of its publisher, or the queue says NeedsResync and the owner sends
-// the present state again. Items are state, not history: a version between two
-// delivered ones may be skipped. Nothing here is durable.
+// Delivery: every item is delivered at least once or replaced by a newer item of its publisher, so intermediate
+// versions may be skipped. If the queue has to drop items, [Queue.NeedsResync] reports true and the caller sends the
+// current states again. Nothing is durable.
 //
-// Times should carry a monotonic reading (as those of time.Now do); then a
-// jump of the wall clock neither delays a re-send nor ends an endpoint.
+// Times should have a monotonic reading, as those of time.Now do. A jump of the wall clock then neither delays a
+// resend nor ends an endpoint.
 package trouter

@@ -11,74 +11,72 @@ import (
 	"rollcall/limit"
 )
 
-// ErrAck is returned for an acknowledgement of a batch that was never sent. The
-// client is broken or speaks of another session; its socket should be closed.
+// ErrAck is returned for an acknowledgement of a batch that was never sent. The client is faulty or refers to another
+// session, and its socket should be closed.
 var ErrAck = errors.New("trouter: acknowledgement of a batch that was never sent")
 
-// Item is the state of one publisher, as it is going to be sent.
+// Item is one publisher's state, queued for delivery.
 type Item[V any] struct {
-	Publisher uint32 // the owner's number for the publisher, the key of coalescing
-	at        uint32 // arrival, in ticks after Queue.base; fills what would be padding
+	Publisher uint32 // number that the caller assigned to the publisher; items with the same number are coalesced
+	at        uint32 // arrival time in ticks since Queue.base; placed here to use the padding
 	Version   uint64
-	Size      int // encoded bytes; below 1 counts as 1
-	Value     V   // what is rendered; shared, never changed
+	Size      int // encoded size in bytes; values below 1 are treated as 1
+	Value     V   // the payload; it is shared and must not be modified
 }
 
-// Batch is a set of items under one number. Items is shared with the queue and
-// must not be written to.
+// Batch is a group of items that is sent and acknowledged under one sequence number. Items is shared with the queue and
+// must not be modified.
 type Batch[V any] struct {
-	Seq   uint64 // rises by one from batch to batch of a session, from 1
+	Seq   uint64 // 1 for the first batch of a session, then increasing by one
 	Items []Item[V]
-	Sent  int // times handed out, this one included
+	Sent  int // number of times the batch was sent, including this time
 
-	sentAt   time.Duration // last hand-out, after Queue.base
-	since    time.Duration // arrival of its oldest item
-	progress time.Duration // of the oldest batch: since when no acknowledgement came
+	sentAt   time.Duration // time of the last send, relative to Queue.base
+	since    time.Duration // arrival time of the oldest item
+	progress time.Duration // time since which no acknowledgement has arrived; used only in the oldest batch
 	bytes    int32
-	tries    uint8 // step of Backoff: sends on the present socket, and those skipped
+	tries    uint8 // argument for Backoff: sends on the current socket, plus Limits.skipped
 }
 
-// Outcome says what Put did.
+// Outcome is the result of [Queue.Put].
 type Outcome uint8
 
 // The outcomes of Put.
 const (
-	Queued   Outcome = iota // first pending item of its publisher
-	Replaced                // took the place, and the turn, of an older pending item
-	Stale                   // not newer than the pending item: nothing changed
-	Overflow                // no room, or a resync is awaited: nothing is pending any more
+	Queued   Outcome = iota // the publisher had no pending item
+	Replaced                // the item replaced an older pending item and kept its position
+	Stale                   // the item is not newer than the pending one and was ignored
+	Overflow                // the queue is full or awaits a resync; all pending items were dropped
 )
 
-// Loss says what Expire found.
+// Loss is the result of [Queue.Expire].
 type Loss uint8
 
-// The findings of Expire.
+// The results of Expire.
 const (
 	None    Loss = iota
-	Stalled      // batches go out but nothing is acknowledged: close the socket and Detach
-	Resync       // an item was older than the TTL: all was dropped, NeedsResync is set
+	Stalled      // no acknowledgement for Limits.Stall; the caller should close the socket and call Detach
+	Resync       // an item exceeded Limits.TTL; all items were dropped, and NeedsResync is set
 )
 
-// Queue is what one endpoint has not acknowledged. The zero value is an empty
-// queue with a socket. At most one item per publisher is pending, and all items
-// together stay within Limits.QueueBytes. An empty queue refers to no memory
-// but its own.
+// Queue holds the items that one endpoint has not acknowledged. The zero value is an empty queue with an attached
+// socket. At most one item per publisher is pending, and the total size stays within Limits.QueueBytes. An empty queue
+// holds no allocated memory.
 type Queue[V any] struct {
-	base     time.Time  // times below count from here; zero when empty
-	pending  []Item[V]  // oldest first arrival first
-	flight   []Batch[V] // oldest first, at most Window
-	index    *index     // of pending, or nil
+	base     time.Time  // origin of the relative times in items and batches; zero while the queue is empty
+	pending  []Item[V]  // not yet sent, in order of arrival
+	flight   []Batch[V] // sent and not acknowledged, oldest first; at most Limits.Window
+	index    *index     // speeds up searches in a long pending list; may be nil
 	seq      uint64
-	bytes    int32 // pending and in flight
-	lastLen  uint8 // items of the last batch: a first guess for the next
-	lastAck  uint8 // batches of the last acknowledgement, likewise
+	bytes    int32 // size of all pending and in-flight items
+	lastLen  uint8 // length of the last batch, used to preallocate pending
+	lastAck  uint8 // number of batches in the last acknowledgement, used to preallocate flight
 	detached bool
 	resync   bool
 }
 
-// Put adds an item. It leaves in-flight batches alone: a newer version of an
-// item in flight waits for the next batch. Overflow drops what is pending (not
-// what is in flight), sets NeedsResync and refuses all items until Resynced.
+// Put adds an item, or replaces the publisher's pending item. It never changes batches in flight. On [Overflow] it
+// drops all pending items, and the queue refuses new ones until [Queue.Resynced] is called.
 func (q *Queue[V]) Put(it Item[V], now time.Time, lim *Limits) Outcome {
 	if q.resync {
 		return Overflow
@@ -117,8 +115,8 @@ func (q *Queue[V]) replace(at int, it Item[V], lim *Limits) Outcome {
 	return Replaced
 }
 
-// Next makes a batch of the oldest pending items, if there are any, the window
-// is open and there is a socket. Its first send is on the caller.
+// Next returns a new batch of the oldest pending items, which the caller must send. It reports false if nothing is
+// pending, the window is full or the socket is detached.
 func (q *Queue[V]) Next(now time.Time, lim *Limits) (Batch[V], bool) {
 	if len(q.pending) == 0 || len(q.flight) >= lim.Window || q.detached {
 		return Batch[V]{}, false
@@ -131,8 +129,7 @@ func (q *Queue[V]) Next(now time.Time, lim *Limits) (Batch[V], bool) {
 		sentAt: t, since: sinceTicks(q.pending[0].at), progress: t,
 		bytes: int32(bytes), tries: 1 + lim.skipped,
 	}
-	// The rest moves to memory of its own: an acknowledged batch must not stay
-	// alive because of items that came after it.
+	// Copy the remaining items, so that they do not keep the batch's memory alive after it is acknowledged.
 	q.pending = append([]Item[V](nil), q.pending[n:]...)
 	q.index = nil
 	q.lastLen = uint8(min(n, maxFirstCap))
@@ -143,10 +140,10 @@ func (q *Queue[V]) Next(now time.Time, lim *Limits) (Batch[V], bool) {
 	return b, true
 }
 
-// maxFirstCap bounds the room reserved in advance for pending items.
+// maxFirstCap is the largest capacity that is preallocated for pending items.
 const maxFirstCap = 32
 
-// cut is the number of pending items, and their bytes, that form the next batch.
+// cut returns the number and total size of the pending items that form the next batch.
 func (q *Queue[V]) cut(lim *Limits) (n, bytes int) {
 	page := limit.Page{Room: lim.BatchBytes}
 	for n < len(q.pending) && n < lim.BatchItems && page.Take(q.pending[n].Size) {
@@ -155,9 +152,8 @@ func (q *Queue[V]) cut(lim *Limits) (n, bytes int) {
 	return n, page.Used
 }
 
-// Ack takes a cumulative acknowledgement: every batch up to seq has arrived. It
-// returns the batches this one settles, oldest first; a repeated or older
-// acknowledgement settles none. ErrAck leaves the queue as it was.
+// Ack handles the acknowledgement of all batches up to seq. It returns the newly acknowledged batches, oldest first. If
+// seq was never sent, it returns [ErrAck] and leaves the queue unchanged.
 func (q *Queue[V]) Ack(seq uint64, now time.Time) ([]Batch[V], error) {
 	if seq > q.seq {
 		return nil, fmt.Errorf("%w: %d, last sent %d", ErrAck, seq, q.seq)
@@ -180,8 +176,7 @@ func (q *Queue[V]) Ack(seq uint64, now time.Time) ([]Batch[V], error) {
 	return acked, nil
 }
 
-// Drop removes the pending item of a publisher that is watched no longer. An
-// item in flight still arrives.
+// Drop removes the pending item of a publisher that is no longer watched. Items in flight are still delivered.
 func (q *Queue[V]) Drop(publisher uint32) {
 	i := q.scan(publisher)
 	if i < 0 {
@@ -196,33 +191,31 @@ func (q *Queue[V]) Drop(publisher uint32) {
 	q.rest()
 }
 
-// Fits reports whether an item of a publisher that is not pending would be
-// queued. An owner that sends a snapshot larger than Limits.QueueBytes puts
-// while it fits and goes on after the next Ack.
+// Fits reports whether a new item of the given size can be queued. To send a snapshot larger than Limits.QueueBytes,
+// put items while they fit and continue after the next Ack.
 func (q *Queue[V]) Fits(size int, lim *Limits) bool {
 	return !q.resync && max(size, 1) <= lim.QueueBytes-int(q.bytes) && len(q.pending) < maxPending
 }
 
-// NeedsResync reports that items were dropped and none is taken until Resynced.
+// NeedsResync reports whether items were dropped. The queue then refuses new items until [Queue.Resynced] is called.
 func (q *Queue[V]) NeedsResync() bool { return q.resync }
 
-// Resynced opens the queue again. The owner calls it when it is about to put the
-// present state of every publisher the endpoint watches.
+// Resynced makes the queue accept items again. The caller must then put the current state of every watched publisher.
 func (q *Queue[V]) Resynced() { q.resync = false }
 
-// Len is the number of pending items; those in flight are not among them.
+// Len returns the number of pending items, not counting those in flight.
 func (q *Queue[V]) Len() int { return len(q.pending) }
 
-// Bytes is the encoded size of all pending and in-flight items.
+// Bytes returns the encoded size of all pending and in-flight items.
 func (q *Queue[V]) Bytes() int { return int(q.bytes) }
 
-// InFlight is the number of batches sent and not acknowledged.
+// InFlight returns the number of batches that were sent and not acknowledged.
 func (q *Queue[V]) InFlight() int { return len(q.flight) }
 
-// LastSeq is the number of the newest batch made, 0 before the first.
+// LastSeq returns the sequence number of the newest batch, or 0 if there was none.
 func (q *Queue[V]) LastSeq() uint64 { return q.seq }
 
-// Shed drops what is pending, as an overflow does: the endpoint needs a resync.
+// Shed drops all pending items and sets NeedsResync, as an overflow does.
 func (q *Queue[V]) Shed() { q.overflow() }
 
 func (q *Queue[V]) overflow() Outcome {
@@ -235,7 +228,7 @@ func (q *Queue[V]) overflow() Outcome {
 	return Overflow
 }
 
-// rest lets go of all memory when nothing is left to deliver.
+// rest releases the memory of the lists that are empty.
 func (q *Queue[V]) rest() {
 	if len(q.pending) == 0 {
 		q.pending, q.index = nil, nil
@@ -248,8 +241,8 @@ func (q *Queue[V]) rest() {
 	}
 }
 
-// Due returns, oldest first, the batches whose re-send time has come and counts
-// them as sent. They carry their old number and content.
+// Due returns the batches that must be resent now, oldest first, and marks them as sent. They keep their number and
+// content.
 func (q *Queue[V]) Due(now time.Time) []Batch[V] {
 	if len(q.flight) == 0 || q.detached {
 		return nil
@@ -267,13 +260,12 @@ func (q *Queue[V]) Due(now time.Time) []Batch[V] {
 	return due
 }
 
-// Detach says that the socket is gone: there are no new batches, no re-sends and
-// no stall until Replay. Items are still taken and still age.
+// Detach records that the socket is closed. Until [Queue.Replay], the queue makes no batches, resends nothing and does
+// not stall. It still accepts items, and they still age.
 func (q *Queue[V]) Detach() { q.detached = true }
 
-// Replay says that a socket is there and returns what must go over it first:
-// all batches in flight, oldest first. Waiting times start anew, as on a first
-// send.
+// Replay records that a new socket is attached. It returns all batches in flight, oldest first, which the caller must
+// send before any others. Their back-off restarts.
 func (q *Queue[V]) Replay(now time.Time) []Batch[V] {
 	q.detached = false
 	if len(q.flight) == 0 {
@@ -288,8 +280,8 @@ func (q *Queue[V]) Replay(now time.Time) []Batch[V] {
 	return append([]Batch[V](nil), q.flight...)
 }
 
-// Deadline is the next moment at which Due or Expire has something to say; false
-// when there is none. It may change with every other call.
+// Deadline returns the next time at which Due or Expire should be called, or false if the queue is empty. Any other
+// method may change the deadline.
 func (q *Queue[V]) Deadline(lim *Limits) (time.Time, bool) {
 	oldest, ok := q.oldest()
 	if !ok {
@@ -301,18 +293,18 @@ func (q *Queue[V]) Deadline(lim *Limits) (time.Time, bool) {
 		for i := range q.flight {
 			at = min(at, q.flight[i].resendAt())
 			if q.flight[i].Sent == 1 {
-				break // so are those behind it, which were sent later
+				break // the following batches were first sent later, so they are due later
 			}
 		}
 	}
 	return q.base.Add(at), true
 }
 
-// Expire looks for an endpoint that is lost. Ages are measured to about 0.07 s
-// and never come out too high. Stalled is repeated until the owner acts on it;
-// Resync is said once, when the items are dropped. The numbers of dropped
-// batches are not used again, so the client must not wait for them: it is told
-// LastSeq, or begins a new session with a new Queue (Receiver.Reset).
+// Expire checks whether the endpoint has stalled or an item has exceeded the TTL. Ages are accurate to 0.07 s and never
+// overestimated. [Stalled] is returned until the caller acts on it; [Resync] is returned once.
+//
+// The numbers of dropped batches are not reused, so the client must not wait for them. Either send it LastSeq or start
+// a new session (see [Receiver.Reset]).
 func (q *Queue[V]) Expire(now time.Time, lim *Limits) Loss {
 	oldest, ok := q.oldest()
 	if !ok {
@@ -331,8 +323,8 @@ func (q *Queue[V]) Expire(now time.Time, lim *Limits) Loss {
 	return None
 }
 
-// oldest is the arrival of the oldest undelivered item. Items in flight were
-// taken from the front of the pending list, so its oldest batch comes first.
+// oldest returns the arrival time of the oldest undelivered item. Batches are cut from the front of the pending list,
+// so the first batch is the oldest.
 func (q *Queue[V]) oldest() (time.Duration, bool) {
 	if len(q.flight) > 0 {
 		return q.flight[0].since, true
@@ -353,8 +345,8 @@ func (b *Batch[V]) sentAgain(t time.Duration) {
 	}
 }
 
-// elapsed is the time since the queue was last empty. Counting from there keeps
-// the monotonic reading of now, in eight bytes per stamp.
+// elapsed returns the time since the queue was last empty. Relative times take only eight bytes and still use the
+// monotonic clock.
 func (q *Queue[V]) elapsed(now time.Time) time.Duration {
 	if q.base.IsZero() {
 		q.base = now
@@ -362,7 +354,7 @@ func (q *Queue[V]) elapsed(now time.Time) time.Duration {
 	return max(now.Sub(q.base), 0)
 }
 
-// A tick of an item's age is 2^26 ns (67 ms): 32 bits of them last nine years.
+// Arrival times of items are stored in ticks of 2^26 ns (67 ms), so that 32 bits cover nine years.
 const tickBits = 26
 
 func ticks(d time.Duration) uint32 {
@@ -371,14 +363,14 @@ func ticks(d time.Duration) uint32 {
 
 func sinceTicks(n uint32) time.Duration { return time.Duration(n) << tickBits }
 
-// Held is an item that is not acknowledged.
+// Held describes an item that has not been acknowledged.
 type Held[V any] struct {
 	Item[V]
-	Since time.Time // its arrival, or that of its batch's oldest item; up to 0.07 s late
-	Sent  int       // how often; 0: it is pending
+	Since time.Time // arrival of the item, or of the oldest item in its batch; up to 0.07 s too late
+	Sent  int       // number of times it was sent; 0 while it is pending
 }
 
-// All yields what the queue holds, oldest first.
+// All returns an iterator over the in-flight and pending items, oldest first.
 func (q *Queue[V]) All() iter.Seq[Held[V]] {
 	return func(yield func(Held[V]) bool) {
 		for _, b := range q.flight {
@@ -396,16 +388,14 @@ func (q *Queue[V]) All() iter.Seq[Held[V]] {
 	}
 }
 
-// linearMax is the length up to which a pending list is searched item by item;
-// above it an index is cheaper (see BenchmarkPut).
+// linearMax is the longest pending list that is searched linearly. Above it an index is faster (see BenchmarkPut).
 const linearMax = 32
 
-// maxPending keeps positions within an index slot.
+// maxPending limits the pending list so that every position fits into a uint16 slot of the index.
 const maxPending = 1<<16 - 2
 
-// index finds a publisher in a long pending list: an open-addressing table of
-// positions plus one, at most half full. It is thrown away whenever positions
-// shift and built again by the next search.
+// index maps publishers to positions in a long pending list. It is an open-addressing table of position+1, at most half
+// full. It is discarded whenever positions shift, and rebuilt by the next search.
 type index struct {
 	slots []uint16
 }
@@ -422,7 +412,7 @@ func buildIndex(n int, publisher func(int) uint32) *index {
 	return x
 }
 
-// add notes a new last item and returns the index to use from now on.
+// add records that publisher p was appended at pos. It returns x, or a larger index that replaces x.
 func (x *index) add(pos int, p uint32, publisher func(int) uint32) *index {
 	if 2*(pos+1) > len(x.slots) {
 		return buildIndex(pos+1, publisher)
@@ -441,13 +431,13 @@ func (x *index) place(pos int, p uint32) {
 	}
 }
 
-// spread mixes publisher numbers, which often are neighbours or multiples.
+// spread hashes a publisher number, since these are often consecutive or multiples of each other.
 func spread(p uint32) uint32 {
 	p = (p ^ p>>16) * 0x7feb352d
 	return p ^ p>>15
 }
 
-// find is the position of a publisher's pending item, or -1.
+// find returns the position of a publisher's pending item, or -1 if it has none.
 func (q *Queue[V]) find(publisher uint32) int {
 	if len(q.pending) <= linearMax {
 		return q.scan(publisher)
@@ -483,21 +473,20 @@ var ErrLimits = errors.New("trouter: limits out of range")
 // unless its client acknowledges lazily. Receivers rely on it.
 const MaxWindow = 4
 
-// Limits bound what one endpoint may cost. They are shared by all queues of a
-// node and handed to each call, so that a queue does not store them; they may
-// be exchanged between two calls.
+// Limits bound the resources of one endpoint. All queues of a node share one Limits, which is passed to each call to
+// keep queues small. The limits may change between calls.
 type Limits struct {
-	Window     int           // batches in flight, 1 to MaxWindow
-	BatchItems int           // items that close a batch
-	BatchBytes int           // encoded bytes that close a batch; a single larger item travels alone
-	QueueBytes int           // encoded bytes of all pending and in-flight items together
+	Window     int           // maximum number of batches in flight, 1 to MaxWindow
+	BatchItems int           // maximum number of items in a batch
+	BatchBytes int           // maximum encoded size of a batch; a larger item is sent alone
+	QueueBytes int           // maximum encoded size of all pending and in-flight items
 	TTL        time.Duration // age at which an undelivered item makes the endpoint need a resync
-	Stall      time.Duration // time without a new acknowledgement after which a socket is given up
+	Stall      time.Duration // time without a new acknowledgement after which the socket is closed
 
-	skipped uint8 // steps of Backoff
+	skipped uint8 // number of Backoff steps to skip before the first resend
 }
 
-// DefaultLimits are used where the operator says nothing else.
+// DefaultLimits are the limits that apply unless the operator sets others.
 var DefaultLimits = Limits{
 	Window:     4,
 	BatchItems: 100,
@@ -507,8 +496,7 @@ var DefaultLimits = Limits{
 	Stall:      90 * time.Second,
 }
 
-// Validate returns ErrLimits, with the field and its range, for limits under
-// which a queue could not work.
+// Validate returns an error that wraps [ErrLimits] and names the first field that is out of range, or nil.
 func (l *Limits) Validate() error {
 	for _, f := range []struct {
 		name           string
@@ -528,8 +516,8 @@ func (l *Limits) Validate() error {
 	return nil
 }
 
-// Backoff is the wait after the n-th send of a batch: 1, 2, 4, 8, 16 s and
-// then 30 s for ever. n below 1 counts as 1.
+// Backoff returns the delay after the nth send of a batch: 1, 2, 4, 8 and 16 s, then always 30 s. An n below 1 is
+// treated as 1.
 func Backoff(n int) time.Duration {
 	if n > 5 {
 		return 30 * time.Second
@@ -537,18 +525,20 @@ func Backoff(n int) time.Duration {
 	return time.Second << (max(n, 1) - 1)
 }
 
-// A socket loses no batch while it lasts, and reading an acknowledgement costs a node more than writing a batch.
-// So a client may agree with its node to acknowledge lazily: only before the queue would have to wait for it.
+// Settings for lazy acknowledgements. An open socket loses no batches, and reading an acknowledgement costs a node more
+// than writing a batch. A client may therefore agree with its node to acknowledge only when the queue would otherwise
+// stall.
 const (
-	// LazyWindow is the number of batches in flight to such a client.
+	// LazyWindow is the maximum number of batches in flight to a lazy client.
 	LazyWindow = 32
-	// LazyAckDelay takes the place of AckDelay. The first re-send comes after 8 s.
+	// LazyAckDelay replaces [AckDelay] for a lazy client. The node first resends after 8 s.
 	LazyAckDelay = 5 * time.Second
-	// LazyAckBytes of batches are acknowledged at once, since they take room in the queue.
+	// LazyAckBytes is the size of unacknowledged batches at which a lazy client acknowledges at once, to free the
+	// node's queue.
 	LazyAckBytes = 4 << 10
 )
 
-// Lazy are the same limits for a client that acknowledges lazily.
+// Lazy returns a copy of l for a client that acknowledges lazily.
 func (l *Limits) Lazy() Limits {
 	lazy := *l
 	lazy.Window, lazy.skipped = LazyWindow, 3

@@ -20,7 +20,7 @@ func TestIdleQueueIsSmall(t *testing.T) {
 	}
 }
 
-func TestEmptyQueueLetsGoOfMemory(t *testing.T) {
+func TestEmptyQueueReleasesItsMemory(t *testing.T) {
 	lim := trouter.DefaultLimits
 	var q trouter.Queue[string]
 	for round := range 3 {

@@ -5,38 +5,34 @@ import (
 	"time"
 )
 
-// AckDelay is how long a client may keep an acknowledgement back, so that one
-// frame answers several batches. It is a quarter second below the first
-// re-send: that much is left for the way to the server and back.
+// AckDelay is how long a client may delay an acknowledgement, so that one frame covers several batches. It is 250 ms
+// shorter than the first resend delay, which leaves time for the round trip.
 const AckDelay = 750 * time.Millisecond
 
-// Receiver is the client's side of a Queue: it applies each version of a
-// publisher at most once and only upwards, whatever is lost, repeated or
-// overtaken on the way, and says when to acknowledge what. The zero value is a
-// receiver before its first batch.
+// Receiver is the client's counterpart of a [Queue]. It accepts each publisher's versions once and in increasing order,
+// even if batches are lost, repeated or reordered. It also decides when to acknowledge. The zero value is ready for the
+// first batch.
 type Receiver struct {
 	versions  map[string]uint64
-	seq       uint64 // every batch up to here has arrived
-	ahead     uint64 // bit i: batch seq+1+i has arrived; bit 0 is never set
+	seq       uint64 // all batches up to this number have arrived
+	ahead     uint64 // bit i is set if batch seq+1+i has arrived; bit 0 is never set
 	owed      int32  // batches that arrived since the last Ack
 	owedBytes int32
 	due       time.Time
 	window    int
 }
 
-// Open says what the server's window is, 1 to MaxWindow; without it MaxWindow
-// is assumed. Nothing else changes.
+// Open sets the server's window, from 1 to [MaxWindow]. The default is MaxWindow.
 func (r *Receiver) Open(window int) { r.window = min(max(window, 1), MaxWindow) }
 
-// Batch notes that a batch arrived and reports whether its items must be
-// applied. False means it is known already (or so far ahead that it cannot be
-// in the window, and will be sent again).
+// Batch records the arrival of a batch and reports whether its items should be applied. It returns false for a
+// duplicate, and for a batch that is too far ahead; the server will resend the latter.
 func (r *Receiver) Batch(seq uint64, now time.Time) bool {
 	if seq == 0 {
 		return false
 	}
 	if seq <= r.seq || r.isAhead(seq) {
-		r.owe(now) // re-sent: our acknowledgement is late or lost
+		r.owe(now) // a duplicate means that our acknowledgement was late or lost
 		return false
 	}
 	if seq-r.seq > 64 {
@@ -56,8 +52,8 @@ func (r *Receiver) Batch(seq uint64, now time.Time) bool {
 	return true
 }
 
-// Apply reports whether version is newer than what the client has of publisher,
-// and if so remembers it. The caller shows the state only when it is true.
+// Apply reports whether version is newer than the publisher's last applied version, and records it if so. The caller
+// should show the state only if Apply returns true.
 func (r *Receiver) Apply(publisher string, version uint64) bool {
 	have, known := r.versions[publisher]
 	if known && version <= have {
@@ -70,33 +66,31 @@ func (r *Receiver) Apply(publisher string, version uint64) bool {
 	return true
 }
 
-// Version is the newest applied version of publisher; false when there is none.
+// Version returns the last applied version of publisher. It reports false if there is none.
 func (r *Receiver) Version(publisher string) (uint64, bool) {
 	v, ok := r.versions[publisher]
 	return v, ok
 }
 
-// Forget drops the memory of a publisher that is watched no longer.
+// Forget discards the version of a publisher that is no longer watched.
 func (r *Receiver) Forget(publisher string) { delete(r.versions, publisher) }
 
-// AckDue is the moment by which Ack should be sent; false when none is owed. It
-// is at once when half the window is unacknowledged or a batch came again.
+// AckDue returns the time by which an acknowledgement should be sent, or false if none is needed. It is due at once if
+// half the window is unacknowledged or a duplicate has arrived.
 func (r *Receiver) AckDue() (time.Time, bool) { return r.due, !r.due.IsZero() }
 
-// Ack is the cumulative acknowledgement to send now; after it none is owed. If
-// it gets lost, a re-sent batch asks for it again.
+// Ack returns the sequence number to acknowledge, and clears AckDue. If the acknowledgement is lost, the resent batch
+// makes it due again.
 func (r *Receiver) Ack() uint64 {
 	r.owed, r.owedBytes, r.due = 0, 0, time.Time{}
 	return r.seq
 }
 
-// Last is the highest number up to which every batch arrived, as a resuming
-// client reports it.
+// Last returns the highest number up to which all batches have arrived. A client sends it when it resumes a session.
 func (r *Receiver) Last() uint64 { return r.seq }
 
-// Reset follows a resync: the server dropped batches and goes on after seq
-// (Queue.LastSeq). Versions stay, so what the client shows never goes back. A
-// new session, whose numbers start at 1, is Reset(0).
+// Reset makes the receiver expect batch seq+1 next, after the server has dropped batches (see [Queue.LastSeq]). Use
+// Reset(0) for a new session. Versions are kept, so the client never shows an older state.
 func (r *Receiver) Reset(seq uint64) {
 	r.seq, r.ahead = seq, 0
 	r.owed, r.owedBytes, r.due = 0, 0, time.Time{}
@@ -107,8 +101,8 @@ func (r *Receiver) isAhead(seq uint64) bool {
 	return gap < 64 && r.ahead&(1<<gap) != 0
 }
 
-// prompt is the number of unacknowledged batches that calls for an answer at
-// once: half the window, so that the other half keeps flowing.
+// prompt returns the number of unacknowledged batches that triggers an immediate acknowledgement. It is half the
+// window, so that the server can keep sending.
 func (r *Receiver) prompt() int {
 	window := r.window
 	if window == 0 {
@@ -123,7 +117,8 @@ func (r *Receiver) owe(at time.Time) {
 	}
 }
 
-// SetLazy says whether the node of a new connection has agreed to lazy acknowledgements. It replaces Open.
+// SetLazy records whether the node of a new connection has agreed to lazy acknowledgements. Call it instead of
+// [Receiver.Open].
 func (r *Receiver) SetLazy(agreed bool) {
 	r.window = MaxWindow
 	if agreed {
@@ -131,7 +126,7 @@ func (r *Receiver) SetLazy(agreed bool) {
 	}
 }
 
-// SizedBatch is Batch for a receiver that may be lazy; size is that of the batch's frame.
+// SizedBatch is like [Receiver.Batch] for a receiver that may be lazy. size is the size of the batch's frame in bytes.
 func (r *Receiver) SizedBatch(seq uint64, size int, now time.Time) bool {
 	if r.owedBytes += int32(min(size, LazyAckBytes)); r.window == LazyWindow && r.owedBytes >= LazyAckBytes {
 		r.owe(now)

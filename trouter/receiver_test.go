@@ -9,9 +9,9 @@ import (
 	"rollcall/trouter"
 )
 
-// TestReceiverAgainstASet feeds any numbers at all and compares with a plain set
+// TestReceiverMatchesASetModel feeds any numbers at all and compares with a plain set
 // of those that arrived.
-func TestReceiverAgainstASet(t *testing.T) {
+func TestReceiverMatchesASetModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var r trouter.Receiver
 		arrived := map[uint64]bool{}
@@ -45,7 +45,7 @@ func TestReceiverAgainstASet(t *testing.T) {
 	})
 }
 
-func TestForgottenPublisherStartsAnew(t *testing.T) {
+func TestForgottenPublisherAcceptsAnyVersion(t *testing.T) {
 	var r trouter.Receiver
 	if !r.Apply("alice", 0) || r.Apply("alice", 0) {
 		t.Fatal("version 0 must be new once")

@@ -1,11 +1,9 @@
-// Package web is the page that a node shows to people in development mode: who
-// is here, what they are doing, and the means to change it.
+// Package web serves the demo page that a node offers in development mode. The page lists users with their presence,
+// and lets visitors change their own.
 //
-// It owns the files below assets and the headers they are served with. It never
-// talks to the rest of the node: the page is an app like any other, of the
-// TypeScript SDK and the development issuer, and loads nothing from elsewhere.
+// The package owns the files in assets and their response headers. It does not call the rest of the node: the page is
+// an ordinary client of the TypeScript SDK and the development issuer, and loads nothing from other origins.
 //
-// The connection, the list, the badges and the picker are the SDK's; src has
-// what is around them, beginning with app.ts. "make page" bundles both into
-// assets/app.js, which is committed so that a node builds without npm.
+// The page's source is in src, starting at app.ts. "make page" bundles it with the SDK into assets/app.js, which is
+// committed so that a node builds without npm.
 package web

@@ -16,24 +16,22 @@ import (
 //go:embed assets
 var files embed.FS
 
-// policy lets the page load its own files, talk to its own node (the socket
-// included) and nothing else. Text reaches the document as text only: without a
-// trusted-types policy no script can turn a string into markup. The one image
-// that is data is the icon of the tab, which must change without a connection.
+// policy is the page's Content-Security-Policy. It allows only the page's own files and connections to its own node.
+// Trusted Types without any policy prevent scripts from turning strings into markup. data: images are allowed for the
+// tab's icon, which must change even without a connection.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// asset is one file, ready to be sent. etag changes with the content alone, so
-// a browser keeps its copy over restarts of the node.
+// asset is an embedded file, ready to be served. Its etag depends only on the content, so browser caches survive a
+// restart of the node.
 type asset struct {
 	body []byte
 	kind string
 	etag string
 }
 
-// Handler serves the page at / and its files below /assets/. Everything else is
-// 404, a method other than GET and HEAD is 405. Browsers must ask again each
-// time (no-cache) and are answered 304 while the file is the same.
+// Handler serves the page at / and its files below /assets/. It answers 404 for other paths, and 405 for methods other
+// than GET and HEAD. Browsers must revalidate each file (no-cache), and get 304 if it is unchanged.
 func Handler() http.Handler {
 	assets := load()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -63,8 +61,7 @@ func protect(h http.Header) {
 	h.Set("Cache-Control", "no-cache")
 }
 
-// The types are named here: what the machine's own table says must not change
-// what browsers get.
+// kinds maps file extensions to content types. It is fixed, so that responses do not depend on the host's MIME table.
 var kinds = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -73,7 +70,7 @@ var kinds = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// load reads the embedded files by the path of their URL.
+// load returns the embedded files, keyed by URL path.
 func load() map[string]asset {
 	assets := map[string]asset{}
 	err := fs.WalkDir(files, "assets", func(name string, d fs.DirEntry, err error) error {
@@ -94,7 +91,7 @@ func load() map[string]asset {
 		return nil
 	})
 	if err != nil {
-		panic(fmt.Sprintf("web: the embedded files cannot be read: %v", err)) // a broken build, not an input
+		panic(fmt.Sprintf("web: the embedded files cannot be read: %v", err)) // only a broken build can cause this
 	}
 	return assets
 }

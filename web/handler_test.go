@@ -21,7 +21,7 @@ func get(t *testing.T, method, path string, header http.Header) *httptest.Respon
 	return w
 }
 
-func TestTypes(t *testing.T) {
+func TestContentTypes(t *testing.T) {
 	for path, want := range map[string]string{
 		"/":                    "text/html; charset=utf-8",
 		"/?as=alice":           "text/html; charset=utf-8",
@@ -40,7 +40,7 @@ func TestTypes(t *testing.T) {
 	}
 }
 
-func TestEveryAnswerIsProtected(t *testing.T) {
+func TestEveryResponseHasSecurityHeaders(t *testing.T) {
 	for _, path := range []string{"/", "/assets/app.js", "/nothing"} {
 		h := get(t, http.MethodGet, path, nil).Header()
 		for name, want := range map[string]string{
@@ -98,7 +98,7 @@ func TestHeadSendsNoBody(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotThere(t *testing.T) {
+func TestUnknownPathsAreNotFound(t *testing.T) {
 	for _, path := range []string{
 		"/nothing", "/assets", "/assets/", "/assets/nothing.js", "/assets/index.html", "/assets/../handler.go",
 		"//", "/assets//app.js", "/assets/%00", "/handler.go", "/index.html",
@@ -109,7 +109,7 @@ func TestWhatIsNotThere(t *testing.T) {
 	}
 }
 
-func TestOnlyReading(t *testing.T) {
+func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
 	for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete, "BREW"} {
 		answer := get(t, method, "/", nil)
 		if answer.Code != http.StatusMethodNotAllowed || answer.Header().Get("Allow") != "GET, HEAD" {
@@ -159,7 +159,7 @@ func TestEveryReferenceExistsAndNothingIsLeftOver(t *testing.T) {
 	}
 }
 
-func TestNothingComesFromElsewhere(t *testing.T) {
+func TestPageLoadsNothingFromOtherOrigins(t *testing.T) {
 	for path, text := range read(t) {
 		if m := elsewhere.FindString(text); m != "" {
 			t.Errorf("%s loads from elsewhere: %s", path, m)

@@ -1,10 +1,7 @@
-// Package wheel keeps the pending timers of a node: leases, re-sends, fades,
-// idle times. A timer is a small struct inside its owner, so that arming,
-// moving and stopping one allocates nothing and costs some tens of nanoseconds,
-// with a million pending.
+// Package wheel is a timing wheel for all timers of a node, such as leases, resends and fades. A [Timer] is embedded in
+// its owner, so scheduling or stopping it allocates nothing and takes tens of nanoseconds, even with a million pending.
 //
-// It owns the order of pending timers and the one goroutine that fires them.
-// It never does the owners' work: a fire hands a message on and returns.
+// One goroutine fires all timers, so [Target.Fire] should only send a message and return.
 //
 //	time --> slot = (time / tick) mod slots
 //
@@ -14,15 +11,13 @@
 //	         ^
 //	       hand: moves one slot a tick, fires what is due, leaves the rest
 //
-// A Fire that panics takes no other timer with it, where a Guard recovers. One who arms
-// itself again does so before its work, or in a defer.
+// An armed timer fires exactly once, unless it is stopped or rescheduled. It never fires early, and fires at most one
+// tick late as long as Advance is called every tick, as Start does. Timers of different ticks fire in order; the order
+// within a tick is undefined. Nothing fires after Close.
 //
-// Promise: an armed timer that is not stopped or armed anew fires exactly once,
-// not before its time and, while Advance is called each tick (Start does), at
-// most a tick after it. Timers of different ticks fire in order of time, those
-// of one tick in any order. After Close nothing fires.
+// If Wheel.Guard recovers from panics, a panic in one Fire does not affect other timers. A periodic timer should
+// therefore reschedule itself before its work, or in a deferred call.
 //
-// Times are compared by their monotonic reading when they have one, so a jump of
-// the wall clock does not move a timer armed from time.Now. A time without one,
-// read from disk say, is placed by the wall clock of the latest tick.
+// Times are compared by their monotonic reading, so a jump of the wall clock does not move a timer that was scheduled
+// from time.Now. A time without that reading, such as one from disk, is placed by the wall clock of the latest tick.
 package wheel

@@ -38,7 +38,7 @@ func TestJitterSpreadsNeighbouringSeedsEvenly(t *testing.T) {
 	}
 }
 
-func TestJitterLeavesNothingAlone(t *testing.T) {
+func TestJitterKeepsZeroAndNegativeDurations(t *testing.T) {
 	for _, d := range []time.Duration{0, -1, -time.Hour, 4, math.MinInt64} {
 		if got := wheel.Jitter(d, 7); got != d {
 			t.Errorf("%d becomes %d", d, got)

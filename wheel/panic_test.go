@@ -13,7 +13,7 @@ type brittle struct{ wheel.Timer }
 func (*brittle) Fire(*wheel.Timer, time.Time) { panic("as told") }
 
 // A timer that panics takes no other one with it.
-func TestPanicOfOneTimerIsItsOwn(t *testing.T) {
+func TestPanicInOneTimerDoesNotAffectOthers(t *testing.T) {
 	w := wheel.New(time.Second, 8)
 	recovered := 0
 	w.Guard = func(string) {

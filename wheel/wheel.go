@@ -9,7 +9,7 @@ import (
 	"rollcall/shard"
 )
 
-// Defaults for New: a round of 205 s, in which most re-sends and idle times lie.
+// Defaults for [New]. One rotation then takes 205 s, which covers most resend and idle timeouts.
 const (
 	DefaultTick  = 50 * time.Millisecond
 	DefaultSlots = 4096
@@ -17,20 +17,19 @@ const (
 
 // Target is the owner of a timer.
 type Target interface {
-	// Fire says that t was due at now. It runs on the wheel's goroutine, outside
-	// its lock, and must not block; it may call Schedule and Stop. t tells
-	// apart the timers of one owner and is already disarmed.
+	// Fire is called when t is due. It runs on the wheel's goroutine without the wheel's lock, and must not block. t is
+	// already disarmed, and Fire may call Schedule and Stop.
 	Fire(t *Timer, now time.Time)
 }
 
-// Timer is one pending moment of its owner, who embeds it. Target is set once,
-// before the first Schedule. A Timer must not be copied, and belongs to one wheel.
+// Timer is a timer that its owner embeds. Set Target once, before the first Schedule. A Timer must not be copied or
+// used with more than one wheel.
 type Timer struct {
 	_      noCopy
 	Target Target
 	next   *Timer
-	link   **Timer // what points at this timer; nil while it is not armed
-	at     int64   // ns after the wheel's start
+	link   **Timer // the pointer that points to this timer; nil while it is not armed
+	at     int64   // due time, in nanoseconds since the wheel's start
 }
 
 type noCopy struct{}
@@ -40,29 +39,27 @@ func (*noCopy) Unlock() {}
 
 // Wheel holds the armed timers. All methods may be called from any goroutine.
 type Wheel struct {
-	// Guard is deferred around each Fire, to recover from a panic in it. It is set
-	// before Start; nil: a panic goes on.
+	// Guard, if not nil, is deferred around each call of Fire to recover from panics. Set it before Start.
 	Guard func(what string)
 
 	tick int64
 
-	driving sync.Mutex // held through an Advance; before mu
-	due     []*Timer   // scratch of Advance
+	driving sync.Mutex // held during Advance; acquired before mu
+	due     []*Timer   // buffer that Advance reuses
 
 	mu      sync.Mutex
 	slots   []*Timer
-	work    *Timer    // the slot Advance is looking through
-	now     time.Time // of the latest Advance
-	elapsed int64     // ns from the start to now
+	work    *Timer    // the timers of the slot that Advance is processing
+	now     time.Time // time of the latest Advance
+	elapsed int64     // nanoseconds from the wheel's start to now
 	armed   int
 
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
-// New returns a wheel that stands still until Start or Advance. A tick below a
-// millisecond counts as DefaultTick; slots are rounded up to a power of two and
-// below one count as DefaultSlots.
+// New returns a wheel. No timer fires until Start or Advance is called. A tick below a millisecond means [DefaultTick].
+// slots is rounded up to a power of two; less than one means [DefaultSlots].
 func New(tick time.Duration, slots int) *Wheel {
 	if tick < time.Millisecond {
 		tick = DefaultTick
@@ -77,9 +74,8 @@ func New(tick time.Duration, slots int) *Wheel {
 	return &Wheel{tick: int64(tick), slots: make([]*Timer, n), now: time.Now()}
 }
 
-// Schedule arms t for a moment, or moves it there when it is armed already. A
-// moment that has passed fires with the next tick. If t is being fired at this
-// very moment, it fires once for that and once for the new moment.
+// Schedule arms t to fire at the given time, replacing any earlier schedule. A time in the past fires on the next tick.
+// If t is firing concurrently, it fires again at the new time.
 func (w *Wheel) Schedule(t *Timer, at time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -88,13 +84,13 @@ func (w *Wheel) Schedule(t *Timer, at time.Time) {
 	} else {
 		w.armed++
 	}
-	wait := max(int64(at.Sub(w.now)), 1) // above 0: what a Fire arms waits for the next tick
+	wait := max(int64(at.Sub(w.now)), 1) // at least 1 ns, so that a timer armed by Fire waits for the next tick
 	t.at = w.elapsed + min(wait, math.MaxInt64-w.elapsed)
 	t.push(w.slot(t.at / w.tick))
 }
 
-// Stop disarms t. True means that it was armed and does not fire; false that it
-// was not armed, has fired, or is being fired now.
+// Stop disarms t and reports whether that prevented it from firing. It returns false if t was not armed, has fired or
+// is firing now.
 func (w *Wheel) Stop(t *Timer) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,15 +102,15 @@ func (w *Wheel) Stop(t *Timer) bool {
 	return true
 }
 
-// Len is the number of armed timers.
+// Len returns the number of armed timers.
 func (w *Wheel) Len() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.armed
 }
 
-// Advance fires what is due at now, on the calling goroutine. A time before
-// that of an earlier call fires nothing new. It must not be called by Fire.
+// Advance fires the timers that are due at now, on the calling goroutine. The wheel's time never goes backwards.
+// Advance must not be called from Fire.
 func (w *Wheel) Advance(now time.Time) {
 	w.driving.Lock()
 	defer w.driving.Unlock()
@@ -124,8 +120,8 @@ func (w *Wheel) Advance(now time.Time) {
 	}
 }
 
-// begin moves the time and returns the slots to look through. The slot of the
-// present tick is looked through now and once more when the tick has passed.
+// begin advances the wheel's time and returns the range of ticks to process. The current tick is processed now, and
+// again after it has ended.
 func (w *Wheel) begin(now time.Time) (first, last int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -138,8 +134,8 @@ func (w *Wheel) begin(now time.Time) (first, last int64) {
 	return max(first, last-int64(len(w.slots))+1), last
 }
 
-// turn fires what is due in one slot. The lock is given back between chunks, so
-// that a crowded slot holds up nobody for long.
+// turn fires the due timers of one slot. It releases the lock between chunks, so that a crowded slot does not block
+// other goroutines for long.
 func (w *Wheel) turn(hand int64, now time.Time) {
 	w.mu.Lock()
 	slot := w.slot(hand)
@@ -162,7 +158,7 @@ func (w *Wheel) turn(hand int64, now time.Time) {
 	w.mu.Unlock()
 }
 
-// fire is the boundary at which a panic of a timer's owner ends.
+// fire calls the timer's target, and lets Guard recover from a panic in it.
 func (w *Wheel) fire(t *Timer, now time.Time) {
 	if w.Guard != nil {
 		defer w.Guard("a timer")
@@ -170,11 +166,11 @@ func (w *Wheel) fire(t *Timer, now time.Time) {
 	t.Target.Fire(t, now)
 }
 
-// chunk is the number of timers looked at under one hold of the lock.
+// chunk is the maximum number of timers that are examined without releasing the lock.
 const chunk = 256
 
-// collect takes due timers off the work list and puts those of later ticks back
-// into their slot.
+// collect removes up to chunk timers from the work list and returns the due ones. It puts the others back into their
+// slot.
 func (w *Wheel) collect(slot **Timer) []*Timer {
 	w.due = w.due[:0]
 	for n := 0; n < chunk && w.work != nil; n++ {
@@ -210,19 +206,17 @@ func (t *Timer) unlink() {
 	t.next, t.link = nil, nil
 }
 
-// Start begins to fire timers, on one goroutine, until ctx ends or Close. It is
-// called once.
+// Start starts the goroutine that fires timers. It runs until ctx is done or Close is called. Call Start only once.
 func (w *Wheel) Start(ctx context.Context) { w.StartBy(ctx, time.Now) }
 
-// StartBy is Start by a clock of the caller's, which must have a monotonic
-// reading.
+// StartBy is like [Wheel.Start], but reads the time from now, whose results must have a monotonic reading.
 func (w *Wheel) StartBy(ctx context.Context, now func() time.Time) {
 	ctx, w.stop = context.WithCancel(ctx)
 	w.done.Go(func() { w.run(ctx, now) })
 }
 
-// Close ends the goroutine and waits for it. Timers that are armed stay armed
-// and do not fire. It must not be called by Fire.
+// Close stops the goroutine and waits for it. Armed timers stay armed, but do not fire. Close must not be called from
+// Fire.
 func (w *Wheel) Close() {
 	if w.stop != nil {
 		w.stop()
@@ -245,9 +239,8 @@ func (w *Wheel) run(ctx context.Context, now func() time.Time) {
 	}
 }
 
-// Jitter moves d by up to 20 % either way, evenly, so that what began together
-// does not stay together. The same seed gives the same answer; neighbouring
-// seeds give unrelated ones. A d of zero or less is returned as it is.
+// Jitter returns d changed by up to 20 % in either direction, so that timers started together drift apart. The result
+// is uniformly distributed and depends only on d and seed. A d of zero or less is returned unchanged.
 func Jitter(d time.Duration, seed uint64) time.Duration {
 	fifth := d / 5
 	if fifth <= 0 {

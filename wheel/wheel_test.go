@@ -81,7 +81,7 @@ func TestStartedWheelFiresOnceWithinATick(t *testing.T) {
 
 // A time from a disk is placed by the clock that the wheel goes by, not by the
 // machine's.
-func TestWheelGoesByItsCallersClock(t *testing.T) {
+func TestStartByUsesTheGivenClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wheel.New(wheel.DefaultTick, wheel.DefaultSlots)
 		hourAgo := func() time.Time { return time.Now().Add(-time.Hour) }
@@ -121,7 +121,7 @@ func TestFarTimesStayArmed(t *testing.T) {
 	}
 }
 
-func TestStopReportsWhetherItPrevented(t *testing.T) {
+func TestStopReportsWhetherItPreventedTheFire(t *testing.T) {
 	w := wheel.New(time.Second, 8)
 	begin := time.Now()
 	p := newProbe()

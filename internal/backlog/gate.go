@@ -29,15 +29,15 @@ type Gate struct {
 
 	// turn is held by the first caller in line. It guards the fields below.
 	turn   chan struct{}
-	window int       // bounds a batch and the unfinished work together
-	open   int       // the current batch and the work that was unfinished when it began
+	window int       // limit on the size of a batch plus the unfinished work
+	open   int       // size of the current batch plus the work that was unfinished when it began
 	batch  int       // size of the current batch
 	credit int       // callers that the current batch still admits
-	began  time.Time // of the current batch
-	owed   float64   // the fraction of a caller by which the batches are below the minimum rate
+	began  time.Time // start of the current batch
+	owed   float64   // fraction of a caller that is still due under MinRate
 }
 
-// NewGate returns a gate that follows the backlog.
+// NewGate returns a Gate with the given configuration.
 func NewGate(c Config) *Gate {
 	if c.Unfinished == nil {
 		c.Unfinished = func() int { return 0 }
@@ -68,7 +68,7 @@ func (g *Gate) Wait(ctx context.Context) error {
 	return nil
 }
 
-// nextBatch waits until the next batch may begin. The current one was used up after the given time.
+// nextBatch waits until the next batch may begin. usedIn is the time that it took to use up the current one.
 func (g *Gate) nextBatch(ctx context.Context, usedIn time.Duration) error {
 	asked := time.Now()
 	for rest := minInterval - usedIn; g.credit == 0; rest = minInterval {
@@ -93,7 +93,7 @@ func (g *Gate) nextBatch(ctx context.Context, usedIn time.Duration) error {
 	return nil
 }
 
-// The targets of gates.
+// Values for Config.Target.
 const (
 	// Foreground is the target for work that a person waits for.
 	Foreground = 50 * time.Millisecond
@@ -104,7 +104,7 @@ const (
 const (
 	// minInterval is the shortest time between two batches. It gives a batch time to cause work.
 	minInterval = 10 * time.Millisecond
-	// idleTime is the age at which a measurement no longer counts.
+	// idleTime is the age at which a measurement is discarded.
 	idleTime = 2 * time.Second
 	// firstSize is the size of the batch that is admitted without a measurement.
 	firstSize = 16
@@ -112,14 +112,14 @@ const (
 
 // measurement describes the time between two batches.
 type measurement struct {
-	delay    time.Duration // in the queues, at its end
+	delay    time.Duration // queueing delay at the end of the interval
 	finished int           // pieces of work that were finished
 	wanted   bool          // callers wanted a larger batch
 }
 
-// nextWindow returns the window after a measurement. It shrinks with the excess of the delay, by
-// half at most. It grows only with finished work, because short queues prove nothing while admitted
-// work is stuck elsewhere, and only on demand, so that a quiet time saves up no burst.
+// nextWindow returns the window after a measurement. The window shrinks in proportion to the excess delay, by half at
+// most. It grows only if work has finished, because short queues prove nothing while admitted work is stuck elsewhere.
+// It also grows only on demand, so that a quiet period does not allow a burst later.
 func nextWindow(window int, target time.Duration, m measurement) int {
 	switch {
 	case m.delay > target:

@@ -59,7 +59,7 @@ func TestGateFollowsCapacity(t *testing.T) {
 
 // While clients or a disk stand still the queues are empty. That must not admit the crowd, whose work
 // would then arrive all at once.
-func TestStalledWorkHoldsTheCrowdBack(t *testing.T) {
+func TestStalledWorkDelaysWaitingCallers(t *testing.T) {
 	const crowd, cost = 2000, 5 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		var s server
@@ -128,7 +128,7 @@ func TestGateKeepsItsMinimumRate(t *testing.T) {
 }
 
 // A trickle of callers causes few measurements, and does not let the next crowd in at once.
-func TestQuietSavesUpNoBurst(t *testing.T) {
+func TestQuietPeriodAllowsNoBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		measured := 0
 		g := NewGate(Config{Target: Foreground, MinRate: 1, Delay: func(context.Context) time.Duration { measured++; return 0 }})
@@ -144,7 +144,7 @@ func TestQuietSavesUpNoBurst(t *testing.T) {
 	})
 }
 
-func TestCallersGiveUp(t *testing.T) {
+func TestWaitEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate(Config{Target: Foreground, MinRate: 1, Delay: func(ctx context.Context) time.Duration { <-ctx.Done(); return 0 }})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Socket is the connection on which a request has arrived. The zero Socket stands for none.
+// Socket is the connection on which a request has arrived. The zero Socket means that there is no connection.
 type Socket struct{ raw syscall.RawConn }
 
 // RawSocket returns the socket of a raw connection, which may be nil.
@@ -35,7 +35,7 @@ func SocketOf(c net.Conn) Socket {
 	return Socket{raw}
 }
 
-// resolution is more than one tick of the kernel's clock.
+// resolution is an upper bound on one tick of the kernel's clock.
 const resolution = 20 * time.Millisecond
 
 // Age returns a lower bound of the time since the socket last received data. If ok is false, the
@@ -58,7 +58,7 @@ func (s Socket) HungUp() bool {
 	return state.ended
 }
 
-// socketState is what the kernel reports about a socket.
+// socketState is the kernel's information about a socket.
 type socketState struct {
 	sinceData time.Duration
 	ended     bool
@@ -67,9 +67,9 @@ type socketState struct {
 // Request describes how a request has reached the node. The zero Request is one that the process
 // makes itself.
 type Request struct {
-	Remote bool // it has come from the network, and may have waited there
+	Remote bool // the request came from the network, and may have been delayed there
 	Socket Socket
-	SentAt time.Time // in the cluster's time, by the client's estimate; zero if it has sent none
+	SentAt time.Time // the client's estimate of the cluster's time when it sent the request; zero if absent
 }
 
 type contextKey struct{}

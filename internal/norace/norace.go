@@ -1,10 +1,8 @@
-// Package norace marks what tests do without the race detector, which makes them five to fifty
-// times slower: work of one goroutine, where it has nothing to find, and great sizes or further
-// cases of code that it sees anyway.
+// Package norace lets tests skip or shrink work under the race detector, which makes them five to fifty times slower.
+// Use it for single-goroutine tests, and for large sizes or extra cases of code that the detector checks anyway.
 //
-// The package never drops a test: make test and make check run the marked ones whole in a pass of
-// their own. tools/norace finds them by their calls, which must stand in the Test function itself.
-// The package keeps nothing, and only tests import it.
+// No test is lost: make test and make check run the marked tests in full in a separate pass. tools/norace finds them by
+// their calls to this package, which must be in the Test function itself. Only tests import this package.
 package norace
 
 import (
@@ -26,7 +24,7 @@ func Only(t *testing.T) {
 	}
 }
 
-// Size is small with the race detector, and full without it.
+// Size returns small in a build with the race detector, and full otherwise.
 func Size(full, small int) int {
 	if detecting() {
 		return small
@@ -34,7 +32,7 @@ func Size(full, small int) int {
 	return full
 }
 
-// Cases are the last one with the race detector, and all without it.
+// Cases returns only the last case in a build with the race detector, and all cases otherwise.
 func Cases[T any](all ...T) []T {
 	return all[Size(0, len(all)-1):]
 }

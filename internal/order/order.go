@@ -19,8 +19,8 @@ const (
 	// Tolerance is how close in time two writes must be to count as concurrent. A client that
 	// waits longer than this for an answer cannot be overtaken by its own earlier write.
 	Tolerance = 250 * time.Millisecond
-	// MaxAge is the age from which an owner refuses a stamp. It is far below the time for which
-	// cleared elements are kept, so an old write cannot outlive the record of a newer one.
+	// MaxAge is the age at which an owner refuses a stamp. It is much shorter than the lifetime of tombstones, so a
+	// delayed write cannot arrive after the tombstone of a newer write is gone.
 	MaxAge = 30 * time.Second
 )
 
@@ -53,12 +53,11 @@ const (
 	Refuse
 )
 
-// Check decides about a write to an element with the stamp stored. The write's version must also
-// exceed floor, such as the version of the user's erasure. With Refuse, Check returns a version
-// that it would accept.
+// Check decides whether a write may replace an element whose stamp is stored. The write's version must also exceed
+// floor, such as the version of the user's erasure. With Refuse, Check returns a version that it would accept.
 //
-// Two writes can have the same stamp, for instance those of one batch. For equal stamps Check calls
-// isStored, which reports whether the element already is as the write would leave it.
+// Two writes can have the same stamp, for instance within one batch. For equal stamps Check calls isStored, which
+// reports whether the element already has the written value.
 func Check(write, stored presence.Stamp, floor presence.Version, isStored func() bool, now time.Time) (Verdict, presence.Version) {
 	if write == stored && isStored() {
 		return Repeat, 0
@@ -77,7 +76,7 @@ func Check(write, stored presence.Stamp, floor presence.Version, isStored func()
 // maxRestamps bounds the attempts of a write that other writes keep overtaking.
 const maxRestamps = 8
 
-// microsecond is the number of versions that one time of a client covers.
+// microsecond is the number of versions in one microsecond, the resolution of a client's timestamps.
 const microsecond = 1 << fractionBits / 1000
 
 // Write is a gateway's record of one write.

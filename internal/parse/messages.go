@@ -6,7 +6,7 @@ import (
 	"rollcall/presence"
 )
 
-// Reason is the message of an error without the sentinel of package presence at its end.
+// Reason returns the message of err without the trailing sentinel error of package presence.
 func Reason(err error) string {
 	reason, _, _ := strings.Cut(err.Error(), ": presence: ")
 	return reason

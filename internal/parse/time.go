@@ -27,9 +27,10 @@ var (
 	isoTime = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)[Tt ]+(\d\d):?(\d\d)(?::?(\d\d)([.,]\d+)?)? ?([Zz]|(?i:UTC|GMT)|[+-]\d\d(?::?\d\d)?)?$`)
 	// lostPlus matches an offset whose plus sign became a blank in a URL.
 	lostPlus = regexp.MustCompile(`(T\d\d:\d\d[\d:.]*) (\d\d:?\d\d)$`)
-	// jsonDate is what Windows PowerShell and older .NET write for a time: unix ms.
+	// jsonDate matches the time format of Windows PowerShell and older .NET, which holds Unix milliseconds.
 	jsonDate = regexp.MustCompile(`^/Date\((-?\d{1,15})(?:[+-]\d{4})?\)/$`)
-	// dayFirst begins with a day or a month, which countries do not agree about.
+	// dayFirst matches dates that begin with a day or a month. They are ambiguous, because the order differs between
+	// countries.
 	dayFirst = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}`)
 )
 
@@ -39,15 +40,15 @@ var wordyLayouts = []string{
 	"Mon, 2 Jan 2006 15:04:05 GMT", "Mon, 2 Jan 2006 15:04:05 -0700", "2 Jan 2006 15:04:05 -0700", "Mon Jan 2 2006 15:04:05 GMT-0700",
 }
 
-// Reference supplies what a written time leaves out. The zero value accepts only complete times.
+// Reference supplies the date and zone for times that omit them. The zero value accepts only complete times.
 type Reference struct {
 	// Now is the present. If it is zero, relative times and times without a date are refused.
 	Now time.Time
 	// Zone is the zone of times without an offset. If it is nil, they are refused.
 	Zone *time.Location
-	// Past says that the time is expected before Now. A time of day, a date without a year, or a
-	// time in the hour that a clock change repeats is then the most recent one, and a bare duration
-	// counts backwards. Otherwise a time of day is today's, and the others are the next ones.
+	// Past means that the time is expected to be before Now. A time of day, a date without a year, or a time in the
+	// hour that a clock change repeats is then the most recent one, and a bare duration counts backwards. Otherwise a
+	// time of day is today's, and the others are the next ones.
 	Past bool
 }
 
@@ -97,10 +98,10 @@ func (r Reference) relative(text string) (time.Time, bool) {
 	return r.Now.Add(d), err == nil
 }
 
-// timestamp reads the forms that programs write.
+// timestamp parses machine-generated formats, such as ISO 8601 and HTTP dates.
 func (r Reference) timestamp(text string) (time.Time, error) {
 	if m := jsonDate.FindStringSubmatch(text); m != nil {
-		ms, _ := strconv.ParseInt(m[1], 10, 64) // 15 digits
+		ms, _ := strconv.ParseInt(m[1], 10, 64) // cannot fail: at most 15 digits
 		return inYears(time.UnixMilli(ms).UTC())
 	}
 	m := isoTime.FindStringSubmatch(lostPlus.ReplaceAllString(text, "$1+$2"))
@@ -172,7 +173,7 @@ var (
 	relativeDays = map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}
 )
 
-// clockReading reads a time of day in lower case, with or without a day.
+// clockReading parses a lower-case time of day, with or without a date.
 func (r Reference) clockReading(text string) (t time.Time, length time.Duration, ok bool) {
 	m := clockText.FindStringSubmatch(text)
 	if m == nil {
@@ -225,8 +226,8 @@ func (r Reference) days(text string, zone *time.Location) []time.Time {
 	return nil
 }
 
-// inNearestYear gives a date of year 0 the year in which it is today or nearest to today, on the
-// side of today that the reference expects.
+// inNearestYear completes a date without a year. It picks the nearest such date that is not after today if r.Past is
+// set, and not before today otherwise.
 func (r Reference) inNearestYear(date, today time.Time) []time.Time {
 	step := 1
 	if r.Past {

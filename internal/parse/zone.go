@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	_ "time/tzdata" // a node knows the time zones of its callers wherever it runs
+	_ "time/tzdata" // embeds the time zones, which the host may lack
 )
 
-// maxZoneName is in bytes; the longest name that exists has 42.
+// maxZoneName is the maximum length of a zone's name in bytes. The longest real name has 42.
 const maxZoneName = 64
 
 var errZone = errors.New("want a time zone of the IANA database (Europe/Berlin) or of Windows (W. Europe Standard Time), or an offset (+01:00)")
@@ -20,7 +20,7 @@ var errZone = errors.New("want a time zone of the IANA database (Europe/Berlin) 
 // letter case. An empty text is UTC.
 func Zone(text string) (*time.Location, error) {
 	name := strings.TrimSpace(text)
-	if name == "" || strings.EqualFold(name, "tzone://Microsoft/Utc") { // what Exchange writes for some mailboxes
+	if name == "" || strings.EqualFold(name, "tzone://Microsoft/Utc") { // Exchange uses this name for some mailboxes
 		return time.UTC, nil
 	}
 	for _, offset := range []string{name, "+" + name} { // a URL turns the plus sign into a blank
@@ -60,7 +60,7 @@ func capitalize(name string) string {
 	return string(b)
 }
 
-// maxOffsets bounds the periods of a zone that is written by FormatOffsets.
+// maxOffsets is the maximum number of offsets that FormatOffsets writes and Offsets accepts.
 const maxOffsets = 32
 
 var errOffsets = fmt.Errorf("want up to %d offsets in seconds, each but the first after its unix time and a colon, as 7200,1792890000:3600", maxOffsets)
@@ -109,7 +109,8 @@ func Offsets(text string) (*time.Location, error) {
 	return time.LoadLocationFromTZData("", file)
 }
 
-// tzifHeader announces as many changes as offsets, and the bytes of their names.
+// tzifHeader returns the header of a TZif block with the given number of offsets, one transition for each, and
+// nameBytes of names.
 func tzifHeader(offsets, nameBytes int) []byte {
 	header := append([]byte("TZif2"), make([]byte, 15+3*4)...)
 	for _, count := range []int{offsets, offsets, nameBytes} {

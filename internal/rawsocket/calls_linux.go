@@ -8,10 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Read receives what has arrived, or returns EAGAIN. Unlike read, recvfrom skips the kernel's checks of files.
+// Read reads the data that is available, or returns EAGAIN. It uses recvfrom, which skips the kernel's file checks that
+// read makes.
 func Read(fd uintptr, b []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, b, 0) }
 
-// Write sends as much as the socket takes, or returns EAGAIN.
+// Write writes as much of b as the socket accepts, or returns EAGAIN.
 func Write(fd uintptr, b []byte) (int, error) {
 	return transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
 }

@@ -4,10 +4,11 @@ package rawsocket
 
 import "golang.org/x/sys/unix"
 
-// Only the ordinary calls tell the race detector of their buffers, and that a write comes before its read.
+// Builds with the race detector use the ordinary system calls. Only these report their buffer accesses to the detector,
+// and that a write happens before the matching read.
 
-// Read receives what has arrived, or returns EAGAIN.
+// Read reads the data that is available, or returns EAGAIN.
 func Read(fd uintptr, b []byte) (int, error) { return unix.Read(int(fd), b) }
 
-// Write sends as much as the socket takes, or returns EAGAIN.
+// Write writes as much of b as the socket accepts, or returns EAGAIN.
 func Write(fd uintptr, b []byte) (int, error) { return unix.Write(int(fd), b) }
