@@ -287,3 +287,114 @@ func (c *Client) Active() {
 func (c *Client) idle(now time.Time) time.Duration {
 	return max(now.Sub(c.used), now.Round(0).Sub(c.used.Round(0)), 0)
 }
+
+// Status is the phase of a client's connection.
+type Status uint8
+
+// The statuses. Ended is final.
+const (
+	Connecting Status = iota
+	Connected
+	Waiting // waiting for the next attempt to connect
+	Ended
+)
+
+func (s Status) String() string {
+	names := []string{"connecting", "connected", "waiting", "ended"}
+	if int(s) < len(names) {
+		return names[s]
+	}
+	return fmt.Sprintf("Status(%d)", uint8(s))
+}
+
+// State describes a client's connection at one moment.
+type State struct {
+	Status  Status
+	Since   time.Time // when Status began
+	Err     error     // why the last connection or attempt ended; nil while connected
+	Retry   time.Time // when the next attempt begins, if Status is Waiting
+	Resumed bool      // the connection has resumed the previous session, so no update was missed
+	User    string    // the token's user, known after the first connection
+	URL     string    // the endpoint's Trouter URL, for front ends that watch on its behalf
+	Server  string    // the address of the node, if Status is Connected
+
+	UserName string // the name of User, if the identity provider uses names
+}
+
+func (s State) signedOut() bool {
+	var c *Closed
+	return s.Status == Ended && errors.As(s.Err, &c) && c.Code == 1000
+}
+
+// State returns the current state of the connection. If the client has several, it describes the first.
+func (c *Client) State() State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state
+}
+
+// watchState returns the state, a channel that is closed when the state changes, and the number of attempts and
+// connections that have ended.
+func (c *Client) watchState() (s State, moved <-chan struct{}, failures int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state, c.moved, c.failures
+}
+
+// move sets the state and notifies its observers. c.mu must be held.
+func (c *Client) move(s State) {
+	s.Since = time.Now()
+	if s.User == "" {
+		s.User, s.UserName, s.URL = c.state.User, c.state.UserName, c.state.URL
+	}
+	c.state = s
+	close(c.moved)
+	c.moved = make(chan struct{})
+	if c.first {
+		c.feed.putState(s)
+	}
+}
+
+// Sleep tells the node that the device is going to sleep, or that the program is about to be suspended. After the
+// tenant's grace period (15 s by default) the device is shown as gone, until Wake or Active is called or a [Device] is
+// published. Sleep waits for the node's answer, and does nothing while disconnected. If it fails, the node notices the
+// silence within 30 s.
+func (c *Client) Sleep(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	k := &call{frame: activityFrame(&messages.Activity{Asleep: true}), link: true}
+	c.mu.Lock()
+	there := c.state.Status == Connected
+	var err error
+	if there {
+		err = c.add(k)
+	}
+	c.mu.Unlock()
+	if !there || err != nil {
+		return err
+	}
+	a, err := c.await(ctx, k)
+	if err == nil {
+		err = a.err
+	}
+	if err != nil {
+		c.abandon(k)
+		return fmt.Errorf("report that the device sleeps: %w", err)
+	}
+	return nil
+}
+
+// Wake tells the node that the device is awake again. The device shows its previous state, and the sleep counts as idle
+// time. Wake does not block. If the connection was lost in the meantime, the automatic reconnect has the same effect.
+func (c *Client) Wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state.Status == Connected {
+		c.calls = append(c.calls, &call{frame: activityFrame(&messages.Activity{}), link: true})
+		nudge(c.wake)
+	}
+}
+
+func activityFrame(a *messages.Activity) *messages.ClientFrame {
+	return &messages.ClientFrame{Frame: &messages.ClientFrame_Activity{Activity: a}}
+}

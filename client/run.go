@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,8 +10,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coder/websocket"
@@ -228,3 +231,16 @@ func refused(server string, resp *http.Response) error {
 func failure(f *messages.Failure) *Error {
 	return &Error{Code: f.Code, Text: f.Text, RetryAfter: time.Duration(f.RetryAfterMs) * time.Millisecond}
 }
+
+// userAgent returns the User-Agent header, which operators see in the list of connections.
+var userAgent = sync.OnceValue(func() string {
+	version := "devel" // also used if a local directory replaces the module
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, m := range append(info.Deps, &info.Main) {
+			if v := cmp.Or(m.Replace, m).Version; m.Path == "rollcall" && v != "" && v != "(devel)" {
+				version = v
+			}
+		}
+	}
+	return "rollcall-go/" + version
+})
