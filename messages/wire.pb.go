@@ -37,7 +37,7 @@ type ClientFrame struct {
 	//	*ClientFrame_Token
 	//	*ClientFrame_Bye
 	Frame         isClientFrame_Frame `protobuf_oneof:"frame"`
-	SentAt        uint64              `protobuf:"varint,10,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"` // of a publish, watch or bye: the cluster's time when it was sent, unix µs; 0: not known
+	SentAt        uint64              `protobuf:"varint,10,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"` // for publish, watch and bye: the cluster's time at sending, in Unix µs; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,9 +222,9 @@ type Hello struct {
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                      // Desktop, Web, Mobile
-	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                    // of the connection to resume
+	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                    // id of the session to resume
 	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                           // last sequence received in that session
-	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the client would like to acknowledge lazily
+	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the client asks to acknowledge lazily
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,12 +301,11 @@ func (x *Hello) GetLazyAcks() bool {
 	return false
 }
 
-// SourcePublish names a source and its new value, in the same words as the
-// JSON subprotocol.
+// SourcePublish names a source and its new value. It uses the same names as the JSON subprotocol.
 type SourcePublish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"` // client, app, preferred, note, calendar, call, location
-	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`       // session, call or layer where the source has several
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`       // id of the session or call, or name of the location's layer
 	Clear         bool                   `protobuf:"varint,3,opt,name=clear,proto3" json:"clear,omitempty"`
 	Availability  string                 `protobuf:"bytes,4,opt,name=availability,proto3" json:"availability,omitempty"`
 	Activity      string                 `protobuf:"bytes,5,opt,name=activity,proto3" json:"activity,omitempty"`
@@ -316,8 +315,8 @@ type SourcePublish struct {
 	Call          *Call                  `protobuf:"bytes,9,opt,name=call,proto3" json:"call,omitempty"`
 	LocationType  string                 `protobuf:"bytes,10,opt,name=location_type,json=locationType,proto3" json:"location_type,omitempty"`
 	PlaceId       string                 `protobuf:"bytes,11,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
-	User          string                 `protobuf:"bytes,12,opt,name=user,proto3" json:"user,omitempty"`                          // for an application that publishes for somebody
-	IdleMs        *int64                 `protobuf:"varint,13,opt,name=idle_ms,json=idleMs,proto3,oneof" json:"idle_ms,omitempty"` // of a client: how long its device has not been used; not there: it is used now
+	User          string                 `protobuf:"bytes,12,opt,name=user,proto3" json:"user,omitempty"`                          // the user for whom an application publishes
+	IdleMs        *int64                 `protobuf:"varint,13,opt,name=idle_ms,json=idleMs,proto3,oneof" json:"idle_ms,omitempty"` // for the source client: time since the device was last used; unset means that it is in use now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -586,7 +585,7 @@ func (*Ping) Descriptor() ([]byte, []int) {
 type Activity struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Active        bool                   `protobuf:"varint,1,opt,name=active,proto3" json:"active,omitempty"`
-	Asleep        bool                   `protobuf:"varint,2,opt,name=asleep,proto3" json:"asleep,omitempty"` // the device sleeps, is frozen or closed, until it says activity again or publishes
+	Asleep        bool                   `protobuf:"varint,2,opt,name=asleep,proto3" json:"asleep,omitempty"` // the device is asleep, frozen or closed until it sends another Activity or publishes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -727,7 +726,7 @@ type ServerFrame struct {
 	//	*ServerFrame_Pong
 	//	*ServerFrame_Notice
 	Frame         isServerFrame_Frame `protobuf_oneof:"frame"`
-	Time          uint64              `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // the cluster's time, unix µs: in the welcome, and in answers once the client has sent a sent_at
+	Time          uint64              `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // the cluster's time, Unix µs: in the welcome, and in answers once the client has sent a sent_at
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,8 +886,8 @@ type Welcome struct {
 	PingMs        int64                  `protobuf:"varint,6,opt,name=ping_ms,json=pingMs,proto3" json:"ping_ms,omitempty"`
 	MaxMessage    uint32                 `protobuf:"varint,7,opt,name=max_message,json=maxMessage,proto3" json:"max_message,omitempty"`
 	Watching      uint32                 `protobuf:"varint,8,opt,name=watching,proto3" json:"watching,omitempty"`
-	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`   // where the identity provider has names
-	LazyAcks      bool                   `protobuf:"varint,10,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // it may
+	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`   // set if the identity provider uses names
+	LazyAcks      bool                   `protobuf:"varint,10,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the node agrees to lazy acknowledgements
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -997,8 +996,8 @@ type Done struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"fixed64,1,opt,name=version,proto3" json:"version,omitempty"`
 	Refused       []string               `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
-	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`     // of a watch
-	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // of a publish: nodes that had stored it
+	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`     // for a watch: the number of users now on the list
+	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // for a publish: the number of nodes that had stored it
 	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"`        // names in the request whose users the cluster has never seen
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1197,14 +1196,14 @@ type PresenceItem struct {
 	Availability       string                 `protobuf:"bytes,3,opt,name=availability,proto3" json:"availability,omitempty"`
 	Activity           string                 `protobuf:"bytes,4,opt,name=activity,proto3" json:"activity,omitempty"`
 	Device             string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`
-	LastActive         int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // unix ms
+	LastActive         int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // Unix ms
 	OutOfOffice        bool                   `protobuf:"varint,7,opt,name=out_of_office,json=outOfOffice,proto3" json:"out_of_office,omitempty"`
 	OutOfOfficeMessage string                 `protobuf:"bytes,8,opt,name=out_of_office_message,json=outOfOfficeMessage,proto3" json:"out_of_office_message,omitempty"`
 	Note               *Note                  `protobuf:"bytes,9,opt,name=note,proto3" json:"note,omitempty"`
 	LocationType       string                 `protobuf:"bytes,10,opt,name=location_type,json=locationType,proto3" json:"location_type,omitempty"`
 	LocationSource     string                 `protobuf:"bytes,11,opt,name=location_source,json=locationSource,proto3" json:"location_source,omitempty"`
 	PlaceId            string                 `protobuf:"bytes,12,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
-	UserName           string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // of a user whom this connection has called by name
+	UserName           string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // set if this connection asked for the user by name
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1366,13 +1365,13 @@ func (*Pong) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
-// Notice warns of something that will end the connection.
+// Notice warns the client that the connection is about to end.
 type Notice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // token_expiring, going_away
 	AfterMs       int64                  `protobuf:"varint,2,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"`
-	Url           string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`                         // of going_away: the node to connect to instead, empty: the same address
-	DelayMs       int64                  `protobuf:"varint,4,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"` // of going_away: how long to wait before
+	Url           string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`                         // for going_away: the node to connect to instead; empty means the same address
+	DelayMs       int64                  `protobuf:"varint,4,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"` // for going_away: how long to wait before reconnecting
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
