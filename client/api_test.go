@@ -20,7 +20,7 @@ import (
 	"rollcall/presence"
 )
 
-// exchange is a request that must come, as "method host token after", and its answer.
+// exchange is an expected request, written as "method host token after", and its response.
 type exchange struct {
 	want   string
 	status int // 0: no connection
@@ -142,7 +142,7 @@ func TestFeedResumesAtItsPosition(t *testing.T) {
 				feed := client.Feed{Users: []string{alice}, Checkpoint: func(token string) { told += "(" + token + ")" }}
 				for c, err := range scriptedAPI(t, tt.script).Follow(t.Context(), feed) {
 					told, end = told+c.Token, err
-					time.Sleep(time.Hour) // a slow caller is no silent node
+					time.Sleep(time.Hour) // a slow caller must not be mistaken for a silent node
 				}
 				if told != tt.told || !errors.Is(end, tt.end) {
 					t.Errorf("told %s until %v, want %s until %v", told, end, tt.told, tt.end)
@@ -189,7 +189,7 @@ func TestUpdatePolicyKeepsAChangeMadeMeanwhile(t *testing.T) {
 		}
 		p.Org = "contoso"
 	}))
-	want.History = new(24 * time.Hour) // a Policy without it has left it as it was
+	want.History = new(24 * time.Hour) // a nil History leaves the stored value unchanged
 	if want.Version, want.Org = got.Version, "contoso"; calls != 2 || !reflect.DeepEqual(got, want) {
 		t.Errorf("after %d calls %+v, want %+v", calls, got, want)
 	}

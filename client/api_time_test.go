@@ -12,7 +12,7 @@ import (
 	"rollcall/client"
 )
 
-// timedExchange is a request that must come, as "method URL sentAt", and its answer.
+// timedExchange is an expected request, written as "method URL sentAt", and its response.
 type timedExchange struct {
 	want   string
 	status int // 0: no connection

@@ -19,7 +19,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 )
 
-// slowProxy stands in front of a node and delays one write, which then outlives its client's interest.
+// slowProxy is a proxy that delays one write until after its client has given up.
 type slowProxy struct {
 	url   string
 	t     *testing.T
@@ -36,7 +36,7 @@ func newSlowProxy(t *testing.T, node string) *slowProxy {
 	return p
 }
 
-// delay holds what write sends, makes the caller give up, and returns the function that delivers it.
+// delay holds back the request that write sends, cancels the caller, and returns a function that delivers the request.
 func (p *slowProxy) delay(write func(context.Context) error) (release func()) {
 	p.t.Helper()
 	ctx, cancel := context.WithCancel(p.t.Context())

@@ -42,7 +42,7 @@ func expect(t *testing.T, c *client.Client, user string, version presence.Versio
 	}
 }
 
-// quiet checks that nothing is to be taken.
+// quiet checks that no change is waiting.
 func quiet(t *testing.T, c *client.Client) {
 	t.Helper()
 	synctest.Wait()
@@ -114,7 +114,7 @@ func TestUsersThatAreNotWatchedAreNotShown(t *testing.T) {
 		if got := f.GetWatch().GetRemove(); len(got) != 1 || got[0] != alice {
 			t.Fatalf("frame %v, want the removal of alice", f)
 		}
-		quiet(t, c) // what was waiting is gone too
+		quiet(t, c) // the buffered change was dropped too
 		p.done(f.Id, &messages.Done{})
 		if err := unwatch(); err != nil {
 			t.Fatal(err)
@@ -252,10 +252,10 @@ func TestNewSessionRestartsNumberingAndResendsTheWatchList(t *testing.T) {
 		p.drop()
 		p, _ = n.welcomed("s2", false)
 		p.watching(alice)
-		p.batch(1, item(alice, 13, presence.Busy)) // a snapshot of what is known
+		p.batch(1, item(alice, 13, presence.Busy)) // a snapshot with a version that the client already has
 		p.acked(1)
 		quiet(t, c)
-		p.batch(2, item(alice, 12, presence.Away)) // of a node that lags behind
+		p.batch(2, item(alice, 12, presence.Away)) // from a node that lags behind
 		p.batch(3, item(alice, 14, presence.Away))
 		expect(t, c, alice, 14)
 		p.acked(3)

@@ -14,7 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-// said is a device's publish as the node reads it.
+// said returns a device's publish as the node reads it.
 func (p *peer) said(want presence.Availability, clear bool) *messages.ClientFrame {
 	p.t.Helper()
 	f := p.read()
@@ -36,7 +36,7 @@ func device(t *testing.T, c *client.Client, a presence.Availability) func() erro
 	})
 }
 
-// What the client says again by itself tells for how long nobody has used the device.
+// When the client repeats the device's state on its own, it reports how long the device has been idle.
 func TestRepeatedDeviceStateCarriesTheIdleTime(t *testing.T) {
 	for name, tt := range map[string]struct {
 		resumed bool
@@ -92,12 +92,11 @@ func TestRepeatedDeviceStateCarriesTheIdleTime(t *testing.T) {
 	}
 }
 
-// The caller gives up waiting, which does not take back what was asked for: it is what
-// the device shows, also after a new connection.
+// If the caller stops waiting, the published state still stands. The device shows it, even after a reconnect.
 func TestLatestDeviceStateIsKept(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cleared  bool
-		answered *messages.Error // late; nil: it is done
+		answered *messages.Error // the late answer; nil means success
 		silent   bool            // no answer before the connection is lost
 		want     presence.Availability
 	}{
@@ -161,7 +160,7 @@ func TestLatestDeviceStateIsKept(t *testing.T) {
 	}
 }
 
-// Without a connection only the last of what was asked for is said, once there is one.
+// Of the states published while disconnected, only the latest is sent after the reconnect.
 func TestOnlyTheLatestDeviceStateIsQueuedWhileDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
@@ -173,7 +172,7 @@ func TestOnlyTheLatestDeviceStateIsQueuedWhileDisconnected(t *testing.T) {
 			return !open.Load()
 		}
 		c := n.start(n.config())
-		for i := range 300 { // more than may wait
+		for i := range 300 { // more than the queue can hold
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			a := []presence.Availability{presence.Available, presence.Busy}[i%2]
 			if _, err := c.Publish(ctx, client.Device{Availability: a}); !errors.Is(err, context.DeadlineExceeded) {

@@ -30,7 +30,7 @@ func ExampleAPI_Read() {
 	// Offline Offline
 }
 
-// The feed has every change of Alice, also those from while the program was not reading.
+// The feed has every change of Alice, including those made while the program was not reading.
 func ExampleAPI_Follow() {
 	server, token, stop := exampleNode()
 	defer stop()
@@ -86,7 +86,7 @@ func ExampleAPI_SetSettings() {
 	// false
 }
 
-// What the function does not change stays as it is.
+// Fields that the function does not change keep their values.
 func ExampleAPI_UpdatePolicy() {
 	server, token, stop := exampleNode()
 	defer stop()
@@ -103,8 +103,8 @@ func ExampleAPI_UpdatePolicy() {
 	// Output: true 5m0s 20m0s 5
 }
 
-// While a user moves between nodes a request may be refused with "moved", here twice by a proxy.
-// The caller does not hear of it.
+// While a user moves between nodes, a request may be refused with "moved", here twice by a proxy. The API retries, so
+// the caller does not notice.
 func ExamplePost_moved() {
 	server, token, stop := exampleNode()
 	defer stop()

@@ -90,7 +90,7 @@ func ExampleClient_Watch_thousands() {
 	// Output: 2100
 }
 
-// A user has 20 endpoints. Those of closed clients give way to new ones.
+// A user may have 20 endpoints. Closed clients do not count towards that limit.
 func ExampleClient_Close() {
 	server, token, stop := exampleNode()
 	defer stop()
@@ -125,8 +125,7 @@ func must[T any](v T, err error) T {
 
 func shownBy(p client.Presence) string { return fmt.Sprint(p.Availability, " ", p.Activity) }
 
-// A refusal has a code, a text that says what to do, and a time to wait where
-// waiting helps.
+// A refusal has a code, a text that explains the problem, and a retry delay if waiting helps.
 func ExampleError() {
 	server, token, stop := exampleNode()
 	defer stop()

@@ -6,12 +6,12 @@ import (
 	"rollcall/messages"
 )
 
-// NoJitter makes the pause before an attempt the longest that it may be.
+// NoJitter makes every back-off take its maximum.
 func NoJitter(cfg Config) Config {
 	return Jitter(cfg, func(most time.Duration) time.Duration { return most })
 }
 
-// Jitter replaces the chance in a Config.
+// Jitter replaces the source of randomness in a Config.
 func Jitter(cfg Config, f func(time.Duration) time.Duration) Config {
 	cfg.jitter = f
 	return cfg
@@ -33,8 +33,8 @@ var (
 	Backoff = backoff
 )
 
-// Hinted is what a client that is connected to from makes of a notice: the
-// address, if it follows one, and the delay.
+// Hinted returns the address and delay that a client connected to from takes from a notice. The address is empty if the
+// client ignores it.
 func Hinted(from string, n *messages.Notice) (string, time.Duration) {
 	at, err := newGateway(from)
 	if err != nil {
@@ -44,12 +44,12 @@ func Hinted(from string, n *messages.Notice) (string, time.Duration) {
 	return h.to.server, h.delay
 }
 
-// Pending is how many changes the caller has not taken.
+// Pending returns the number of changes that the caller has not read.
 func (c *Client) Pending() int {
 	c.feed.mu.Lock()
 	defer c.feed.mu.Unlock()
 	return len(c.feed.order)
 }
 
-// Canonical is the name that a node gives a user.
+// Canonical returns the node's id for a user.
 var Canonical = canonical

@@ -25,15 +25,14 @@ const (
 	where  = "http://node.test"
 )
 
-// node is a server that does nothing by itself but answer pings: each test plays it, one
-// connection after the other. It lives on pipes, so that it works in virtual
-// time.
+// node is a fake server that answers only pings by itself; the test scripts everything else. It uses pipes, so that it
+// works in virtual time.
 type node struct {
 	t      *testing.T
 	server http.Server
 	lines  chan net.Conn
 	peers  chan *peer
-	refuse func(http.ResponseWriter) bool // answers a handshake instead
+	refuse func(http.ResponseWriter) bool // if set, may refuse a handshake
 	down   chan struct{}
 	once   sync.Once
 	served sync.WaitGroup
@@ -100,7 +99,7 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.served.Go(p.receive)
 }
 
-// config connects to the node with its token t1 and no chance in the pauses.
+// config returns a Config for the node, with the token t1 and no jitter.
 func (n *node) config() client.Config {
 	return client.NoJitter(client.Config{
 		Server: where, Token: client.StaticToken("t1"),
@@ -155,7 +154,7 @@ func (p *peer) receive() {
 
 var pong = &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}}
 
-// next waits for the next connection. Its silent end is seen to with the test.
+// next waits for the next connection, and closes it when the test ends.
 func (n *node) next() *peer {
 	n.t.Helper()
 	select {
@@ -246,7 +245,7 @@ func item(user string, version uint64, a presence.Availability) *messages.Presen
 	return &messages.PresenceItem{User: user, Version: version, Availability: a.String(), Activity: a.String()}
 }
 
-// watching takes the next frame for a watch of users and grants it.
+// watching expects a watch frame for users and answers it with success.
 func (p *peer) watching(users ...string) {
 	p.t.Helper()
 	f := p.read()
@@ -269,7 +268,7 @@ func (p *peer) acked(seq uint64) {
 	}
 }
 
-// ackedUpTo takes acknowledgements until one of seq.
+// ackedUpTo reads acknowledgements until it gets the one for seq.
 func (p *peer) ackedUpTo(seq uint64) {
 	p.t.Helper()
 	for last := uint64(0); last < seq; {
@@ -284,10 +283,10 @@ func (p *peer) ackedUpTo(seq uint64) {
 // close ends the connection as the node does.
 func (p *peer) close(code websocket.StatusCode) { _ = p.ws.Close(code, "") }
 
-// drop cuts the line.
+// drop closes the connection without a close frame.
 func (p *peer) drop() { _ = p.ws.CloseNow() }
 
-// async runs f beside the test and returns its error when asked.
+// async runs f in a goroutine, and returns a function that waits for its error.
 func async(f func() error) func() error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

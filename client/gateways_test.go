@@ -50,7 +50,7 @@ func (w network) config(names ...string) client.Config {
 	return cfg
 }
 
-// leave is what a node says that goes away.
+// leave sends the notice of a node that is shutting down.
 func (p *peer) leave(to string, delay time.Duration) {
 	p.send(&messages.ServerFrame{Frame: &messages.ServerFrame_Notice{Notice: &messages.Notice{
 		Code: "going_away", Url: to, DelayMs: delay.Milliseconds(),
@@ -148,15 +148,14 @@ func TestRetryDelayAppliesOnlyToTheAddressThatAskedForIt(t *testing.T) {
 		w["a"].refuse, w["b"].refuse = full(20), full(10)
 		began := time.Now()
 		w["a"].start(w.config("a", "b"))
-		// b is asked after 1 s and wants 10 s: until then and 2 s of the back-off
-		// there is nobody to ask.
+		// b is tried after 1 s and asks for 10 s. No address may be tried until then, plus 2 s of back-off.
 		w["b"].welcomed("s1", false)
 		at(t, began, 13*time.Second, "at the address that was free first")
 	})
 }
 
-// A client that is moved shows what it watches on, only ever newer, and its
-// device is published at the new gateway.
+// A client that follows a hint keeps receiving changes with increasing versions, and publishes its device at the new
+// gateway.
 func TestHintIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
@@ -195,7 +194,7 @@ func TestHintIsFollowed(t *testing.T) {
 		if err := late(); err != nil {
 			t.Error(err)
 		}
-		p.batch(1, item(alice, 12, presence.Away)) // of a node that lags behind
+		p.batch(1, item(alice, 12, presence.Away)) // from a node that lags behind
 		p.batch(2, item(alice, 13, presence.Busy))
 		quiet(t, c)
 		p.batch(3, item(alice, 14, presence.Away))
@@ -243,7 +242,7 @@ func TestClientFallsBackWhenTheHintedNodeIsGone(t *testing.T) {
 	})
 }
 
-// Gateways that send a client to each other do not get it every moment.
+// If gateways keep redirecting a client to each other, the client backs off.
 func TestHintsInARowWaitLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")
@@ -263,8 +262,8 @@ func TestHintsInARowWaitLonger(t *testing.T) {
 	})
 }
 
-// Word of the connection before may reach a gateway late, and end the present
-// one; where a client has stayed, another process has its endpoint.
+// News of the previous connection may reach a gateway late and supersede the current one. If the client has not
+// switched gateways recently, another process must be using its endpoint.
 func TestClientSurvivesBeingSupersededByItsOwnOldConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t, "a", "b")

@@ -19,7 +19,7 @@ import (
 	"rollcall/presence"
 )
 
-// token is a JWT that nobody has signed.
+// token returns an unsigned JWT.
 func token(name string, expires time.Time) string {
 	part := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 	return part("{}") + "." + part(fmt.Sprintf(`{"jti":%q,"exp":%d}`, name, expires.Unix())) + "." + part("x")
@@ -117,8 +117,8 @@ func TestBackoffGrowsAndResetsAfterSuccess(t *testing.T) {
 	})
 }
 
-// A cluster that is restarted again and again: whoever was connected for some
-// seconds in between is not kept waiting for as long as if nothing had answered.
+// During repeated restarts of a cluster, a client that was connected for a few seconds in between waits less than one
+// that never connected.
 func TestShortConnectionShortensTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

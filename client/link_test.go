@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// In a machine's sleep only the wall clock goes on.
+// While a machine sleeps, only the wall clock advances.
 func TestSleepIsNoticedByTheWallClock(t *testing.T) {
 	l := &link{c: &Client{}, ping: defaultPing}
 	l.hear()

@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// welcomedAt takes a connection through its hello at a node that tells its time.
+// welcomedAt completes the hello exchange as a node that reports the given time.
 func (n *node) welcomedAt(micros uint64) *peer {
 	p := n.next()
 	p.read()

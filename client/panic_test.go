@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What a node sends ends no program that uses this package, and leaves nothing locked.
+// No frame from a node may crash the program or leave a lock held.
 func TestPanicWhileHandlingAFrameBecomesErrProtocol(t *testing.T) {
 	l := &link{c: &Client{cfg: Config{Log: slog.New(slog.DiscardHandler)}}}
 	err := l.calmly(func() error { l.handle(nil); return nil })

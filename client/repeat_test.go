@@ -10,11 +10,10 @@ import (
 	"rollcall/presence"
 )
 
-// What the client says again by itself, and the node cannot take at once, never
-// comes behind a newer state of the device.
+// An automatic repetition of the device's state that the node postpones must never be sent after a newer state.
 func TestRepeatedDeviceStateDoesNotOvertakeANewerOne(t *testing.T) {
 	for name, tt := range map[string]struct {
-		newer *messages.Error // what the node says to the newer state
+		newer *messages.Error // the node's answer to the newer state
 		late  bool            // only after the older one is due again
 	}{
 		"taken":        {},

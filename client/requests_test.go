@@ -187,7 +187,7 @@ func TestWatchStaysQueuedAfterItsContextEnds(t *testing.T) {
 		p.watching(alice)
 		p.batch(1, item(alice, 1, presence.Busy))
 		expect(t, c, alice, 1)
-		p.acked(1) // and no publish: whoever asked for it was told that it is off
+		p.acked(1) // no publish follows, because its caller has already got an error
 	})
 }
 

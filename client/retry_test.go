@@ -16,7 +16,7 @@ func noting(t *testing.T, c *client.Client, text string) func() error {
 	})
 }
 
-// What is sent again must not undo what the caller has said since.
+// A resent request must not undo the caller's later requests.
 func TestMovedPublishIsSentAgainInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

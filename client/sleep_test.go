@@ -7,8 +7,7 @@ import (
 	"rollcall/messages"
 )
 
-// A program says that it sleeps and waits until the node knows; that it is awake it says
-// in passing.
+// Sleep waits for the node's answer; Wake does not.
 func TestSleepAndWake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
@@ -30,7 +29,7 @@ func TestSleepAndWake(t *testing.T) {
 	})
 }
 
-// Where there is no connection there is nothing to say, and nothing is said later.
+// Without a connection Sleep sends nothing, neither now nor after the reconnect.
 func TestSleepWithoutConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

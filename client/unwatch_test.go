@@ -41,8 +41,8 @@ func TestUnwatchThatFailsLocallyChangesNothing(t *testing.T) {
 	})
 }
 
-// Who was not let go of by the node is still on its list, where nothing is sent for who
-// is put there again: the node is told the list without them first.
+// After a refused Unwatch the user is still on the node's list, so a new Watch would get no state. The client must
+// first replace the list without that user.
 func TestWatchAfterARefusedUnwatchBringsTheState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)

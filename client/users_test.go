@@ -11,7 +11,7 @@ import (
 	"rollcall/presence"
 )
 
-// The names are given before the tenant is known, and the node never says them back.
+// The names are given before the tenant is known, and the node never returns them.
 func TestNamesOutliveTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const name, other = "auth0|1", "https://id.example.com/2"

@@ -46,8 +46,7 @@ func TestBurstThenRate(t *testing.T) {
 	}
 }
 
-// The plain rule: in any span a bucket gives at most Burst and what comes back
-// in the span.
+// In any period a bucket gives at most Burst plus the tokens that are added during that period.
 func TestNoSpanExceedsBurstAndRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := limit.Rate{

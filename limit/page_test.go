@@ -9,8 +9,7 @@ import (
 	"rollcall/limit"
 )
 
-// Whatever is to be sent: all of it goes, in order, and no page holds more than
-// it may, but for one thing that is larger by itself.
+// The pages hold all items in order, and no page exceeds the limit unless it has a single oversized item.
 func TestPagesKeepAllItemsWithinTheLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		room := rapid.IntRange(1, 1000).Draw(t, "room")

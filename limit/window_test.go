@@ -62,7 +62,7 @@ func TestRetryTimeIsThatOfTheOldestTarget(t *testing.T) {
 	}
 }
 
-// exact is the rule without steps or fingerprints.
+// exact is a reference implementation without steps or fingerprints.
 type exact map[int]time.Time
 
 func (e exact) within(now time.Time, d time.Duration) (n int) {

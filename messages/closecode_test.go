@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The manual says of each code what clients do.
+// The manual must describe the client's reaction to each code.
 func TestCloseCodesMatchTheManual(t *testing.T) {
 	b, err := os.ReadFile("../docs/protocol.md")
 	if err != nil {

@@ -21,8 +21,7 @@ var (
 	alice  = presence.UserID{Tenant: tenant, MRI: "8:alice"}
 )
 
-// values draws a value of every kind there is, so that one that a conversion
-// forgets is found.
+// values draws a random value of any kind.
 func values(t *rapid.T) presence.Value {
 	text, ms := rapid.StringN(0, 20, 60), rapid.Int64Range(0, 1<<42)
 	switch rapid.IntRange(0, 8).Draw(t, "kind") {
@@ -97,8 +96,8 @@ func TestElementsSurviveTheirEncoding(t *testing.T) {
 	})
 }
 
-// The smallest value of each kind has a message of its own, and can be read again.
-// A location that says nothing is none.
+// The zero value of each kind is encoded as a submessage and decodes to the same kind. An empty location decodes as
+// cleared.
 func TestEmptyValuesSurviveTheirEncoding(t *testing.T) {
 	for _, v := range []presence.Value{
 		presence.Session{}, presence.Preferred{}, presence.Note{}, presence.Calendar{}, presence.Call{},
@@ -123,8 +122,7 @@ func TestEmptyValuesSurviveTheirEncoding(t *testing.T) {
 	}
 }
 
-// A value of a kind that a newer version wrote is refused: taken for cleared it
-// would erase what it stands for.
+// A value of a kind from a newer release must be refused. Treating it as cleared would erase the user's data.
 func TestUnknownKindIsNotCleared(t *testing.T) {
 	b, err := EncodeElement(presence.Element{Key: "future/x", Expires: 5})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// encoded is what the generated code gives every kind of message.
+// encoded lists the methods that are generated for every message.
 type encoded interface {
 	proto.Message
 	MarshalVT() ([]byte, error)
@@ -19,7 +19,7 @@ type encoded interface {
 	SizeVT() int
 }
 
-// kinds are all messages of the .proto files, nested ones too.
+// kinds returns all message types of the .proto files, including nested ones.
 func kinds(t *testing.T) []protoreflect.MessageType {
 	t.Helper()
 	var all []protoreflect.MessageType
@@ -80,7 +80,7 @@ func TestEveryKindOfMessageSurvivesItsEncoding(t *testing.T) {
 	}
 }
 
-// A member of a oneof is there also when its message says nothing, or is none.
+// A member of a oneof must survive encoding even if its message is empty or nil.
 func TestEveryMemberOfAOneofSurvivesEmpty(t *testing.T) {
 	members := 0
 	for _, kind := range kinds(t) {
@@ -113,7 +113,7 @@ func TestEveryMemberOfAOneofSurvivesEmpty(t *testing.T) {
 	}
 }
 
-// random fills about half of the fields, messages to some depth.
+// random sets about half of the fields of m, and of its submessages down to the given depth.
 func random(rnd *rand.Rand, m protoreflect.Message, depth int) protoreflect.Message {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {

@@ -145,8 +145,7 @@ func TestDeviceOfEqualSessionsIsTheLastActive(t *testing.T) {
 	}
 }
 
-// Who uses two devices in turn is shown at one of them for as long as it shows the same
-// as the other.
+// A user who alternates between two devices keeps the same shown device while both have the same state.
 func TestShownDeviceStays(t *testing.T) {
 	u := newUser(t)
 	var last State
@@ -182,8 +181,8 @@ func TestShownDeviceStays(t *testing.T) {
 	shows("and available again", Mobile)
 }
 
-// Who appears offline must not be betrayed by a device or a time, nor by a
-// version that moves when the hidden devices do.
+// A user who appears offline must not be revealed by a device, a time, or a version that changes with the hidden
+// devices.
 func TestAppearingOfflineHidesTheDevices(t *testing.T) {
 	u := newUser(t)
 	u.must(u.client("1", "Available/Available", Desktop))

@@ -289,8 +289,8 @@ func TestNoteExpiryComesFromTheValueOrTheMutation(t *testing.T) {
 	}
 }
 
-// Two copies that were apart are told different things. After they have met, what was
-// said last holds, also where it was what that copy had all the time.
+// Two separated replicas receive different writes. After a merge the latest write wins, even if it only repeated the
+// value that its replica already had.
 func TestLatestWriteWinsEvenIfItChangesNothing(t *testing.T) {
 	for name, put := range map[string]Mutation{
 		"block":     {Op: Put, Key: BlockKey(bob), Value: Block{}},
@@ -324,7 +324,7 @@ func TestLatestWriteWinsEvenIfItChangesNothing(t *testing.T) {
 	}
 }
 
-// TestLocationWithoutAPlaceKeepsTheStoredPlace: the place stays with its own end until something else is said.
+// The stored place keeps its own expiry until a different location is published.
 func TestLocationWithoutAPlaceKeepsTheStoredPlace(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	desk := Location{Type: LocationOffice, PlaceID: "hq-3"}

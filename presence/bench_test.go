@@ -45,9 +45,8 @@ func BenchmarkAggregate(b *testing.B) {
 	}
 }
 
-// BenchmarkEveryLimit says how many times the cost of a usual user one has who is at
-// every limit. Both are measured in turn and the fastest of each counts, so that the
-// figure stands on a busy machine too.
+// BenchmarkEveryLimit reports the cost of a user at every limit, relative to a typical user. Both are measured
+// alternately and the fastest runs are compared, so the ratio holds on a busy machine too.
 func BenchmarkEveryLimit(b *testing.B) {
 	took := func(r *Record) time.Duration {
 		began := time.Now()
@@ -64,8 +63,8 @@ func BenchmarkEveryLimit(b *testing.B) {
 	b.ReportMetric(float64(most)/float64(least), "times-usual")
 }
 
-// fullUser has as much of everything as one may have, and all of it says the same
-// for as long as it lasts: no change is soon found.
+// fullUser has the maximum of every kind of element. They all show the same state, so the search for the next change is
+// as long as possible.
 func fullUser() *Record {
 	var r Record
 	add := func(k Key, n int, v Value) {

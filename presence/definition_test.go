@@ -9,9 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The definition of a state, read off the rules one by one, and of the moment at
-// which it changes: every time at which anything ends, begins or fades is tried.
-// It costs the square of the record's size, and Aggregate must say the same.
+// A reference implementation of Aggregate. It applies the rules one by one, and finds the next change by trying every
+// time at which anything begins, ends or fades. Its cost is quadratic.
 func defined(r *Record, now time.Time, rules Rules, last State) (s State, next time.Time) {
 	if rules == (Rules{}) {
 		rules = DefaultRules
@@ -29,7 +28,7 @@ func defined(r *Record, now time.Time, rules Rules, last State) (s State, next t
 type definition struct {
 	record *Record
 	rules  Rules
-	last   State // shown before
+	last   State // the previous state
 	ms     int64
 }
 
@@ -49,12 +48,12 @@ func (d *definition) state() State {
 	return s
 }
 
-// seen is when others have seen last who is offline: it stays while nobody is shown as there.
+// seen returns the "last seen" time of an offline user. It does not change while the user is shown as offline.
 func (d *definition) seen() (ms int64) {
 	switch {
 	case d.last.Availability == PresenceUnknown:
 		return 0
-	case d.last.Availability == Offline && d.last.Device != DeviceUnknown: // by choice, as the first release has it
+	case d.last.Availability == Offline && d.last.Device != DeviceUnknown: // appearing offline, in the form of the first release
 		return 0
 	case d.last.Availability == Offline:
 		return d.last.LastActive
@@ -87,7 +86,7 @@ func (d *definition) present() State {
 		best = d.busier(best)
 	}
 	s.Availability, s.Activity = best.availability, best.activity
-	if best.availability == Offline { // by choice: nothing may tell that a device is there
+	if best.availability == Offline { // a user who appears offline must not reveal a device
 		s.Device = DeviceUnknown
 	}
 	if s.OutOfOffice && best == (pair{Available, ActAvailable}) {
@@ -96,9 +95,8 @@ func (d *definition) present() State {
 	return s
 }
 
-// best finds the live session that ranks highest and fills in the device
-// behind it; of equals that which was shown before, then the one used last, then the
-// greater device.
+// best finds the highest-ranked live session and sets its device. Ties go to the previously shown device, then to the
+// most recently used, then to the greater device.
 func (d *definition) best(s *State) (best pair, live bool) {
 	var bestActive int64
 	for _, e := range d.record.Kind(KindSession) {
@@ -121,7 +119,7 @@ func (d *definition) best(s *State) (best pair, live bool) {
 	return best, live
 }
 
-// fade is what one session shows: only Available times out.
+// fade returns the pair that one session shows. Only Available fades.
 func (d *definition) fade(s Session) pair {
 	if s.Availability == Available {
 		switch {
@@ -143,9 +141,8 @@ func (d *definition) forced(s *State) (pair, bool) {
 	return pair{p.Availability, p.Activity}, true
 }
 
-// busier raises what the sessions show by running calls and calendar entries.
-// Nobody active at any device makes a meeting BusyIdle; a call or focus time
-// is activity by itself.
+// busier lets running calls and calendar entries outrank the sessions. A meeting shows BusyIdle if all devices are
+// inactive.
 func (d *definition) busier(best pair) pair {
 	active := best.availability == Available || best.availability == Busy || best.availability == DoNotDisturb
 	for _, e := range d.record.Kind(KindCall) {

@@ -49,7 +49,8 @@ func checkWinner(t *rapid.T, x *Explanation) {
 	}
 }
 
-// withoutLosers keeps the sessions that a call, meeting or choice needs to be shown.
+// withoutLosers removes the inputs that lost, except the sessions without which a call, meeting or preferred presence
+// would not be shown.
 func withoutLosers(x *Explanation) *Record {
 	var r Record
 	var calendar Calendar

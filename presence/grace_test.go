@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// What a restart finds: the record as it was committed, without what is only in memory.
+// After a restart the record has only the committed elements, without the activity that was kept in memory.
 func TestActiveSessionsDoNotFadeRightAfterARestart(t *testing.T) {
 	const idle = 5 * min1
 	for name, tt := range map[string]struct {
-		rest  time.Duration // without activity, after ten minutes of it
-		owner bool          // it has stored that the device has faded
+		rest  time.Duration // idle time after ten minutes of activity
+		owner bool          // the owner has stored the device's fading
 		shown State
 		want  string
 	}{

@@ -10,8 +10,8 @@ import (
 
 var orgMRI = regexp.MustCompile(`^8:orgid:[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// Each byte of a normalised name is changed to any other: it is taken exactly when
-// it is normalised still, and then says the same again.
+// Every byte of a normalised MRI is replaced by every other value. The result must be accepted exactly if it is still
+// normalised, and must then round-trip.
 func TestOrgID(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 100 {

@@ -95,8 +95,7 @@ func TestTracked(t *testing.T) {
 	}
 }
 
-// These numbers say where stored users are. If this test fails, the code is
-// wrong, not the test.
+// These numbers determine where users are stored. If this test fails, fix the code, not the test.
 func TestShardGolden(t *testing.T) {
 	one, err := ParseTenant("11111111-2222-3333-4444-555555555555")
 	two, err2 := ParseTenant("0000000a-0000-0000-0000-00000000000b")

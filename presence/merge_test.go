@@ -185,8 +185,8 @@ func TestReplicasMergedInAnyOrderAreEqual(t *testing.T) {
 	})
 }
 
-// A copy that took every committed element shows what the owner shows, but for
-// the leases and activity times that a restart may forget.
+// A replica that merged every committed element has the owner's state, except for lease renewals and times of activity,
+// which are not committed.
 func TestCommittedElementsRebuildTheRecord(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u := &user{now: t0}

@@ -10,7 +10,7 @@ import (
 
 func tenant(n int) TenantID { return TenantID{0: byte(n), 8: 1} }
 
-// trustsByBook is the rule read off the page.
+// trustsByBook is a direct implementation of the documented rule.
 func trustsByBook(p Policy, o TenantID) bool {
 	switch p.Federation {
 	case Open:

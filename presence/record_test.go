@@ -52,7 +52,7 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// Whatever older copy of a compacted session comes back, it is dead.
+// An older copy of a compacted session must not be live when it is merged again.
 func TestCompactedSessionStaysDead(t *testing.T) {
 	u := newUser(t)
 	old := u.must(u.app("a", "Busy/InACall", MaxAppSession))[0]

@@ -8,7 +8,7 @@ import (
 
 func isError(err, want error) bool { return errors.Is(err, want) }
 
-// with says what an Available desktop shows beside other sources.
+// with checks the state of a user who has an Available desktop and further sources.
 func with(want string, more func(u *user) []Mutation) func(*user) {
 	return func(u *user) {
 		u.must(append(more(u), u.client("1", "Available/Available", Desktop))...)
@@ -118,7 +118,7 @@ var layerRows = []row{
 	{56, "a note's times are the owner's", false, func(u *user) {
 		published, expiry := u.now.UnixMilli(), u.ends(5*min1)
 		u.must(Mutation{Op: Put, Key: NoteKey, Expires: expiry, Value: Note{Content: "back soon", Published: published}})
-		if got, want := u.state().Note, (Note{"back soon", false, published, expiry}); got != want {
+		if got, want := u.state().Note, (Note{Content: "back soon", Pinned: false, Published: published, Expiry: expiry}); got != want {
 			u.t.Errorf("owner sees %v, want %v", got, want)
 		}
 		if got, want := u.state().Seen(Full).Note, (Note{Content: "back soon"}); got != want {
@@ -182,7 +182,7 @@ var (
 	bob     = UserID{tenantB, "8:orgid:00000000-0000-0000-0000-0000000000b1"}
 )
 
-// watched says what viewer sees of alice, whose desktop is Available.
+// watched checks the state that viewer sees of alice, whose desktop is Available.
 func (u *user) watched(viewer UserID, a, b Policy, want string) {
 	u.t.Helper()
 	u.must(u.client("1", "Available/Available", Desktop))

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// row is one line of the table of known answers. An inferred one has no public
-// source for all of its answer; the choice is ours.
+// row is one case in the table of known answers. A case is inferred if no public source gives its whole answer.
 type row struct {
 	n        int
 	name     string
@@ -43,7 +42,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// after says what one app session of an hour shows after some time.
+// after checks the state of a one-hour app session after some time.
 func after(pair string, d time.Duration, want string) func(*user) {
 	return func(u *user) {
 		u.must(u.app("a", pair, hour))
@@ -144,8 +143,8 @@ func (u *user) duration(iso string, want error) {
 	}
 }
 
-// kept says what a preferred presence without a duration shows after some time
-// to a user with an Available client.
+// kept checks the state of a user with an Available client, some time after a preferred presence with the default
+// duration was set.
 func kept(pair string, d time.Duration, want string) func(*user) {
 	return func(u *user) {
 		u.must(u.prefer(pair, 0))

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// seen is what the others are shown of somebody, and goes on from there.
+// seen returns the state that others see, and records it as the previous state.
 func (u *user) seen() State {
 	u.t.Helper()
 	u.last, _ = AggregateAfter(&u.rec, u.now, DefaultRules, u.last)
 	return u.last.Seen(Full)
 }
 
-// Whoever has left was last seen when a device was used last. Who appears offline is shown
-// the same, whatever the devices do meanwhile, and after they have gone as well.
+// An offline user was last seen at the last use of a device. A user who appears offline looks the same, whatever the
+// devices do, even after they disconnect.
 func TestLastSeen(t *testing.T) {
 	left, hides := newUser(t), newUser(t)
 	for _, u := range []*user{left, hides} {
@@ -41,7 +41,7 @@ func TestLastSeen(t *testing.T) {
 	}
 }
 
-// Nobody is shown when somebody was there who does not want it, there or not.
+// A user who hides the "last seen" time never shows it, online or offline.
 func TestLastSeenIsHidden(t *testing.T) {
 	u := newUser(t)
 	u.must(u.client("1", "Away/Away", Desktop))
@@ -60,7 +60,7 @@ func TestLastSeenIsHidden(t *testing.T) {
 	}
 }
 
-// What is assumed after a restart is no sign of anybody.
+// Activity that is only assumed after a restart must not count as last seen.
 func TestAssumedActivityIsNotShownAsLastSeen(t *testing.T) {
 	u := newUser(t)
 	m := u.client("1", "Available/Available", Desktop)

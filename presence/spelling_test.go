@@ -29,8 +29,7 @@ var spellings = map[string]func(string) string{
 
 func wide(c rune) rune { return c - '!' + 0xff01 }
 
-// TestSpellings: one GUID in two forms, drawn by chance, names one tenant, one
-// user, one session and one call.
+// Two random spellings of one GUID must name the same tenant, user, session and call.
 func TestSpellings(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	names := make([]string, 0, len(spellings))
@@ -62,8 +61,8 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
-// replaced says something under a, then something else under b, and takes it
-// back under a: what is left live after each step is one element, then none.
+// replaced publishes under a, publishes another value under b, and clears a. One element must be live after each
+// publish, and none after the clear.
 func replaced(a, b Key) error {
 	var r Record
 	now := time.UnixMilli(1e12)
@@ -91,8 +90,7 @@ func replaced(a, b Key) error {
 	return nil
 }
 
-// TestResolveClearsASecondSpellingOfAnID: a store may hold both forms, from a release to which
-// letters counted.
+// A store may hold both spellings, written by a release that compared ids by their text.
 func TestResolveClearsASecondSpellingOfAnID(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	lower, upper := AppSessionKey(guid), AppSessionKey(strings.ToUpper(guid))
@@ -124,7 +122,7 @@ func TestResolveClearsASecondSpellingOfAnID(t *testing.T) {
 	}
 }
 
-// Ids that are no GUIDs keep their letters: whoever made them means them so.
+// Ids that are not GUIDs are case-sensitive.
 func TestOtherIDsKeepTheirCase(t *testing.T) {
 	var r Record
 	now := time.UnixMilli(1e12)

@@ -11,7 +11,7 @@ import (
 	"rollcall/internal/norace"
 )
 
-// shed is what an owner does when applications keep too much.
+// shed clears the surplus of sessions and calls, as an owner does.
 func (u *user) shed() {
 	u.t.Helper()
 	if ms := u.rec.Surplus(u.now); len(ms) > 0 {
@@ -35,8 +35,8 @@ func (u *user) liveOf(application string) (n int) {
 	return n
 }
 
-// An application that thinks of a new id for each call replaces its own sessions:
-// no device's, and none of an application that has fewer.
+// An application that uses a new id for each request evicts only its own sessions, not those of devices or of
+// applications with fewer.
 func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
 	norace.Only(t)
 	u := newUser(t)
@@ -62,7 +62,7 @@ func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
 	}
 }
 
-// Whatever integrations leave behind in a day, the record stays small.
+// The record stays small, however many sessions and calls applications leave behind in a day.
 func TestARecordStaysSmall(t *testing.T) {
 	norace.Only(t)
 	for name, publish := range map[string]func(u *user, id string){
@@ -93,7 +93,7 @@ func TestARecordStaysSmall(t *testing.T) {
 	}
 }
 
-// Copies that have met agree on what is too much, and on what they forget.
+// Merged replicas evict and forget the same elements.
 func TestReplicasAgreeOnTheSurplus(t *testing.T) {
 	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -120,7 +120,7 @@ func TestReplicasAgreeOnTheSurplus(t *testing.T) {
 		one.Forget()
 		two.Forget()
 		same(t, "copies", &one, &two)
-		late.Forget() // before it hears of the other
+		late.Forget() // before the merge
 		other := b.Clone()
 		other.Forget()
 		late.Join(&other)

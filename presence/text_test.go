@@ -8,8 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// manyLines are lines as every system ends them, and what a spreadsheet puts
-// between its cells.
+// manyLines has every kind of line ending, and the tab that separates a spreadsheet's cells.
 const manyLines = "back at 3\nor\r\nat 4\tor\v5\f6\u00857\u20288\u2029"
 
 func TestCheckNote(t *testing.T) {
@@ -52,7 +51,7 @@ func TestPlaces(t *testing.T) {
 		}
 	}
 	for s, says := range map[string]string{
-		strings.Repeat("x", 129): "placeId: has 129 bytes, at most 128", "ab\r\n": "placeId: character 3 begins another line",
+		strings.Repeat("x", 129): "placeId: has 129 bytes, at most 128", "ab\r\n": "placeId: character 3 is a line break",
 		"a\x07": "placeId: character 2 is U+0007",
 	} {
 		if err := checkPlace(s); !errors.Is(err, ErrValue) || !strings.Contains(err.Error(), says) {
@@ -61,8 +60,8 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// firstNote and firstReply are what the first release takes from another node; it
-// refuses all of a message with one text that is none of this.
+// firstNote and firstReply are the first release's checks of texts from other nodes. That release refuses a whole
+// message if one text fails them.
 func firstNote(s string) bool {
 	return utf8.RuneCountInString(s) <= 280 && len(s) <= 1120 && utf8.ValidString(s) && strings.IndexFunc(s, firstUnsafe) < 0
 }
@@ -76,7 +75,7 @@ func firstUnsafe(c rune) bool {
 	return unicode.IsControl(c) || c == 0x2028 || c == 0x2029 || c >= 0x202a && c <= 0x202e || c >= 0x2066 && c <= 0x2069
 }
 
-// FuzzText: what may be stored comes back as it was, and the first release takes it.
+// FuzzText checks that valid text survives escaping, and that the first release accepts the escaped form.
 func FuzzText(f *testing.F) {
 	for _, s := range []string{
 		manyLines, "a\u202eb", "a\xff", "😀", strings.Repeat("x", 281), strings.Repeat("\n", 280), strings.Repeat("\v", 1120), "\ufdd0",

@@ -17,7 +17,7 @@ type user struct {
 	rec   Record
 	clock Clock
 	now   time.Time
-	last  State // as seen has shown it
+	last  State // the last result of seen
 }
 
 func newUser(t *testing.T) *user { return &user{t: t, now: t0} }

@@ -36,8 +36,7 @@ func BenchmarkCycle(b *testing.B) {
 	}
 }
 
-// BenchmarkPut replaces an item in a pending list of a given length, which a
-// shut window has built up.
+// BenchmarkPut replaces an item in a pending list of a given length, as builds up behind a full window.
 func BenchmarkPut(b *testing.B) {
 	for _, n := range []int{1, 8, 16, 32, 33, 50, 200, 1000} {
 		b.Run(fmt.Sprintf("pending=%d", n), func(b *testing.B) {

@@ -10,10 +10,8 @@ import (
 	"rollcall/trouter"
 )
 
-// world is an endpoint, its client, and between them a channel that loses,
-// repeats and reorders; beside the queue runs a naive twin that does the same
-// with plain lists. Times are multiples of an age tick, so that both agree to
-// the nanosecond.
+// world simulates an endpoint and its client, connected by a channel that loses, repeats and reorders messages. A naive
+// twin of the queue runs alongside it. Times are multiples of an age tick, so that both agree to the nanosecond.
 type world struct {
 	queue trouter.Queue[uint64]
 	twin  twin
@@ -22,11 +20,11 @@ type world struct {
 	now   time.Time
 
 	newest  map[uint32]uint64 // version of each publisher
-	truth   map[uint32]uint64 // the same of those watched
+	truth   map[uint32]uint64 // version of each watched publisher
 	shown   map[uint32]uint64 // what the client shows
 	content map[uint64][]uint64
-	batches []modelBatch // on their way down
-	acks    []uint64     // on their way up
+	batches []modelBatch // in transit to the client
+	acks    []uint64     // in transit to the node
 }
 
 type modelBatch = trouter.Batch[uint64]
@@ -128,7 +126,7 @@ func (w *world) send(t *rapid.T) {
 	w.transmit(t, got)
 }
 
-// transmit puts a batch on its way, after a look at its number and content.
+// transmit checks a batch's number and content, and puts it in transit.
 func (w *world) transmit(t *rapid.T, b modelBatch) {
 	var now []uint64
 	for _, it := range b.Items {
@@ -223,8 +221,7 @@ func seqs(batches []modelBatch) []uint64 {
 	return out
 }
 
-// pass lets time go by, in jumps or exactly to the deadline, and carries out
-// what is due then.
+// pass advances the time, by a jump or exactly to the deadline, and handles the events that are due.
 func (w *world) pass(t *rapid.T) {
 	deadline, armed := w.queue.Deadline(&w.lim)
 	if armed && rapid.Bool().Draw(t, "to the deadline") {
@@ -303,8 +300,8 @@ func (w *world) resync(t *rapid.T) {
 	w.catchUp(t)
 }
 
-// catchUp offers what the client does not have and is not on its way, while it
-// fits, as an owner does with a snapshot larger than the queue.
+// catchUp queues the states that the client lacks and that are not in transit, while they fit. An owner does that with
+// a snapshot larger than the queue.
 func (w *world) catchUp(t *rapid.T) {
 	for _, publisher := range sortedKeys(w.truth) {
 		waiting := w.twin.find(publisher) >= 0

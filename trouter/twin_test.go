@@ -99,7 +99,7 @@ func (w *twin) due(now time.Time) []uint64 {
 	return seqs
 }
 
-// wait is the schedule of the requirement, written down a second time.
+// wait is an independent implementation of the resend schedule.
 func wait(sends int) time.Duration {
 	return []time.Duration{1, 2, 4, 8, 16, 30}[min(sends-1, 5)] * time.Second
 }

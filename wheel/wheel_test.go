@@ -79,8 +79,7 @@ func TestStartedWheelFiresOnceWithinATick(t *testing.T) {
 	})
 }
 
-// A time from a disk is placed by the clock that the wheel goes by, not by the
-// machine's.
+// A time without a monotonic reading is placed by the wheel's clock, not by the machine's.
 func TestStartByUsesTheGivenClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wheel.New(wheel.DefaultTick, wheel.DefaultSlots)

@@ -89,7 +89,7 @@ func TestErrorsExplainInvalidInput(t *testing.T) {
 		`{"source":"note","note":["x"]}`:                               `"note" must be a text in quotation marks`,
 		`{"source":"call","key":"c","parties":"3.5"}`:                  `"parties" must be a whole number`,
 		`{"source":"call","key":"c","parties":"1,000"}`:                `"parties" must be a whole number`,
-		`{"source":"location","locationType":"office","placeId":"\n"}`: "placeId: character 1 begins another line",
+		`{"source":"location","locationType":"office","placeId":"\n"}`: "placeId: character 1 is a line break",
 		`{“source”:“note”}`:                                            "a word processor has changed them",
 		`{'source':'note'}`:                                            "text stands in double quotation marks",
 		`{"source":"note",}`:                                           "a comma before the closing bracket",
