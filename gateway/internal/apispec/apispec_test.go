@@ -15,21 +15,31 @@ import (
 	"rollcall/presence"
 )
 
-var rewrite = flag.Bool("rewrite", false, "build the JSON files from the files in src")
+var rewrite = flag.Bool("rewrite", false, "build openapi.json from the files in src")
 
-func TestDocumentsAreUpToDate(t *testing.T) {
-	document := readSources(t)
-	for name, want := range map[string]string{
-		"openapi.json":       encode(t, document),
-		"frames.schema.json": frameSchema(t, document["components"].(object)["schemas"].(object)),
-	} {
-		if *rewrite {
-			if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
-				t.Fatal(err)
-			}
+func TestDocumentIsUpToDate(t *testing.T) {
+	const name = "openapi.json"
+	want := encode(t, readSources(t))
+	if *rewrite {
+		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(name); err != nil || string(got) != want {
-			t.Errorf("%s is out of date (%v): run go test ./gateway/internal/apispec -rewrite", name, err)
+	}
+	if got, err := os.ReadFile(name); err != nil || string(got) != want {
+		t.Errorf("%s is out of date (%v): run go test ./gateway/internal/apispec -rewrite", name, err)
+	}
+}
+
+func TestFrameSchemaIsSelfContained(t *testing.T) {
+	var schema struct {
+		Defs map[string]object `json:"$defs"`
+	}
+	if err := json.Unmarshal([]byte(frames()), &schema); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`"\$ref": "([^"]+)"`).FindAllStringSubmatch(frames(), -1) {
+		if schema.Defs[strings.TrimPrefix(m[1], "#/$defs/")] == nil {
+			t.Errorf("the schema of the frames does not define %s", m[1])
 		}
 	}
 }
@@ -84,31 +94,6 @@ func merge(t *testing.T, into, from object) {
 			t.Fatalf("two files define %q in the same place", key)
 		}
 	}
-}
-
-const schemaPrefix = "#/components/schemas/"
-
-var reference = regexp.MustCompile(schemaPrefix + `(\w+)`)
-
-// frameSchema returns a JSON Schema that holds the frames and the schemas that they refer to.
-func frameSchema(t *testing.T, schemas object) string {
-	t.Helper()
-	defs := object{}
-	for next := []string{"ClientFrame", "ServerFrame"}; len(next) > 0; next = next[1:] {
-		if defs[next[0]] != nil {
-			continue
-		}
-		defs[next[0]] = schemas[next[0]]
-		for _, m := range reference.FindAllStringSubmatch(encode(t, schemas[next[0]]), -1) {
-			next = append(next, m[1])
-		}
-	}
-	return strings.ReplaceAll(encode(t, object{
-		"$schema": "https://json-schema.org/draft/2020-12/schema",
-		"title":   "RollcallFrame",
-		"oneOf":   []object{{"$ref": schemaPrefix + "ClientFrame"}, {"$ref": schemaPrefix + "ServerFrame"}},
-		"$defs":   defs,
-	}), schemaPrefix, "#/$defs/")
 }
 
 func encode(t *testing.T, v any) string {
