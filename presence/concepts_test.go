@@ -35,8 +35,9 @@ func TestConceptsPageRanksEveryStateInOrder(t *testing.T) {
 		ranked = append(ranked, row[1])
 	}
 	for i, higher := range ranked {
+		belowMeeting := strings.HasPrefix(higher, "Busy/") && i > slices.Index(ranked, "Busy/InAMeeting")
 		for _, lower := range ranked[i:] {
-			if higher == "BusyIdle/InAMeeting" && lower == "Available/Available" || higher == "Busy/Busy" && lower == "BusyIdle/InAMeeting" {
+			if higher == "BusyIdle/InAMeeting" && lower == "Available/Available" || belowMeeting && lower == "BusyIdle/InAMeeting" {
 				continue // these pairs cannot occur: the active session makes the meeting Busy
 			}
 			if got := stateOfSources(t, sources(higher)+", "+sources(lower)); got != higher {
