@@ -230,10 +230,10 @@ func (v *view) busier(best pair, planned bool) pair {
 
 var focusing = pair{DoNotDisturb, ActFocusing}
 
-// inMeeting returns the pair that a meeting shows if the user's sessions show a. It is BusyIdle if the user is inactive
+// inMeeting returns the pair that a meeting shows if the user's sessions show p. It is BusyIdle if the user is inactive
 // on all devices.
-func (a pair) inMeeting() pair {
-	if a.availability == Available || a.availability == Busy || a.availability == DoNotDisturb {
+func (p pair) inMeeting() pair {
+	if p.availability == Available || p.availability == Busy || p.availability == DoNotDisturb {
 		return pair{Busy, ActInAMeeting}
 	}
 	return pair{BusyIdle, ActInAMeeting}
