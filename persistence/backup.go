@@ -52,13 +52,13 @@ func (s *Store) Check(ctx context.Context, c CheckConfig) (CheckReport, error) {
 	return s.source().Check(ctx, c)
 }
 
-// RestoreConfig says what to restore and where.
+// RestoreConfig configures Restore.
 type RestoreConfig struct {
-	Dir     string   // empty or missing
-	Files   []string // backups, whose copies of a user are merged
-	Cluster string   // that they must be of; empty: any, but all of one
-	Store   Config   // of the new store; Dir and NoSync are set here
-	// Progress, which may be nil, is called often from one goroutine.
+	Dir     string   // must be empty or missing
+	Files   []string // paths of the backups
+	Cluster string   // name that all backups must have; if empty, they only have to agree
+	Store   Config   // configures the new store; its Dir, NoSync and Fatal are ignored
+	// Progress, if not nil, is called periodically from one goroutine.
 	Progress func(RestoreProgress)
 }
 

@@ -51,7 +51,7 @@ var (
 	ErrCheck         = backup.ErrCheck         // the check found inconsistencies
 )
 
-// ClientError gives a refusal of the store the code that clients see. Other errors pass.
+// ClientError converts an error of the store into the error that clients see. Other errors are returned unchanged.
 func ClientError(err error) error {
 	for _, t := range []struct {
 		store error

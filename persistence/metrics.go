@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are registered while the store is open, when there is a registerer.
+// metrics holds the store's Prometheus metrics. They are registered while the store is open, unless registerer is nil.
 type metrics struct {
 	registerer prometheus.Registerer
 	registered []prometheus.Collector
@@ -40,7 +40,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	return m
 }
 
-// publish registers everything; the gauges look at an open store.
+// publish registers all metrics. s must be open, because the gauges read from it.
 func (m *metrics) publish(s *Store) error {
 	return m.register(m.commits, m.failures, m.refused, m.loads, m.aside, m.panics, m.batches, m.seconds,
 		gauge("queued", "Commits waiting for the writer.", func() float64 { return float64(s.writer.Depth()) }),

@@ -24,26 +24,26 @@ import (
 	"rollcall/shard"
 )
 
-// Retention bounds the change feed; what is older or beyond it is removed.
+// Retention limits the change feed. The oldest entries are removed when either limit is exceeded.
 type Retention struct {
-	Age   time.Duration // 0: 72 h
-	Bytes int64         // 0: 1 GiB, over all tenants; the largest tenant gives first
+	Age   time.Duration // 0 means 72 hours
+	Bytes int64         // total of all tenants, trimmed from the largest first; 0 means 1 GiB
 }
 
-// Config says how a Store runs. Only Dir is needed.
+// Config configures a Store. Only Dir is required.
 type Config struct {
 	Dir        string
-	NoSync     bool // true: commits survive a crash of the process, not of the machine
+	NoSync     bool // skip syncs: commits survive a crash of the process, but not of the machine
 	ProbeSyncs bool // measure the disk for SyncTime, unless NoSync is set
 	Log        *slog.Logger
-	Now        func() time.Time // stamps feed entries; nil: time.Now
-	Fatal      func(error)      // called once on a storage error; must not call Close; nil: log and exit
+	Now        func() time.Time // nil means time.Now
+	Fatal      func(error)      // called once on a storage error; must not call Close; nil logs and exits
 	Retention  Retention
-	Ballast    int64 // bytes held back for a full disk; 0: 256 MiB, negative: none
+	Ballast    int64 // bytes of a file that is deleted when the disk is nearly full; 0 means 256 MiB, negative none
 	Registerer prometheus.Registerer
 
-	// FirstUser is called once, before the first commit after which the store holds a user is answered.
-	// Commits wait for it, and it must not use the store. It may be nil.
+	// FirstUser, if not nil, is called once, as soon as a write leaves the store with a user and before that write is
+	// answered. It blocks all commits while it runs, and must not use the store.
 	FirstUser func()
 
 	faults faults
@@ -61,8 +61,8 @@ type faults struct {
 }
 
 const (
-	guardPeriod = time.Second // between checks of the free space
-	sweepPeriod = time.Minute // between trims of the change feed
+	guardPeriod = time.Second // interval between checks of the free space
+	sweepPeriod = time.Minute // interval between trims of the change feed
 	// largeWait is the longest acceptable wait for a change of a large user. See Store.Backlogged.
 	largeWait = 2500 * time.Millisecond
 )
@@ -108,7 +108,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// OpenExisting is Open for a directory that has a store: it makes none.
+// OpenExisting is like Open, but refuses an empty or missing directory instead of creating a store.
 func OpenExisting(cfg Config) (*Store, error) {
 	names, err := os.ReadDir(cfg.Dir)
 	if err != nil {

@@ -97,7 +97,7 @@ func (s *Store) Commit(c Commit, done func(error)) {
 	s.users.Commit(c, done)
 }
 
-// reportFirstUser calls Config.FirstUser if that is due.
+// reportFirstUser calls Config.FirstUser if the store has a user and it was not called before.
 func (s *Store) reportFirstUser() {
 	if s.firstUser == nil {
 		return

@@ -13,19 +13,19 @@ import (
 const (
 	halfWritten = ".new"
 
-	// keepStart is how much older than a retention the record may be that gives the state at its start.
+	// keepStart is how long before the retention period a record is kept if it gives the state at the period's start.
 	keepStart = 7 * 24 * time.Hour
-	// keepErasure outlasts every record that an erasure hides.
+	// keepErasure is how long an erasure is kept: longer than any record that it hides.
 	keepErasure = presence.MaxHistory + keepStart
 )
 
-// Retention says which records are too old.
+// Retention decides which records are too old. Of returns a tenant's retention period; 0 keeps nothing.
 type Retention struct {
 	Now time.Time
 	Of  func(presence.TenantID) time.Duration
 }
 
-// Trim drops from the ordered records of one user those that were replaced before the retention began.
+// Trim takes one user's sorted records and drops those that were superseded before the retention period began.
 func (k Retention) Trim(list []Record) []Record {
 	if len(list) == 0 {
 		return nil
@@ -49,8 +49,8 @@ func (k Retention) Trim(list []Record) []Record {
 	return list[i:]
 }
 
-// Compact writes a bucket anew, with further records from another node, and without those that
-// are too old, erased, damaged or there twice.
+// Compact rewrites a bucket's file. It adds the records in further, which come from another node, and drops the records
+// that are too old, erased, damaged or duplicated.
 func (l *Log) Compact(number int, further []byte, keep Retention) error {
 	if err := l.checkFormat(); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (l *Log) replace(path string, content []byte) error {
 		return err
 	}
 	if _, err := l.write(path+halfWritten, os.O_TRUNC, content, l.syncFile); err != nil {
-		_ = os.Remove(path + halfWritten) // if it was made at all
+		_ = os.Remove(path + halfWritten) // the file may not exist
 		return err
 	}
 	return os.Rename(path+halfWritten, path)
@@ -115,8 +115,7 @@ func byUser(content []byte) (users [][]Record) {
 	return users
 }
 
-// fairShare is how many bytes each user may keep so that all fit into room: those who have the
-// most give first.
+// fairShare returns the limit of bytes per user at which all users fit into room. Only the largest users lose records.
 func fairShare(users [][]Record, room int) int {
 	sizes := make([]int, len(users))
 	for i, list := range users {

@@ -1,15 +1,11 @@
-// Package history keeps the causes of recent changes of presence: one record for each commit of
-// a user, and for each policy of a tenant.
+// Package history keeps the causes of recent presence changes: one record for each commit of a user, and one for each
+// policy of a tenant. It never blocks or fails a commit, starts no goroutine, and does not decode payloads.
 //
-// It owns one folder with a file for each bucket of 16 shards. Records are appended, and a read
-// scans one file, so the bound of a file is that of a read's time too. The files lie beside
-// Badger and not in it: a commit pays for a copy in memory and no further key, and earlier
-// releases, digests and backups never meet a record.
+// Records are appended to one file for each bucket of 16 shards. A read scans one file, so the file's size limit also
+// bounds the time of a read. The files are separate from Badger, so a commit pays only for a copy in memory, and
+// digests, backups and earlier releases never see a record.
 //
-// It promises less than the store. A record is read back at once and is in its file after the
-// next Flush, which does not force it to the disk. A file is replaced only by one that is on the
-// disk. A record with a wrong checksum is skipped. Records never change, so copies merge as sets,
-// in any order. A folder of a later format is neither read nor written.
-//
-// It never blocks or fails a commit, starts no goroutine, and does not read users' payloads.
+// History is less durable than the store. A record is readable immediately and is written by the next Flush, which does
+// not sync. A file is replaced only by a synced one. Records with a wrong checksum are skipped. Records never change,
+// so the copies of several nodes merge as sets. A folder with a later format is neither read nor written.
 package history

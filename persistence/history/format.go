@@ -36,7 +36,7 @@ func (l *Log) checkFormat() error {
 	return nil
 }
 
-// markFormat makes the folder and its format file, if they are missing. It precedes every write.
+// markFormat creates the folder and its format file if they are missing. Call it before every write.
 func (l *Log) markFormat() error {
 	if err := l.checkFormat(); err != nil || l.marked.Load() {
 		return err

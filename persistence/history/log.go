@@ -19,16 +19,15 @@ const (
 	// Buckets is the number of files. It is part of the protocol between nodes.
 	Buckets = 256
 
-	maxBytes   = 1 << 30   // of all files
+	maxBytes   = 1 << 30   // total size limit of all files
 	maxPending = 128 << 10 // bytes of a bucket that wait for Flush; further records are dropped
 )
 
-// Log is the history on one node. Its methods may be called from any goroutine; all but Append
-// use the disk in the caller.
+// Log is the history on one node. It is safe for concurrent use. All methods except Append do disk I/O.
 type Log struct {
 	dir      string
 	writable func() bool
-	room     int64                // bytes of one file
+	room     int64                // size limit of each file
 	syncFile func(*os.File) error // replaced by tests
 	marked   atomic.Bool          // the format file names this release's format
 	buckets  [Buckets]bucket
@@ -36,24 +35,23 @@ type Log struct {
 
 type bucket struct {
 	path string
-	file sync.RWMutex // taken before mu
+	file sync.RWMutex // guards the file; lock it before mu
 	size atomic.Int64
 
-	mu      sync.Mutex // held for no I/O
+	mu      sync.Mutex // guards pending and erased; never held during I/O
 	pending []byte
 	erased  bool // the file may hold records that an erasure hides
 }
 
-// Open finds the files in dir, which is made when it is needed. No file grows while writable is
-// false.
+// Open returns the history in dir, which is created on the first write. No file grows while writable returns false.
 func Open(dir string, writable func() bool) *Log {
 	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets, syncFile: (*os.File).Sync}
 	for i := range l.buckets {
 		b := &l.buckets[i]
 		b.path = filepath.Join(dir, fmt.Sprintf("%02x", i))
-		if info, err := os.Stat(b.path); err == nil { // another error shows at the first use
+		if info, err := os.Stat(b.path); err == nil { // any other error is reported on first use
 			b.size.Store(info.Size())
-			_ = os.Remove(b.path + halfWritten) // there is none but after a crash
+			_ = os.Remove(b.path + halfWritten) // a crash may have left this file
 		}
 	}
 	return l
@@ -61,7 +59,7 @@ func Open(dir string, writable func() bool) *Log {
 
 func bucketOf(number uint16) int { return int(number) / (shard.Count / Buckets) }
 
-// Append takes a record into memory, and ignores what is none. A nil Log takes nothing.
+// Append buffers a record in memory. It does nothing if the record is invalid, the buffer is full, or l is nil.
 func (l *Log) Append(record []byte) {
 	r := first(record)
 	if l == nil || !r.sound() {
@@ -79,8 +77,7 @@ func (l *Log) Append(record []byte) {
 	}
 }
 
-// Flush writes what was appended, and removes what was erased. After an error the records stay
-// in memory.
+// Flush writes the buffered records and removes erased ones from the files. After an error the records stay buffered.
 func (l *Log) Flush(keep Retention) (err error) {
 	for i := range l.buckets {
 		b := &l.buckets[i]
@@ -110,19 +107,19 @@ func (l *Log) flush(b *bucket) error {
 	return err
 }
 
-// waiting gives bytes that stay as they are while the file's lock is held.
+// waiting returns the buffered records. The bytes remain valid while the caller holds the file lock.
 func (b *bucket) waiting() (pending []byte, erased bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.pending, b.erased
 }
 
-// written forgets the first n pending bytes.
+// written removes the first n bytes from the buffer, after they were written to the file.
 func (b *bucket) written(n int, compacted bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	rest := b.pending[n:]
-	if cap(b.pending) > 4*n { // a burst is over
+	if cap(b.pending) > 4*n { // release the memory left from a burst
 		b.pending = nil
 	}
 	b.pending = append(b.pending[:0], rest...)
@@ -134,12 +131,12 @@ func (b *bucket) written(n int, compacted bool) {
 	}
 }
 
-// write calls syncFile, unless that is nil, before it closes the file.
+// write opens a file with the given mode and writes content. If syncFile is not nil, it is called before closing.
 func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.File) error) (int, error) {
 	mode |= os.O_WRONLY | os.O_CREATE
 	f, err := os.OpenFile(path, mode, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = os.Mkdir(l.dir, 0o700) // or the next line fails
+		_ = os.Mkdir(l.dir, 0o700) // if this fails, OpenFile reports it
 		f, err = os.OpenFile(path, mode, 0o600)
 	}
 	if err != nil {
@@ -154,8 +151,7 @@ func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.Fil
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// load fills a buffer with the file and the pending bytes, whose number it returns. The file's
-// lock is held.
+// load reads the file and the buffered records into into. It returns the size of the latter. The caller holds b.file.
 func (b *bucket) load(into *bytes.Buffer) (int, error) {
 	pending, _ := b.waiting()
 	into.Reset()
@@ -171,7 +167,7 @@ func (b *bucket) load(into *bytes.Buffer) (int, error) {
 	return into.Write(pending)
 }
 
-// view shows the records that match, which are not to be kept.
+// view calls use with the bucket's matching records, which use must not retain.
 func (b *bucket) view(match func(Record) bool, use func([]Record)) error {
 	content := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(content)

@@ -12,7 +12,7 @@ import (
 
 const pageBytes = 512 << 10
 
-// cell names the shard and hour of a record, the unit in which nodes compare.
+// cell identifies the shard and hour of a record. Nodes compare their histories with one digest per cell.
 func (r Record) cell() uint64 {
 	return uint64(r.ID().Millis()/time.Hour.Milliseconds())*shard.Count + uint64(r.shard())
 }
@@ -25,7 +25,7 @@ func digests(list []Record) map[uint64]uint64 {
 	return sums
 }
 
-// covered shows the records that a pull is about.
+// covered calls use with the records in the bucket, shards and time range of a pull request.
 func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
 	shards, err := shard.ParseSet(m.Shards)
 	if err != nil || m.Bucket >= Buckets {
@@ -40,12 +40,12 @@ func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
 	}, use)
 }
 
-// FillHave puts into a pull what this node has.
+// FillHave sets m.Have to the digests of this node's records in the range of m.
 func (l *Log) FillHave(m *messages.PullHistory) error {
 	return l.covered(m, func(list []Record) { m.Have = slices.Sorted(maps.Values(digests(list))) })
 }
 
-// Differing answers the pull of another node, which gives the records to Compact.
+// Differing returns a page of the records whose cells differ from m.Have. The requesting node passes them to Compact.
 func (l *Log) Differing(m *messages.PullHistory) (*messages.HistoryPage, error) {
 	page := &messages.HistoryPage{}
 	err := l.covered(m, func(list []Record) {

@@ -12,12 +12,12 @@ import (
 	"rollcall/presence"
 )
 
-// window is the part of a file that Read has in memory. Unlike a whole file it fits into a processor's cache.
+// window is the buffer through which Read scans a file. Unlike a whole file, it fits into the CPU's cache.
 type window [256 << 10]byte
 
 var windows = sync.Pool{New: func() any { return new(window) }}
 
-// Read gives the records of a user, for Union.
+// Read returns the encoded records of a user. Union decodes them.
 func (l *Log) Read(u presence.UserID) ([]byte, error) {
 	if err := l.checkFormat(); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (l *Log) Read(u presence.UserID) ([]byte, error) {
 	pending, _ := b.waiting()
 	var content io.Reader = bytes.NewReader(pending)
 	if f, err := os.Open(b.path); err == nil {
-		defer func() { _ = f.Close() }() // it was read
+		defer func() { _ = f.Close() }() // nothing was written
 		content = io.MultiReader(f, content)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -13,9 +13,8 @@ import (
 	"rollcall/shard"
 )
 
-// Record is one entry as files and messages have it: magic, checksum of the rest, size, shard,
-// id, length of the MRI, tenant, MRI, payload. One without a payload is an erasure, which hides
-// the user's older records.
+// Record is one encoded history entry: magic, checksum of the rest, size, shard, ID, length of the MRI, tenant, MRI and
+// payload. A record without a payload is an erasure, which hides the user's older records.
 type Record []byte
 
 // Offsets of a record's fields.
@@ -31,25 +30,25 @@ const (
 	maxRecord = 1<<16 - 1
 )
 
-// Bounds of one user's history: the newest records stay.
+// Limits of one user's history. The oldest records are dropped first.
 const (
 	MaxEntries   = 1000
 	maxUserBytes = 256 << 10
 )
 
 var (
-	magic      = []byte{0xff, 0xfe} // in no UTF-8, so that nobody's text passes for a record
+	magic      = []byte{0xff, 0xfe} // invalid in UTF-8, so a user's text cannot be mistaken for a record
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// Payload is a message of package messages.
+// Payload is a protobuf message from package messages.
 type Payload interface {
 	SizeVT() int
 	MarshalToSizedBufferVT([]byte) (int, error)
 }
 
-// NewRecord encodes an entry. Its id orders it among those of the user and gives its time. The
-// result is nil for a payload that does not fit.
+// NewRecord encodes an entry. id orders it among the user's records and gives its time. It returns nil if p is too
+// large.
 func NewRecord(u presence.UserID, id presence.Version, p Payload) Record {
 	head := atMRI + len(u.MRI)
 	size := head + p.SizeVT()
@@ -71,17 +70,17 @@ func NewRecord(u presence.UserID, id presence.Version, p Payload) Record {
 	return r
 }
 
-// Erasure is the record that hides all of a user up to an id.
+// Erasure returns the record that hides all of a user's records up to the ID until.
 func Erasure(u presence.UserID, until presence.Version) Record {
 	return NewRecord(u, until, &messages.Erase{})
 }
 
-// PolicyUser is the name under which a tenant's policies are recorded. No such address has presence.
+// PolicyUser returns the pseudo-user under which a tenant's policies are recorded. No real user has its MRI.
 func PolicyUser(t presence.TenantID) presence.UserID {
 	return presence.UserID{Tenant: t, MRI: "99:policy"}
 }
 
-// PolicyRecord is the same on every node.
+// PolicyRecord returns the record of a policy. Every node produces the same bytes for the same policy.
 func PolicyRecord(p presence.Policy) Record {
 	m, err := messages.FromPolicy(p)
 	if err != nil {
@@ -90,10 +89,10 @@ func PolicyRecord(p presence.Policy) Record {
 	return NewRecord(PolicyUser(p.Tenant), p.Version, m)
 }
 
-// ID is as NewRecord was given it.
+// ID returns the ID that was passed to NewRecord.
 func (r Record) ID() presence.Version { return presence.Version(binary.BigEndian.Uint64(r[atID:])) }
 
-// Payload is the encoded message.
+// Payload returns the encoded message.
 func (r Record) Payload() []byte { return r[atMRI+int(r[atLength]):] }
 
 func (r Record) sum() uint32   { return binary.BigEndian.Uint32(r[atSum:]) }
@@ -101,7 +100,7 @@ func (r Record) shard() uint16 { return binary.BigEndian.Uint16(r[atShard:]) % s
 func (r Record) user() []byte  { return r[atTenant : atMRI+int(r[atLength])] }
 func (r Record) erases() bool  { return len(r.Payload()) == 0 }
 
-// first is the record that b begins with, or nil. Its checksum is not verified.
+// first returns the record at the start of b, or nil. It does not verify the checksum.
 func first(b []byte) Record {
 	if len(b) < atMRI || !bytes.HasPrefix(b, magic) {
 		return nil
@@ -115,15 +114,15 @@ func first(b []byte) Record {
 
 func (r Record) sound() bool { return r != nil && r.sum() == crc32.Checksum(r[atSize:], castagnoli) }
 
-// records are the sound ones in b, whose memory they share.
+// records iterates over the records in b that have a correct checksum. They share memory with b.
 func records(b []byte) iter.Seq[Record] { return matching(b, func(Record) bool { return true }) }
 
 func matching(b []byte, wanted func(Record) bool) iter.Seq[Record] {
 	return func(yield func(Record) bool) { scan(b, 0, wanted, yield) }
 }
 
-// scan yields the wanted records that begin before the last margin bytes, and returns what follows them. It saves
-// the checksum of an unwanted record that ends where another begins: that is most of the time of a read.
+// scan yields the wanted records that start before the last margin bytes, and returns the remaining bytes. It skips the
+// checksum of an unwanted record that is followed by another record, because checksums dominate the time of a read.
 func scan(b []byte, margin int, wanted, yield func(Record) bool) (rest []byte) {
 	for len(b) > margin {
 		r := first(b)
@@ -142,7 +141,7 @@ func scan(b []byte, margin int, wanted, yield func(Record) bool) (rest []byte) {
 
 func byID(a, b Record) int { return cmp.Or(cmp.Compare(a.ID(), b.ID()), cmp.Compare(a.sum(), b.sum())) }
 
-// ordered sorts the records of one user, and drops repeats and those before an erasure.
+// ordered sorts one user's records by ID, and drops duplicates and the records before the last erasure.
 func ordered(list []Record) []Record {
 	slices.SortFunc(list, byID)
 	list = slices.CompactFunc(list, func(a, b Record) bool { return byID(a, b) == 0 })
@@ -154,7 +153,7 @@ func ordered(list []Record) []Record {
 	return list
 }
 
-// newest are the last records of an ordered list that fit into room, and their size.
+// newest returns the last records of a sorted list that fit into room bytes, and their total size.
 func newest(list []Record, room int) (kept []Record, size int) {
 	from := len(list)
 	for from > 0 && len(list)-from < MaxEntries && size+len(list[from-1]) <= room {
@@ -164,7 +163,7 @@ func newest(list []Record, room int) (kept []Record, size int) {
 	return list[from:], size
 }
 
-// Union merges what Read has given on several nodes into one user's entries, the oldest first.
+// Union merges the results of Read on several nodes into one user's records, oldest first.
 func Union(copies ...[]byte) []Record {
 	var list []Record
 	for _, b := range slices.CompactFunc(slices.Clone(copies), bytes.Equal) {

@@ -10,12 +10,12 @@ const (
 	feedSalt   = 0x9e3779b97f4a7c15
 )
 
-// Term is the term of one element of the user with this UserID.Hash.
+// Term returns one element's contribution to a digest. user is the UserID.Hash of the element's owner.
 func Term[K presence.Key | []byte](user uint64, key K, stamp presence.Stamp) uint64 {
 	return shard.Mix(shard.Mix(keyHash(user, key)^uint64(stamp.Version)) ^ stamp.Node)
 }
 
-// Version is the term of a user's state; 0 where there is none.
+// Version returns the contribution of a user's state version to a digest, or 0 if v is 0.
 func Version(user uint64, v presence.Version) uint64 {
 	if v == 0 {
 		return 0
@@ -23,8 +23,7 @@ func Version(user uint64, v presence.Version) uint64 {
 	return shard.Mix(keyHash(user, presence.Key(versionKey)) ^ uint64(v))
 }
 
-// Feed is the term of the newest feed entry that one origin has in a shard; 0
-// where there is none.
+// Feed returns the contribution of an origin's newest feed entry to a shard's digest, or 0 if seq is 0.
 func Feed(origin, seq uint64) uint64 {
 	if seq == 0 {
 		return 0
@@ -32,7 +31,7 @@ func Feed(origin, seq uint64) uint64 {
 	return shard.Mix(shard.Mix(origin^feedSalt) ^ seq)
 }
 
-// keyHash is FNV-1a over the key, begun with h.
+// keyHash returns the FNV-1a hash of key, with h as the initial value.
 func keyHash[K presence.Key | []byte](h uint64, key K) uint64 {
 	for i := range len(key) {
 		h = (h ^ uint64(key[i])) * 1099511628211

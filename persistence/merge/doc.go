@@ -1,14 +1,10 @@
-// Package merge holds the rules by which copies of a user become one, and the
-// terms of the digests that tell whether two copies are alike. It is pure: the
-// store on the disk and the one in memory share it.
+// Package merge defines how copies of a user are merged, and the digests that show whether two copies are equal. It is
+// pure, and shared by the store on disk and the one in memory.
 //
-// Copies may meet in any order and any number of times: per element the newer
-// stamp stays, and the state of the greater version. An element that is long
-// over is dropped, and not taken where it is not known, so that two nodes that
-// sweep at different times do not hand it to each other for ever.
+// Copies may be merged in any order and any number of times. For each element the newer stamp wins, and for the state
+// the greater version. An element that ended long ago is dropped and not accepted again, so that two nodes that prune
+// at different times do not keep sending it to each other.
 //
-// A digest is a sum (mod 2^64) of one term per element, one per user for the
-// version of its state, and one per origin of the feed. Sums can be kept up
-// while users change in any order. Terms know keys and stamps, no values:
-// what a lease renewed without a new stamp does not make two copies differ.
+// A digest is a sum modulo 2^64, with one term for each element, state version and feed origin, so it can be updated
+// incrementally. Terms depend on keys and stamps but not on values, so renewing a lease does not change a digest.
 package merge

@@ -9,17 +9,16 @@ import (
 
 // How long ended elements are kept, so that no older copy can bring them back.
 const (
-	// Keep is for sessions and calls, from their end and their last change.
+	// Keep applies to sessions and calls, counted from their end and their last change.
 	Keep = 24 * time.Hour
-	// KeepCleared is for watch lists that were cleared.
+	// KeepCleared applies to cleared watch lists.
 	KeepCleared = 7 * 24 * time.Hour
-	// KeepExpired is for watch lists whose time is over.
+	// KeepExpired applies to expired watch lists.
 	KeepExpired = time.Hour
 )
 
-// Spent tells whether an element is dropped. A leased session ends only by
-// being cleared, since renewals of leases are not stored. The cleared block of
-// a user stays: an older copy of it may never expire.
+// Spent reports whether an element ended so long ago that it is dropped. A leased session is never spent, because its
+// renewals are not stored. Nor is a cleared block, because an older copy of the block might never expire.
 func Spent(e presence.Element, now time.Time) bool {
 	kind, _ := e.Key.Split()
 	switch kind {
@@ -42,25 +41,25 @@ func spentList(e presence.Element, ms int64) bool {
 	return e.Expires > 0 && e.Expires+KeepExpired.Milliseconds() <= ms
 }
 
-// User is a copy of one user, whole or in part.
+// User is a complete or partial copy of one user.
 type User struct {
 	Record  presence.Record
 	State   presence.State
-	Version presence.Version // of State; 0: there is none
-	Wake    time.Time        // when the presence next changes by itself; zero: never
+	Version presence.Version // version of State; 0 means that there is no state
+	Wake    time.Time        // when the presence next changes without a request; zero means never
 }
 
-// Change is what is merged into a copy.
+// Change is an update to merge into a User.
 type Change struct {
 	Elements []presence.Element
 	State    presence.State
-	Version  presence.Version // of State; 0: nothing is said of it
+	Version  presence.Version // version of State; 0 means that the change has no state
 	Wake     time.Time
-	Own      bool // of this node: its Wake counts, and its State also at an equal version
+	Own      bool // the change was made on this node: Wake always applies, and State wins a tie of versions
 }
 
-// Merge takes from c what is newer, and drops what is spent, and the oldest of very
-// many that have ended. It tells whether c brought something newer.
+// Merge applies the newer parts of c and reports whether there were any. It also drops spent elements, and the oldest
+// ended elements if there are too many.
 func (u *User) Merge(c Change, now time.Time) (changed bool) {
 	for _, e := range c.Elements {
 		if Take(&u.Record, e, now) {
@@ -75,8 +74,7 @@ func (u *User) Merge(c Change, now time.Time) (changed bool) {
 	return changed
 }
 
-// Take merges one element, unless it is spent and nothing is there for it to
-// replace. It tells whether e is newer.
+// Take merges e into r and reports whether e was newer. A spent element is only taken to replace an existing one.
 func Take(r *presence.Record, e presence.Element, now time.Time) bool {
 	if Spent(e, now) {
 		if _, ok := r.Get(e.Key); !ok {
@@ -86,8 +84,8 @@ func Take(r *presence.Record, e presence.Element, now time.Time) bool {
 	return r.Merge(e)
 }
 
-// mergeState takes the state of the greater version. Two states of one version
-// look alike to others; of one from elsewhere that of the later activity stays.
+// mergeState keeps the state with the greater version. If the versions are equal, this node's own change wins.
+// Otherwise compareStates decides, so that all nodes choose the same state.
 func (u *User) mergeState(c Change) (newer bool) {
 	if c.Own || c.Version >= u.Version {
 		u.Wake = c.Wake
@@ -99,7 +97,7 @@ func (u *User) mergeState(c Change) (newer bool) {
 	return newer
 }
 
-// compareStates orders what two states of one version can differ in.
+// compareStates orders two states with the same version, by last activity first. It must compare every field.
 func compareStates(a, b presence.State) int {
 	return cmp.Or(
 		cmp.Compare(a.LastActive, b.LastActive),
@@ -127,7 +125,7 @@ func truth(b bool) int {
 	return 0
 }
 
-// Digest is the sum of the user's terms; hash is its UserID.Hash.
+// Digest returns the user's contribution to the shard's digest. hash is the user's UserID.Hash.
 func (u *User) Digest(hash uint64) uint64 {
 	d := Version(hash, u.Version)
 	for _, e := range u.Record.Elements() {

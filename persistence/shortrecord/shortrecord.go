@@ -1,11 +1,8 @@
-// Package shortrecord completes records and messages that the first release has written
-// a byte short. It is pure.
+// Package shortrecord repairs records and messages that the first release truncated. It is pure.
 //
-// For each location without type and place that release counted a byte more than
-// it wrote, and it wrote from the end of a buffer and read from its beginning: what
-// came out is as many zeros, then the message without as many of its last bytes.
-// Nothing else begins with a zero. The missing part is the end of a time, which can
-// be told from its beginning and from the times beside it, or that blocks exist.
+// That release overestimated a message's size by one byte for each location without type and place. The result starts
+// with that many zeros and lacks that many bytes at its end. No valid message starts with a zero. The missing bytes are
+// the flag for blocks or the high bytes of a time, which can be inferred from the message's other times.
 package shortrecord
 
 import (
@@ -14,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The fields that a message of each kind can end with, and those on the way there.
+// Protobuf tags of the fields that a message can end with, and of the fields that are read to reach them.
 const (
 	storedElement = 1<<3 | byte(protowire.BytesType)
 	storedVersion = 3<<3 | byte(protowire.Fixed64Type)
@@ -32,14 +29,13 @@ const (
 	elementStamp = 2<<3 | byte(protowire.Fixed64Type)
 )
 
-// mostLost is how many bytes are looked for: a user has three locations.
+// mostLost is the largest number of missing bytes, because a user has at most three locations.
 const mostLost = 3
 
-// IsShort tells whether b begins as such a record or message does.
+// IsShort reports whether b starts with a zero, as truncated records and messages do.
 func IsShort(b []byte) bool { return len(b) > 0 && b[0] == 0 }
 
-// part parts what was written short into the number of bytes that it lacks and
-// those that it has.
+// part splits a truncated message into the number of missing bytes and the bytes that are present.
 func part(b []byte) (lost int, body []byte, ok bool) {
 	for lost < len(b) && b[lost] == 0 {
 		lost++
@@ -47,7 +43,7 @@ func part(b []byte) (lost int, body []byte, ok bool) {
 	return lost, b[lost:], 0 < lost && lost <= mostLost
 }
 
-// Stored completes a messages.Stored; false if b is something else.
+// Stored repairs a truncated messages.Stored. It returns false if b is not one.
 func Stored(b []byte) ([]byte, bool) {
 	lost, body, ok := part(b)
 	if !ok {
@@ -70,8 +66,7 @@ func Stored(b []byte) ([]byte, bool) {
 	return nil, false
 }
 
-// Delta completes a messages.Delta of a user who has changed just now; false if b
-// is something else.
+// Delta repairs a truncated messages.Delta of a change that was made just before now. It returns false if b is not one.
 func Delta(b []byte, now time.Time) ([]byte, bool) {
 	lost, body, ok := part(b)
 	if !ok || len(body) == 0 || body[0] != deltaID {
@@ -96,7 +91,7 @@ func Delta(b []byte, now time.Time) ([]byte, bool) {
 	return body, ok && lost == 0
 }
 
-// enter gives the content of a field that is the last one and lacks so many bytes.
+// enter returns the content of the field at the start of b, if it has the given tag and lacks exactly lost bytes.
 func enter(b []byte, tag byte, lost int) ([]byte, bool) {
 	if len(b) < 2 || b[0] != tag {
 		return nil, false

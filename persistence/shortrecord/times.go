@@ -8,19 +8,17 @@ import (
 )
 
 const (
-	// lateness is how much later than the newest element a version can have been
-	// given.
+	// lateness is the most by which a state's version can be later than the newest element.
 	lateness = uint64(10*time.Second/time.Millisecond) << 16
-	// timeSize is how many bytes a time in unix ms has as a varint, from 1971 to
-	// 2109.
+	// timeSize is the length of a time in Unix ms as a varint, for the years 1971 to 2109.
 	timeSize = 6
 )
 
-// seen is what the whole fields of a message tell.
+// seen holds the values that scan found in the complete fields of a message.
 type seen struct {
-	newest  uint64 // version of the elements
-	version uint64 // of the state; 0: it is not there
-	rest    []byte // the field that is not whole
+	newest  uint64 // highest version of any element
+	version uint64 // version of the state; 0 if the field is missing
+	rest    []byte // the truncated last field
 }
 
 func scan(b []byte, element, version byte) (s seen) {
@@ -42,7 +40,7 @@ func scan(b []byte, element, version byte) (s seen) {
 	return s
 }
 
-// stamp is the version of an element.
+// stamp returns the version of an encoded element, or 0.
 func stamp(element []byte) (version uint64) {
 	for len(element) > 0 {
 		tag := element[0]
@@ -59,8 +57,8 @@ func stamp(element []byte) (version uint64) {
 	return 0
 }
 
-// complete puts the end of the time to which the rest belongs behind b, and gives
-// how many bytes are missing then.
+// complete infers the missing bytes of the version or time in s.rest and appends them to b. It also returns how many
+// bytes are still missing. version and ms are the tags of those two fields.
 func (s *seen) complete(b []byte, lost int, version, ms byte) ([]byte, int, bool) {
 	if len(s.rest) == 0 {
 		return nil, 0, false
@@ -69,7 +67,7 @@ func (s *seen) complete(b []byte, lost int, version, ms byte) ([]byte, int, bool
 	switch had := s.rest[1:]; {
 	case s.rest[0] == version && len(had) < 8:
 		whole = binary.LittleEndian.AppendUint64(nil, latest(little(had, 8), 8*len(had), s.newest+lateness))
-	case s.rest[0] == ms && len(had) < timeSize && s.version != 0: // the state changes next at that time
+	case s.rest[0] == ms && len(had) < timeSize && s.version != 0: // a wake time, which is later than the state's version
 		whole = protowire.AppendVarint(nil, earliest(little(had, 7), 7*len(had), s.version>>16))
 	case s.rest[0] == ms && len(had) < timeSize:
 		whole = protowire.AppendVarint(nil, latest(little(had, 7), 7*len(had), (s.newest+lateness)>>16))
@@ -77,14 +75,13 @@ func (s *seen) complete(b []byte, lost int, version, ms byte) ([]byte, int, bool
 		return nil, 0, false
 	}
 	missing := len(whole) - (len(s.rest) - 1)
-	if missing < 0 || missing > lost { // these are no times
+	if missing < 0 || missing > lost { // the field cannot be a truncated time
 		return nil, 0, false
 	}
 	return append(b[:len(b):len(b)], whole[len(whole)-missing:]...), lost - missing, true
 }
 
-// little is the number that begins with these bytes, of each of which some bits
-// count.
+// little decodes a little-endian number, using the given number of low bits from each byte.
 func little(b []byte, bits int) (n uint64) {
 	for i, x := range b {
 		n |= uint64(x) & (1<<bits - 1) << (bits * i)
@@ -92,7 +89,7 @@ func little(b []byte, bits int) (n uint64) {
 	return n
 }
 
-// latest is the greatest number up to a bound of which the low bits are these.
+// latest returns the greatest number up to bound whose lowest bits equal low.
 func latest(low uint64, bits int, bound uint64) uint64 {
 	n := bound>>bits<<bits | low
 	if n > bound && n >= 1<<bits {
@@ -101,7 +98,7 @@ func latest(low uint64, bits int, bound uint64) uint64 {
 	return n
 }
 
-// earliest is the smallest number from a bound on of which the low bits are these.
+// earliest returns the smallest number from bound upwards whose lowest bits equal low.
 func earliest(low uint64, bits int, bound uint64) uint64 {
 	n := bound>>bits<<bits | low
 	if n < bound {

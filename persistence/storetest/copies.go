@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// Copy is all of a user.
+// Copy returns a user's state and all elements.
 func (s *Store) Copy(u presence.UserID) (persistence.Commit, bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -28,7 +28,7 @@ func copyOf(u presence.UserID, h *merge.User) persistence.Commit {
 	return persistence.Commit{User: u, Elements: r.Elements(), State: h.State, Version: h.Version, Wake: h.Wake}
 }
 
-// Shards lists, in rising order, the shards in which a user is stored.
+// Shards returns the shards that hold any user, in ascending order.
 func (s *Store) Shards() ([]uint16, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +42,7 @@ func (s *Store) Shards() ([]uint16, error) {
 	return list, nil
 }
 
-// Users is how many users are stored.
+// Users returns the number of stored users.
 func (s *Store) Users() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,7 @@ func (s *Store) Users() (n int) {
 	return n
 }
 
-// Root is the digest of a shard; it is always known.
+// Root returns the digest of a shard, which is always known.
 func (s *Store) Root(n uint16) (uint64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,7 @@ func (s *Store) root(n uint16) uint64 {
 	return root
 }
 
-// prune drops what is spent.
+// prune removes a shard's spent elements, and the users who have nothing left.
 func (s *Store) prune(h *shardData) {
 	now := s.now()
 	for id, u := range h.users {
@@ -85,7 +85,7 @@ func (s *Store) prune(h *shardData) {
 	}
 }
 
-// Have tells in 16 bytes per user what is there of a shard.
+// Have returns a summary of a shard, 16 bytes per user, to pass to Differing on another store.
 func (s *Store) Have(n uint16) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +103,7 @@ func (h *shardData) sorted() []presence.UserID {
 	return slices.SortedFunc(maps.Keys(h.users), presence.UserID.Compare)
 }
 
-// Differing reads what this store has of a shard and another one has not.
+// Differing returns a page of the data that another store lacks in a shard.
 func (s *Store) Differing(n uint16, have []byte, after presence.UserID, ends []persistence.FeedEnd, maxBytes int) (persistence.Part, error) {
 	if len(have)%16 != 0 {
 		return persistence.Part{}, fmt.Errorf("memory: %d bytes do not tell what is had: %w", len(have), presence.ErrValue)
@@ -138,7 +138,7 @@ func (s *Store) Differing(n uint16, have []byte, after presence.UserID, ends []p
 	return p, nil
 }
 
-// sizeOf is about what the user takes in a message.
+// sizeOf estimates the encoded size of a user.
 func sizeOf(u *merge.User) int {
 	n := 100
 	for _, e := range u.Record.Elements() {
@@ -150,7 +150,7 @@ func sizeOf(u *merge.User) int {
 	return n
 }
 
-// Drop removes the users of a shard if its digest is still this one.
+// Drop removes the users of a shard if its digest still equals root.
 func (s *Store) Drop(n uint16, root uint64, done func(bool, error)) {
 	s.mu.Lock()
 	same := s.root(n) == root

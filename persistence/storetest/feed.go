@@ -10,15 +10,14 @@ import (
 	"rollcall/shard"
 )
 
-// Log is the feed of this store in order of arrival, its own changes and
-// those of others.
+// Log returns all feed entries, local and remote, in order of arrival.
 func (s *Store) Log() []persistence.FeedEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.log)
 }
 
-// FeedEnds tells up to where this store has the chains of a shard.
+// FeedEnds returns the newest entry of each origin in a shard.
 func (s *Store) FeedEnds(n uint16) []persistence.FeedEnd {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,25 +32,24 @@ func (s *Store) FeedEnds(n uint16) []persistence.FeedEnd {
 	return ends
 }
 
-// FeedMark is the length of the log.
+// FeedMark returns the number of feed entries.
 func (s *Store) FeedMark() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return uint64(len(s.log))
 }
 
-// FeedComplete notes that all that the store origin had in its log up to mark
-// is here.
+// FeedComplete records that this store has all entries that the store origin had logged up to mark.
 func (s *Store) FeedComplete(origin, mark uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.complete[origin] = max(s.complete[origin], mark)
 }
 
-// FeedHolds does nothing: nobody reads the feed of this store by position.
+// FeedHolds does nothing, because this store issues no tokens.
 func (s *Store) FeedHolds(shard.Set) {}
 
-// FeedCompleted is what FeedComplete has said of a store.
+// FeedCompleted returns the highest mark that FeedComplete has recorded for origin.
 func (s *Store) FeedCompleted(origin uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +63,7 @@ func (h *shardData) end(origin uint64) uint64 {
 	return 0
 }
 
-// number makes e the next change that this node commits in its shard.
+// number gives e the next number of this node's chain in e's shard.
 func (s *Store) number(e *persistence.FeedEntry) {
 	last, now := s.shard(e.User.Shard()).end(s.node), s.now()
 	e.Origin, e.Prev, e.Seq = s.node, last, max(last+1, uint64(now.UnixMilli())<<20)
@@ -80,11 +78,10 @@ func (s *Store) append(e persistence.FeedEntry) {
 	s.log = append(s.log, e)
 }
 
-// appendRemote takes an entry that follows what is there of its chain. One without a
-// number, of a state that was not known, is numbered here.
+// appendRemote appends e if it continues its chain. An entry without a number gets one, unless its version is stored.
 func (s *Store) appendRemote(e persistence.FeedEntry, stored presence.Version) {
 	if e.Marker() {
-		return // no store in memory removes any
+		return // memory stores never remove entries, so they have no gaps
 	}
 	if e.Seq == 0 {
 		if e.Version == stored {
@@ -97,7 +94,7 @@ func (s *Store) appendRemote(e persistence.FeedEntry, stored presence.Version) {
 	}
 }
 
-// feedAfter gives what follows the ends, as much as fits into the page.
+// feedAfter returns the entries after another store's ends, as many as fit into page.
 func (h *shardData) feedAfter(ends []persistence.FeedEnd, page *limit.Page) (entries []persistence.FeedEntry, more bool) {
 	const size = 200
 	had := make(map[uint64]uint64, len(ends))

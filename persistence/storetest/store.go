@@ -1,7 +1,5 @@
-// Package storetest is a store without a disk, for tests of what stands above
-// persistence: it merges by the same rules, has the same digests, and answers
-// at once in the caller's goroutine, so that it works in virtual time. It
-// keeps all of the feed, and nothing outlives the process.
+// Package storetest provides an in-memory store for tests of the layers above persistence. It has the same merge rules
+// and digests as the real store. It answers immediately in the caller's goroutine, so it works in virtual time.
 package storetest
 
 import (
@@ -15,8 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// Store is the twin of persistence.Store: what its methods promise is said
-// there. All methods may be called from any goroutine.
+// Store is an in-memory stand-in for persistence.Store, which documents the methods. It is safe for concurrent use.
 type Store struct {
 	node uint64
 	now  func() time.Time
@@ -33,12 +30,11 @@ type Store struct {
 
 type shardData struct {
 	users  map[presence.UserID]*merge.User
-	sum    uint64 // of the users' digests
+	sum    uint64 // sum of the users' digests
 	chains map[uint64][]persistence.FeedEntry
 }
 
-// New makes an empty store with an identity, which also names the chain of its
-// own changes; nil for now is time.Now.
+// New returns an empty store. node is its identity and the origin of its feed entries. If now is nil, it uses time.Now.
 func New(node uint64, now func() time.Time) *Store {
 	if now == nil {
 		now = time.Now
@@ -49,24 +45,24 @@ func New(node uint64, now func() time.Time) *Store {
 	}
 }
 
-// Node is the identity given to New.
+// Node returns the identity that was passed to New.
 func (s *Store) Node() uint64 { return s.node }
 
-// SetWritable says whether commits are taken, or refused with ErrStorageLow.
+// SetWritable sets whether commits are accepted, or refused with ErrStorageLow.
 func (s *Store) SetWritable(yes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refuses = !yes
 }
 
-// Writable tells whether commits are taken.
+// Writable reports whether commits are accepted.
 func (s *Store) Writable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.refuses
 }
 
-// Commit merges what this node says of a user.
+// Commit merges an update made on this node.
 func (s *Store) Commit(c persistence.Commit, done func(error)) {
 	s.mu.Lock()
 	if s.refuses {
@@ -79,7 +75,7 @@ func (s *Store) Commit(c persistence.Commit, done func(error)) {
 	done(nil)
 }
 
-// Merge merges what other nodes have sent.
+// Merge stores users and feed entries that other nodes have sent.
 func (s *Store) Merge(cs []persistence.Commit, feed []persistence.FeedEntry, done func([]bool, error)) {
 	s.mu.Lock()
 	if s.refuses {
@@ -138,7 +134,7 @@ func (s *Store) merge(c *persistence.Commit, own bool) (changed bool) {
 	return changed
 }
 
-// touches tells whether c says more than what is watched.
+// touches reports whether c holds anything other than watch lists.
 func touches(c *persistence.Commit) bool {
 	return c.Version != 0 || !c.Wake.IsZero() || slices.ContainsFunc(c.Elements, func(e presence.Element) bool {
 		kind, _ := e.Key.Split()
@@ -146,14 +142,14 @@ func touches(c *persistence.Commit) bool {
 	})
 }
 
-// OnLoss names who is told of what Lose takes away.
+// OnLoss sets the function that Load calls when it meets a user removed by Lose.
 func (s *Store) OnLoss(f func(shard uint16)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lossTo = f
 }
 
-// Lose takes a user away whom a store could not read. That shows at the next Load.
+// Lose simulates an unreadable user. It removes the user, and makes the next Load fail with ErrQuarantined.
 func (s *Store) Lose(u presence.UserID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +164,7 @@ func (s *Store) Lose(u presence.UserID) {
 	s.lost[u] = true
 }
 
-// Load reads a user without what its endpoints watch.
+// Load reads a user's presence and blocks.
 func (s *Store) Load(u presence.UserID, done func(persistence.Loaded, error)) {
 	var l persistence.Loaded
 	s.mu.Lock()
@@ -194,7 +190,7 @@ func (s *Store) Load(u presence.UserID, done func(persistence.Loaded, error)) {
 	done(l, nil)
 }
 
-// LoadWatch reads the list of one endpoint.
+// LoadWatch reads the watch list of one endpoint.
 func (s *Store) LoadWatch(u presence.UserID, endpoint string, done func(presence.Element, bool, error)) {
 	var (
 		e     presence.Element
@@ -208,7 +204,7 @@ func (s *Store) LoadWatch(u presence.UserID, endpoint string, done func(presence
 	done(e, found, nil)
 }
 
-// Subscriptions reads the lists of u whose changes are told by calls.
+// Subscriptions reads the webhook subscriptions of u.
 func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, error)) {
 	var all []presence.Element
 	s.mu.Lock()
@@ -223,7 +219,7 @@ func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, e
 	done(all, nil)
 }
 
-// Subscribers shows each user who has a list whose changes are told by calls.
+// Subscribers calls each for every user with a stored webhook subscription.
 func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) error) error {
 	var all []presence.UserID
 	s.mu.Lock()
@@ -246,7 +242,7 @@ func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) erro
 	return ctx.Err()
 }
 
-// Endpoints names the endpoints of u whose list is neither cleared nor expired.
+// Endpoints lists the endpoints of u whose watch list is neither cleared nor expired.
 func (s *Store) Endpoints(u presence.UserID, done func([]string, error)) {
 	var names []string
 	s.mu.Lock()
@@ -262,7 +258,7 @@ func (s *Store) Endpoints(u presence.UserID, done func([]string, error)) {
 	done(names, nil)
 }
 
-// Wakeups shows each user whose presence will change by itself, and when.
+// Wakeups calls each for every user whose presence will change without a request, with the time of that change.
 func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Time) error) error {
 	s.mu.Lock()
 	wakes := make(map[presence.UserID]time.Time)
@@ -285,7 +281,7 @@ func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Tim
 	return ctx.Err()
 }
 
-// CommitPolicy stores a policy unless a newer one is there.
+// CommitPolicy stores a policy unless a newer one is stored.
 func (s *Store) CommitPolicy(p presence.Policy, done func(error)) {
 	s.mu.Lock()
 	refuses := s.refuses
@@ -300,7 +296,7 @@ func (s *Store) CommitPolicy(p presence.Policy, done func(error)) {
 	done(nil)
 }
 
-// Policies are all stored policies.
+// Policies returns all stored policies.
 func (s *Store) Policies() ([]presence.Policy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -311,6 +307,6 @@ func (s *Store) Policies() ([]presence.Policy, error) {
 	return all, nil
 }
 
-// Large and Behind: nothing waits for memory.
+// Large and Backlogged always return false, because this store has no queue.
 func (s *Store) Large(presence.UserID) bool      { return false }
 func (s *Store) Backlogged(presence.UserID) bool { return false }

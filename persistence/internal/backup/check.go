@@ -21,54 +21,50 @@ import (
 	"rollcall/shard"
 )
 
-// CheckConfig is what a check knows beside the store. The zero value is for a
-// store that nobody serves.
+// CheckConfig tells a check about the node that serves the store. Use the zero value if there is none.
 type CheckConfig struct {
-	// Mine says whether this node looks after the users of a shard; nil: of all.
+	// Mine reports whether this node owns the users of a shard. If it is nil, the node owns all shards.
 	Mine func(shard uint16) bool
-	// Awake says whether a user is in memory, where its sessions end by
-	// themselves; nil: nobody is.
+	// Awake reports whether a user's actor is active, and so expires the sessions itself. If it is nil, none is.
 	Awake func(u presence.UserID) bool
-	// Progress, which may be nil, is called often with the users so far.
+	// Progress, if not nil, is called periodically with the number of users checked so far.
 	Progress func(users int)
 }
 
-// CheckReport is what is in a store and what is wrong with it. Each list has at
-// most maxFindings entries; the number beside it counts all.
+// CheckReport counts the contents of a store and lists the inconsistencies found. Each list has at most 20 entries.
 type CheckReport struct {
 	Node     uint64 `json:"node,string"`
-	Shards   int    `json:"shards"` // of which something is stored
+	Shards   int    `json:"shards"` // shards that hold any user
 	Users    int    `json:"users"`
-	Erased   int    `json:"erased"`   // further users, of whom only cleared elements are left
-	Sessions int    `json:"sessions"` // live by what is stored; renewals are not
-	Leased   int    `json:"leased"`   // that live with a device and have not ended
-	Lists    int    `json:"lists"`    // live ones
-	Blocks   int    `json:"blocks"`   // live ones
-	Expired  int    `json:"expired"`  // elements that are over and wait to be removed
-	Cleared  int    `json:"cleared"`  // elements that remember that they were cleared
+	Erased   int    `json:"erased"`   // erased users, who are not counted in Users
+	Sessions int    `json:"sessions"` // sessions that are live according to the stored data
+	Leased   int    `json:"leased"`   // sessions that last as long as their device is connected
+	Lists    int    `json:"lists"`    // live watch lists
+	Blocks   int    `json:"blocks"`   // live blocks
+	Expired  int    `json:"expired"`  // expired elements that are not removed yet
+	Cleared  int    `json:"cleared"`  // tombstones of cleared elements
 	Policies int    `json:"policies"`
-	Feed     int    `json:"feed"` // changes in the feed
+	Feed     int    `json:"feed"` // entries in the change feed
 	Waking   int    `json:"waking"`
 
 	Orphans      int      `json:"orphans"` // values that no read would find
 	OrphanKeys   []string `json:"orphanKeys,omitempty"`
-	Ghosts       int      `json:"ghosts"` // leased sessions that nothing would end
+	Ghosts       int      `json:"ghosts"` // leased sessions that nothing will ever end
 	GhostUsers   []string `json:"ghostUsers,omitempty"`
-	Ahead        int      `json:"ahead"` // users with a version from the future
+	Ahead        int      `json:"ahead"` // users whose version is in the future
 	AheadUsers   []string `json:"aheadUsers,omitempty"`
-	WrongDigests int      `json:"wrongDigests"` // shards whose digest is not that of their content
+	WrongDigests int      `json:"wrongDigests"` // shards whose digest does not match their content
 	WrongShards  []uint16 `json:"wrongShards,omitempty"`
-	Aside        int      `json:"aside"` // values that could not be read and were quarantined in the last days
+	Aside        int      `json:"aside"` // unreadable values, found now or quarantined in the last week
 	AsideOf      []string `json:"asideOf,omitempty"`
 }
 
-// maxFindings bounds each list of a report.
+// maxFindings limits the length of each list in a CheckReport.
 const maxFindings = 20
 
-// ErrCheck is the outcome of a check that has found something wrong.
 var ErrCheck = errors.New("persistence: the check has found something wrong")
 
-// err is nil for a report without findings.
+// err returns ErrCheck with the counts if the report has findings, and nil otherwise.
 func (r *CheckReport) err() error {
 	if r.Orphans+r.Ghosts+r.Ahead+r.WrongDigests+r.Aside == 0 {
 		return nil
@@ -77,15 +73,13 @@ func (r *CheckReport) err() error {
 		ErrCheck, r.Orphans, r.Ghosts, r.Ahead, r.WrongDigests, r.Aside)
 }
 
-// Wrong says whether the report has findings.
+// Wrong reports whether the check found any inconsistency.
 func (r *CheckReport) Wrong() bool { return r.err() != nil }
 
-// overdue is how long after its time a user should have been woken.
+// overdue is how long after its Wake time a user counts as forgotten.
 const overdue = 2 * time.Minute
 
-// Check reads everything in the store, which verifies every checksum, and counts
-// it, in the caller's goroutine and from one moment's view. Then it computes the
-// digest of every shard anew. Commits go on meanwhile; Close waits for the end.
+// Check verifies and counts everything in a snapshot of the store. Then it recomputes the digest of every shard.
 func (s Source) Check(ctx context.Context, c CheckConfig) (CheckReport, error) {
 	k := &check{cfg: c, now: s.Now(), report: CheckReport{Node: s.Node}}
 	err := s.Reader.View(func(txn *badger.Txn) error {
@@ -100,7 +94,7 @@ func (s Source) Check(ctx context.Context, c CheckConfig) (CheckReport, error) {
 	return k.report, err
 }
 
-// check is one under way.
+// check is the state of a running Check.
 type check struct {
 	cfg    CheckConfig
 	now    time.Time
@@ -108,7 +102,7 @@ type check struct {
 	has    [shard.Count]bool
 }
 
-// keys looks at every key and verifies what is of no user.
+// keys verifies and counts all values that do not belong to a user.
 func (k *check) keys(ctx context.Context, r *reader.Reader, txn *badger.Txn) error {
 	it := kv.Iterate(txn, nil)
 	defer it.Close()
@@ -116,7 +110,7 @@ func (k *check) keys(ctx context.Context, r *reader.Reader, txn *badger.Txn) err
 		item := it.Item()
 		switch kv.Kind(item.Key()[0]) {
 		case kv.KindPresence, kv.KindWatch, kv.KindBlock:
-			continue // by user
+			continue // checked by k.user
 		case kv.KindQuarantined:
 			k.unreadable(quarantine.OriginalKey(item.Key()))
 			continue
@@ -148,7 +142,7 @@ func (k *check) keys(ctx context.Context, r *reader.Reader, txn *badger.Txn) err
 	return ctx.Err()
 }
 
-// unreadable counts a value that cannot be read, by the key under which it lies or lay.
+// unreadable records an unreadable value, given its original key.
 func (k *check) unreadable(key []byte) {
 	k.report.Aside++
 	if len(k.report.AsideOf) < maxFindings {
@@ -163,7 +157,7 @@ func (k *check) orphan(what string) {
 	}
 }
 
-// user counts what is stored of one user.
+// user counts one user's elements and records any inconsistencies.
 func (k *check) user(w *users.Stored) error {
 	r := &k.report
 	if erased(w.Elements) {
@@ -197,7 +191,7 @@ func (k *check) user(w *users.Stored) error {
 	return nil
 }
 
-// erased tells whether a user was erased and has stored nothing since.
+// erased reports whether the user was erased and has stored nothing since.
 func erased(elements []presence.Element) (marked bool) {
 	for _, e := range elements {
 		if e.Value != nil {
@@ -215,7 +209,7 @@ func appendFinding(list []string, u presence.UserID) []string {
 	return list
 }
 
-// ahead says whether a user has a version that no right clock has given yet.
+// ahead reports whether any of the user's versions is further in the future than presence.MaxAhead allows.
 func (k *check) ahead(w *users.Stored) bool {
 	newest := w.Version
 	for i := range w.Elements {
@@ -224,7 +218,7 @@ func (k *check) ahead(w *users.Stored) bool {
 	return newest.Millis()-k.now.UnixMilli() > presence.MaxAhead.Milliseconds()
 }
 
-// element counts one; it is 1 for a session that lives with a device.
+// element counts one element in the report. It returns 1 for a leased session and 0 otherwise.
 func (k *check) element(w *users.Stored, e *presence.Element) (leased int) {
 	r := &k.report
 	kind, _ := e.Key.Split()
@@ -249,13 +243,12 @@ func (k *check) element(w *users.Stored, e *presence.Element) (leased int) {
 	return leased
 }
 
-// forgotten says that nobody will look at a user's sessions any more: its
-// owner has not been told to, or should have long ago.
+// forgotten reports whether the user will never be activated to end its sessions: Wake is unset or long overdue.
 func (k *check) forgotten(w *users.Stored) bool {
 	if k.cfg.Mine != nil && !k.cfg.Mine(w.Shard) {
 		return false
 	}
-	if k.cfg.Awake == nil { // the next start wakes whoever is to be woken
+	if k.cfg.Awake == nil { // no node is running; the next one wakes every user who has a Wake time
 		return w.Wake.IsZero()
 	}
 	late := w.Wake.IsZero() || k.now.Sub(w.Wake) > overdue
@@ -263,17 +256,13 @@ func (k *check) forgotten(w *users.Stored) bool {
 }
 
 const (
-	// digestPoll is how long a check waits for a digest that is not known yet, or
-	// for commits under way.
+	// digestPoll is the pause before looking again at a digest that is unknown or did not match.
 	digestPoll = 5 * time.Millisecond
-	// digestTries is how often a shard's content has to differ from its digest:
-	// a commit can come between the two.
+	// digestTries is how many times in a row a digest must mismatch, since a concurrent commit also causes a mismatch.
 	digestTries = 5
 )
 
-// checkDigests computes the digest of every shard that holds something from the
-// content and holds it against the one that is kept up. One that is not known
-// yet is waited for: the writer reads each shard once after the store was opened.
+// checkDigests compares each shard's digest with one recomputed from its content. It waits for unknown digests.
 func (s Source) checkDigests(ctx context.Context, k *check) error {
 	var left []uint16
 	for shard := range uint16(shard.Count) {
@@ -304,7 +293,7 @@ func (s Source) checkDigests(ctx context.Context, k *check) error {
 	return nil
 }
 
-// checkDigest checks a digest that is known.
+// checkDigest compares the known digest of one shard with its content, and records a mismatch in r.
 func (s Source) checkDigest(ctx context.Context, shard uint16, r *CheckReport) error {
 	for range digestTries {
 		root, _ := s.Users.Digests.Root(shard)
@@ -316,7 +305,7 @@ func (s Source) checkDigest(ctx context.Context, shard uint16, r *CheckReport) e
 		if err != nil {
 			return err
 		}
-		if sum != 0 { // what is of no user counts for nothing
+		if sum != 0 { // the feed counts only in shards that have users
 			for _, e := range s.Feed.Ends(shard) {
 				sum += merge.Feed(e.Origin, e.Seq)
 			}
@@ -335,7 +324,7 @@ func (s Source) checkDigest(ctx context.Context, shard uint16, r *CheckReport) e
 	return nil
 }
 
-// digest is the sum of the terms of all users of a shard.
+// digest computes the sum of a shard's users from their decoded values.
 func (s Source) digest(ctx context.Context, txn *badger.Txn, shard uint16) (sum uint64, err error) {
 	err = s.Users.Walk(ctx, txn, binary.BigEndian.AppendUint16(nil, shard), nil, func(w *users.Stored) error {
 		hash := w.User.Hash()

@@ -20,18 +20,16 @@ import (
 	"rollcall/presence"
 )
 
-// A backup is one part or several, one after the other. A part is what one node
-// had at one moment:
+// A backup is a sequence of parts. Each part is a snapshot of one node, with all numbers in big-endian order:
 //
 //	8 bytes   backupMagic
-//	4 bytes   format, big endian, as all numbers here
-//	records   [kind 1][length 4][payload][CRC32C of the three 4]
-//	            h  BackupHead in JSON, once, the first
+//	4 bytes   backupFormat
+//	records   [kind 1][length 4][payload][CRC32C of kind, length and payload 4]
+//	            h  BackupHead in JSON; always the first record
 //	            u  messages.UserCopy
-//	            m  more of the same user, who has very much; both merge
-//	            p  messages.Policy, which may follow messages.Revocations
-//	            e  the end, once, the last: users, policies and records before it,
-//	               8 bytes each, SHA-256 of the part up to here
+//	            m  messages.UserCopy with further elements of the same user
+//	            p  messages.Policy, optionally preceded by messages.Revocations
+//	            e  the last record: the numbers of users, policies and records, 8 bytes each, and the part's SHA-256
 const (
 	backupMagic  = "\x89RCB\r\n\x1a\n"
 	backupFormat = 2
@@ -49,28 +47,24 @@ const (
 	maxCluster    = 64
 )
 
-// MaxBackupParts is how many nodes one backup may be of.
+// MaxBackupParts is the largest number of nodes in one backup.
 const MaxBackupParts = 1000
 
-// Errors of a file that is no backup, or no whole one.
+// Errors for files that cannot be restored.
 var (
-	// ErrNoBackup: the file is something else.
-	ErrNoBackup = errors.New("this is no Rollcall backup: name a file that the backup command has written")
-	// ErrBackupFormat: another version of Rollcall has written it.
-	ErrBackupFormat = errors.New("the backup has a format that this version does not know: restore it with the version of Rollcall that wrote it")
-	// ErrBackupDamaged: it is cut off or has changed since it was written.
+	ErrNoBackup      = errors.New("this is no Rollcall backup: name a file that the backup command has written")
+	ErrBackupFormat  = errors.New("the backup has a format that this version does not know: restore it with the version of Rollcall that wrote it")
 	ErrBackupDamaged = errors.New("the backup is damaged or cut off: use another copy of it, or another backup")
-	// ErrBackupCluster: it is of another cluster than was asked for.
 	ErrBackupCluster = errors.New("the backup is of another cluster")
 )
 
-// BackupHead says what a part of a backup is of.
+// BackupHead describes one part of a backup.
 type BackupHead struct {
-	Cluster string    `json:"cluster,omitempty"` // empty: not known
+	Cluster string    `json:"cluster,omitempty"` // name of the cluster; empty if unknown
 	Node    uint64    `json:"node,string"`       // identity of the store
-	Taken   time.Time `json:"taken"`             // the moment, by the node's clock
-	Part    int       `json:"part"`              // from 1
-	Of      int       `json:"of"`                // parts that belong together
+	Taken   time.Time `json:"taken"`             // time of the snapshot, by the node's clock
+	Part    int       `json:"part"`              // number of this part, starting at 1
+	Of      int       `json:"of"`                // number of parts in the backup
 }
 
 func (h *BackupHead) check() error {
@@ -95,7 +89,7 @@ func parseHead(payload []byte) (h BackupHead, err error) {
 	return h, h.check()
 }
 
-// BackupCount is how much has been written or read.
+// BackupCount counts the contents of a backup that were written or read so far.
 type BackupCount struct {
 	Users    uint64
 	Policies uint64
@@ -110,7 +104,7 @@ func (c *BackupCount) add(o BackupCount) {
 	c.Bytes += o.Bytes
 }
 
-// frameRecord appends a record to b.
+// frameRecord appends a record with its kind, length and checksum to b.
 func frameRecord(b []byte, kind byte, payload []byte) []byte {
 	at := len(b)
 	b = append(b, kind)
@@ -119,7 +113,7 @@ func frameRecord(b []byte, kind byte, payload []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[at:], kv.Castagnoli))
 }
 
-// endRecord is the payload of the last record.
+// endRecord returns the payload of a part's last record.
 func endRecord(c BackupCount, sum []byte) []byte {
 	b := make([]byte, 0, endSize)
 	for _, n := range []uint64{c.Users, c.Policies, c.Records} {
@@ -136,16 +130,14 @@ func decodeCopy(payload []byte) (users.Commit, error) {
 	return users.CommitOf(&m)
 }
 
-// BackupRecord is one record; it is valid until the next is read. One of its
-// methods fits.
+// BackupRecord is one record of a backup. Decode it with User or Policy. It is valid until the next Read.
 type BackupRecord struct {
 	kind    byte
 	payload []byte
 	at      int64
 }
 
-// User gives the user of a copy, which may be one of several; ok is false for
-// another record.
+// User decodes a record that holds a user, or a part of a large user. ok is false for other kinds of record.
 func (r BackupRecord) User() (c users.Commit, ok bool, err error) {
 	if r.kind != recordUser && r.kind != recordMore {
 		return c, false, nil
@@ -157,7 +149,7 @@ func (r BackupRecord) User() (c users.Commit, ok bool, err error) {
 	return c, true, nil
 }
 
-// Policy gives a tenant's policy; ok is false for another record.
+// Policy decodes a record that holds a tenant's policy. ok is false for other kinds of record.
 func (r BackupRecord) Policy() (p presence.Policy, ok bool, err error) {
 	if r.kind != recordPolicy || r.hasRevocations() {
 		return p, false, nil
@@ -174,12 +166,12 @@ func damaged(at int64, format string, args ...any) error {
 }
 
 func (r BackupRecord) hasRevocations() bool {
-	const revocationsField = 100 // of messages.Revocations
+	const revocationsField = 100 // field number in messages.Revocations
 	field, _, _ := protowire.ConsumeTag(r.payload)
 	return r.kind == recordPolicy && field == revocationsField
 }
 
-// eachRevocation is for a record that hasRevocations.
+// eachRevocation calls each for the revocations in a record for which hasRevocations is true.
 func (r BackupRecord) eachRevocation(each func(*messages.Revocation) error) error {
 	var page messages.Revocations
 	if err := page.UnmarshalVT(r.payload); err != nil {

@@ -13,31 +13,28 @@ import (
 	"rollcall/persistence/internal/kv"
 )
 
-// BackupReader reads a backup and believes nothing of it: every record is
-// bounded and has its checksum verified before it is given, every part is
-// counted and has its checksum verified before it ends. After an error nothing
-// more can be read. One caller at a time.
+// BackupReader reads a backup as untrusted input. It verifies each record's size and checksum before returning it, and
+// each part's counts and checksum at its end. Errors are permanent. It is not safe for concurrent use.
 type BackupReader struct {
 	r      io.Reader
 	sum    hash.Hash
 	buf    []byte     // the record read last
-	head   BackupHead // of the part being read; Part 0 before the first
-	inside bool       // a part has begun and not ended
+	head   BackupHead // head of the current part; Part is 0 before the first
+	inside bool       // the current part has not been read to its end
 	part   BackupCount
 	total  BackupCount
 	fault  error
 }
 
-// NewBackupReader reads from r in small pieces.
+// NewBackupReader returns a reader of the backup in r.
 func NewBackupReader(r io.Reader) *BackupReader {
 	return &BackupReader{r: r, sum: sha256.New()}
 }
 
-// Count is what has been read of all parts.
+// Count returns the totals of all parts read so far.
 func (r *BackupReader) Count() BackupCount { return r.total }
 
-// Next begins the next part. It is io.EOF after the last of those that belong
-// together. The part before must have been read to its end.
+// Next starts the next part, or returns io.EOF after the last. The previous part must have been read to its end.
 func (r *BackupReader) Next() (BackupHead, error) {
 	if r.fault != nil {
 		return BackupHead{}, r.fault
@@ -54,7 +51,7 @@ func (r *BackupReader) Next() (BackupHead, error) {
 	return head, nil
 }
 
-// NextPart is Next where only this part of a backup is there to be read.
+// NextPart is like Next, for an input that holds only the given part of a backup.
 func (r *BackupReader) NextPart(part, of int) (BackupHead, error) {
 	r.head = BackupHead{Part: part - 1, Of: of}
 	return r.Next()
@@ -95,7 +92,7 @@ func (r *BackupReader) next() (h BackupHead, err error) {
 	return h, nil
 }
 
-// begin reads what every part begins with; false at the end of the file.
+// begin reads the magic bytes and the format number that start each part. It returns false at the end of the input.
 func (r *BackupReader) begin() (bool, error) {
 	first := r.total.Bytes == 0
 	b := r.space(len(backupMagic) + 4)
@@ -122,8 +119,7 @@ func (r *BackupReader) begin() (bool, error) {
 	return true, nil
 }
 
-// Read gives the next record of the part; io.EOF when the part has ended as its
-// writer ended it.
+// Read returns the next record of the current part, or io.EOF after it has verified the end of the part.
 func (r *BackupReader) Read() (BackupRecord, error) {
 	if r.fault != nil {
 		return BackupRecord{}, r.fault
@@ -172,7 +168,7 @@ func (r *BackupReader) read() (rec BackupRecord, err error) {
 	return rec, nil
 }
 
-// frame reads a record whole; its bytes stay in buf until the next.
+// frame reads one record into buf and verifies its checksum.
 func (r *BackupReader) frame() (kind byte, payload []byte, err error) {
 	at := r.total.Bytes
 	b := r.space(recordFrame)
@@ -195,7 +191,7 @@ func (r *BackupReader) frame() (kind byte, payload []byte, err error) {
 	return b[0], body[recordFrame:], nil
 }
 
-// space makes buf so long; what is in it stays.
+// space resizes buf to n bytes, keeping its content, and returns it.
 func (r *BackupReader) space(n int) []byte {
 	if cap(r.buf) < n {
 		r.buf = append(make([]byte, 0, max(n, 2*cap(r.buf))), r.buf...)
@@ -206,7 +202,7 @@ func (r *BackupReader) space(n int) []byte {
 
 func ended(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-// readError words the end of the file where more should be; other errors pass.
+// readError reports an unexpected end of the input as a damaged backup, and wraps other errors.
 func (r *BackupReader) readError(err error) error {
 	if ended(err) {
 		return damaged(r.total.Bytes, "it ends in the middle of a part")

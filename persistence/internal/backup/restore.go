@@ -46,36 +46,32 @@ type Target interface {
 	Close() error
 }
 
-// RestoreProgress is how far a restore is.
+// RestoreProgress is the progress of a restore.
 type RestoreProgress struct {
-	Stage string // what is done now
-	Done  uint64 // records of Total
+	Stage string // name of the current stage, such as "reading"
+	Done  uint64 // records processed in this stage
 	Total uint64
 }
 
-// RestoreReport is what a restore has made.
+// RestoreReport describes a restored store.
 type RestoreReport struct {
 	Node     uint64       `json:"node,string"` // the new identity
-	Parts    []BackupHead `json:"parts"`       // what it was made from
+	Parts    []BackupHead `json:"parts"`       // the parts that were restored
 	Users    int          `json:"users"`
 	Policies int          `json:"policies"`
-	Check    CheckReport  `json:"check"` // of the store; it may have ghosts and users from the future, as the backup had
+	Check    CheckReport  `json:"check"` // may list ghosts and future versions that were in the backup
 }
 
-// ErrNotEmpty: the directory holds something, which a restore does not touch.
 var ErrNotEmpty = errors.New("the directory is not empty")
 
 const (
-	// restoreDir is where a store lies in the directory until it is whole.
-	RestoreDir = "restoring"
-	// remedyRestore is for a directory that holds something.
+	// RestoreDir is the subdirectory in which the store is built.
+	RestoreDir    = "restoring"
 	remedyRestore = "name an empty or new directory; to go on with what is there, start a node on it, and a backup restored beside it merges when both are members"
 )
 
-// Restore makes a store from backups: all copies of every user merged, under a
-// new identity. It reads every file first, whole, and then again for the second
-// time to see that all of it is in the store. It returns when the store is on
-// the disk, verified; when it fails it leaves the directory as it was.
+// Restore creates a store from backups. It reads the files three times: to validate them, to store them, and to verify
+// that the store holds everything in them. If it fails, it leaves the directory as it was.
 func Restore(ctx context.Context, c Plan) (report RestoreReport, err error) {
 	r := &restore{cfg: c, ctx: ctx}
 	_, err = os.Stat(c.Dir)
@@ -90,7 +86,7 @@ func Restore(ctx context.Context, c Plan) (report RestoreReport, err error) {
 	defer func() {
 		err = errors.Join(err, lock.Close())
 		if err != nil && made {
-			_ = os.Remove(c.Dir) // if it is empty
+			_ = os.Remove(c.Dir) // succeeds only if the directory is empty
 		}
 	}()
 	if err := r.prepare(); err != nil {
@@ -120,8 +116,7 @@ func (r *restore) progress(stage string, done, total uint64) {
 	}
 }
 
-// prepare empties the directory of what a restore that was cut off has left, and
-// refuses everything else.
+// prepare removes the leftovers of an interrupted restore. It fails if the directory holds other files.
 func (r *restore) prepare() error {
 	names, err := datadir.Entries(r.cfg.Dir)
 	if err != nil {
@@ -136,8 +131,7 @@ func (r *restore) prepare() error {
 	return nil
 }
 
-// examineFiles reads every file to its end, so that a bad one is known before
-// anything is made.
+// examineFiles validates all files completely, so that a bad one is found before anything is created.
 func (r *restore) examineFiles() error {
 	if len(r.cfg.Files) == 0 {
 		return errors.New("persistence: no backup is named")
@@ -168,10 +162,10 @@ func (r *restore) examineFiles() error {
 	return nil
 }
 
-// progressEvery is how many records pass between two reports.
+// progressEvery is the number of records or users between two progress reports.
 const progressEvery = 1000
 
-// validate sees that a record could be stored.
+// validate checks that a record can be decoded.
 func (r *restore) validate(rec BackupRecord) error {
 	_, ok, err := rec.User()
 	if !ok && err == nil {
@@ -180,14 +174,14 @@ func (r *restore) validate(rec BackupRecord) error {
 	return err
 }
 
-// read shows a file's parts and their records.
+// read calls part, unless it is nil, for each part of a file, and each for every record.
 func (r *restore) read(name string, part func(BackupHead) error, each func(BackupRecord) error) (err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
 	defer func() {
-		_ = f.Close() // only read
+		_ = f.Close() // nothing was written
 		if err != nil {
 			err = fmt.Errorf("%s: %w", name, err)
 		}
@@ -226,7 +220,7 @@ func (r *restore) readPart(b *BackupReader, each func(BackupRecord) error) error
 	return r.ctx.Err()
 }
 
-// run makes the store.
+// run builds the store in RestoreDir and verifies it.
 func (r *restore) run() error {
 	s, err := r.cfg.Open(r.dir())
 	if err != nil {
@@ -240,7 +234,7 @@ func (r *restore) run() error {
 		r.progress("checking digests", 0, 0)
 		r.report.Check, err = s.Check(r.ctx, CheckConfig{})
 	}
-	if k := &r.report.Check; err == nil && k.Orphans+k.WrongDigests > 0 { // what else there is, the backup had
+	if k := &r.report.Check; err == nil && k.Orphans+k.WrongDigests > 0 { // the other findings come from the backup itself
 		err = k.err()
 	}
 	r.report.Users, r.report.Policies = r.report.Check.Users, r.report.Check.Policies
@@ -251,8 +245,8 @@ func (r *restore) run() error {
 	return err
 }
 
-// settle puts the store, which is whole, where it belongs. The identity comes
-// last: without it the directory is no store.
+// settle syncs the finished store and moves it into place. The identity file moves last, since it makes the store
+// valid.
 func (r *restore) settle() error {
 	if err := datadir.SyncAll(r.dir()); err != nil {
 		return err
@@ -270,11 +264,11 @@ func (r *restore) settle() error {
 			return fmt.Errorf("restore: %w", err)
 		}
 	}
-	_ = datadir.KeepOwner(r.cfg.Dir) // a start that cannot read them says so
+	_ = datadir.KeepOwner(r.cfg.Dir) // if this fails, the node reports it when it starts
 	return os.Remove(r.dir())
 }
 
-// place moves one file or directory, and what was moved before is on the disk.
+// place moves one file or directory out of RestoreDir, and syncs the move before returning.
 func (r *restore) place(name string) error {
 	if err := os.Rename(filepath.Join(r.dir(), name), filepath.Join(r.cfg.Dir, name)); err != nil {
 		return err
@@ -283,14 +277,13 @@ func (r *restore) place(name string) error {
 }
 
 const (
-	// fillBatch is how many copies are merged at a time, and fillBytes how large they
-	// are together; fillAhead how many batches may be on their way.
+	// A restore merges at most fillBatch users or fillBytes bytes at once, with up to fillAhead writes in flight.
 	fillBatch = 64
 	fillBytes = 1 << 20
 	fillAhead = 8
 )
 
-// fill merges every copy of every file into the store.
+// fill writes the records of all files into the store.
 func (r *restore) fill(s Target) error {
 	f := &filling{store: s, page: limit.Page{Room: fillBytes}, slots: make(chan struct{}, fillAhead), failed: make(chan error, 1)}
 	return f.end(r.reread("storing", func(rec BackupRecord) error {
@@ -311,7 +304,7 @@ func (r *restore) fill(s Target) error {
 	}))
 }
 
-// reread shows the records of all files, which were read before.
+// reread calls each for the records of all files, and reports the progress under the name stage.
 func (r *restore) reread(stage string, each func(BackupRecord) error) error {
 	done := uint64(0)
 	for _, name := range r.cfg.Files {
@@ -329,13 +322,13 @@ func (r *restore) reread(stage string, each func(BackupRecord) error) error {
 	return nil
 }
 
-// filling merges copies, some batches at a time.
+// filling writes users to a store in batches, several of which can be in flight.
 type filling struct {
 	store  Target
 	batch  []users.Commit
-	page   limit.Page // batch
+	page   limit.Page // size of batch
 	slots  chan struct{}
-	failed chan error // the first
+	failed chan error // holds the first error
 }
 
 func (f *filling) add(c users.Commit, bytes int) error {
@@ -361,7 +354,7 @@ func (f *filling) policy(p presence.Policy) error {
 	return f.write("the policy of "+p.Tenant.String(), func(done func(error)) { f.store.CommitPolicy(p, done) })
 }
 
-// write waits for a slot; the first failure ends the filling.
+// write waits for a free slot and then starts a write. It returns the error of an earlier write, if one has failed.
 func (f *filling) write(what string, begin func(done func(error))) error {
 	select {
 	case err := <-f.failed:
@@ -372,7 +365,7 @@ func (f *filling) write(what string, begin func(done func(error))) error {
 		if err != nil {
 			select {
 			case f.failed <- fmt.Errorf("restore %s: %w", what, err):
-			default: // not the first
+			default: // keep only the first error
 			}
 		}
 		<-f.slots
@@ -380,7 +373,7 @@ func (f *filling) write(what string, begin func(done func(error))) error {
 	return nil
 }
 
-// end waits for the batches on their way.
+// end flushes the last batch, waits for all writes, and returns the first error.
 func (f *filling) end(err error) error {
 	if err == nil && len(f.batch) > 0 {
 		err = f.flush()
@@ -398,8 +391,7 @@ func (f *filling) end(err error) error {
 	return err
 }
 
-// compare reads the files once more: merged into what the store has they must
-// bring nothing new.
+// compare reads the files again and checks that they hold nothing newer than the store.
 func (r *restore) compare(s Target) error {
 	stored, err := s.Policies()
 	if err != nil {
@@ -429,7 +421,7 @@ func lacks(what any, of string) error {
 	return fmt.Errorf("restore: the store lacks %v of %s, which the backup has: this is a bug, report it", what, of)
 }
 
-// contains says what is missing of a copy. Long expired data is not kept.
+// contains returns an error if the store lacks any part of c, except for spent elements, which are not stored.
 func (r *restore) contains(s Target, c users.Commit) error {
 	stored, _, err := s.Copy(c.User)
 	if err != nil {

@@ -38,14 +38,10 @@ type Source struct {
 	Policies policies.Table
 }
 
-// largeCopy is the size beyond which a user is written in several records.
+// largeCopy is the size above which a user is split into several records.
 const largeCopy = 256 << 10
 
-// Backup writes one part of a backup: all users, policies and revocations as they were at one
-// moment, from a single read transaction, in the caller's goroutine. The feed is
-// not in it. h says what the part is of; Node and Taken are set here. Commits go
-// on meanwhile; Close waits for the end, so ctx or an error of w should bring it
-// then. progress, which may be nil, is called after every user.
+// Backup writes a snapshot of the store to w, as one part of a backup. See persistence.Store.Backup.
 func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {
 	h.Node, h.Taken = s.Node, s.Now().UTC()
 	b, err := newPartWriter(w, &h)
@@ -78,8 +74,8 @@ func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress 
 	return b.count, b.end()
 }
 
-// backUpRevocations writes them into policy records, since earlier releases refuse a record of a
-// new kind. Those releases see a default policy of version 0, which replaces none.
+// backUpRevocations writes the revocations inside policy records, because earlier releases refuse new kinds of record.
+// Those releases see only a default policy with version 0, which never replaces a real policy.
 func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
 	all, err := s.Policies.ScanRevocations(txn)
 	if err != nil || len(all) == 0 {
@@ -106,17 +102,17 @@ func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
 	return nil
 }
 
-// partWriter writes one part.
+// partWriter writes one part of a backup.
 type partWriter struct {
 	w     *bufio.Writer
 	sum   hash.Hash
 	count BackupCount
 	frame []byte
 
-	revocationRecords uint64 // which the end counts as policies
+	revocationRecords uint64 // counted as policies in the end record, but not in count
 }
 
-// ErrWrite marks what is wrong with the writing of a backup, not with the store.
+// ErrWrite is wrapped by errors of writing the backup, as opposed to errors of reading the store.
 var ErrWrite = errors.New("persistence: write the backup")
 
 func newPartWriter(w io.Writer, h *BackupHead) (*partWriter, error) {
@@ -151,7 +147,7 @@ func (b *partWriter) record(kind byte, payload []byte) error {
 	return b.write(b.frame)
 }
 
-// user writes a copy in as many records as it needs.
+// user writes one user, in several records if the user is large.
 func (b *partWriter) user(c users.Commit) error {
 	b.count.Users++
 	kind := byte(recordUser)
@@ -168,7 +164,7 @@ func (b *partWriter) user(c users.Commit) error {
 	return nil
 }
 
-// pieces parts a copy so that each part is small; the first has the state.
+// pieces splits a user into messages of about largeCopy bytes. The first one holds the state.
 func pieces(m *messages.UserCopy) []*messages.UserCopy {
 	parts := []*messages.UserCopy{m}
 	for i, elements := range limit.Pages(largeCopy, m.Elements, (*messages.Element).SizeVT) {
@@ -186,7 +182,7 @@ func (b *partWriter) policy(payload []byte) error {
 	return b.record(recordPolicy, payload)
 }
 
-// end writes the last record, which says that the part is whole.
+// end writes the last record, with the part's counts and checksum, and flushes the output.
 func (b *partWriter) end() error {
 	count := b.count
 	count.Policies += b.revocationRecords

@@ -15,7 +15,6 @@ import (
 	"rollcall/persistence/internal/datadir"
 )
 
-// Begin starts a write transaction.
 func (d *DB) Begin() *badger.Txn { return d.Badger.NewTransaction(true) }
 
 // Commit commits and syncs txn. It stays invisible to Read until Publish. After an error the state of the disk is
@@ -55,20 +54,18 @@ func (d *DB) Publish() { d.snapshots.renew(d.Badger) }
 // Read calls read with a snapshot from the last Publish. It never waits for a commit.
 func (d *DB) Read(read func(*badger.Txn) error) error { return d.snapshots.read(read) }
 
-// syncCoversMappings says that the sync of a file covers what was written to a mapping of it, which only Linux
-// promises. There Badger does not sync at all: it would first sync its value log, which is always empty here, and so
-// have the disk flush its cache twice for each commit. Elsewhere Badger calls msync, and the store's sync follows,
-// because on macOS msync does not flush the drive's cache.
+// syncCoversMappings is true if syncing a file also covers writes to its memory map, which only Linux promises. There
+// Badger's own sync is off, because it also syncs the unused value log and so flushes the disk's cache twice for each
+// commit. Elsewhere Badger calls msync and logSync follows, because msync on macOS does not flush the drive's cache.
 const syncCoversMappings = runtime.GOOS == "linux"
 
-// logSync forces the log that has the last transaction to the disk. One goroutine at a time commits and syncs.
-//
-// Badger numbers its logs consecutively, and begins at most one for a transaction. So the open log has the last
-// transaction unless its successor exists.
+// logSync syncs the write-ahead log that holds the last transaction. Only the committing goroutine uses it. Badger
+// numbers its logs consecutively and starts at most one for each transaction, so the open log holds the last
+// transaction unless a log with the next number exists.
 type logSync struct {
 	dir      string
 	file     *os.File // nil before the first sync
-	next     string   // the name of the file's successor
+	next     string   // path of the log with the next number
 	syncFile func(*os.File) error
 }
 
@@ -83,8 +80,8 @@ func (l *logSync) sync() error {
 	return l.syncFile(l.file)
 }
 
-// replaced reports whether the last transaction went to another log than the open one. It is an error if the open log
-// was deleted without a successor: a sync of it would succeed and cover nothing.
+// replaced reports whether the last transaction went to a newer log than the open one. It fails if the open log was
+// deleted and has no successor, because syncing a deleted file would succeed without storing anything.
 func (l *logSync) replaced() (bool, error) {
 	if l.file == nil {
 		return true, nil
@@ -98,7 +95,7 @@ func (l *logSync) replaced() (bool, error) {
 	return false, nil
 }
 
-// openNewest also syncs the log's name, which Badger does not.
+// openNewest opens the log with the highest number. It also syncs the directory, which Badger does not.
 func (l *logSync) openNewest() error {
 	l.close()
 	names, err := filesOf(l.dir, ".mem")
@@ -131,27 +128,24 @@ func (l *logSync) name(number int) string {
 
 func (l *logSync) close() {
 	if l.file != nil {
-		_ = l.file.Close() // nothing was written through it
+		_ = l.file.Close() // the file was only synced, never written
 		l.file = nil
 	}
 }
 
-// snapshots show reads the store as the last finished commit has left it. A read
-// transaction that is begun later waits for the commit under way, and so for the
-// disk, which may be slow.
+// snapshots lets all reads share one read transaction, which is renewed after each commit. If every read started its
+// own, it would wait for the running commit and thus for the disk.
 type snapshots struct {
 	mu     sync.Mutex
 	newest *snapshot
 }
 
-// snapshot is a read transaction of many reads.
 type snapshot struct {
 	txn   *badger.Txn
-	users int // reads, and one for the newest
+	users int // running reads, plus one while this is the newest snapshot
 }
 
-// renew is called after each commit, before anybody hears of it, and while there
-// is no other; with nil it only gives the newest back.
+// renew replaces the newest snapshot. If db is nil, it only releases it.
 func (s *snapshots) renew(db *badger.DB) {
 	var next *snapshot
 	if db != nil {

@@ -17,13 +17,13 @@ import (
 
 // Badger's log lines during a compaction. The first argument of each is the id of the compactor.
 const (
-	// logTable precedes the writing of each table. Its second argument is the number of keys; with 0 no table follows.
+	// LogTable is logged before each table is written. Its second argument is the number of keys; 0 means no table.
 	LogTable = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
-	// logCompactionFailed ends a compaction that has failed.
+	// logCompactionFailed is logged when a compaction fails.
 	logCompactionFailed = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
 )
 
-// compactors is the least number that Badger accepts. Their ids count from 0; Flatten uses a higher one.
+// compactors is the smallest number of compactors that Badger accepts. Their IDs start at 0; Flatten uses a higher ID.
 const compactors = 2
 
 // compactionGuard keeps compactions from losing tables. Badger v4.9.6 drops the error of a table that a compaction
@@ -37,11 +37,11 @@ const compactors = 2
 type compactionGuard struct {
 	db *DB
 
-	newestSeen     atomic.Uint64 // the highest id of a table that the hook has seen, or that existed at the start
+	newestSeen     atomic.Uint64 // highest table ID that existed at Open or that the hook has seen
 	flattenAllowed atomic.Bool   // mayFlatten has allowed the next compaction of Flatten
 
 	mu      sync.Mutex
-	running map[int]*compaction // by compactor
+	running map[int]*compaction // keyed by compactor ID
 }
 
 // compaction lasts from its first log line until its change of the manifest, or its failure. Several goroutines
@@ -51,7 +51,7 @@ type compaction struct {
 	compactor int
 	started   sync.Once
 	announced atomic.Int64
-	refusal   error // set under started
+	refusal   error // why the compaction must fail; set inside started.Do
 }
 
 // A change of the manifest names neither its compactor nor its database. Therefore only one compaction of the process
@@ -61,7 +61,7 @@ var (
 	activeCompaction atomic.Pointer[compaction]
 )
 
-// newCompactionGuard must be called before Badger opens the directory.
+// newCompactionGuard must be called before Badger opens the directory. ids are the tables that exist then.
 func newCompactionGuard(db *DB, ids []uint64) *compactionGuard {
 	g := &compactionGuard{db: db, running: make(map[int]*compaction)}
 	g.newestSeen.Store(slices.Max(append(ids, 0)))
@@ -69,10 +69,10 @@ func newCompactionGuard(db *DB, ids []uint64) *compactionGuard {
 	return g
 }
 
-// close must not be called while Badger runs.
+// close unregisters the guard. Badger must be closed first.
 func (g *compactionGuard) close() { manifestHook.remove(g) }
 
-// observe receives Badger's log lines. Badger's goroutine goes on when it returns.
+// observe handles one of Badger's log lines. It runs on the compacting goroutine, which waits until observe returns.
 func (g *compactionGuard) observe(format string, args []any) {
 	if format != LogTable && format != logCompactionFailed {
 		return
@@ -91,7 +91,7 @@ func (g *compactionGuard) observe(format string, args []any) {
 	}
 }
 
-// join returns the compaction of a compactor, once that is the active one.
+// join returns a compactor's running compaction. It blocks until that compaction holds compactionSlot.
 func (g *compactionGuard) join(compactor int) *compaction {
 	g.mu.Lock()
 	c := g.running[compactor]
@@ -110,7 +110,7 @@ func (g *compactionGuard) join(compactor int) *compaction {
 	return c
 }
 
-// end lets the next compaction begin. It does nothing if the compactor has none.
+// end releases compactionSlot if the compactor holds it, so that the next compaction can start.
 func (g *compactionGuard) end(compactor int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -120,10 +120,10 @@ func (g *compactionGuard) end(compactor int) {
 	}
 }
 
-// ErrChanged means that the program was built with a library that the store's hooks do not fit.
+// ErrChanged means that the linked version of Badger behaves differently from the one this package was written for.
 var ErrChanged = errors.New("this build's Badger does not behave as the store expects")
 
-// checkCompaction decides whether the active compaction may replace its inputs with so many tables, and ends it.
+// checkCompaction ends the active compaction. It fails unless the compaction created as many tables as it announced.
 func checkCompaction(created int) error {
 	c := activeCompaction.Load()
 	if c == nil {
@@ -136,15 +136,15 @@ func checkCompaction(created int) error {
 	return c.refusal
 }
 
-// hasTables reports whether a change of a manifest can be this store's: its directory has every table that is named.
+// hasTables reports whether all tables in a manifest change exist in this store, so that the change may be its own.
 func (g *compactionGuard) hasTables(changes []*pb.ManifestChange) bool {
 	return !slices.ContainsFunc(changes, func(c *pb.ManifestChange) bool {
 		return errors.Is(datadir.Access(table.NewFilename(c.Id, g.db.dir)), os.ErrNotExist)
 	})
 }
 
-// beforeNaming is called before a manifest names the table with this id, which may be another store's. It syncs the
-// directory. Badger omits that for a table made from a log, although it deletes the log next.
+// beforeNaming syncs the directory before the manifest names table id, unless the table belongs to another store.
+// Badger omits this sync for a table made from a write-ahead log, although it deletes the log next.
 func (g *compactionGuard) beforeNaming(id uint64) error {
 	dir, syncDirectory := g.db.dir, g.db.cfg.SyncDir
 	if syncDirectory == nil {
@@ -152,7 +152,7 @@ func (g *compactionGuard) beforeNaming(id uint64) error {
 	}
 	_, err := os.Stat(table.NewFilename(id, dir))
 	if err == nil {
-		g.newestSeen.Store(max(g.newestSeen.Load(), id)) // the hook makes one call at a time
+		g.newestSeen.Store(max(g.newestSeen.Load(), id)) // the hook's mutex serializes these calls
 		err = syncDirectory(dir)
 	}
 	if errors.Is(err, os.ErrNotExist) {
@@ -165,7 +165,7 @@ func (g *compactionGuard) beforeNaming(id uint64) error {
 func (g *compactionGuard) audit() {
 	for _, t := range g.db.Badger.Tables() {
 		if t.ID > g.newestSeen.Load() {
-			_ = g.db.cfg.Failure.Set(fmt.Errorf("%w: table %d entered the manifest unchecked", ErrChanged, t.ID)) // it went to Fatal
+			_ = g.db.cfg.Failure.Set(fmt.Errorf("%w: table %d entered the manifest unchecked", ErrChanged, t.ID)) // reported through Fatal
 			return
 		}
 	}
@@ -182,7 +182,7 @@ type changeHook struct {
 	installed sync.Once
 
 	mu     sync.Mutex
-	guards []*compactionGuard // of the open stores
+	guards []*compactionGuard // one for each open store
 }
 
 func (h *changeHook) add(g *compactionGuard) {

@@ -61,8 +61,8 @@ func (f *Faults) SyncFile(file *os.File) error {
 	return datadir.SyncData(file)
 }
 
-// Options are for many small values: all of them live in the LSM tree,
-// blocks are read from the page cache, and memory stays small.
+// Options returns Badger's options, tuned for many small values and little memory. All values are stored in the LSM
+// tree, and blocks are read from the page cache.
 func (cfg Config) Options() badger.Options {
 	o := badger.DefaultOptions(filepath.Join(cfg.Dir, datadir.BadgerDir))
 	o.ExternalMagicVersion = datadir.FormatVersion
@@ -72,8 +72,7 @@ func (cfg Config) Options() badger.Options {
 	o.Compression = options.None       // compression needs the block cache, whose memory has no firm bound
 	o.BlockCacheSize = 0
 	o.IndexCacheSize = 0
-	// Larger tables and a larger first level: half the writes and the CPU of
-	// compactions while a million users are stored.
+	// These sizes halve the writes and CPU time of compactions when a million users are stored.
 	o.BaseTableSize = 8 << 20
 	o.BaseLevelSize = 128 << 20
 	o.ValueLogFileSize = 64 << 20
@@ -83,7 +82,7 @@ func (cfg Config) Options() badger.Options {
 	}
 	o.NumCompactors = compactors
 	o.NumVersionsToKeep = 1
-	o.DetectConflicts = false // one writer
+	o.DetectConflicts = false // there is only one writer
 	o.MetricsEnabled = false
 	o.ChecksumVerificationMode = options.OnTableRead
 	return o
@@ -139,8 +138,7 @@ func Open(cfg Config, id datadir.Identity) (*DB, error) {
 	return d, nil
 }
 
-// claim puts the identity into a store that is being made, and marks the
-// directory as in use.
+// claim writes the identity into a new database, and marks the directory as in use.
 func (d *DB) claim() error {
 	if d.id.State == datadir.StateMaking {
 		value := make([]byte, kv.SumSize, kv.SumSize+12)
@@ -168,9 +166,8 @@ func (d *DB) Audit() {
 	d.compactions.audit()
 }
 
-// Close ends Badger, which moves the log into tables. The directory is
-// marked first: whatever ends the process in between leaves a log or none. If
-// it cannot be marked Badger goes on until the process ends, and the log stays.
+// Close closes Badger, which converts its write-ahead log into tables. It first marks the directory as closed, so that
+// a missing log is not taken for damage after a crash. If that fails, Badger is left open and keeps its log.
 func (d *DB) Close() error {
 	d.snapshots.renew(nil)
 	d.wal.close()
@@ -183,11 +180,11 @@ func (d *DB) Close() error {
 	return d.shutDown()
 }
 
-// closeTime is how long a failed store may take to end.
+// closeTime is how long to wait for Badger after the store has failed.
 const closeTime = 3 * time.Second
 
-// shutDown does not wait for a Badger that repeats a failing write for ever: its
-// goroutines end with the process, which has nothing to lose by then.
+// shutDown closes Badger. After a failure it waits only for closeTime, because Badger may retry a failing write
+// forever.
 func (d *DB) shutDown() error {
 	ended := make(chan error, 1)
 	go func() {
@@ -208,9 +205,8 @@ func (d *DB) shutDown() error {
 	}
 }
 
-// logger passes Badger's warnings to the log. Some failures Badger only
-// logs: a table left out at open, a flush or compaction that it repeats for
-// ever. Those end the store.
+// logger receives Badger's log lines. Badger reports some failures only there: a table that it skips when opening, and
+// a flush or compaction that it retries forever. logger turns these into a failure of Open or of the store.
 type logger struct {
 	db      *DB
 	running atomic.Bool
@@ -220,7 +216,7 @@ type logger struct {
 func (l *logger) Errorf(format string, args ...any) {
 	text := l.log(slog.LevelError, format, args)
 	if l.running.Load() {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error went to Fatal
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
 		return
 	}
 	l.opening.CompareAndSwap(nil, &text)
@@ -233,7 +229,7 @@ func (l *logger) Warningf(format string, args ...any) {
 		return // there was nothing to compact
 	}
 	if l.running.Load() && strings.Contains(strings.ToLower(text), "compact") {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error went to Fatal
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
 	}
 }
 

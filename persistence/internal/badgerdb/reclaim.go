@@ -9,18 +9,16 @@ import (
 	"rollcall/persistence/internal/datadir"
 )
 
-// LogFlatten is what Badger says in Flatten before each compaction, from the
-// goroutine that called it.
+// LogFlatten is the line that Badger's Flatten logs before each compaction, on its caller's goroutine.
 const LogFlatten = "Attempting to compact with %+v\n"
 
 const (
-	reclaimRest = time.Minute // between two compactions that free something
-	reclaimMost = time.Hour   // and when there is little to be freed
+	reclaimRest = time.Minute // pause after a compaction that freed space
+	reclaimMost = time.Hour   // longest pause; it doubles each time that little was freed
 )
 
-// Reclaim gives the disk back what was deleted, while its space is low. To Badger
-// a deletion is one entry more; the space comes back when a compaction meets both,
-// and those begin by themselves only where much is written.
+// Reclaim compacts the database while disk space is low, until the store closes. In Badger a deletion frees space only
+// in a compaction, and compactions start on their own only after many writes. pad must write that many bytes of filler.
 func (d *DB) Reclaim(pad func(bytes int64) error) {
 	first := cmp.Or(d.cfg.Reclaim, reclaimRest)
 	for rest := first; pause.For(d.cfg.Closing, rest) == nil; {
@@ -39,11 +37,10 @@ func (d *DB) Reclaim(pad func(bytes int64) error) {
 	}
 }
 
-// compact moves the log into tables and those together. It ends early when the
-// store closes, has failed, or there is space again.
+// compact runs Flatten and waits for it, but at most for closeTime once the store has failed.
 func (d *DB) compact(pad func(bytes int64) error) {
 	ended := make(chan struct{})
-	go func() { // with the store; after a failure perhaps with the process
+	go func() { // after a failure this goroutine may outlive the store
 		defer close(ended)
 		defer d.cfg.Panics.All("a compaction")
 		d.Flatten(pad)
@@ -58,7 +55,7 @@ func (d *DB) compact(pad func(bytes int64) error) {
 	}
 }
 
-// errEnough ends a Flatten between two compactions.
+// errEnough is the panic value that stops Badger's Flatten between two compactions.
 var errEnough = errors.New("the compaction is not needed any more")
 
 // Flatten has pad fill the write-ahead log, waits until the log has become a table, and then compacts the tables.
@@ -78,13 +75,13 @@ func (d *DB) Flatten(pad func(bytes int64) error) {
 			return
 		case <-d.cfg.Failure.Done():
 			return
-		case <-time.After(10 * time.Millisecond): // the full log is on its way into a table
+		case <-time.After(10 * time.Millisecond): // Badger is still converting the full log into a table
 		}
 	}
-	_ = d.Badger.Flatten(1) // a failed compaction has ended the store
+	_ = d.Badger.Flatten(1) // if a compaction fails, logger has already failed the store
 }
 
-// mayFlatten is asked before each compaction of Flatten.
+// mayFlatten runs before each compaction of Flatten. It panics to stop Flatten if that is not needed or would not fit.
 func (d *DB) mayFlatten() {
 	if d.cfg.Closing.Err() != nil || d.cfg.Failure.Err() != nil || !d.cfg.Guard.Low() || !d.compactionFits() {
 		panic(errEnough)
@@ -99,8 +96,7 @@ func (d *DB) tableBytes() (n int64) {
 	return n
 }
 
-// compactionFits tells whether the disk can take new tables beside the old ones:
-// those of the first level and all of the next below it that has any.
+// compactionFits reports whether the disk has room for a second copy of the tables in level 0 and the base level.
 func (d *DB) compactionFits() bool {
 	free, _, err := d.cfg.Guard.Statfs(d.cfg.Dir)
 	need := datadir.ScarceFree + 3*d.cfg.MemTableSize()

@@ -34,8 +34,7 @@ func TableIDs(dir string) ([]uint64, error) {
 	return ids, nil
 }
 
-// openTable opens a table file to read. Badger ends the process on some broken
-// files, so the footer and the index are looked at first.
+// openTable opens a table for reading. It checks the footer and index first, because Badger exits on some broken files.
 func openTable(dir string, id uint64, mode options.ChecksumVerificationMode) (t *table.Table, err error) {
 	name := table.NewFilename(id, dir)
 	defer func() {
@@ -64,8 +63,7 @@ func openTable(dir string, id uint64, mode options.ChecksumVerificationMode) (t 
 	return t, nil
 }
 
-// checkIndex verifies a table's tail (index, its length, checksum, its length)
-// and gives the index.
+// checkIndex verifies the end of a table file (index, its length, checksum, its length) and returns the index.
 func checkIndex(b []byte) ([]byte, error) {
 	cut := func() ([]byte, bool) {
 		if len(b) < 4 {
@@ -95,10 +93,8 @@ func checkIndex(b []byte) ([]byte, error) {
 	return index, y.VerifyChecksum(index, &want)
 }
 
-// checkOrphans looks at tables that the manifest does not name and Badger
-// would delete. A crash leaves some: outputs of an unfinished flush or
-// compaction, whose content stands elsewhere, and inputs of a finished one. A
-// manifest that lost its tail leaves tables whose content is nowhere else.
+// checkOrphans examines tables that the manifest does not name, which Badger would delete. A crash can leave such
+// tables, but their data also exists elsewhere. If it does not, the manifest has lost its end, and that is an error.
 func (v *verifier) checkOrphans() error {
 	ids, err := TableIDs(v.dir)
 	if err != nil {
@@ -131,11 +127,11 @@ func (v *verifier) checkOrphans() error {
 func (v *verifier) checkOrphan(id uint64, logged map[string]uint64) error {
 	t, err := openTable(v.dir, id, options.OnTableRead)
 	if err != nil {
-		return nil // half written: it never was part of the store
+		return nil // an incomplete table was never part of the store
 	}
-	defer func() { _ = t.Close(-1) }() // only read
+	defer func() { _ = t.Close(-1) }() // nothing was written, so Close cannot lose data
 	it := t.NewIterator(table.NOCACHE)
-	defer func() { _ = it.Close() }() // only read
+	defer func() { _ = it.Close() }() // nothing was written
 	for it.Rewind(); it.Valid(); it.Next() {
 		key, version := y.ParseKey(it.Key()), y.ParseTs(it.Key())
 		if logged[string(key)] < version && !v.holds(key, version) {
@@ -146,14 +142,13 @@ func (v *verifier) checkOrphan(id uint64, logged map[string]uint64) error {
 	return nil
 }
 
-// holds tells whether a named table has the key in that version or a newer one.
+// holds reports whether a table in the manifest has this or a newer version of key.
 func (v *verifier) holds(key []byte, version uint64) bool {
 	_, newest := v.newest(key)
 	return newest >= version
 }
 
-// newest gives the newest value of a key in the named tables; version 0 when
-// there is none.
+// newest returns the newest value of key in the manifest's tables. version is 0 if there is none.
 func (v *verifier) newest(key []byte) (value []byte, version uint64) {
 	seek := y.KeyWithTs(key, math.MaxUint64)
 	for _, t := range v.open {
@@ -166,7 +161,7 @@ func (v *verifier) newest(key []byte) (value []byte, version uint64) {
 			version = y.ParseTs(it.Key())
 			value = append([]byte(nil), it.ValueCopy().Value...)
 		}
-		_ = it.Close() // only read
+		_ = it.Close() // nothing was written
 	}
 	return value, version
 }

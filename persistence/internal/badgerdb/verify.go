@@ -46,7 +46,7 @@ func Verify(cfg Config) error {
 	return err
 }
 
-// compareIdentities holds the identity inside the store against the file's.
+// compareIdentities checks that the identity stored inside the database matches id, which is from the identity file.
 func compareIdentities(dir string, id datadir.Identity, inside []byte) error {
 	if inside == nil {
 		if id.State != datadir.StateMaking {
@@ -68,12 +68,9 @@ func compareIdentities(dir string, id datadir.Identity, inside []byte) error {
 	return nil
 }
 
-// verify reads a Badger directory before Badger does, because Badger repairs
-// silently: it leaves out a table with a bad checksum, deletes tables that the
-// manifest does not name, and cuts a log at its first bad record. The remains
-// of an ordinary crash pass; all else is ErrDamaged. It gives the
-// identity inside, nil when there is none. A directory that was in use must have
-// a log.
+// verify checks Badger's files and returns the identity stored in them, or nil. It must run before Badger opens them,
+// because Badger repairs silently: it skips tables with a bad checksum, deletes tables that the manifest does not name,
+// and truncates a log at the first bad record. The traces of a crash are accepted. If inUse is set, a log must exist.
 func verify(cfg Config, inUse bool) (inside []byte, err error) {
 	v := verifier{dir: filepath.Join(cfg.Dir, datadir.BadgerDir), inUse: inUse, unsynced: cfg.NoSync, logSize: 2 * cfg.MemTableSize(), open: make(map[uint64]*table.Table)}
 	defer v.close()
@@ -97,10 +94,10 @@ type verifier struct {
 	logSize  int64
 
 	named   map[uint64]badger.TableManifest
-	deleted map[uint64]bool // tables that the manifest once deleted
+	deleted map[uint64]bool // tables whose deletion the manifest records
 
 	mu   sync.Mutex
-	open map[uint64]*table.Table // of named
+	open map[uint64]*table.Table // the opened tables, by ID
 }
 
 func (v *verifier) run() error {
@@ -119,7 +116,7 @@ func (v *verifier) run() error {
 	if err := v.checkOrphans(); err != nil {
 		return err
 	}
-	return checkOpenFiles(v.dir) // while the tables are open
+	return checkOpenFiles(v.dir) // now, so that the open tables count against the limit
 }
 
 func (v *verifier) checkLogs() error {
@@ -136,7 +133,7 @@ func (v *verifier) checkLogs() error {
 	return v.readLogs(func(logRecord) {})
 }
 
-// readLogs verifies every log and shows its records.
+// readLogs verifies every write-ahead log and calls each for its records.
 func (v *verifier) readLogs(each func(logRecord)) error {
 	_, logs, err := logFiles(v.dir)
 	if err != nil {
@@ -174,8 +171,7 @@ func (v *verifier) readManifest() error {
 	return v.readDeletions(text[8:end])
 }
 
-// readDeletions notes which tables the manifest has deleted: a crash may leave
-// their files behind.
+// readDeletions records which tables the manifest has deleted. A crash may have left their files behind.
 func (v *verifier) readDeletions(records []byte) error {
 	v.deleted = make(map[uint64]bool)
 	for len(records) >= 8 {
@@ -197,7 +193,7 @@ func (v *verifier) readDeletions(records []byte) error {
 func (v *verifier) readRegistry() error {
 	_, err := os.Stat(filepath.Join(v.dir, badger.KeyRegistryFileName))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // it holds nothing without encryption
+		return nil // the registry is empty anyway, because encryption is off
 	}
 	r, err := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: v.dir, ReadOnly: true})
 	if err != nil {
@@ -229,12 +225,11 @@ func (v *verifier) openTables() error {
 
 func (v *verifier) close() {
 	for _, t := range v.open {
-		_ = t.Close(-1) // only read
+		_ = t.Close(-1) // nothing was written
 	}
 }
 
-// insideIdentity reads the identity that the store holds; nil when there is
-// none. Logs are newer than tables.
+// insideIdentity returns the newest identity value in the tables and logs, or nil.
 func (v *verifier) insideIdentity() ([]byte, error) {
 	key := kv.IdentityKey()
 	value, version := v.newest(key)
@@ -246,12 +241,10 @@ func (v *verifier) insideIdentity() ([]byte, error) {
 	return value, err
 }
 
-// neededFiles is what Badger opens beside its tables: logs, its manifest, tables
-// in the making.
+// neededFiles is the number of files that Badger opens in addition to its tables, such as logs and the manifest.
 const neededFiles = 32
 
-// checkOpenFiles fails if the process cannot open so many files more. Badger ends the
-// process in some places where it cannot.
+// checkOpenFiles fails if the process cannot open neededFiles more files. Badger may exit the process in that case.
 func checkOpenFiles(dir string) (err error) {
 	var files []*os.File
 	for range neededFiles {

@@ -15,10 +15,8 @@ import (
 	"rollcall/persistence/internal/kv"
 )
 
-// The layout of Badger's write-ahead log: a header, then records of
-// [meta][user meta][key length][value length][expiry][key][value][CRC32C],
-// the entries of a transaction followed by one record that ends it, then
-// zeros.
+// Badger's write-ahead log is a header, then records, then zeros. The last record of each transaction marks its end. A
+// record is [meta][user meta][key length][value length][expiry][key][value][CRC32C].
 const (
 	logHeader    = 20
 	logTxn       = 1 << 6
@@ -34,7 +32,7 @@ type logRecord struct {
 	size       int
 }
 
-// parseRecord reads one record; false when there is none or it is broken.
+// parseRecord parses the record at the start of b. It returns false if b does not start with a valid record.
 func parseRecord(b []byte) (logRecord, bool) {
 	if len(b) < 2 {
 		return logRecord{}, false
@@ -63,8 +61,7 @@ func (r logRecord) ends() bool {
 	return r.meta&logEnd != 0 && bytes.HasPrefix(r.key, []byte(endOfTxnMark))
 }
 
-// filesOf lists the files with an extension, by name; none where there is no
-// directory. filepath.Glob would take one that cannot be read for an empty one.
+// filesOf lists the files with an extension, or none if dir is missing. Unlike filepath.Glob, it reports read errors.
 func filesOf(dir, ext string) ([]string, error) {
 	found, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -79,8 +76,7 @@ func filesOf(dir, ext string) ([]string, error) {
 	return names, nil
 }
 
-// logFiles lists the logs. A kill may leave one empty, between its making and
-// its sizing.
+// logFiles lists the write-ahead logs. A log is empty if the process died between creating it and setting its size.
 func logFiles(dir string) (empty, written []string, err error) {
 	names, err := filesOf(dir, ".mem")
 	if err != nil {
@@ -100,9 +96,7 @@ func logFiles(dir string) (empty, written []string, err error) {
 	return empty, written, nil
 }
 
-// removeEmptyLogs takes away files that a kill left between their making and
-// their sizing, and that Badger would not open. Value logs never hold data
-// here.
+// removeEmptyLogs deletes the empty log files that a crash can leave, because Badger refuses to open them.
 func removeEmptyLogs(dir string) error {
 	empty, _, err := logFiles(dir)
 	if err != nil {
@@ -121,11 +115,9 @@ func removeEmptyLogs(dir string) error {
 	return err
 }
 
-// verifyLog tells a log that ends in an unfinished write, as a crash leaves
-// it, from one that was damaged: only the last transaction can be unfinished,
-// and what it did not write is zero. A log has full bytes, or, once replayed,
-// ends with its last record. each is shown every record of whole transactions
-// and perhaps of the unfinished one.
+// verifyLog returns an error if a write-ahead log is damaged. It accepts the traces of a crash: an unfinished last
+// transaction whose missing bytes are zero. The file must be full bytes long, or end with its last transaction.
+// verifyLog calls each for every valid record, including those of an unfinished transaction.
 func verifyLog(name string, full int64, unsynced bool, each func(logRecord)) error {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -150,9 +142,8 @@ func verifyLog(name string, full int64, unsynced bool, each func(logRecord)) err
 	return fmt.Errorf("%s: the record at byte %d does not match its checksum", filepath.Base(name), at)
 }
 
-// walkLog follows the records. It gives the end of the last whole transaction,
-// the first byte that is no record, and the version of the transaction that is
-// open there (0: none).
+// walkLog calls each for the valid records in b. It returns the end of the last complete transaction, the offset of the
+// first invalid byte, and the version of the transaction that is unfinished at that offset, or 0.
 func walkLog(b []byte, each func(logRecord)) (end, at int, version uint64) {
 	end, at = logHeader, logHeader
 	for {
@@ -176,8 +167,7 @@ func walkLog(b []byte, each func(logRecord)) (end, at int, version uint64) {
 	}
 }
 
-// laterEnds counts the transaction ends after a broken record, and gives the
-// place of the first.
+// laterEnds counts the end-of-transaction records after offset at, and returns the offset of the first one.
 func laterEnds(b []byte, at int) (n, first int) {
 	for i := at; i < len(b); i++ {
 		if b[i] != logEnd {
@@ -196,8 +186,7 @@ func laterEnds(b []byte, at int) (n, first int) {
 	return n, first
 }
 
-// zeroSector tells whether a part of b[from:to] that lies in one disk sector
-// is all zero: it never reached the disk.
+// zeroSector reports whether b[from:to] is all zero within some disk sector, meaning that the sector was never written.
 func zeroSector(b []byte, from, to int) bool {
 	for from < to {
 		next := min(to, from-from%logSector+logSector)
@@ -209,8 +198,8 @@ func zeroSector(b []byte, from, to int) bool {
 	return false
 }
 
-// flippedEnd tells whether b begins with the end record of the transaction,
-// wholly written but not right. The missing part of an unfinished one is zero.
+// flippedEnd reports whether b starts with a fully written but corrupted end record of the transaction. In an
+// unfinished record, the missing bytes would be zero instead.
 func flippedEnd(b []byte, version uint64) bool {
 	if version == 0 {
 		return false

@@ -24,11 +24,10 @@ const (
 	HalfWritten  = ".new"
 )
 
-// HistoryDir is the folder of package history in a data directory. It is no part of the format.
+// HistoryDir is the name of package history's folder.
 const HistoryDir = "history"
 
-// CheckDir reports a path that Open would refuse because it is no directory or holds other files than a
-// store. It takes no lock and changes nothing, so a node may be using the directory.
+// CheckDir returns an error if dir is not a directory or holds other files than a store. It takes no lock.
 func CheckDir(dir string) error {
 	if info, err := os.Stat(dir); errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
 		return Refuse(dir, ErrAccess, RemedyDir, "it is not a directory")
@@ -41,8 +40,7 @@ func CheckDir(dir string) error {
 	return nil
 }
 
-// Entries lists the directory without what file systems and our own half
-// written files leave there.
+// Entries lists the names in dir, except lost+found and an incomplete identity file.
 func Entries(dir string) ([]string, error) {
 	found, err := os.ReadDir(dir)
 	if err != nil {
@@ -57,10 +55,7 @@ func Entries(dir string) ([]string, error) {
 	return names, nil
 }
 
-// Reset moves a store that Open refuses aside, to <dir>.broken-<time>, and
-// leaves an empty directory, in which Open makes a new store with a new
-// identity. It deletes nothing. A directory that holds no Rollcall store, or
-// is in use, is refused and stays; a missing or empty one is left as it is.
+// Reset renames a store's directory to <dir>.broken-<time> and creates an empty one in its place.
 func Reset(dir string) error {
 	dir = filepath.Clean(dir)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
@@ -70,7 +65,7 @@ func Reset(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = lock.Close() }() // nothing was written through it
+	defer func() { _ = lock.Close() }() // nothing was written
 	names, err := Entries(dir)
 	if err != nil || len(names) == 0 {
 		return err
@@ -113,7 +108,7 @@ func KeepOwner(dir string) error {
 				}
 			}
 		}
-		if errors.Is(err, fs.ErrNotExist) { // Badger removes files meanwhile
+		if errors.Is(err, fs.ErrNotExist) { // Badger may delete a file during the walk
 			return nil
 		}
 		return err
@@ -132,7 +127,7 @@ func SyncDir(dir string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// SyncAll forces everything below dir to the disk.
+// SyncAll syncs every file and directory under dir.
 func SyncAll(dir string) error {
 	return filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {

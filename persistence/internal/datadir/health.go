@@ -18,7 +18,6 @@ type Failure struct {
 	done  chan struct{}
 }
 
-// NewFailure returns a Failure that calls fatal with the first error.
 func NewFailure(fatal func(error)) *Failure { return &Failure{fatal: fatal, done: make(chan struct{})} }
 
 // Set fails the store and returns the error for the callers of the failed operation.
@@ -42,13 +41,12 @@ func (f *Failure) Err() error {
 // Done returns a channel that is closed when the store fails.
 func (f *Failure) Done() <-chan struct{} { return f.done }
 
-// Badger writes through memory maps: on a full disk the process dies of
-// SIGBUS, so commits stop well before.
+// Limits of free space. Badger writes through memory maps, so a full disk would kill the process with SIGBUS.
 const (
-	lowFree     = 512 << 20 // below: commits are refused
+	lowFree     = 512 << 20 // commits are refused below this many free bytes, or below lowPercent of the disk
 	lowPercent  = 5
-	backPercent = 110       // of the limit: commits are taken again
-	ScarceFree  = 128 << 20 // below: the ballast is released
+	backPercent = 110       // commits are accepted again at this percentage of the limit
+	ScarceFree  = 128 << 20 // the ballast is deleted below this many free bytes
 )
 
 func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
@@ -78,7 +76,7 @@ func (g *Guard) Limit() uint64 { return g.limit.Load() }
 
 func (g *Guard) ballastPath() string { return filepath.Join(g.Dir, BallastFile) }
 
-// roomToCreate refuses a disk on which a new store could not take a commit.
+// roomToCreate returns an error if a new store with its ballast would have too little space to accept commits.
 func (g *Guard) roomToCreate() error {
 	free, total, err := g.Statfs(g.Dir)
 	if err != nil {
@@ -106,8 +104,7 @@ func (g *Guard) Start() error {
 	return nil
 }
 
-// Check sets whether commits are taken and keeps or gives up the ballast. A
-// disk that does not answer counts as full.
+// Check updates Low, and creates or deletes the ballast. If the free space cannot be read, the disk counts as full.
 func (g *Guard) Check() {
 	free, total, err := g.Statfs(g.Dir)
 	if err != nil {
@@ -143,7 +140,7 @@ func (g *Guard) set(low bool, about ...any) {
 	g.Log.Info("disk space is back, commits are taken", about...)
 }
 
-// hold puts the ballast on the disk, with real blocks behind it.
+// hold creates the ballast file and allocates its blocks.
 func (g *Guard) hold(size int64) {
 	err := Allocate(g.ballastPath(), size)
 	if err != nil {

@@ -15,11 +15,9 @@ import (
 	"rollcall/persistence/internal/kv"
 )
 
-// The states of a directory. One that is being made holds no user data yet; one that
-// is in use has a log of its newest commits; in a closed one Badger was told to move
-// it into tables, and may not have come to the end. The first release, which reads
-// all of them, writes another word for a directory in use, and after an error has
-// Badger move the log without a word.
+// The states in the identity file. A directory in StateMaking holds no user data yet. One in StateInUse must have a
+// write-ahead log. In StateClosed and StateFirst the log may be missing. The first release writes StateFirst while it
+// runs, and keeps that state when it closes Badger after an error.
 const (
 	StateMaking = "making"
 	StateInUse  = "in use"
@@ -41,7 +39,7 @@ func (id Identity) checksum() uint32 {
 		id.Format, id.Node, id.Created.UnixNano(), id.State), kv.Castagnoli)
 }
 
-// Text is the only content of the file that is accepted for id.
+// Text returns the content of the identity file for id, including the checksum.
 func (id Identity) Text() ([]byte, error) {
 	id.Sum = id.checksum()
 	text, err := json.Marshal(id)
@@ -94,8 +92,7 @@ func NewIdentity(now time.Time) (Identity, error) {
 	return id, nil
 }
 
-// readIdentity reads and checks the identity file; os.ErrNotExist when there
-// is none.
+// readIdentity reads and verifies the identity file. It returns os.ErrNotExist if the file is missing.
 func readIdentity(dir string) (Identity, error) {
 	text, err := os.ReadFile(filepath.Join(dir, IdentityFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -114,7 +111,7 @@ func readIdentity(dir string) (Identity, error) {
 	return id, nil
 }
 
-// ParseIdentity accepts only what text writes.
+// ParseIdentity parses an identity file. It accepts only the exact bytes that Text returns.
 func ParseIdentity(text []byte) (id Identity, err error) {
 	if err := json.Unmarshal(text, &id); err != nil {
 		return id, fmt.Errorf("the identity file is not readable: %w", err)
@@ -128,7 +125,7 @@ func ParseIdentity(text []byte) (id Identity, err error) {
 	return id, nil
 }
 
-// WriteIdentity replaces the identity file in one step.
+// WriteIdentity replaces the identity file atomically and syncs it.
 func WriteIdentity(dir string, id Identity) error {
 	text, err := id.Text()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Why a data directory was not opened; a RefusedError wraps one of them.
+// Reasons for refusing a data directory. A RefusedError wraps one of them.
 var (
 	ErrForeign  = errors.New("the directory holds files that are not a Rollcall store")
 	ErrIdentity = errors.New("the identity of the directory is missing or damaged")
@@ -19,11 +19,10 @@ var (
 	ErrNoSpace  = errors.New("there is too little free space on the disk")
 )
 
-// RefusedError says why a data directory was refused and what to do. Nothing
-// in the directory was changed.
+// RefusedError explains why a data directory was refused and what to do. The directory is unchanged.
 type RefusedError struct {
 	Dir    string
-	Err    error // one of the reasons above
+	Err    error // the reason, such as ErrDamaged
 	Detail string
 	Remedy string
 }
@@ -42,8 +41,8 @@ const (
 	remedySpace  = "free some space"
 )
 
-// Refuse makes a RefusedError. An error of the system among args is named as
-// that, whatever it has kept from being read.
+// Refuse returns a RefusedError. If args include an operating system error, such as too many open files, that error
+// determines the reason and the remedy, so that a healthy store is not reported as damaged.
 func Refuse(dir string, reason error, remedy, format string, args ...any) error {
 	for _, arg := range args {
 		err, ok := arg.(error)
@@ -51,12 +50,11 @@ func Refuse(dir string, reason error, remedy, format string, args ...any) error 
 			reason, remedy = o.reason, o.remedy
 		}
 	}
-	detail := strings.TrimPrefix(fmt.Sprintf(format, args...), reason.Error()+": ") // an error among args may wrap it
+	detail := strings.TrimPrefix(fmt.Sprintf(format, args...), reason.Error()+": ") // do not repeat the reason
 	return &RefusedError{Dir: dir, Err: reason, Detail: detail, Remedy: remedy}
 }
 
-// osError is an error of the system that keeps a store from being read or
-// written, and what removes it. It says nothing about the data.
+// osError maps an operating system error to a reason and a remedy. Such an error does not mean that data is damaged.
 type osError struct {
 	errno  syscall.Errno
 	reason error
@@ -75,8 +73,8 @@ var osErrors = []osError{
 	{syscall.EDQUOT, ErrNoSpace, remedySpace},
 }
 
-// osErrorIn finds an error of the system in another error, by its text, since
-// Badger's errors hold no other.
+// osErrorIn returns the operating system error in err, or nil. It matches the text, because Badger does not wrap
+// errors.
 func osErrorIn(err error) *osError {
 	if err == nil {
 		return nil
@@ -90,8 +88,7 @@ func osErrorIn(err error) *osError {
 	return nil
 }
 
-// withAdvice adds to a storage error what to do before the next start, where that
-// is known.
+// withAdvice appends the remedy to a storage error, if one is known.
 func withAdvice(err error) error {
 	if o := osErrorIn(err); o != nil {
 		return fmt.Errorf("%w; %s, then start again", err, o.remedy)

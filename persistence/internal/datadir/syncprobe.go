@@ -15,16 +15,15 @@ const (
 	syncProbePeriod = 500 * time.Millisecond
 )
 
-// SyncProbe measures the disk by writing and syncing one byte. Commits are no measure of the
-// disk: their time grows with their size, and an idle store has none.
+// SyncProbe measures the disk's latency by writing and syncing one byte. Commit times are unsuitable for that, because
+// they depend on the commit's size and an idle store has none.
 type SyncProbe struct {
 	mu    sync.Mutex
-	last  time.Duration // 0: not measured
-	began time.Time     // of the sync under way; zero: there is none
+	last  time.Duration // duration of the last probe; 0 before the first
+	began time.Time     // start of the running probe; zero if none is running
 }
 
-// Time returns how long the last probe of the disk took, or the one under way if that is longer.
-// It is 0 if the disk is not probed: see Config.ProbeSyncs.
+// Time returns the duration of the last probe, or of the running probe if that is longer.
 func (p *SyncProbe) Time() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,7 +33,7 @@ func (p *SyncProbe) Time() time.Duration {
 	return max(p.last, time.Since(p.began))
 }
 
-// Run probes the disk until the store is closed.
+// Run probes the disk under dir until ctx ends.
 func (p *SyncProbe) Run(ctx context.Context, dir string, syncFile func(*os.File) error, log *slog.Logger) {
 	name := filepath.Join(dir, syncProbeFile)
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
@@ -43,9 +42,9 @@ func (p *SyncProbe) Run(ctx context.Context, dir string, syncFile func(*os.File)
 		return
 	}
 	if os.Remove(name) != nil { // Windows does not remove an open file
-		defer func() { _ = os.Remove(name) }() // the next start uses it again
+		defer func() { _ = os.Remove(name) }() // a leftover file is reused at the next start
 	}
-	defer func() { _ = f.Close() }() // its content is of no use
+	defer func() { _ = f.Close() }() // the content does not matter
 	tick := time.NewTicker(syncProbePeriod)
 	defer tick.Stop()
 	for {
@@ -61,12 +60,13 @@ func (p *SyncProbe) Run(ctx context.Context, dir string, syncFile func(*os.File)
 func (p *SyncProbe) measure(f *os.File, syncFile func(*os.File) error) {
 	began := time.Now()
 	p.set(0, began)
-	// Errors are left to the commits, which refuse a full disk and end the store on a failed one.
+	// Errors are ignored here, because commits detect a full or failed disk.
 	if _, err := f.WriteAt([]byte{1}, 0); err == nil {
 		_ = syncFile(f)
 	}
 	took := time.Since(began)
-	// In a busy process the return from a system call waits in the same queue as this yield.
+	// In a busy process, a goroutine also waits for the scheduler after a system call. Measure that wait and subtract
+	// it.
 	runtime.Gosched()
 	queued := time.Since(began) - took
 	p.set(max(took-queued, time.Microsecond), time.Time{})

@@ -18,8 +18,8 @@ func SyncData(f *os.File) error {
 	}
 }
 
-// Access returns nil if the file exists. Unlike a stat it does not read the file's times, which would make Linux
-// record the time of the next write exactly.
+// Access returns nil if the file exists. It avoids stat, because after a stat Linux records the exact time of the
+// file's next write.
 func Access(name string) error {
 	if err := unix.Access(name, unix.F_OK); err != nil {
 		return &fs.PathError{Op: "access", Path: name, Err: err}

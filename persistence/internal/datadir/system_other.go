@@ -9,7 +9,7 @@ import (
 
 func fallocate(*os.File, int64) error { return errors.ErrUnsupported }
 
-// SyncData flushes the drive's cache too: on macOS, Sync uses F_FULLFSYNC.
+// SyncData syncs f and flushes the drive's cache. On macOS, Sync uses F_FULLFSYNC for that.
 func SyncData(f *os.File) error { return f.Sync() }
 
 // Access returns nil if the file exists.

@@ -22,12 +22,11 @@ func Statfs(dir string) (free, total uint64, err error) {
 }
 
 func owner(info fs.FileInfo) (uid, gid int) {
-	st := info.Sys().(*syscall.Stat_t) // as os.Stat gives it here
+	st := info.Sys().(*syscall.Stat_t) // always this type on Unix
 	return int(st.Uid), int(st.Gid)
 }
 
-// Lock makes a missing directory and holds an exclusive lock on it, which
-// ends with the process. It leaves no file behind.
+// Lock creates dir if needed and locks it exclusively, until the returned file is closed or the process exits.
 func Lock(dir string) (*os.File, error) {
 	if dir == "" {
 		return nil, Refuse(dir, ErrAccess, RemedyDir, "no directory is named")
@@ -57,8 +56,8 @@ func Lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// lockWait is how long a taken lock is waited for. A lock outlives its store's close while the process starts another
-// program, whose copy of the descriptor ends only with its exec.
+// lockWait is how long Lock waits for a lock that is taken. A lock can briefly outlive its store, because a child
+// process that is being started holds a copy of the descriptor until it calls exec.
 const lockWait = time.Second
 
 func awaitLock(f *os.File) error {

@@ -6,8 +6,7 @@ import (
 	"os"
 )
 
-// Lock refuses, and so no store opens: its durability rests on directories that
-// can be locked, synced and renamed while they are open.
+// Lock always fails on Windows, because a durable store needs to lock, sync and rename open directories.
 func Lock(dir string) (*os.File, error) {
 	return nil, Refuse(dir, ErrAccess, "run nodes on Linux, or in WSL", "Windows has the client commands and the load tester only")
 }

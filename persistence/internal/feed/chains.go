@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// moment is about the time of a position.
+// moment returns the approximate time of a position. It is the inverse of Position.
 func moment(position uint64) time.Time { return time.UnixMilli(int64(position >> 20)) }
 
 // Chains is a copy of the ends of one shard's chains.
@@ -25,10 +25,8 @@ type Chains struct {
 // Chains returns the current ends of a shard's chains. Call it before starting the transaction that is passed to After.
 func (f *Log) Chains(shard uint16) Chains { return Chains{f, shard, f.ends(shard)} }
 
-// After gives the entries of a shard after those that another store has,
-// each chain in order, and a marker where some are gone, as many as there is room
-// for in the page. known are this store's chains, from before txn began; more tells
-// that there are others.
+// After returns the entries that follow another store's ends, each chain in order, with a marker wherever entries were
+// removed. more is true if further entries did not fit into room.
 func (c Chains) After(txn *badger.Txn, ends []FeedEnd, room *limit.Page) (entries []FeedEntry, more bool, err error) {
 	f := c.log
 	had := make(map[uint64]uint64, len(ends))
@@ -53,21 +51,21 @@ func (c Chains) After(txn *badger.Txn, ends []FeedEnd, room *limit.Page) (entrie
 	return r.entries, false, nil
 }
 
-// chainReader collects what another store lacks of a shard's feed.
+// chainReader collects the entries of one shard that another store lacks.
 type chainReader struct {
 	reader  *reader.Reader
 	txn     *badger.Txn
-	log     *badger.Iterator // over all pages
+	log     *badger.Iterator // iterates over the pages of all tenants
 	node    uint64
 	shard   uint16
 	room    *limit.Page
-	trimmed time.Time // what is gone came here before that
+	trimmed time.Time // all removed entries had arrived before this time
 	entries []FeedEntry
-	chain   uint64 // that is being read
-	had     uint64 // of it
+	chain   uint64 // the chain that is being read
+	had     uint64 // the last number of that chain that the other store has or will get
 }
 
-// read goes through the packs of a chain, and then the rows that are in none.
+// read collects a chain's entries after the number had, first from its packs and then from its unpacked rows.
 func (r *chainReader) read(end chainEnd, had uint64) (more bool, err error) {
 	r.chain, r.had = end.chain, had
 	it := kv.Iterate(r.txn, indexKey(r.shard, end.chain, 0)[:indexKeySize-8])
@@ -90,7 +88,7 @@ func (r *chainReader) read(end chainEnd, had uint64) (more bool, err error) {
 	return false, nil
 }
 
-// add takes the entries of rows after those that are had.
+// add collects the entries of the rows whose number is greater than r.had. more is true if the page is full.
 func (r *chainReader) add(rows []row) (more bool, err error) {
 	for _, at := range rows {
 		if at.seq <= r.had {
@@ -118,7 +116,7 @@ func (r *chainReader) mark(seq uint64) {
 	r.entries = append(r.entries, FeedEntry{Origin: r.chain, Seq: seq, At: r.trimmed, Version: presence.Version(r.shard)})
 }
 
-// entry reads what a row points to; false if that is gone.
+// entry reads the entry that a row points to. found is false if the entry was removed.
 func (r *chainReader) entry(at row) (e FeedEntry, size int, found bool, err error) {
 	if at.position == 0 {
 		return e, 0, false, nil

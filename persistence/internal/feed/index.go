@@ -13,37 +13,34 @@ import (
 	"rollcall/shard"
 )
 
-// The index says where the entries of each chain lie. A key for every entry
-// would cost a commit half as much again, so entries enter it late and many at
-// a time: their rows wait in memory, at the end of their chain, until the
-// writer packs them. It goes round all shards, one for every few entries. After a
-// start the rows that no pack has are read from the logs once more, from the
-// last but one beginning of a round on.
+// The index maps each chain's numbers to positions in the logs. A key for every entry would make commits 50 % more
+// expensive, so new rows stay in memory until the writer stores many of them as one pack. The writer visits the shards
+// in rounds. After a restart, the unpacked rows are rebuilt from the logs, starting where the previous round began.
 const (
-	packRows  = 128 // of one pack
-	packLong  = 256 // rows of a chain that do not wait for their turn
-	packPace  = 16  // entries for each shard that is visited
-	packSteps = 64  // shards after which the way is stored
+	packRows  = 128 // most rows in one pack
+	packLong  = 256 // a chain with this many unpacked rows is packed immediately
+	packPace  = 16  // the round advances by one shard for this many entries
+	packSteps = 64  // the progress of the round is stored after this many shards
 
 	indexKeySize = 1 + 2 + 8 + 8
 	rowSize      = kv.TenantSize + 8 + 8
-	indexBytes   = rowSize + (indexKeySize+kv.SumSize)/packPace // bytes for each entry, about
+	indexBytes   = rowSize + (indexKeySize+kv.SumSize)/packPace // approximate size of the index for each entry
 )
 
-// row says where one entry lies. Position 0 says that it is gone.
+// row gives the position of one entry of a chain. Position 0 means that the entry is missing.
 type row struct {
 	tenant   presence.TenantID
 	position uint64
 	seq      uint64
 }
 
-// packing is the writer's way round the shards.
+// packing is the progress of the writer's round through the shards.
 type packing struct {
-	shards int // visited for packPace entries
-	credit int // packPace for each shard that is to be visited
+	shards int // shards to visit for every packPace entries
+	credit int // earned by new entries; visiting a shard costs packPace
 	shard  uint64
-	began  uint64 // the position at which the round began
-	whole  uint64 // every row of a position before this is in a pack
+	began  uint64 // the position at which the current round began
+	whole  uint64 // all entries before this position have their rows in packs
 }
 
 func indexKey(shard uint16, chain, seq uint64) []byte {
@@ -65,7 +62,7 @@ func packEntry(k chainKey, rows []row) *badger.Entry {
 	return &badger.Entry{Key: key, Value: kv.Seal(key, value)}
 }
 
-// packIn reads one item of the index.
+// packIn decodes a stored pack and returns its chain and rows.
 func packIn(item *badger.Item) (k chainKey, rows []row, err error) {
 	key := item.Key()
 	err = kv.Open(item, func(payload []byte) (err error) {
@@ -99,8 +96,7 @@ func packedRows(payload []byte) ([]row, error) {
 	return rows, nil
 }
 
-// pack puts rows into the index: of chains with many of them, and of the shards
-// whose turn it is.
+// pack writes unpacked rows to the index: those of long chains, and those of the next shards in the round.
 func (h *pending) pack(txn *badger.Txn) error {
 	left := h.shared.budget
 	for k, end := range h.ends {
@@ -130,8 +126,8 @@ func (h *pending) pack(txn *badger.Txn) error {
 	return nil
 }
 
-// packShard leaves chains out that began with this batch: no position before it
-// is theirs.
+// packShard packs the rows of a shard's chains. Chains that began in this batch can wait, since they are newer than
+// first.
 func (h *pending) packShard(txn *badger.Txn, shard uint16, left *int) error {
 	for _, end := range h.shared.chains[shard] {
 		k := chainKey{shard, end.chain}
@@ -159,14 +155,13 @@ func (h *pending) packChain(txn *badger.Txn, k chainKey) error {
 	return nil
 }
 
-// loadChains finds the last pack of each chain, two seeks per shard and chain
-// however long the log is, and then the rows that are in none.
+// loadChains finds the end of each chain. It reads the chain's last pack, and rebuilds the later rows from the logs.
 func (f *Log) loadChains(txn *badger.Txn) error {
 	p := &f.packing
 	if err := f.readNumbers(txn, kv.PackedKey(), &p.shard, &p.began, &p.whole); err != nil {
 		return err
 	}
-	if p.shard >= shard.Count { // the next round begins at the first
+	if p.shard >= shard.Count { // invalid, so start a new round
 		p.shard, p.began, p.whole = 0, 0, 0
 	}
 	oldest := Position(f.now().Add(-ChainLifetime))
@@ -205,7 +200,7 @@ func (f *Log) loadChains(txn *badger.Txn) error {
 	return nil
 }
 
-// lastPacks gives the chains without their tails.
+// lastPacks returns the end of each chain according to its last pack. It omits chains that ended before oldest.
 func (f *Log) lastPacks(txn *badger.Txn, oldest uint64) (map[chainKey]chainEnd, error) {
 	found := make(map[chainKey]chainEnd)
 	o := badger.DefaultIteratorOptions
@@ -216,7 +211,7 @@ func (f *Log) lastPacks(txn *badger.Txn, oldest uint64) (map[chainKey]chainEnd, 
 	defer it.Close()
 	for it.Seek([]byte{byte(kv.KindFeedIndex) + 1}); it.Valid(); {
 		k, rows, err := packIn(it.Item())
-		if kv.AsUnreadable(err) != nil { // the one before it tells the end
+		if kv.AsUnreadable(err) != nil { // fall back to the chain's previous pack
 			err = f.reader.SkipUnreadable(err)
 			it.Next()
 			if err == nil {
@@ -237,7 +232,7 @@ func (f *Log) lastPacks(txn *badger.Txn, oldest uint64) (map[chainKey]chainEnd, 
 func (f *Log) setChains(found map[chainKey]chainEnd) {
 	for k, end := range found {
 		end.chain = k.chain
-		if n := len(end.tail); n > 0 { // of several tenants
+		if n := len(end.tail); n > 0 { // the rows come from several tenants' logs, so sort them
 			slices.SortFunc(end.tail, func(a, b row) int { return cmp.Compare(a.seq, b.seq) })
 			end.seq = end.tail[n-1].seq
 		}

@@ -11,14 +11,12 @@ import (
 	"rollcall/persistence/internal/kv"
 )
 
-// An entry that came before its predecessor is kept. Mostly a pull brings
-// both; if not, because the process that had the predecessor died with it, the
-// entry becomes one of this node's own.
+// An entry that arrives before its predecessor is stored separately, as a late entry. Usually a pull supplies the
+// predecessor. If that was lost in a crash, this node adopts the late entry into a chain of its own.
 const (
-	// lateFor is how long the predecessor is waited for.
+	// LateWait is how long a late entry waits for its predecessor.
 	LateWait = 2 * time.Minute
-	// lateChunk is how many are looked at by one write, lateBytes how large they
-	// are together, about.
+	// LateChunk and lateBytes limit the number and the total size of the late entries that one write resolves.
 	LateChunk = 256
 	lateBytes = 128 << 10
 )
@@ -29,25 +27,26 @@ func lateKey(k chainKey, seq uint64) []byte {
 	return key
 }
 
-// keepLate stores an entry until its predecessor comes.
+// keepLate stores an entry whose predecessor has not arrived, together with its time of arrival.
 func (h *pending) keepLate(txn *badger.Txn, w *Encoded, e FeedEntry) error {
 	key := lateKey(chainKey{e.User.Shard(), e.Origin}, e.Seq)
 	w.head(&e, Position(h.shared.now()))
 	return txn.SetEntry(&badger.Entry{Key: key, Value: kv.Seal(key, w.value)})
 }
 
-// lateEntry is one that came before its predecessor.
+// lateEntry is an entry that waits for its predecessor. came is the Position of its arrival time.
 type lateEntry struct {
 	write *Encoded
 	came  uint64
 }
 
-// resolveLate looks at an entry that waits for its predecessor.
+// resolveLate appends a late entry if its predecessor has arrived, adopts it after LateWait, or drops it as a
+// duplicate.
 func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	e := *l.write.entry
 	k := chainKey{e.User.Shard(), e.Origin}
 	if _, err := txn.Get(lateKey(k, e.Seq)); errors.Is(err, badger.ErrKeyNotFound) {
-		return nil // somebody else has looked at it meanwhile
+		return nil // an earlier write has resolved it
 	}
 	end := h.end(k)
 	switch {
@@ -66,14 +65,14 @@ func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	return txn.Delete(lateKey(k, l.write.entry.Seq))
 }
 
-// adopt numbers an entry as one of this node's.
+// adopt renumbers another node's entry as the next one of this process's adoption chain.
 func (h *pending) adopt(e FeedEntry) FeedEntry {
 	e.Origin = h.shared.adopts
 	e.Seq, e.Prev = number(h.end(chainKey{e.User.Shard(), e.Origin}).seq, h.shared.now())
 	return e
 }
 
-// ResolveLate has the writer look at every late entry.
+// ResolveLate has the writer try to resolve every late entry, and waits until it has.
 func (f *Log) ResolveLate() error {
 	after := []byte{byte(kv.KindFeedLate)}
 	for {
@@ -91,7 +90,7 @@ func (f *Log) ResolveLate() error {
 	}
 }
 
-// collectLate reads a chunk after a key, and gives the last key of it.
+// collectLate reads one chunk of the late entries that follow the key after, and returns the last key that it read.
 func (t *trimWrite) collectLate(txn *badger.Txn, after []byte) ([]byte, error) {
 	it := kv.Iterate(txn, []byte{byte(kv.KindFeedLate)})
 	defer it.Close()

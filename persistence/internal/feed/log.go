@@ -31,46 +31,38 @@ import (
 	"rollcall/shard"
 )
 
-// Errors of reads from the feed.
 var (
 	ErrResync = errors.New("persistence: the feed no longer reaches back to the token, read the state anew")
 	ErrToken  = errors.New("persistence: not a valid feed token")
 )
 
-// seqSkip is left out at each start, so that a position that a crash took back
-// is never given to another change.
+// seqSkip is the number of positions skipped at each start, so that a position lost in a crash is never reused.
 const seqSkip = 1 << 20
 
-// A chain is what one process has committed in one shard, numbered without a
-// gap. A process that starts begins new chains: it cannot know which of its
-// last numbers other nodes have and its own disk has not. Every store has of
-// every chain a part from some point on without a hole, so its ends say what
-// another store is to send.
 const (
-	// chainsFor is how long the end of a chain that does not grow is remembered.
+	// ChainLifetime is how long the end of a chain is remembered after its last entry.
 	ChainLifetime = 30 * 24 * time.Hour
-	// chainSlack is how much earlier a chain is no longer added to or sent, so
-	// that no other node has forgotten it already.
+	// chainSlack is how long before ChainLifetime a chain stops being extended or sent. Other nodes may forget it
+	// early.
 	chainSlack = 24 * time.Hour
 )
 
-// FeedEntry is one visible change, as its origin has numbered it.
+// FeedEntry is one visible change, with the number that its origin gave it.
 type FeedEntry struct {
-	Origin  uint64 // the process that committed it; 0: not numbered yet
-	Seq     uint64 // rises per origin and shard
-	Prev    uint64 // the number that the origin gave before in this shard; 0: none
+	Origin  uint64 // random ID of the process that committed the change; 0 until it is numbered
+	Seq     uint64 // number of the entry; increases within each origin and shard
+	Prev    uint64 // Seq of the origin's previous entry in this shard, or 0
 	At      time.Time
 	User    presence.UserID
 	State   presence.State
 	Version presence.Version
 }
 
-// Marker tells whether this is no change but says that the sender has nothing
-// of a chain up to Seq any more. At is then when the last of it came there at
-// the latest, and Version the shard.
+// Marker reports whether e is a gap marker instead of a change. A marker means that the sender has removed the chain's
+// entries up to Seq. Its At is the latest time at which they can have arrived, and its Version holds the shard.
 func (e *FeedEntry) Marker() bool { return e.User == (presence.UserID{}) }
 
-// FeedEnd is the newest change of one origin that a store has of a shard.
+// FeedEnd is the number of the newest entry that a store holds of one origin and shard.
 type FeedEnd struct {
 	Origin, Seq uint64
 }
@@ -85,56 +77,55 @@ type Config struct {
 	PackShards int // shards to pack for every packPace entries; 0 means 1
 }
 
-// Log is what is known of the feed in memory. The writer alone changes it,
-// after its commit, but for moved, peers and numbers; others look.
+// Log is the change feed of one store. It is a writer.Participant: the logs and chains change only in Publish, after
+// the transaction is on the disk. It is otherwise safe for concurrent use.
 type Log struct {
-	node   uint64 // of this store
-	own    uint64 // chain of the changes that this process commits
-	adopts uint64 // chain of the changes that it numbers for others
+	node   uint64 // identity of the store
+	own    uint64 // origin of the changes that this process commits
+	adopts uint64 // origin of the changes that this process adopts from other nodes
 	now    func() time.Time
 	reader *reader.Reader
 	writer *writer.Writer
 
-	numbers [shard.Count]uint64 // the newest of the own chain; under the writer's lock
+	numbers [shard.Count]uint64 // last number given in each shard; guarded by the writer's queue lock
 	roots   [shard.Count]atomic.Uint64
-	budget  int    // bytes of packs in one batch, about; never changed
-	next    uint64 // position; the writer's own, as is packing
+	budget  int    // approximate limit of the bytes of packs in one batch
+	next    uint64 // lowest unused position; only the writer uses next, packing and batch
 	packing packing
 	batch   *pending // changes of the transaction that the writer is filling
 
 	mu      sync.Mutex
 	tenant  map[presence.TenantID]*tenantLog
 	chains  [shard.Count][]chainEnd
-	mark    uint64 // every position up to it is on the disk, or never will be
-	born    uint64 // where the log of this store begins
-	since   uint64 // tokens from before it are void: something may be missing there
-	trimmed uint64 // the highest floor
+	mark    uint64 // every position up to mark is on the disk or will never be used
+	born    uint64 // the position at which this store was created
+	since   uint64 // changes before this position may be missing, so older tokens are invalid
+	trimmed uint64 // the highest floor of any tenant's log
 	peers   map[uint64][]peerMark
-	epoch   uint32              // rises when this node is to hold other shards
-	held    [shard.Count]uint32 // epoch since which this node is to hold a shard
+	epoch   uint32              // incremented by each call of Holds
+	held    [shard.Count]uint32 // the epoch since which this node has held each shard, or notHeld
 	closed  bool
 }
 
-// tenantLog is the present extent of one tenant's log. Entries lie in (floor,
-// last]; each names its predecessor, the oldest one names floor.
+// tenantLog describes one tenant's log. Its entries have positions in (floor, last]. The oldest names floor as
+// previous.
 type tenantLog struct {
 	floor, last uint64
-	loaded      uint64        // last, as the store was opened
-	bytes       int64         // about, on the disk
-	page        page          // of the batch
-	moved       chan struct{} // closed when last rises; nil while nobody waits
+	loaded      uint64        // the value of last when the store was opened
+	bytes       int64         // approximate size on the disk
+	page        page          // entries that the current batch has not written yet
+	moved       chan struct{} // closed when last increases; nil while no reader waits
 }
 
-// chainKey names one chain.
 type chainKey struct {
 	shard uint16
 	chain uint64
 }
 
-// chainEnd is the newest entry that a store has of one chain.
+// chainEnd is the number of the newest entry that this store has of one chain.
 type chainEnd struct {
 	chain, seq uint64
-	tail       []row // the newest, that no pack has; shared, and only appended to
+	tail       []row // rows that are not in a pack yet; the slice is shared, so only append to it
 }
 
 // New returns an empty Log. Call Load before the writer runs.
@@ -171,7 +162,7 @@ func (f *Log) Load(db *badgerdb.DB) error {
 	return err
 }
 
-// readNumbers reads what numbersEntry makes, if it is there and can be read.
+// readNumbers decodes a value written by numbersEntry. If it is missing or unreadable, into is left unchanged.
 func (f *Log) readNumbers(txn *badger.Txn, key []byte, into ...*uint64) error {
 	item, found, err := kv.Find(txn, key)
 	if err != nil || !found {
@@ -213,7 +204,7 @@ func (f *Log) load(t presence.TenantID, floor, last uint64) {
 	f.mark, f.trimmed = max(f.mark, last), max(f.trimmed, floor)
 }
 
-// findLogs looks for logs of which no extent could be read.
+// findLogs finds the logs whose stored extent is missing or unreadable, and computes their extent from their pages.
 func (f *Log) findLogs(txn *badger.Txn) error {
 	it := kv.Iterate(txn, []byte{byte(kv.KindFeed)})
 	defer it.Close()
@@ -236,7 +227,7 @@ func (f *Log) findLogs(txn *badger.Txn) error {
 	return nil
 }
 
-// logExtent tells from its pages where a log begins and ends.
+// logExtent computes the floor and the last position of a tenant's log from its pages.
 func (f *Log) logExtent(txn *badger.Txn, t presence.TenantID) (floor, last uint64) {
 	it := kv.Iterate(txn, logPrefix(t, f.node))
 	defer it.Close()
@@ -247,7 +238,7 @@ func (f *Log) logExtent(txn *badger.Txn, t presence.TenantID) (floor, last uint6
 		}
 		last = kv.FeedSeq(it.Item().Key())
 		floor = last
-		_ = kv.Open(it.Item(), func(payload []byte) error { // else it begins behind the first page
+		_ = kv.Open(it.Item(), func(payload []byte) error { // if the first page is unreadable, the log starts after it
 			return eachInPage(payload, func(_ uint64, entry []byte) (bool, error) {
 				_, before, err := decodeEntry(entry)
 				if err == nil {
@@ -271,10 +262,10 @@ func (f *Log) Close() {
 	f.wake()
 }
 
-// extent is where one tenant's log begins and ends at one moment.
+// extent is a snapshot of the bounds of one tenant's log.
 type extent struct {
 	floor, last, since, mark uint64
-	whole                    bool // nothing was ever removed
+	whole                    bool // no entry was ever removed or lost
 }
 
 func (x extent) start() uint64 { return max(x.floor, x.since) }
@@ -292,18 +283,17 @@ func (f *Log) extent(t presence.TenantID) extent {
 	return x
 }
 
-// Root is the feed's part of a shard's digest.
+// Root returns the feed's contribution to a shard's digest.
 func (f *Log) Root(shard uint16) uint64 { return f.roots[shard].Load() }
 
-// Mark is a position in this node's own log: every change at or below it
-// is on the disk, and in the roots that are asked for afterwards.
+// Mark returns a position up to which every change is on the disk and counted by Root.
 func (f *Log) Mark() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mark
 }
 
-// Ends tells up to where this store has the chains of a shard.
+// Ends returns the newest entry of each chain in a shard.
 func (f *Log) Ends(number uint16) []FeedEnd {
 	if number >= shard.Count {
 		return nil

@@ -21,16 +21,11 @@ type Change struct {
 	User    presence.UserID
 	State   presence.State
 	Version presence.Version
-	At      time.Time // when it was committed, by its origin's clock
-	Token   Token     // the position just after it
+	At      time.Time // time of the commit, by the clock of the node that made it
+	Token   Token     // the position just after this change
 }
 
-// Changes reads up to limit changes of a tenant after a token, in the order in
-// which this node stored them, and the token to go on from. With a token of
-// another node some may come that the reader has seen; later changes of one
-// user may stand before earlier ones that came late. It reads in the caller's
-// goroutine. ErrResync means that something after the token may be missing;
-// ErrToken that the token is not one of this tenant.
+// Changes returns up to limit changes after a token, and the token for the next call. See persistence.Store.Changes.
 func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, Token, error) {
 	p, err := f.place(t, after)
 	if err != nil || limit <= 0 {
@@ -57,7 +52,7 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 	}
 	n := len(changes)
 	if n == 0 {
-		return nil, after, ErrResync // removed between the look at the extent and the read
+		return nil, after, ErrResync // the entries were trimmed after the extent was read
 	}
 	if w.at == p.last {
 		changes[n-1].Token.marks = f.marks(after, p.mark)
@@ -65,15 +60,14 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 	return changes, changes[n-1].Token, nil
 }
 
-// cursor is where a reader with some token goes on.
+// cursor is the position in this node's log after which a read starts.
 type cursor struct {
 	extent
 	at          uint64
-	approximate bool // at need not be the position of an entry
+	approximate bool // at may fall between two entries
 }
 
-// place finds a token's place in the log of this node. The reader may have got its
-// entries from another node.
+// place converts a token, which another node may have issued, into a position in this node's log.
 func (f *Log) place(t presence.TenantID, after Token) (cursor, error) {
 	p := cursor{extent: f.extent(t)}
 	var known bool
@@ -96,29 +90,27 @@ func (f *Log) place(t presence.TenantID, after Token) (cursor, error) {
 	return p, nil
 }
 
-// End is the position after the newest change of a tenant.
+// End returns the position after the newest change of a tenant.
 func (f *Log) End(t presence.TenantID) Token {
 	x := f.extent(t)
 	return Token{tenant: t, node: f.node, seq: x.end(), marks: f.marks(Token{}, x.mark)}
 }
 
-// Start is the position before the oldest change that is still kept.
+// Start returns the position before the oldest stored change of a tenant.
 func (f *Log) Start(t presence.TenantID) Token {
 	x := f.extent(t)
 	return Token{tenant: t, node: f.node, seq: x.start(), marks: f.marks(Token{}, x.start())}
 }
 
-// FeedFrom says how the position of a FeedQuery is to be taken. Its numbers
-// travel between nodes and stand in tokens.
+// FeedFrom selects where a FeedQuery starts. Its values are sent between nodes and stored in tokens; never change them.
 type FeedFrom uint8
 
-// The ways to take a position.
 const (
-	FeedAfter  FeedFrom = iota + 1 // At is a position that this store gave
-	FeedSeen                       // up to At another store knew what this one has
-	FeedWhole                      // nothing is known: all, if nothing was ever removed here
-	FeedOldest                     // all that is kept
-	FeedNewest                     // the present end; no changes come
+	FeedAfter  FeedFrom = iota + 1 // after At, a position that this store returned
+	FeedSeen                       // after At, a mark from another store that may fall between two entries
+	FeedWhole                      // at the first change ever; ErrResync if any change was removed
+	FeedOldest                     // at the oldest change that is still stored
+	FeedNewest                     // at the end; no changes are returned
 )
 
 // FeedQuery asks for a tenant's changes in some shards.
@@ -126,33 +118,31 @@ type FeedQuery struct {
 	Tenant presence.TenantID
 	From   FeedFrom
 	At     uint64
-	Until  uint64 // the last position that is wanted; 0: the end
+	Until  uint64 // last position to read; 0 means the end of the log
 	Shards shard.Set
-	Limit  int // changes
-	Bytes  int // of them as they are stored; one that is larger comes alone
+	Limit  int // most changes to return
+	Bytes  int // limit of their stored size; a single larger change is returned alone
 }
 
-// FeedPart is one piece of a tenant's changes.
+// FeedPart is one page of a tenant's changes.
 type FeedPart struct {
 	Changes     []FeedItem
-	Next        uint64     // position up to which the shards were read
-	Approximate bool       // Next is to be taken as FeedSeen, not as FeedAfter
-	More        bool       // there is something after Next, up to Until
-	Marks       []FeedMark // what is known of other stores' logs at Next, for these shards
+	Next        uint64     // the position up to which the log was read
+	Approximate bool       // continue from Next with FeedSeen instead of FeedAfter
+	More        bool       // there are entries between Next and Until
+	Marks       []FeedMark // the positions in other nodes' logs that correspond to Next, for these shards
 }
 
-// FeedItem is one visible change at its position.
+// FeedItem is a feed entry with its position in this node's log.
 type FeedItem struct {
 	FeedEntry
 	Position uint64
 }
 
-// maxSteps bounds the entries that one read looks at.
+// maxSteps limits the entries that one Read examines, including those of other shards.
 const maxSteps = 8192
 
-// Read reads changes of some shards in the order in which they came here, in
-// the caller's goroutine. ErrResync means that something after the position may
-// be missing.
+// Read returns a tenant's changes in the given shards, in the order in which this node stored them.
 func (f *Log) Read(q FeedQuery) (FeedPart, error) {
 	p, err := f.positionOf(&q)
 	if err != nil {
@@ -180,7 +170,7 @@ func (f *Log) Read(q FeedQuery) (FeedPart, error) {
 		return FeedPart{}, err
 	}
 	if !w.begun && w.until == p.last {
-		return FeedPart{}, ErrResync // removed between the look at the extent and the read
+		return FeedPart{}, ErrResync // the entries were trimmed after the extent was read
 	}
 	part.Next, part.More = w.at, !w.complete
 	part.Approximate = !w.begun && p.approximate && w.at != p.since
@@ -192,7 +182,7 @@ func (f *Log) Read(q FeedQuery) (FeedPart, error) {
 	return part, nil
 }
 
-// positionOf finds where a query begins.
+// positionOf returns the position after which a query starts, or ErrResync if changes after it may be missing.
 func (f *Log) positionOf(q *FeedQuery) (cursor, error) {
 	p := cursor{extent: f.extent(q.Tenant), at: q.At, approximate: true}
 	known := true
@@ -216,9 +206,7 @@ func (f *Log) positionOf(q *FeedQuery) (cursor, error) {
 	return p, nil
 }
 
-// Wait returns nil as soon as Changes has something to say about after, and
-// ErrResync or ErrToken at once where that is known without reading. It holds
-// up no writer.
+// Wait blocks until the log has a change after the token. It returns ErrResync or ErrToken if the token is unusable.
 func (f *Log) Wait(ctx context.Context, t presence.TenantID, after Token) error {
 	p, err := f.place(t, after)
 	if err != nil {
@@ -227,8 +215,7 @@ func (f *Log) Wait(ctx context.Context, t presence.TenantID, after Token) error 
 	return f.Arrived(ctx, t, p.at)
 }
 
-// Arrived returns nil as soon as the tenant's log has something after a
-// position. It holds up no writer.
+// Arrived blocks until the tenant's log extends beyond the position after.
 func (f *Log) Arrived(ctx context.Context, t presence.TenantID, after uint64) error {
 	for {
 		x := f.extent(t)
@@ -247,8 +234,7 @@ func (f *Log) Arrived(ctx context.Context, t presence.TenantID, after uint64) er
 	}
 }
 
-// wait gives the channel that closes when the tenant's log has more than x, or
-// x is void.
+// wait returns a channel that is closed when the tenant's log grows beyond x, or when a gap invalidates x.
 func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -271,19 +257,19 @@ func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
 	return now.moved, nil
 }
 
-// walk follows one tenant's entries; every entry must name the one before.
+// walk reads one tenant's log in order, and checks that each entry names the position of the previous one.
 type walk struct {
 	cursor
 	tenant   presence.TenantID
 	node     uint64
-	until    uint64                                              // the last position
-	steps    int                                                 // entries that may be looked at
-	each     func(at uint64, e FeedEntry, size int) (taken bool) // false: the walk ends before this entry
+	until    uint64                                              // last position to read
+	steps    int                                                 // entries left to examine; 0 at the start means no limit
+	each     func(at uint64, e FeedEntry, size int) (taken bool) // returns false to stop before e
 	begun    bool
-	complete bool // up to until
+	complete bool // all entries up to until were read
 }
 
-// follow runs a walk. A part of the log that cannot be read is a gap.
+// follow runs a walk. If it meets an unreadable page, follow has that quarantined and returns ErrResync.
 func (f *Log) follow(w *walk) error {
 	err := f.reader.View(w.run)
 	if kv.AsUnreadable(err) != nil {
@@ -311,7 +297,7 @@ func (w *walk) run(txn *badger.Txn) error {
 	return nil
 }
 
-// see takes one entry of a page, unless it lies outside what is wanted.
+// see handles one entry of a page. It skips entries before the walk's start, and stops the walk after until.
 func (w *walk) see(seq uint64, entry []byte) (more bool, err error) {
 	switch {
 	case !w.begun && seq <= w.at:
@@ -347,8 +333,7 @@ func (w *walk) take(seq uint64, payload []byte) (more bool, err error) {
 	return true, nil
 }
 
-// eachInPage shows the entries of a page in order, until each returns false. Its
-// arguments are valid until it returns.
+// eachInPage calls each for the entries of a page in order, until each returns false. each must not retain entry.
 func eachInPage(payload []byte, each func(position uint64, entry []byte) (more bool, err error)) error {
 	for more := true; more && len(payload) > 0; {
 		if len(payload) < pageHead {
@@ -368,7 +353,7 @@ func eachInPage(payload []byte, each func(position uint64, entry []byte) (more b
 	return nil
 }
 
-// decodeEntry reads an entry, and the position of the one before it.
+// decodeEntry decodes an entry. before is the position of the previous entry in the log.
 func decodeEntry(payload []byte) (e FeedEntry, before uint64, err error) {
 	if len(payload) < entryHeader-kv.SumSize {
 		return e, 0, fmt.Errorf("%w: feed entry of %d bytes", kv.ErrCorrupt, len(payload))
@@ -392,7 +377,7 @@ func decodeEntry(payload []byte) (e FeedEntry, before uint64, err error) {
 	return e, numbers[1], nil
 }
 
-// pageStats gives the entries and the bytes of a page.
+// pageStats returns the number of entries in a stored page, and its size including the index.
 func pageStats(item *badger.Item) (entries int, size int64, err error) {
 	err = kv.Open(item, func(payload []byte) error {
 		size = int64(len(payload))

@@ -15,8 +15,7 @@ import (
 // trimChunk is roughly the number of entries that one write removes.
 const trimChunk = 1000
 
-// Measure counts the bytes of the entries that were there at the start; the
-// writer counts the rest. It tells whether it came to the end.
+// Measure adds the size of the entries that existed at Open to the logs' sizes. It reports whether it finished.
 func (f *Log) Measure(ctx context.Context) bool {
 	before := f.lasts()
 	sizes := make(map[presence.TenantID]int64)
@@ -45,7 +44,7 @@ func (f *Log) Measure(ctx context.Context) bool {
 	return whole && err == nil
 }
 
-// lasts is called before the writer has stored anything.
+// lasts returns the last position of each tenant's log at the time when the store was opened.
 func (f *Log) lasts() map[presence.TenantID]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -64,7 +63,7 @@ func (f *Log) grow(sizes map[presence.TenantID]int64) {
 	}
 }
 
-// Sizes gives the bytes of all tenants and the tenant that has most.
+// Sizes returns the total size of all logs, and the tenant whose log is the largest.
 func (f *Log) Sizes() (total int64, largest presence.TenantID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -101,32 +100,30 @@ func (f *Log) Retain(ctx context.Context, age time.Duration, maxBytes int64) (er
 	return err
 }
 
-// trimWrite is what the sweep has the writer do: remove a tenant's oldest
-// entries, forget ends of chains, look at late entries again.
+// trimWrite is the writer's step for maintenance. It removes old entries, forgets old chains, or resolves late entries.
 type trimWrite struct {
 	log     *Log
 	tenant  presence.TenantID
 	floor   uint64
 	bytes   int64
-	pages   []uint64 // their positions
+	pages   []uint64 // positions of the pages to remove
 	entries []cutEntry
-	chains  map[chainKey]bool // of entries
-	full    bool              // there may be more
-	packs   [][]byte          // keys of packs that hold nothing any more
+	chains  map[chainKey]bool // the chains to which entries belong
+	full    bool              // the write reached its size limit, so more may be left to remove
+	packs   [][]byte          // keys of packs whose entries are all removed
 	forget  []cutEntry
 	late    []lateEntry
 }
 
-// cutEntry is one entry to remove, or the end of a chain.
+// cutEntry identifies an entry to remove, or the last entry of a chain to forget.
 type cutEntry struct {
 	chain chainKey
 	seq   uint64
-	packs [][]byte // keys of all packs of the chain, if it is to be forgotten
+	packs [][]byte // keys of all packs of a chain to forget
 }
 
-// Trim removes up to trimChunk of a tenant's oldest entries while old says so,
-// given the entry's time and the bytes already freed. It returns when the
-// removal is stored, and tells whether the chunk was filled.
+// Trim removes a tenant's oldest pages while old returns true for the page's newest time and the bytes freed so far. It
+// stops after about trimChunk entries, and then more is true. It returns when the removal is stored.
 func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool) (more bool, err error) {
 	cut := &trimWrite{log: f, tenant: t, chains: make(map[chainKey]bool)}
 	err = f.reader.View(func(txn *badger.Txn) error {
@@ -148,7 +145,7 @@ func (f *Log) collect(txn *badger.Txn, cut *trimWrite, old func(time.Time, int64
 	for it.Seek(kv.FeedKey(cut.tenant, f.node, floor+1)); it.Valid() && !cut.full; it.Next() {
 		newest, entries, size, err := cutPage(it.Item())
 		if err != nil {
-			return f.reader.SkipUnreadable(err) // the log will begin behind it
+			return f.reader.SkipUnreadable(err) // the quarantine removes the log up to this page
 		}
 		if !old(newest, cut.bytes) {
 			return nil
@@ -166,7 +163,7 @@ func (f *Log) collect(txn *badger.Txn, cut *trimWrite, old func(time.Time, int64
 	return nil
 }
 
-// cutPage gives what is removed with a page, and the time of the newest of it.
+// cutPage returns the time of a page's newest entry, its entries and its size.
 func cutPage(item *badger.Item) (newest time.Time, entries []cutEntry, size int64, err error) {
 	err = kv.Open(item, func(payload []byte) error {
 		size = int64(len(payload))
@@ -182,7 +179,7 @@ func cutPage(item *badger.Item) (newest time.Time, entries []cutEntry, size int6
 	return newest, entries, pageSize(int(size)+kv.SumSize, len(entries)), err
 }
 
-// unpacked tells how many rows of a chain are in no pack.
+// unpacked returns the number of a chain's rows that are not in a pack yet.
 func (f *Log) unpacked(k chainKey) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -194,8 +191,7 @@ func (f *Log) unpacked(k chainKey) int {
 	return 0
 }
 
-// collectPacks finds the packs of which nothing is left once the entries are
-// gone, but for the last of each chain.
+// collectPacks adds to cut the packs that point only to removed entries, except for the last pack of each chain.
 func (f *Log) collectPacks(txn *badger.Txn, cut *trimWrite) error {
 	floors := map[presence.TenantID]uint64{cut.tenant: cut.floor}
 	stays := func(r row) bool {
@@ -217,15 +213,15 @@ func (f *Log) collectPacks(txn *badger.Txn, cut *trimWrite) error {
 		if err != nil {
 			return err
 		}
-		if last { // the last of them is the last of the chain
+		if last { // keep the chain's last pack, which records where the chain ends
 			cut.packs = cut.packs[:len(cut.packs)-1]
 		}
 	}
 	return nil
 }
 
-// eachPack shows the packs of a chain in order. It tells whether there were any
-// and all were wanted.
+// eachPack calls want for a chain's packs in order, until it returns false. all is true if there were packs and want
+// accepted every one.
 func (f *Log) eachPack(txn *badger.Txn, k chainKey, want func(key []byte, rows []row) bool) (all bool, err error) {
 	it := kv.Iterate(txn, indexKey(k.shard, k.chain, 0)[:indexKeySize-8])
 	defer it.Close()
@@ -241,7 +237,7 @@ func (f *Log) eachPack(txn *badger.Txn, k chainKey, want func(key []byte, rows [
 	return all, nil
 }
 
-// size is what a trim writes at most.
+// size returns an upper bound of the bytes that the step writes.
 func (t *trimWrite) size() int {
 	size := len(t.pages)*(kv.FeedKeySize+kv.EntryHead) + len(t.packs)*(indexKeySize+kv.EntryHead)
 	for _, c := range t.forget {
@@ -260,8 +256,7 @@ func (t *trimWrite) Apply(b *writer.Batch, _ int) (int, error) {
 	return 0, t.log.batch.trim(b.Txn, t)
 }
 
-// trim removes entries, and packs. The last pack of a chain stays, so that the
-// end of the chain is found again.
+// trim applies a trimWrite to the batch.
 func (h *pending) trim(txn *badger.Txn, t *trimWrite) error {
 	for _, c := range t.forget {
 		if end := h.end(c.chain); end.seq == c.seq {
@@ -302,14 +297,14 @@ func (h *pending) remove(txn *badger.Txn, t *trimWrite) error {
 		if h.end(c.chain).seq != c.seq {
 			continue
 		}
-		if err := h.packChain(txn, c.chain); err != nil { // the log does not tell it any more
+		if err := h.packChain(txn, c.chain); err != nil { // the chain's last entry leaves the log, so a pack must record it
 			return err
 		}
 	}
 	return nil
 }
 
-// Forget drops the ends of chains that have not grown for chainsFor.
+// Forget removes the chains that have had no new entry for ChainLifetime.
 func (f *Log) Forget() error {
 	for {
 		cut := &trimWrite{log: f, forget: f.stale(Position(f.now().Add(-ChainLifetime)))}
@@ -338,8 +333,8 @@ func (f *Log) stale(oldest uint64) (cuts []cutEntry) {
 	return cuts
 }
 
-// collectForgotten finds every pack of the chains to forget. Packs that exceed one
-// write are left to the next.
+// collectForgotten finds all packs of the chains to forget. Chains that do not fit into one write are left for the
+// next.
 func (t *trimWrite) collectForgotten(txn *badger.Txn) error {
 	found := 0
 	for i := range t.forget {

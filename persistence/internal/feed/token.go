@@ -16,22 +16,21 @@ import (
 const (
 	tokenVersion = 2
 	tokenHead    = 1 + kv.TenantSize + 8 + 8
-	tokenSize    = tokenHead + 4 // without marks
+	tokenSize    = tokenHead + 4 // size of a token without marks
 	maxToken     = tokenSize + maxMarks*markSize
 )
 
-// Token is a position in one tenant's feed: just after some entry of one node's
-// log, with what is known to lie before it in the logs of other nodes. The zero
-// Token stands before the first change ever. Clients keep its text and do not
-// look inside.
+// Token is a position in one tenant's feed. It holds a position in the log of the node that issued it, and the
+// equivalent positions in other nodes' logs. The zero Token precedes the first change. Clients treat its text as
+// opaque.
 type Token struct {
 	tenant presence.TenantID
-	node   uint64 // that gave it
-	seq    uint64 // position in its log
-	marks  string // packed marks by rising node, without the giver's
+	node   uint64 // the node that issued the token
+	seq    uint64 // position in that node's log
+	marks  string // encoded FeedMarks of other nodes, sorted by node
 }
 
-// seen gives the position up to which the reader knows the log of a node.
+// seen returns the position up to which the token's holder has seen another node's log, if the token has one.
 func (t Token) seen(node uint64) (uint64, bool) {
 	for i := 0; i < len(t.marks); i += markSize {
 		if m := markAt(t.marks, i); m.Node == node {
@@ -41,8 +40,7 @@ func (t Token) seen(node uint64) (uint64, bool) {
 	return 0, false
 }
 
-// Open gives what a token holds, its marks by rising node; of the zero Token
-// nothing.
+// Open returns the contents of the token, with the marks sorted by node.
 func (t Token) Open() (tenant presence.TenantID, node, seq uint64, marks []FeedMark) {
 	for i := 0; i < len(t.marks); i += markSize {
 		marks = append(marks, markAt(t.marks, i))
@@ -50,13 +48,12 @@ func (t Token) Open() (tenant presence.TenantID, node, seq uint64, marks []FeedM
 	return t.tenant, t.node, t.seq, marks
 }
 
-// TokenOf is the token that stands after an entry of a node's log, with marks of
-// other nodes.
+// TokenOf returns the token for position seq in the log of node, with marks for the logs of other nodes.
 func TokenOf(tenant presence.TenantID, node, seq uint64, marks []FeedMark) Token {
 	return Token{tenant: tenant, node: node, seq: seq, marks: packMarks(slices.Clone(marks), node)}
 }
 
-// String is what ParseToken reads; empty for the zero Token.
+// String returns the token's text, which ParseToken accepts. It is empty for the zero Token.
 func (t Token) String() string {
 	if t == (Token{}) {
 		return ""
@@ -71,8 +68,7 @@ func (t Token) String() string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// ParseToken reads exactly what String writes; all else is ErrToken. The empty
-// text is the zero Token.
+// ParseToken is the inverse of String. It returns ErrToken for any other text.
 func ParseToken(s string) (Token, error) {
 	if s == "" {
 		return Token{}, nil
@@ -103,7 +99,7 @@ func ParseToken(s string) (Token, error) {
 	return t, nil
 }
 
-// ordered tells whether the marks are as packMarks makes them.
+// ordered reports whether the marks are canonical: sorted, unique, nonzero, and without the issuing node.
 func (t Token) ordered() bool {
 	var before uint64
 	for i := 0; i < len(t.marks); i += markSize {
@@ -116,12 +112,11 @@ func (t Token) ordered() bool {
 	return true
 }
 
-// FeedMark says: all that the log of a store's node has up to a position was
-// read.
+// FeedMark records that all changes in the log of Node have been read up to the position Seen.
 type FeedMark struct{ Node, Seen uint64 }
 
 const (
-	maxMarks     = 32 // other nodes in one token
+	maxMarks     = 32 // most other nodes in one token
 	maxPeers     = 64
 	marksOfPeer  = 64
 	markSize     = 16
@@ -129,18 +124,16 @@ const (
 	markNodeSize = 8
 )
 
-// peerMark says: everything in the peer's log up to seen, of the shards that
-// this node was to hold then, is in this node's log up to at.
+// peerMark records that this node's log up to at contains the peer's log up to seen, for the shards held in epoch.
 type peerMark struct {
 	at, seen uint64
-	epoch    uint32 // of feeds when it was made
+	epoch    uint32 // Log.epoch when the mark was made
 }
 
-// notHeld is the epoch since which this node holds a shard that it does not.
+// notHeld is the value of Log.held for a shard that this node does not hold. It is greater than any epoch.
 const notHeld = 1<<32 - 1
 
-// Holds says which shards this node is to hold from now on, all at first:
-// what FeedComplete says afterwards is of these.
+// Holds sets the shards that this node holds, to which later calls of Complete refer. The default is all.
 func (f *Log) Holds(shards shard.Set) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -155,8 +148,7 @@ func (f *Log) Holds(shards shard.Set) {
 	}
 }
 
-// heldSince is the epoch since which this node holds all shards of a set; mu is
-// held.
+// heldSince returns the epoch since which this node has held all of the shards. The caller holds mu.
 func (f *Log) heldSince(shards *shard.Set) (since uint32) {
 	for shard, epoch := range f.held {
 		if epoch > since && shards.Has(uint16(shard)) {
@@ -166,9 +158,8 @@ func (f *Log) heldSince(shards *shard.Set) (since uint32) {
 	return since
 }
 
-// peerMarks adds the newest mark of each peer that was made when this node's
-// log had come to a position at most, and is good for all shards held since an
-// epoch; mu is held.
+// peerMarks appends each peer's newest mark at or before position at, unless the mark is older than the epoch since.
+// The caller holds mu.
 func (f *Log) peerMarks(seen []FeedMark, at uint64, since uint32) []FeedMark {
 	for node, list := range f.peers {
 		i, found := slices.BinarySearchFunc(list, at, func(m peerMark, at uint64) int { return cmp.Compare(m.at, at) })
@@ -182,8 +173,7 @@ func (f *Log) peerMarks(seen []FeedMark, at uint64, since uint32) []FeedMark {
 	return seen
 }
 
-// known are the marks of peers at a position that are good for some shards, by
-// rising node.
+// known returns the peers' marks that are valid for the shards at position at, sorted by node.
 func (f *Log) known(at uint64, shards *shard.Set) []FeedMark {
 	f.mu.Lock()
 	seen := f.peerMarks(nil, at, f.heldSince(shards))
@@ -192,9 +182,7 @@ func (f *Log) known(at uint64, shards *shard.Set) []FeedMark {
 	return seen
 }
 
-// Complete notes that all which the store of a node had logged up to a
-// position, of the shards that this node is to hold, is in this store. Tokens
-// given from now on are good at that node.
+// Complete records that this store has every change of its shards that another node had logged up to mark.
 func (f *Log) Complete(node, mark uint64) {
 	if node == 0 || node == f.node || mark == noPosition {
 		return
@@ -216,7 +204,7 @@ func (f *Log) Complete(node, mark uint64) {
 	}
 }
 
-// thin keeps a list short: the older, the fewer.
+// thin shortens a list that exceeds marksOfPeer by dropping every second mark of its older half.
 func thin(list []peerMark) []peerMark {
 	if len(list) <= marksOfPeer {
 		return list
@@ -230,7 +218,7 @@ func thin(list []peerMark) []peerMark {
 	return kept
 }
 
-// forgetPeer drops the node that was complete longest ago; mu is held.
+// forgetPeer removes the peer whose newest mark is the oldest. The caller holds mu.
 func (f *Log) forgetPeer() {
 	var oldest, at uint64
 	for node, list := range f.peers {
@@ -241,8 +229,7 @@ func (f *Log) forgetPeer() {
 	delete(f.peers, oldest)
 }
 
-// marks are what a reader has seen of other logs when it came with a token and
-// has then read this one up to a position.
+// marks returns the encoded marks for a reader that came with the token after and has read this log up to position at.
 func (f *Log) marks(after Token, at uint64) string {
 	seen := make([]FeedMark, 0, 8)
 	for i := 0; i < len(after.marks); i += markSize {
@@ -257,8 +244,7 @@ func (f *Log) marks(after Token, at uint64) string {
 	return packMarks(seen, f.node)
 }
 
-// packMarks keeps of each node but one the highest position, of the nodes those
-// seen last.
+// packMarks encodes the highest mark of each node except self. Of more than maxMarks nodes it keeps the most recent.
 func packMarks(seen []FeedMark, self uint64) string {
 	slices.SortFunc(seen, func(a, b FeedMark) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), -cmp.Compare(a.Seen, b.Seen))

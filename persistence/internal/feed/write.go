@@ -18,36 +18,33 @@ import (
 )
 
 const (
-	// feedHead is what stands before the Change in an entry: [checksum, if it lies
-	// alone][unix ms 8][position before it 8][chain 8][number 8][number before it 8].
+	// entryHeader is the size of the fields before an entry's messages.Change: a checksum, which only late entries
+	// store, and then the time in Unix ms, the previous position, Origin, Seq and Prev.
 	entryHeader = kv.SumSize + 5*8
-	// clockMargin is how far two clocks may differ when times of nodes compare.
+	// clockMargin is the clock difference to allow for when comparing the times of two nodes.
 	clockMargin = 10 * time.Second
 )
 
-// One batch's entries in the log of a tenant lie under one key, as a page: a
-// key for every entry would cost a commit a quarter more. A page is named by
-// the position of its last entry, so the first page at or after a position has
-// the entry, if anything has. Pages are removed whole.
+// The entries that one batch adds to a tenant's log share one key, as a page. A key for every entry would make commits
+// 25 % more expensive. A page's key holds the position of its last entry. Pages are only removed whole.
 const (
-	// feedPageHead is what stands before an entry: [position 8][length 4].
+	// pageHead is the size of the position and the length that precede each entry in a page
 	pageHead = 8 + 4
-	// feedPageFull is after how many bytes a batch begins another page.
+	// pageFull is the size at which a batch starts a new page
 	pageFull = 16 << 10
 )
 
-// Position is the lowest position and chain number of a moment. Both rise with
-// the clock, so that those of two nodes, and of two lives of one, compare.
+// Position returns the lowest log position, and the lowest entry number, for time t. Both follow the clock, so that
+// they are comparable across nodes and restarts.
 func Position(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) << 20 }
 
-// Encoded is an entry on its way; the writer gives it a position.
+// Encoded is an encoded entry that has no position yet.
 type Encoded struct {
 	entry *FeedEntry
-	value []byte // with feedHead bytes in front; nil for a marker
+	value []byte // starts with entryHeader reserved bytes; nil for a marker
 }
 
-// Encode encodes an entry. The writer looks at e again; own ones are
-// numbered when they are queued.
+// Encode encodes an entry and checks that it can be read back. It retains e, whose numbers may be set later.
 func Encode(e *FeedEntry) (*Encoded, error) {
 	if e.Marker() {
 		return &Encoded{entry: e}, nil
@@ -69,7 +66,7 @@ func Encode(e *FeedEntry) (*Encoded, error) {
 	return &Encoded{entry: e, value: value}, nil
 }
 
-// head fills in what stands before the Change.
+// head fills in the entry's header. before is the position of the previous entry.
 func (w *Encoded) head(e *FeedEntry, before uint64) {
 	head := binary.BigEndian.AppendUint64(w.value[:kv.SumSize], uint64(e.At.UnixMilli()))
 	for _, n := range [...]uint64{before, e.Origin, e.Seq, e.Prev} {
@@ -77,7 +74,7 @@ func (w *Encoded) head(e *FeedEntry, before uint64) {
 	}
 }
 
-// Size is about what an entry takes, but for its share of a key.
+// Size returns the approximate number of bytes that the entry adds to a batch.
 func (w *Encoded) Size() int { return pageHead + len(w.value) + indexBytes }
 
 // Shard returns the shard that the entry belongs to.
@@ -88,8 +85,8 @@ func (w *Encoded) Shard() uint16 {
 	return w.entry.User.Shard()
 }
 
-// Number gives an own change its number, in the order of the writer's queue,
-// whose lock is held.
+// Number gives an entry of this node its Origin, Seq and Prev. Call it with the writer's queue locked, to keep the
+// order.
 func (f *Log) Number(w *Encoded) {
 	shard := w.entry.User.Shard()
 	now := f.now()
@@ -101,8 +98,7 @@ func (f *Log) Number(w *Encoded) {
 	}
 }
 
-// number is what follows last in a chain. A chain whose end may be forgotten
-// begins anew.
+// number returns Seq and Prev for the entry after last. Prev is 0 if other nodes may have forgotten the chain by now.
 func number(last uint64, now time.Time) (seq, prev uint64) {
 	if last >= Position(now.Add(chainSlack-ChainLifetime)) {
 		prev = last
@@ -110,20 +106,20 @@ func number(last uint64, now time.Time) (seq, prev uint64) {
 	return max(last+1, Position(now)), prev
 }
 
-// pending is the feed as one batch will leave it.
+// pending holds the current batch's changes to the feed, until Publish applies them.
 type pending struct {
 	shared  *Log   // the committed state
-	next    uint64 // position
+	next    uint64 // lowest unused position
 	since   uint64
 	trimmed uint64
 	logs    map[presence.TenantID]*tenantLog
-	ends    map[chainKey]chainEnd // with number 0: forgotten
-	first   uint64                // no position of the batch is before it
+	ends    map[chainKey]chainEnd // changed chains; seq 0 means that the chain is forgotten
+	first   uint64                // lower bound of the batch's positions
 	packing packing
 	entries int
 }
 
-// Begin implements writer.Participant.
+// Begin implements writer.Participant, together with Finish, Publish and Discard.
 func (f *Log) Begin() {
 	f.batch = &pending{
 		shared: f, next: f.next, first: f.next, since: f.since, trimmed: f.trimmed, packing: f.packing,
@@ -134,10 +130,8 @@ func (f *Log) Begin() {
 // Append adds an entry of this node, which Number has numbered, to the batch.
 func (f *Log) Append(b *writer.Batch, w *Encoded) error { return f.batch.put(b.Txn, w, *w.entry) }
 
-// AppendRemote stores an entry of another node if it is the next of its chain; if
-// there is a gap before it, it is kept for later. One without a number is
-// numbered here, unless stored says that its version is known. A marker closes
-// a gap that cannot be filled.
+// AppendRemote adds another node's entry to the batch. It ignores a duplicate, and keeps the entry as late if its
+// predecessor is missing. An entry without a number is adopted, unless its version equals the stored one.
 func (f *Log) AppendRemote(b *writer.Batch, w *Encoded, stored presence.Version) error {
 	h, txn, e := f.batch, b.Txn, *w.entry
 	switch {
@@ -177,7 +171,7 @@ func (h *pending) end(k chainKey) chainEnd {
 	if end, ok := h.ends[k]; ok {
 		return end
 	}
-	for _, end := range h.shared.chains[k.shard] { // only this goroutine changes them
+	for _, end := range h.shared.chains[k.shard] { // no lock is needed, because only this goroutine modifies chains
 		if end.chain == k.chain {
 			return end
 		}
@@ -185,7 +179,7 @@ func (h *pending) end(k chainKey) chainEnd {
 	return chainEnd{chain: k.chain}
 }
 
-// take gives the next position.
+// take allocates the next position.
 func (h *pending) take() uint64 {
 	at := max(h.next, Position(h.shared.now()))
 	h.next = at + 1
@@ -196,7 +190,7 @@ func (h *pending) forgotten(seq uint64) bool {
 	return seq < Position(h.shared.now().Add(-ChainLifetime))
 }
 
-// put stores an entry at the next position of its tenant's log.
+// put appends an entry to its tenant's log and to its chain.
 func (h *pending) put(txn *badger.Txn, w *Encoded, e FeedEntry) error {
 	log, at, k := h.log(e.User.Tenant), h.take(), chainKey{e.User.Shard(), e.Origin}
 	w.head(&e, log.last)
@@ -213,19 +207,19 @@ func (h *pending) put(txn *badger.Txn, w *Encoded, e FeedEntry) error {
 	return nil
 }
 
-// grow adds a row to its chain.
+// grow makes r the last row of a chain.
 func (h *pending) grow(k chainKey, r row) {
 	end := h.end(k)
 	h.ends[k] = chainEnd{chain: k.chain, seq: r.seq, tail: append(end.tail, r)}
 }
 
-// page is one being written.
+// page collects entries that will be stored under one key.
 type page struct {
-	value   []byte // with room for the checksum
+	value   []byte // starts with room for the checksum
 	entries int
 }
 
-// fits tells whether an entry would not make the value too big.
+// fits reports whether the entry can be added without exceeding kv.MaxValue.
 func (s *page) fits(entry []byte) bool {
 	return s.entries == 0 || len(s.value)+pageHead+len(entry) <= kv.MaxValue
 }
@@ -243,7 +237,7 @@ func pageSize(value, entries int) int64 {
 	return int64(kv.FeedKeySize + value + entries*indexBytes)
 }
 
-// writePage stores what the batch has added to a log so far.
+// writePage writes a log's pending page, if it has entries, and starts a new one.
 func (h *pending) writePage(txn *badger.Txn, t presence.TenantID, log *tenantLog) error {
 	if log.page.entries == 0 {
 		return nil
@@ -255,8 +249,8 @@ func (h *pending) writePage(txn *badger.Txn, t presence.TenantID, log *tenantLog
 	return err
 }
 
-// jump notes that a part of a chain can be had no more. If it may have come
-// after the readers of this log began, they have to read the state anew.
+// jump handles a gap marker by advancing the chain past the missing entries. If current readers may have needed those
+// entries, it invalidates all tokens, so that the readers resync.
 func (h *pending) jump(txn *badger.Txn, e *FeedEntry) error {
 	k := chainKey{uint16(e.Version), e.Origin}
 	if e.Version >= shard.Count || e.Origin == 0 || e.Seq <= h.end(k).seq || h.forgotten(e.Seq) {
@@ -266,11 +260,10 @@ func (h *pending) jump(txn *badger.Txn, e *FeedEntry) error {
 		h.since = h.take()
 	}
 	h.grow(k, row{seq: e.Seq})
-	return h.packChain(txn, k) // no log has it
+	return h.packChain(txn, k) // no log contains this row, so it could not be rebuilt
 }
 
-// CutOff begins a log anew behind a place in it that cannot be read: a reader at
-// that place has to read the present state.
+// CutOff removes a tenant's log up to and including an unreadable page or a gap. Readers before it get ErrResync.
 func (f *Log) CutOff(b *writer.Batch, bad *kv.Unreadable) error {
 	if len(bad.Key) != kv.FeedKeySize {
 		return nil
@@ -281,7 +274,7 @@ func (f *Log) CutOff(b *writer.Batch, bad *kv.Unreadable) error {
 	defer it.Close()
 	for it.Seek(kv.FeedKey(t, h.shared.node, log.floor+1)); it.Valid() && kv.FeedSeq(it.Item().Key()) <= bad.Place(); it.Next() {
 		if bytes.Equal(it.Item().Key(), bad.Key) {
-			continue // it is quarantined
+			continue // the quarantine moves this key
 		}
 		key := it.Item().KeyCopy(nil)
 		if err := b.Reserve(len(key) + kv.EntryHead); err != nil {
@@ -298,8 +291,7 @@ func (f *Log) CutOff(b *writer.Batch, bad *kv.Unreadable) error {
 	return nil
 }
 
-// Finish stores the last pages and the changed extents, and packs; it is called once, at the
-// batch's end.
+// Finish writes the batch's remaining pages, the new extents of the logs, and any packs that are due.
 func (f *Log) Finish(b *writer.Batch) error {
 	h, txn := f.batch, b.Txn
 	if err := h.pack(txn); err != nil {
@@ -319,7 +311,7 @@ func (f *Log) Finish(b *writer.Batch) error {
 	return txn.SetEntry(numbersEntry(kv.SinceKey(), h.shared.born, h.since))
 }
 
-// numbersEntry is a value of some numbers.
+// numbersEntry returns a sealed entry whose payload is the numbers in big-endian order.
 func numbersEntry(key []byte, numbers ...uint64) *badger.Entry {
 	value := make([]byte, kv.SumSize, kv.SumSize+8*len(numbers))
 	for _, n := range numbers {
@@ -328,7 +320,7 @@ func numbersEntry(key []byte, numbers ...uint64) *badger.Entry {
 	return &badger.Entry{Key: key, Value: kv.Seal(key, value)}
 }
 
-// Publish shows what was committed and wakes who waits for it.
+// Publish makes the committed batch visible and wakes the waiting readers.
 func (f *Log) Publish() {
 	h := f.batch
 	f.batch = nil
@@ -359,10 +351,10 @@ func (f *Log) Publish() {
 	}
 }
 
-// Discard implements writer.Participant.
 func (f *Log) Discard() { f.batch = nil }
 
-// publishEnd replaces the end of a chain; mu is held.
+// publishEnd sets the end of a chain, or removes the chain if end.seq is 0, and updates the digest. The caller holds
+// mu.
 func (f *Log) publishEnd(shard uint16, end chainEnd) {
 	chains := f.chains[shard]
 	at := 0
@@ -388,7 +380,7 @@ func (f *Log) publishEnd(shard uint16, end chainEnd) {
 	f.roots[shard].Store(root)
 }
 
-// wake ends every wait; mu is held.
+// wake wakes the waiting readers of all tenants. The caller holds mu.
 func (f *Log) wake() {
 	for _, now := range f.tenant {
 		now.wake()

@@ -27,7 +27,7 @@ const (
 	KindMeta        Kind = 'm' // the keys of IdentityKey, FeedMetaKey, SinceKey, PackedKey, PadKey and RevocationPrefix
 )
 
-// UserKinds are the kinds of key that belong to a user.
+// UserKinds lists the kinds of key that belong to a user.
 var UserKinds = [...]Kind{KindPresence, KindWatch, KindBlock}
 
 // AllShards is the set of all shards.
@@ -43,14 +43,12 @@ const (
 	UserKeyHead = 1 + 2 + TenantSize
 	FeedKeySize = 1 + TenantSize + 8 + 8
 
-	MaxElementKey = 256                                   // bytes of an element's key
-	MaxUserKey    = UserKeyHead + 128 + 1 + MaxElementKey // with the longest MRI
+	MaxElementKey = 256                                   // longest key of an element, in bytes
+	MaxUserKey    = UserKeyHead + 128 + 1 + MaxElementKey // longest key that UserKey returns; an MRI has at most 128 bytes
 )
 
-// UserKey builds every key that belongs to a user: the shard first, so that a
-// shard's users are one range, then the tenant in its fixed 16 bytes, so that
-// no identifier can reach into another tenant. MRIs hold no zero byte, hence
-// a user's range ends where the next MRI begins.
+// UserKey returns a key of user u. The shard comes first, so each shard is one key range. The tenant has a fixed length
+// and an MRI contains no zero byte, so the ranges of different tenants and users never overlap.
 func UserKey(k Kind, u presence.UserID, part string) []byte {
 	key := make([]byte, 0, UserKeyHead+len(u.MRI)+1+len(part))
 	key = append(key, byte(k))
@@ -68,7 +66,7 @@ func PolicyKey(t presence.TenantID) []byte {
 	return append([]byte{byte(KindPolicy)}, t[:]...)
 }
 
-// RevocationPrefix is among the meta keys, which earlier releases leave alone.
+// RevocationPrefix starts the keys of revocations. They are meta keys, because earlier releases ignore unknown ones.
 const RevocationPrefix = string(KindMeta) + "r"
 
 func FeedKey(t presence.TenantID, origin, seq uint64) []byte {
@@ -81,7 +79,7 @@ func FeedKey(t presence.TenantID, origin, seq uint64) []byte {
 
 func FeedSeq(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-// FeedMetaKey names the ends of one tenant's feed.
+// FeedMetaKey returns the key that stores the first and last position of a tenant's log.
 func FeedMetaKey(t presence.TenantID, origin uint64) []byte {
 	key := append([]byte{byte(KindMeta), byte(KindFeed)}, t[:]...)
 	return binary.BigEndian.AppendUint64(key, origin)
@@ -89,7 +87,7 @@ func FeedMetaKey(t presence.TenantID, origin uint64) []byte {
 
 func SinceKey() []byte { return []byte{byte(KindMeta), 's'} }
 
-// PackedKey names how far the writer has come round.
+// PackedKey returns the key that stores how far the feed's index has been written.
 func PackedKey() []byte { return []byte{byte(KindMeta), 'p'} }
 
 func IdentityKey() []byte { return append([]byte{byte(KindMeta)}, "identity"...) }
@@ -102,11 +100,10 @@ func ShardPrefix(k Kind, shard uint16) []byte {
 	return binary.BigEndian.AppendUint16([]byte{byte(k)}, shard)
 }
 
-// OwnerIn is the part of a key of any of userKinds that is its user's alone:
-// the tenant and the MRI. In byte order it is in the order of UserID.Compare.
+// OwnerIn returns the tenant and MRI in a user's key. The results sort in the same order as UserID.Compare.
 func OwnerIn(key []byte) []byte { return UserIn(key)[2:] }
 
-// UserIn is ownerIn with the shard before it.
+// UserIn returns the shard, tenant and MRI in a user's key.
 func UserIn(key []byte) []byte {
 	mri, _, _ := bytes.Cut(key[UserKeyHead:], []byte{0})
 	return key[1 : UserKeyHead+len(mri)]
@@ -127,7 +124,7 @@ func CheckKey(key []byte) error {
 	return nil
 }
 
-// IsUserKey tells whether a key is a right one of a user.
+// IsUserKey reports whether key is a well-formed key of one of UserKinds.
 func IsUserKey(key []byte) bool {
 	switch Kind(key[0]) {
 	case KindPresence, KindWatch, KindBlock:
@@ -136,7 +133,7 @@ func IsUserKey(key []byte) bool {
 	return false
 }
 
-// Describe says in words whose a key is.
+// Describe names the data under a key, for logs and reports.
 func Describe(key []byte) string {
 	switch k := Kind(key[0]); {
 	case IsUserKey(key) && k == KindPresence:

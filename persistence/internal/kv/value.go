@@ -14,28 +14,26 @@ import (
 )
 
 const (
-	// maxValue keeps a value well inside one write transaction and out of
-	// Badger's value log.
+	// MaxValue is the size limit of a value. It is small enough for one transaction, and avoids Badger's value log.
 	MaxValue = 512 << 10
 
 	SumSize = 4
 )
 
-// EntryHead is what Badger counts for an entry beside its key and its value.
+// EntryHead is the overhead in bytes that Badger counts for each entry of a transaction.
 const EntryHead = 12
 
 func EntrySize(e *badger.Entry) int { return len(e.Key) + len(e.Value) + EntryHead }
 
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Seal writes the checksum of key and payload into the first bytes of value,
-// which the caller left free. A value moved under another key fails.
+// Seal writes a checksum of the key and the payload into the first SumSize bytes of value, and returns value.
 func Seal(key, value []byte) []byte {
 	binary.BigEndian.PutUint32(value, sum(key, value[SumSize:]))
 	return value
 }
 
-// Unseal returns the payload of a sealed value; it shares value's memory.
+// Unseal verifies a sealed value and returns its payload, which shares memory with value.
 func Unseal(key, value []byte) ([]byte, error) {
 	if len(value) < SumSize {
 		return nil, fmt.Errorf("%w: the value of key %x has %d bytes", ErrCorrupt, key, len(value))
@@ -50,8 +48,8 @@ func sum(key, payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, Castagnoli), Castagnoli, payload)
 }
 
-// Encode encodes what is to be stored and sees that it can be read back. A
-// failure concerns that caller alone, also where the encoder panics.
+// Encode returns the result of encode as a sealed value, after checking it with read. It returns ErrUnreadable if
+// either function fails or panics, and ErrTooBig if the value exceeds MaxValue.
 func Encode(key []byte, encode func() ([]byte, error), read func(payload []byte) error) ([]byte, error) {
 	var payload []byte
 	err := RecoverPanic(func() (err error) {
@@ -70,7 +68,7 @@ func Encode(key []byte, encode func() ([]byte, error), read func(payload []byte)
 	return Seal(key, value), nil
 }
 
-// box returns payload as a value with room for its checksum.
+// box copies payload into a value that has room for the checksum in front.
 func box(payload []byte) ([]byte, error) {
 	if len(payload) > MaxValue-SumSize {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrTooBig, len(payload), MaxValue-SumSize)
@@ -78,10 +76,10 @@ func box(payload []byte) ([]byte, error) {
 	return append(make([]byte, SumSize, SumSize+len(payload)), payload...), nil
 }
 
-// ErrPanic marks what was a panic.
+// ErrPanic is wrapped by errors that come from a recovered panic.
 var ErrPanic = errors.New("panic")
 
-// RecoverPanic makes an error of a panic: one user's data never ends the process.
+// RecoverPanic calls do and converts a panic into an error, so that one user's data cannot crash the process.
 func RecoverPanic(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -91,10 +89,10 @@ func RecoverPanic(do func() error) (err error) {
 	return do()
 }
 
-// ErrBadger marks what Badger cannot read. That concerns the whole store.
+// ErrBadger is wrapped by Badger's own read errors, which fail the whole store.
 var ErrBadger = errors.New("persistence: the store cannot be read")
 
-// Find looks for a key.
+// Find returns the item under key, if there is one.
 func Find(txn *badger.Txn, key []byte) (item *badger.Item, found bool, err error) {
 	item, err = txn.Get(key)
 	switch {
@@ -113,8 +111,8 @@ func Iterate(txn *badger.Txn, prefix []byte) *badger.Iterator {
 	return txn.NewIterator(o)
 }
 
-// Open verifies an item and shows its payload, which is not to be kept. A fault
-// of the item alone comes as unreadable.
+// Open verifies an item's checksum and calls use with the payload, which use must not retain. If the checksum is wrong,
+// or use panics or returns ErrCorrupt, Open returns an *Unreadable.
 func Open(item *badger.Item, use func(payload []byte) error) error {
 	shown := false
 	err := item.Value(func(value []byte) error {
@@ -147,8 +145,7 @@ func IsShort(item *badger.Item) (yes bool) {
 	return yes && err == nil
 }
 
-// Fields shows the fields of a message: the content of those with a length, the
-// encoded number of others. It checks that every field is whole.
+// Fields calls each for every field of a protobuf message, with the field's content but no tag or length prefix.
 func Fields(b []byte, each func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		n, wire, tag := protowire.ConsumeTag(b)
@@ -171,15 +168,14 @@ func Fields(b []byte, each func(protowire.Number, []byte) error) error {
 	return nil
 }
 
-// Unreadable is a value that does not match its checksum or its form. It concerns
-// nothing but what lies under its key.
+// Unreadable is the error for a single value that has a wrong checksum or is malformed. Other keys are not affected.
 type Unreadable struct {
 	Key []byte
 	Err error
-	Gap uint64 // a position: the value is sound, but what its log had up to there is gone
+	Gap uint64 // if not 0, the feed page is intact, but the entries before it are missing up to this position
 }
 
-// Place is where a log of changes begins anew because of it.
+// Place returns the position after which the damaged feed log is readable again.
 func (u *Unreadable) Place() uint64 {
 	if u.Gap != 0 {
 		return u.Gap
@@ -191,7 +187,7 @@ func (u *Unreadable) Error() string { return u.Err.Error() }
 
 func (u *Unreadable) Unwrap() error { return u.Err }
 
-// AsUnreadable gives the value that an error is about; nil if it is about more.
+// AsUnreadable returns the *Unreadable in err's chain, or nil.
 func AsUnreadable(err error) *Unreadable {
 	var u *Unreadable
 	if errors.As(err, &u) {

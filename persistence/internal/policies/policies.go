@@ -26,8 +26,7 @@ type Table struct {
 // policyVersion is the field number of the version in messages.Policy.
 const policyVersion = 2
 
-// CommitPolicy stores a tenant's policy unless a newer one is stored already;
-// both answer nil. done is as with Commit.
+// CommitPolicy queues a tenant's policy. It is stored unless a newer one exists; in both cases done gets nil.
 func (t Table) CommitPolicy(p presence.Policy, done func(error)) {
 	step, err := encodePolicy(p)
 	if err != nil {
@@ -37,9 +36,9 @@ func (t Table) CommitPolicy(p presence.Policy, done func(error)) {
 	t.Writer.Add(&writer.Write{Step: step, Done: done})
 }
 
-// policyWrite is a policy on its way to the writer.
+// policyWrite is the writer's step that stores an encoded policy.
 type policyWrite struct {
-	key, value []byte // sealed
+	key, value []byte // value includes the checksum
 	version    presence.Version
 }
 
@@ -69,7 +68,7 @@ func (p *policyWrite) Apply(b *writer.Batch, _ int) (int, error) {
 			}
 			return nil
 		})
-		// Of two that were given one version the same stays everywhere.
+		// If the versions are equal, the greater encoding wins, so that all nodes keep the same policy.
 		older = err == nil && (p.version < stored || p.version == stored && bytes.Compare(p.value[kv.SumSize:], payload) < 0)
 		return err
 	})
@@ -83,7 +82,7 @@ func (p *policyWrite) Apply(b *writer.Batch, _ int) (int, error) {
 	return 0, b.Txn.SetEntry(e)
 }
 
-// Policies reads every stored policy, in the caller's goroutine.
+// Policies returns all stored policies.
 func (t Table) Policies() ([]presence.Policy, error) {
 	var all []presence.Policy
 	err := t.Reader.View(func(txn *badger.Txn) error {
@@ -106,7 +105,7 @@ func Read(payload []byte) (presence.Policy, error) {
 	return p, nil
 }
 
-// ScanPolicies shows every policy, for one that cannot be read the strictest.
+// ScanPolicies calls each with every encoded policy. For an unreadable one it passes the strictest policy instead.
 func (t Table) ScanPolicies(txn *badger.Txn, each func(payload []byte) error) error {
 	it := kv.Iterate(txn, []byte{byte(kv.KindPolicy)})
 	defer it.Close()
@@ -134,8 +133,7 @@ func Decode(payload []byte) (p presence.Policy, err error) {
 	return messages.ToPolicy(&m)
 }
 
-// strictest is the policy of a tenant of which no other is known: people outside
-// see nothing.
+// strictest returns the policy that stands in for a lost one. It hides the tenant's users from all other tenants.
 func strictest(t presence.TenantID) presence.Policy {
 	p := presence.DefaultPolicy(t)
 	p.Version, p.Federation, p.Privacy = 1, presence.AllowList, true
@@ -151,8 +149,7 @@ func Replace(b *writer.Batch, key []byte) error {
 	return b.Txn.SetEntry(&badger.Entry{Key: key, Value: step.value})
 }
 
-// CommitRevocation stores a revocation unless a newer one is stored, and deletes one that is
-// spent. done is as with Commit.
+// CommitRevocation queues a revocation. It is stored unless a newer one exists. A spent revocation is deleted instead.
 func (t Table) CommitRevocation(r *messages.Revocation, done func(error)) {
 	key := []byte(kv.RevocationPrefix + r.Key())
 	value, err := kv.Encode(key, r.MarshalVT, func([]byte) error { return r.Check() })
@@ -200,7 +197,7 @@ func readRevocation(payload []byte) (*messages.Revocation, error) {
 	return r, nil
 }
 
-// Revocations reads all that are stored, lifted ones too, in the caller's goroutine.
+// Revocations returns all stored revocations, including lifted ones.
 func (t Table) Revocations() (all []*messages.Revocation, err error) {
 	err = t.Reader.View(func(txn *badger.Txn) error {
 		all, err = t.ScanRevocations(txn)

@@ -41,13 +41,13 @@ type Area struct {
 // OnLoss sets the function that is called with the shard of each quarantined value of a user.
 func (a *Area) OnLoss(f func(shard uint16)) { a.onLoss.Store(&f) }
 
-// Add has the writer look at a value, and quarantine it if it is still there and
-// cannot be read. It works on a nearly full disk too.
+// Add queues a value for quarantine, even if the disk is nearly full. The writer first checks that it is still
+// unreadable.
 func (a *Area) Add(bad *kv.Unreadable, done func(error)) {
 	a.Writer.Add(&writer.Write{Step: &quarantineWrite{a, bad}, Done: done})
 }
 
-// quarantineWrite looks at one value.
+// quarantineWrite is the writer's step that checks one value again and quarantines it.
 type quarantineWrite struct {
 	area *Area
 	bad  *kv.Unreadable
@@ -62,7 +62,7 @@ func (q *quarantineWrite) Apply(b *writer.Batch, _ int) (int, error) {
 		return 0, err
 	}
 	bad := kv.AsUnreadable(Validate(item))
-	if bad == nil { // somebody has replaced it
+	if bad == nil { // the value was overwritten with a good one
 		return 0, nil
 	}
 	if err := b.Room(int(item.EstimatedSize())); err != nil {
@@ -86,9 +86,8 @@ func Validate(item *badger.Item) error {
 	})
 }
 
-// Move moves a value that cannot be read under a key of its own. Its placeholder
-// hides what the value may have hidden, until another node brings
-// what it was.
+// Move quarantines a value within the batch. A lost block or policy is replaced by a strict placeholder, so that
+// nothing hidden becomes visible before another node supplies the real value.
 func (a *Area) Move(b *writer.Batch, bad *kv.Unreadable) error {
 	if kv.Kind(bad.Key[0]) == kv.KindFeed {
 		if err := a.Feed.CutOff(b, bad); err != nil {
@@ -137,7 +136,7 @@ func (a *Area) replace(b *writer.Batch, key []byte) error {
 	return b.Txn.Delete(key)
 }
 
-// keyHead is what stands before the key of a value that was quarantined.
+// keyHead is the size of the kind and the time that precede the original key in a quarantine key.
 const keyHead = 1 + 8
 
 func quarantineKey(now time.Time, key []byte) []byte {
@@ -172,7 +171,7 @@ func (a *Area) DropOld() error {
 	return err
 }
 
-// removal are keys of nothing that anybody reads.
+// removal is the writer's step that deletes the given keys.
 type removal [][]byte
 
 func (r removal) Apply(b *writer.Batch, part int) (int, error) {

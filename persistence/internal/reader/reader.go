@@ -18,10 +18,8 @@ import (
 )
 
 const (
-	// Goroutines is the number of goroutines that should call Run.
 	Goroutines = 2
-	// MaxLoads is the capacity of the queue.
-	MaxLoads = 10_000
+	MaxLoads   = 10_000
 )
 
 // Config configures a Reader. All fields are required.
@@ -113,8 +111,7 @@ func (r *Reader) Close() {
 	r.closed = true
 }
 
-// View runs a read in the caller, unless the store is closed or has failed. A
-// read error of Badger ends the store, a value that cannot be read is quarantined.
+// View calls read with the current snapshot, in the caller's goroutine. ErrBadger from read fails the store.
 func (r *Reader) View(read func(*badger.Txn) error) error {
 	if err := r.cfg.Failure.Err(); err != nil {
 		return err
@@ -128,14 +125,13 @@ func (r *Reader) View(read func(*badger.Txn) error) error {
 	switch failed := r.cfg.Failure.Err(); {
 	case errors.Is(err, kv.ErrBadger):
 		return r.cfg.Failure.Set(err)
-	case errors.Is(err, kv.ErrPanic) && failed != nil: // Badger without a log cannot be read
+	case errors.Is(err, kv.ErrPanic) && failed != nil: // Badger panics if it has failed to create its next log
 		return failed
 	}
 	return err
 }
 
-// Scan shows every verified value under a prefix, in key order, and goes past
-// those that cannot be read.
+// Scan calls each for every value under prefix, in key order. It skips and quarantines unreadable values.
 func (r *Reader) Scan(txn *badger.Txn, prefix []byte, each func(key, payload []byte) error) error {
 	it := kv.Iterate(txn, prefix)
 	defer it.Close()
@@ -149,8 +145,8 @@ func (r *Reader) Scan(txn *badger.Txn, prefix []byte, each func(key, payload []b
 	return nil
 }
 
-// SkipUnreadable lets who reads many values go on after one that cannot be read, and has it
-// quarantined soon. Other errors stay.
+// SkipUnreadable returns nil if err is about one unreadable value, and has that value quarantined. Otherwise it returns
+// err.
 func (r *Reader) SkipUnreadable(err error) error {
 	bad := kv.AsUnreadable(err)
 	if bad == nil {

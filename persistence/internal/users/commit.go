@@ -59,37 +59,34 @@ func New(cfg Config) *Table {
 	return t
 }
 
-// Begin implements writer.Participant.
+// Begin implements writer.Participant, together with Finish, Publish and Discard.
 func (t *Table) Begin() { t.written, t.Digests.moves = t.written[:0], t.Digests.moves[:0] }
 
-// Finish implements writer.Participant.
 func (t *Table) Finish(*writer.Batch) error { return nil }
 
-// Publish implements writer.Participant.
 func (t *Table) Publish() { t.Digests.publish() }
 
-// Discard implements writer.Participant.
+// Discard removes the values of an abandoned batch from the cache.
 func (t *Table) Discard() {
 	for _, user := range t.written {
 		t.cache.remove(user)
 	}
 }
 
-// Commit is what is said of one user at once: elements, and a state of some
-// version. Copy gives all of a user in this form.
+// Commit is an update of one user: changed elements, and optionally a versioned state. Copy returns a whole user as
+// one.
 type Commit struct {
 	User     presence.UserID
-	Elements []presence.Element // of every kind, blocks and lists too; not to be changed until done
+	Elements []presence.Element // may include blocks and watch lists; must not be modified until the commit is answered
 	State    presence.State
-	Version  presence.Version // of State; 0: nothing is said of it
-	Wake     time.Time        // when the presence next changes by itself; zero: never
-	Feed     *feed.FeedEntry  // not nil: State is a visible change and enters the feed; filled in by Commit
-	History  []byte           // a history.Record that goes along to other nodes; the store ignores it
-	Spare    bool             // nobody waits for this copy: Merge may hold it for SpareDelay
+	Version  presence.Version // version of State; 0 means that the commit has no state
+	Wake     time.Time        // when the presence next changes without a request; zero means never
+	Feed     *feed.FeedEntry  // if not nil, State enters the change feed; the store fills in the entry
+	History  []byte           // a history.Record to send to other nodes; the store ignores it
+	Spare    bool             // no caller waits for this copy, so Merge may delay it by SpareDelay
 }
 
-// Message is the commit as other nodes and backups are given it, without its entry in
-// the feed.
+// Message converts the commit for other nodes and for backups. It omits Feed, History and Spare.
 func (c *Commit) Message() *messages.UserCopy {
 	m := &messages.UserCopy{User: messages.FromUser(c.User), Elements: make([]*messages.Element, len(c.Elements))}
 	for i, e := range c.Elements {
@@ -104,7 +101,7 @@ func (c *Commit) Message() *messages.UserCopy {
 	return m
 }
 
-// CommitOf reads what Message makes. Whether the values are allowed is not checked.
+// CommitOf is the inverse of Message. It does not check that the values are allowed.
 func CommitOf(m *messages.UserCopy) (c Commit, err error) {
 	if c.User, err = messages.ToUser(m.GetUser()); err != nil {
 		return c, err
@@ -124,13 +121,7 @@ func CommitOf(m *messages.UserCopy) (c Commit, err error) {
 	return c, nil
 }
 
-// Commit merges what this node says of one user into what is stored: of each
-// element the newer stays, of the states the one of the greater version; Wake
-// replaces the stored one, except by a commit of lists alone. Everything is
-// checked in the caller and queued; a Feed that came without a number has one
-// when Commit returns, unless the commit was refused. done is called exactly once: at
-// once with a refusal, or by the writer when the whole commit is on the disk or
-// has failed. It must not block.
+// Commit validates and queues an update made on this node. See persistence.Store.Commit.
 func (t *Table) Commit(c Commit, done func(error)) {
 	if parts := split(c); len(parts) > 1 {
 		t.commitParts(parts, done)
@@ -144,13 +135,13 @@ func (t *Table) Commit(c Commit, done func(error)) {
 	t.writer.Add(&writer.Write{Step: step, Done: done})
 }
 
-// commitParts stores a commit that is too large for one transaction. After a
-// crash a part may be there, which merges.
+// commitParts queues a commit that is too large for one transaction. A crash may leave some parts stored, which is
+// safe.
 func (t *Table) commitParts(parts []Commit, done func(error)) {
 	all := &jointCallback{left: len(parts), done: done}
 	ops := make([]*writer.Write, len(parts))
 	for i := range parts {
-		step, err := t.newChange(&parts[i], i == 0) // only the first says something of the state
+		step, err := t.newChange(&parts[i], i == 0) // only the first part carries the state
 		if err != nil {
 			done(err)
 			return
@@ -160,8 +151,7 @@ func (t *Table) commitParts(parts []Commit, done func(error)) {
 	t.writer.Add(ops...)
 }
 
-// jointCallback answers once for several writes, with the first error. It is called
-// by one goroutine at a time.
+// jointCallback calls done after the last of several writes, with their first error. It is not safe for concurrent use.
 type jointCallback struct {
 	left int
 	err  error
@@ -177,11 +167,11 @@ func (j *jointCallback) finish(err error) {
 	}
 }
 
-// separateBytes is how much of lists and blocks one change has.
+// separateBytes limits the total size of the watch lists and blocks in one write.
 const separateBytes = 128 << 10
 
-// split parts what says very much of lists and blocks, which have keys of their
-// own, so that no part fills a transaction. The first part has all else.
+// split divides a commit with many watch lists and blocks into parts that each fit into a transaction. The first part
+// holds the state and all other elements.
 func split(c Commit) []Commit {
 	var separate, others []presence.Element
 	for _, e := range c.Elements {
@@ -214,26 +204,25 @@ func IsSeparate(key presence.Key) bool {
 	return kind == presence.KindBlock || kind == presence.KindWatch
 }
 
-// userWrite is a Commit on its way to the writer, which merges it into what is
-// stored. Blocks and lists lie under keys of their own.
+// userWrite is the writer's step that merges one Commit into the stored user.
 type userWrite struct {
 	table          *Table
 	user           presence.UserID
 	hash           uint64
 	merge          merge.Change
-	writesPresence bool // the presence value, too
+	writesPresence bool // false if the commit holds only watch lists
 	blocks         bool
 	separate       []separateElement
 	feed           *feed.Encoded
 	prepared       *mergedValue
-	oldVersion     presence.Version // of the state before the merge
-	changed        bool             // the answer: something newer was brought
+	oldVersion     presence.Version // stored version of the state before the merge
+	changed        bool             // result: the commit held something newer
 }
 
-// separateElement is a block or a list, encoded by the caller.
+// separateElement is an encoded block or watch list. These have their own keys, outside the presence value.
 type separateElement struct {
 	key     []byte
-	value   []byte // sealed
+	value   []byte // includes the checksum
 	element presence.Element
 }
 
@@ -257,7 +246,7 @@ func (t *Table) newChange(c *Commit, own bool) (*userWrite, error) {
 	return op, err
 }
 
-// place parts the elements that lie in the presence value from the others.
+// place sorts the elements into those of the presence value and those that have their own keys.
 func (c *userWrite) place(all []presence.Element) error {
 	c.merge.Elements = all
 	for i, e := range all {
@@ -295,7 +284,7 @@ func (c *userWrite) addSeparate(k kv.Kind, part string, e presence.Element) erro
 	return nil
 }
 
-// checkUser refuses what would not be one user in a key.
+// checkUser rejects an invalid user ID, whose keys could collide with another user's.
 func checkUser(u presence.UserID) error {
 	if !u.Valid() {
 		return fmt.Errorf("persistence: %q is no user: %w", u.MRI, presence.ErrBadID)
@@ -303,7 +292,7 @@ func checkUser(u presence.UserID) error {
 	return nil
 }
 
-// locate says where an element lies: its kind of key, and the last part of it.
+// locate returns the kind and the last part of the database key under which an element is stored.
 func locate(key presence.Key) (kv.Kind, string, error) {
 	name, id := key.Split()
 	switch name {
@@ -338,11 +327,9 @@ func (c *userWrite) Queued() (largeBytes int) {
 	return c.table.large.size(c.hash)
 }
 
-// Shards implements writer.Sharded.
 func (c *userWrite) Shards() []uint16 { return []uint16{uint16(c.hash % shard.Count)} }
 
-// size is what the change writes: the whole presence value, whatever has changed
-// of it.
+// size returns the bytes that the write adds to the batch. The presence value is always rewritten completely.
 func (c *userWrite) size(value *mergedValue) (n int) {
 	if value != nil && value.entry != nil {
 		n += kv.EntrySize(value.entry)
@@ -358,7 +345,7 @@ func (c *userWrite) size(value *mergedValue) (n int) {
 
 func (c *userWrite) Apply(b *writer.Batch, _ int) (int, error) { return 0, c.write(b) }
 
-// write merges the change into the batch's transaction, as a whole.
+// write merges the commit into the batch. If the batch has no room for all of it, nothing is written.
 func (c *userWrite) write(b *writer.Batch) error {
 	c.changed = false
 	value, err := c.mergePresence(b)
@@ -391,18 +378,17 @@ func (c *userWrite) write(b *writer.Batch) error {
 	return c.table.feed.AppendRemote(b, c.feed, c.oldVersion)
 }
 
-// mergedValue is what a change makes of a presence value.
+// mergedValue is the result of merging a commit into a presence value.
 type mergedValue struct {
-	base        []byte        // the value that it was merged into
-	entry       *badger.Entry // the new one; nil: it stays as it is
-	digestDelta uint64        // what the digest changes by
+	base        []byte        // the cached value that prepare merged into
+	entry       *badger.Entry // the new value; nil if the stored value is unchanged
+	digestDelta uint64        // amount to add to the shard's digest
 	oldVersion  presence.Version
 	changed     bool
 }
 
-// prepare merges in the caller's goroutine if the stored value is at hand, so
-// that the writer has less to do if nothing comes in between. Where it fails
-// the writer finds out why.
+// prepare does the merge in the caller's goroutine if the stored value is cached. The writer uses the result unless the
+// value has changed since. Errors are ignored, because the writer then repeats the merge and reports them.
 func (t *Table) prepare(c *userWrite) {
 	if !c.writesPresence {
 		return
@@ -414,7 +400,7 @@ func (t *Table) prepare(c *userWrite) {
 	}
 	payload, err := kv.Unseal(key, base)
 	if err != nil {
-		return // of another user
+		return // the cached value belongs to another user with the same hash
 	}
 	user, err := readStored(key, payload)
 	if err != nil {
@@ -426,7 +412,7 @@ func (t *Table) prepare(c *userWrite) {
 	}
 }
 
-// mergePresence gives the new presence value; nil when there is nothing to do.
+// mergePresence merges the commit into the presence value. It returns nil if the commit does not affect that value.
 func (c *userWrite) mergePresence(b *writer.Batch) (*mergedValue, error) {
 	if !c.writesPresence {
 		return nil, nil
@@ -466,7 +452,7 @@ func (c *userWrite) mergeInto(user storedUser, key []byte, now time.Time) (m mer
 	return m, err
 }
 
-// write takes a block or a list if it is newer than the stored one.
+// write stores the block or watch list if it is newer than the stored one.
 func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
 	var (
 		found bool
@@ -501,7 +487,7 @@ func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
 	return c.table.put(b, &badger.Entry{Key: a.key, Value: a.value}, digestDelta+merge.Term(c.hash, a.element.Key, a.element.Stamp))
 }
 
-// wins decides between two elements of one stamp.
+// wins reports whether the element replaces the stored one in payload, which has the same stamp.
 func (a *separateElement) wins(payload []byte) (bool, error) {
 	old, err := decodeElement(payload)
 	if err != nil {
@@ -512,7 +498,7 @@ func (a *separateElement) wins(payload []byte) (bool, error) {
 	return r.Merge(a.element), nil
 }
 
-// put writes an entry of a user; the shard's digest changes by so much.
+// put writes one of a user's values, and updates the shard's digest and the cache.
 func (t *Table) put(b *writer.Batch, e *badger.Entry, digestDelta uint64) error {
 	b.Use(kv.EntrySize(e))
 	t.Digests.add(e.Key, digestDelta)

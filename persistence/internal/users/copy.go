@@ -16,18 +16,16 @@ import (
 // ErrUnread means that the digest of a shard is not known yet.
 var ErrUnread = errors.New("persistence: the shard is still being read, ask again soon")
 
-// Part is a page of what one store has of a shard and another has not.
+// Part is one page of the data that another store lacks in a shard.
 type Part struct {
-	Root   uint64 // of the shard, read before the page
+	Root   uint64 // the shard's digest before the page was read
 	Copies []Commit
-	Feed   []feed.FeedEntry // of each origin in order, after what the other has
+	Feed   []feed.FeedEntry // the missing feed entries, in order for each origin
 	Next   presence.UserID
-	More   bool // go on after Next, with what is had then
+	More   bool // there is another page; ask for it with Next and an updated Have
 }
 
-// Copy reads all of a user, in the caller's goroutine: elements of every kind
-// sorted by key, the state, and no feed entry. The bool tells whether there is
-// anything.
+// Copy returns a user's state and all elements, sorted by key. The bool reports whether anything is stored.
 func (t *Table) Copy(u presence.UserID) (Commit, bool, error) {
 	c := Commit{User: u}
 	found := false
@@ -38,7 +36,6 @@ func (t *Table) Copy(u presence.UserID) (Commit, bool, error) {
 	return c, found, err
 }
 
-// copyOf gives what can be read of a user.
 func (t *Table) copyOf(txn *badger.Txn, u presence.UserID) (Commit, bool, error) {
 	var l Loaded
 	if err := t.reader.SkipUnreadable(t.read(txn, u, &l)); err != nil {
@@ -54,11 +51,10 @@ func (t *Table) copyOf(txn *badger.Txn, u presence.UserID) (Commit, bool, error)
 	}, found, err
 }
 
-// HaveSize is what Have says of one user: the hash of its id, and its digest.
+// HaveSize is the number of bytes per user in the result of Have: the hash of the user's ID and the user's digest.
 const HaveSize = 8 + 8
 
-// Have says in 16 bytes per user what the store has of a shard: Differing of
-// another store takes it. It reads in the caller's goroutine.
+// Have returns a summary of a shard's users, to pass to Differing on another store.
 func (t *Table) Have(shard uint16) ([]byte, error) {
 	var have []byte
 	err := t.walk(shard, presence.UserID{}, func(_ *badger.Txn, u *userSummary) (bool, error) {
@@ -69,8 +65,7 @@ func (t *Table) Have(shard uint16) ([]byte, error) {
 	return have, err
 }
 
-// readHave is the other end of Have. Something else of a fitting length only makes
-// more users differ.
+// readHave decodes the result of Have into digests by user hash. Wrong content only makes Differing send more users.
 func readHave(have []byte) (map[uint64]uint64, error) {
 	if len(have)%HaveSize != 0 {
 		return nil, fmt.Errorf("persistence: %d bytes do not tell what is had of a shard: %w", len(have), presence.ErrValue)
@@ -82,13 +77,9 @@ func readHave(have []byte) (map[uint64]uint64, error) {
 	return sums, nil
 }
 
-// Differing reads what the store has of a shard and another one has not, which
-// has sent its Have and its FeedEnds: first copies of users in the order of
-// their ids, those after a given one, then entries of the feed. A page has at
-// most maxBytes, as they are stored, unless a single thing is larger. ErrUnread means that the shard's digest is
-// not known yet. It reads in the caller's goroutine.
+// Differing returns a page of the data that another store lacks in a shard. See persistence.Store.Differing.
 func (t *Table) Differing(shard uint16, have []byte, after presence.UserID, ends []feed.FeedEnd, maxBytes int) (Part, error) {
-	root, known := t.Digests.Root(shard) // before the read: what the page has is not older
+	root, known := t.Digests.Root(shard) // read first, so that the page is at least as new as root
 	if !known {
 		return Part{}, ErrUnread
 	}
@@ -117,7 +108,7 @@ func (t *Table) Differing(shard uint16, have []byte, after presence.UserID, ends
 	return p.Part, err
 }
 
-// page is a Part that is being read.
+// page is a Part that is being filled.
 type page struct {
 	Part
 	room limit.Page

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	scanPiece    = time.Millisecond // one look of the writer at a shard
-	scanRest     = 4                // times what a piece took, while commits wait
+	scanPiece    = time.Millisecond // how long the writer scans before it returns to its queue
+	scanRest     = 4                // while writes are waiting, pause for this multiple of a piece's duration
 	ScanPeriod   = 10 * time.Millisecond
-	maxAsked     = 1024 // requests for scans that may wait
-	scanAtATime  = 16   // keys between two looks at the clock
+	maxAsked     = 1024 // limit of waiting scan requests
+	scanAtATime  = 16   // keys to scan between two readings of the clock
 	allScanKinds = string(rune(kv.KindBlock)) + string(rune(kv.KindPresence)) + string(rune(kv.KindWatch))
 )
 
@@ -36,7 +36,7 @@ type Digests struct {
 	asked []uint16 // shards that a caller waits for
 	idle  bool     // it is time to scan a piece of a shard that no caller waits for
 
-	// Only the writer's goroutine uses these.
+	// Only the writer's goroutine uses the following fields.
 	moves      []move     // changes by the current batch
 	scan       *shardScan // the scan in progress, or nil
 	first      uint16     // shards below this one are known, or are scanned only on request
@@ -49,17 +49,17 @@ func newDigests(cfg Config, visit func(*badger.Item)) *Digests {
 	return d
 }
 
-// shardScan is a shard that is being read, in the order of its keys.
+// shardScan computes one shard's digest by reading its keys in order, over several transactions.
 type shardScan struct {
 	reader *reader.Reader
 	visit  func(*badger.Item)
 	shard  uint16
-	kind   int    // of allScanKinds
-	after  []byte // the last key that was read; all before it are in sum
+	kind   int    // index into allScanKinds
+	after  []byte // the last key that is included in sum
 	sum    uint64
 }
 
-// move is a change of a digest that a transaction brings.
+// move is an amount that a transaction adds to a shard's digest.
 type move struct {
 	shard uint16
 	delta uint64
@@ -72,8 +72,7 @@ func (d *Digests) add(key []byte, delta uint64) {
 	}
 }
 
-// counted tells whether the keys up to this one are in the root, or in the sum
-// of a scan under way.
+// counted reports whether key is already included in the shard's digest, or in the sum of the running scan.
 func (d *Digests) counted(shard uint16, key []byte) bool {
 	if d.known[shard].Load() {
 		return true
@@ -81,7 +80,7 @@ func (d *Digests) counted(shard uint16, key []byte) bool {
 	return d.scan != nil && d.scan.shard == shard && bytes.Compare(key, d.scan.after) <= 0
 }
 
-// publish shows what a committed transaction has changed.
+// publish applies the committed batch's changes to the digests.
 func (d *Digests) publish() {
 	for _, m := range d.moves {
 		if d.known[m.shard].Load() {
@@ -92,7 +91,7 @@ func (d *Digests) publish() {
 	}
 }
 
-// inBatch is the sum over a shard's users as the transaction leaves it so far.
+// inBatch returns the sum of a shard's users including the current batch, and whether the sum is known.
 func (d *Digests) inBatch(shard uint16) (uint64, bool) {
 	if !d.known[shard].Load() {
 		return 0, false
@@ -106,9 +105,7 @@ func (d *Digests) inBatch(shard uint16) (uint64, bool) {
 	return sum, true
 }
 
-// Root is the digest of a shard: equal on two stores that hold the same of its
-// users and its feed, and 0 where no user is stored. It is not known for a while after opening; asking
-// makes the writer read the shard soon.
+// Root returns the digest of a shard's users and feed, or 0 if it has no user. An unknown digest is computed soon.
 func (d *Digests) Root(number uint16) (root uint64, known bool) {
 	if number >= shard.Count {
 		return 0, false
@@ -153,15 +150,13 @@ func (d *Digests) setIdle(idle bool) {
 	d.idle = idle
 }
 
-// Pending implements writer.Background.
 func (d *Digests) Pending() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.asked) > 0 || d.idle
 }
 
-// Work reads a piece of a shard whose digest is not known: at once while
-// nothing else is to be done, else with long rests.
+// Work scans a piece of a shard whose digest is unknown. While the writer is busy, it pauses between pieces.
 func (d *Digests) Work(busy bool) {
 	defer d.cfg.Panics.All("the digest of a shard")
 	if busy && time.Now().Before(d.nextScanAt) || d.cfg.Failure.Err() != nil {
@@ -184,8 +179,7 @@ func (d *Digests) Work(busy bool) {
 	d.nextScanAt = time.Now().Add(scanRest * time.Since(begin))
 }
 
-// nextScan chooses the shard to read: the one under way, one that somebody
-// asks for, any.
+// nextScan chooses the shard to scan. It prefers the running scan, then requested shards, then any unknown shard.
 func (d *Digests) nextScan() (uint16, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -204,7 +198,7 @@ func (d *Digests) nextScan() (uint16, bool) {
 	return 0, false
 }
 
-// rescan has a shard read anew: what was in it is not known any more.
+// rescan marks a shard's digest as unknown and has it computed again.
 func (d *Digests) rescan(shard uint16) {
 	if d.scan != nil && d.scan.shard == shard {
 		d.scan = nil
@@ -216,14 +210,14 @@ func (d *Digests) rescan(shard uint16) {
 	d.request(shard)
 }
 
-// skip leaves a shard unread until somebody asks for it.
+// skip abandons the scan of a shard until a caller requests it.
 func (d *Digests) skip(shard uint16) {
 	if d.scan = nil; d.first == shard {
 		d.first++
 	}
 }
 
-// next gives the first shard that is not known; false when all are.
+// next returns the first shard whose digest is unknown, or false if there is none.
 func (d *Digests) next() (uint16, bool) {
 	for ; d.first < shard.Count; d.first++ {
 		if !d.known[d.first].Load() {
@@ -233,7 +227,7 @@ func (d *Digests) next() (uint16, bool) {
 	return 0, false
 }
 
-// read goes on with a scan until some time, or begins one.
+// read starts or continues the scan of a shard, and stops at the deadline until.
 func (d *Digests) read(shard uint16, until time.Time) error {
 	if d.scan == nil {
 		d.scan = &shardScan{reader: d.cfg.Reader, visit: d.visit, shard: shard}
@@ -245,7 +239,7 @@ func (d *Digests) read(shard uint16, until time.Time) error {
 		}
 		d.scan = nil
 		d.set(c.shard, c.sum)
-		if c.after == nil { // most shards of a small store are empty, and one look shows it for a run of them
+		if c.after == nil { // the shard is empty, so use one seek to also finish the empty shards after it
 			for empty, end := c.shard+1, nextUsedShard(txn, c.shard+1); empty < end; empty++ {
 				d.set(empty, 0)
 			}
@@ -254,7 +248,7 @@ func (d *Digests) read(shard uint16, until time.Time) error {
 	})
 }
 
-// set makes a root known, unless it is.
+// set stores a shard's sum, unless it is known already.
 func (d *Digests) set(shard uint16, root uint64) {
 	if !d.known[shard].Load() {
 		d.roots[shard].Store(root)
@@ -263,8 +257,8 @@ func (d *Digests) set(shard uint16, root uint64) {
 	}
 }
 
-// nextUsedShard is the first shard from one on that has a key, or shard.Count.
-// Deleted keys count: stepping over them would hold the writer up without a bound.
+// nextUsedShard returns the first shard at or after from that has a key, or shard.Count. Deleted keys count too,
+// because skipping them could block the writer for an unbounded time.
 func nextUsedShard(txn *badger.Txn, from uint16) uint16 {
 	it := txn.NewIterator(badger.IteratorOptions{AllVersions: true})
 	defer it.Close()
@@ -276,7 +270,7 @@ func nextUsedShard(txn *badger.Txn, from uint16) uint16 {
 		}
 		key := it.Item().Key()
 		if len(key) < len(prefix) {
-			return from // not a key of ours: it tells nothing
+			return from // the key is malformed, so no shard can be assumed empty
 		}
 		next = min(next, kv.ShardOf(key))
 	}
@@ -317,7 +311,7 @@ func (c *shardScan) readKind(txn *badger.Txn, until time.Time) (more bool, err e
 	return false, nil
 }
 
-// digestOf is the sum of the terms that lie under one key.
+// digestOf returns the amount that one stored value contributes to its shard's digest.
 func digestOf(item *badger.Item) (sum uint64, err error) {
 	key := item.Key()
 	if err := kv.CheckKey(key); err != nil {

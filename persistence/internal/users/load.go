@@ -14,14 +14,14 @@ import (
 	"rollcall/shard"
 )
 
-// Loaded is what the store holds about one user.
+// Loaded is the stored presence of one user.
 type Loaded struct {
-	Record     presence.Record // blocks included, watches not
-	State      presence.State  // as last committed
+	Record     presence.Record // includes blocks, but not watch lists
+	State      presence.State  // the last committed state
 	Version    presence.Version
 	Wake       time.Time
-	Found      bool // false: nothing was ever committed
-	Incomplete bool // other nodes may have acknowledged what is not in it, blocks too; set by who asks them
+	Found      bool // false if nothing was ever committed
+	Incomplete bool // other nodes may hold newer data, even blocks; set by callers that ask other nodes
 }
 
 // Load reads a user's presence and blocks on the reader's goroutines.
@@ -99,7 +99,7 @@ func (t *Table) Endpoints(u presence.UserID, done func([]string, error)) {
 	}, func(err error) { done(names, err) })
 }
 
-// subscriptionPart begins the last part of the keys under which subscriptions lie.
+// subscriptionPart is the prefix of the endpoint names under which webhook subscriptions are stored.
 var subscriptionPart = func() string {
 	_, part := presence.SubscriptionKey("").Split()
 	return part
@@ -118,7 +118,7 @@ func (t *Table) Subscriptions(u presence.UserID, done func([]presence.Element, e
 	})
 }
 
-// Subscribers is Subscribers for some shards. It does not read the others.
+// Subscribers calls each for every user in the shards who has a stored webhook subscription. It reads only keys.
 func (t *Table) Subscribers(ctx context.Context, shards *shard.Set, each func(presence.UserID) error) error {
 	var last []byte
 	return t.eachKey(ctx, kv.KindWatch, shards, func(item *badger.Item) error {
@@ -133,7 +133,7 @@ func (t *Table) Subscribers(ctx context.Context, shards *shard.Set, each func(pr
 	})
 }
 
-// Wakeups is Wakeups for some shards. It does not read the others.
+// Wakeups calls each for every user in the shards whose presence will change without a request.
 func (t *Table) Wakeups(ctx context.Context, shards *shard.Set, each func(presence.UserID, time.Time) error) error {
 	return t.eachKey(ctx, kv.KindPresence, shards, func(item *badger.Item) error {
 		if item.UserMeta()&metaWake == 0 && !kv.IsShort(item) {
@@ -166,8 +166,7 @@ func wakeup(item *badger.Item) (u presence.UserID, at time.Time, err error) {
 	return u, at, err
 }
 
-// eachKey calls each for the items of one kind in the given shards, without reading the keys of
-// other shards or any value. It returns each's first error or the context's.
+// eachKey calls each for the items of one kind in the given shards. It stops at the first error of each or ctx.
 func (t *Table) eachKey(ctx context.Context, k kv.Kind, shards *shard.Set, each func(*badger.Item) error) error {
 	return t.reader.View(func(txn *badger.Txn) error {
 		it := kv.Iterate(txn, []byte{byte(k)})
@@ -184,8 +183,7 @@ func (t *Table) eachKey(ctx context.Context, k kv.Kind, shards *shard.Set, each 
 	})
 }
 
-// Shards lists, in rising order, the shards that something is stored of. It
-// reads in the caller's goroutine: one seek per shard.
+// Shards returns the shards that hold any user, in ascending order. It needs one seek for each shard and kind.
 func (t *Table) Shards() ([]uint16, error) {
 	var has [shard.Count]bool
 	err := t.reader.View(func(txn *badger.Txn) error {
@@ -217,8 +215,7 @@ func (t *Table) markShards(txn *badger.Txn, k kv.Kind, has *[shard.Count]bool) {
 	}
 }
 
-// wellFormed tells whether a key is one of a user, and has the value under any
-// other quarantined.
+// wellFormed reports whether key is a valid key of a user. If it is not, its value is quarantined.
 func (t *Table) wellFormed(key []byte) bool {
 	err := kv.CheckKey(key)
 	return err == nil || t.reader.SkipUnreadable(&kv.Unreadable{Key: slices.Clone(key), Err: err}) != nil

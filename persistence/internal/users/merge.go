@@ -7,13 +7,7 @@ import (
 	"rollcall/persistence/internal/writer"
 )
 
-// Merge merges what other nodes have sent: copies or parts of users, and
-// entries of their feeds, which are taken where they follow what is there. done
-// is called exactly once, with changed[i] telling whether cs[i] brought
-// something newer: at once with a refusal, or by the writer when all of it is
-// on the disk. With Refused, which names them, some users are not, and all else
-// is. With another error a part may be stored, which is harmless: it merges
-// again. done must not block.
+// Merge validates and queues users and feed entries from other nodes. See persistence.Store.Merge.
 func (t *Table) Merge(cs []Commit, entries []feed.FeedEntry, done func(changed []bool, err error)) {
 	a := &mergeWrite{table: t, changed: make([]bool, len(cs)), done: done}
 	spare := len(cs) > 0
@@ -32,8 +26,7 @@ func (t *Table) Merge(cs []Commit, entries []feed.FeedEntry, done func(changed [
 	t.writer.Add(&writer.Write{Step: a, Spare: spare, Done: a.finish})
 }
 
-// Refused are users of a Merge that cannot be stored, by their places in it,
-// each with the reason.
+// Refused is the error of a Merge that stored all users but some. It maps their indexes to the reasons.
 type Refused map[int]error
 
 func (r Refused) Error() string {
@@ -43,12 +36,11 @@ func (r Refused) Error() string {
 	return "no user was refused"
 }
 
-// mergeWrite is a Merge on its way. Each user's change and each entry of the
-// feed is a part of it. Only the writer touches it once it is queued.
+// mergeWrite is the writer's step for a Merge. Its parts are the users' writes, followed by the feed entries.
 type mergeWrite struct {
 	table   *Table
 	changes []*userWrite
-	places  []int // places in changed
+	places  []int // for each element of changes, its index in changed
 	feed    []*feed.Encoded
 	changed []bool
 	refused Refused
@@ -97,7 +89,6 @@ func (a *mergeWrite) Apply(b *writer.Batch, part int) (int, error) {
 	return part, nil
 }
 
-// Queued implements writer.Sharded.
 func (a *mergeWrite) Queued() (largeBytes int) {
 	for _, c := range a.changes {
 		largeBytes += c.Queued()
@@ -105,7 +96,6 @@ func (a *mergeWrite) Queued() (largeBytes int) {
 	return largeBytes
 }
 
-// Shards implements writer.Sharded.
 func (a *mergeWrite) Shards() (shards []uint16) {
 	for _, c := range a.changes {
 		shards = append(shards, c.Shards()...)

@@ -14,15 +14,9 @@ import (
 	"rollcall/shard"
 )
 
-const DropKeys = 1000 // removed by one transaction
+const DropKeys = 1000 // keys that Drop removes in one transaction
 
-// Drop removes everything of a shard but the log of changes, if its digest is
-// still this one. It works on a nearly full disk too. A large shard goes in
-// several transactions, each of which finds the digest that the one before has
-// left, or the rest stays. A crash in between leaves a part of the shard, which
-// is harmless: it merges like everything else, and whoever drops a shard has
-// seen that others have all of it. done is called exactly once and must not
-// block.
+// Drop removes all users of a shard if its digest still equals root. See persistence.Store.Drop.
 func (t *Table) Drop(number uint16, root uint64, done func(dropped bool, err error)) {
 	if number >= shard.Count {
 		done(false, fmt.Errorf("persistence: there is no shard %d: %w", number, presence.ErrValue))
@@ -45,15 +39,15 @@ func (t *Table) dropSome(step *dropWrite, done func(bool, error)) {
 	}})
 }
 
-// dropWrite is what is left to remove of a shard.
+// dropWrite removes up to DropKeys keys of a shard. It is queued again until the shard is empty.
 type dropWrite struct {
 	table   *Table
 	shard   uint16
 	root    uint64
-	users   uint64 // the part of the root that is left, once begun
+	users   uint64 // once begun, the expected sum of the remaining users
 	begun   bool
 	more    bool
-	changed bool // the digest was another one
+	changed bool // the shard was modified, so the drop is abandoned
 }
 
 func (d *dropWrite) Apply(b *writer.Batch, _ int) (int, error) {
@@ -80,7 +74,7 @@ func (d *dropWrite) remove(b *writer.Batch, k kv.Kind, n *int) error {
 			return nil
 		}
 		sum, err := digestOf(it.Item())
-		if kv.AsUnreadable(err) != nil { // it goes too; what it adds to the digest is not known
+		if kv.AsUnreadable(err) != nil { // delete it anyway; its share of the digest is unknown, so rescan
 			b.AfterCommit(func() { d.table.Digests.rescan(d.shard) })
 			err = nil
 		}
@@ -96,7 +90,7 @@ func (d *dropWrite) remove(b *writer.Batch, k kv.Kind, n *int) error {
 	return nil
 }
 
-// unchanged tells whether the shard has the digest that it should have.
+// unchanged reports whether nothing but this drop has modified the shard since the caller read its digest.
 func (d *dropWrite) unchanged() bool {
 	users, known := d.table.Digests.inBatch(d.shard)
 	if !known || d.begun && users != d.users {
@@ -112,12 +106,11 @@ func (d *dropWrite) unchanged() bool {
 }
 
 const (
-	maxPruned  = 256       // keys of one write
-	PruneCycle = time.Hour // in which every shard is looked at once
+	maxPruned  = 256       // keys that one write prunes
+	PruneCycle = time.Hour // period in which every shard is pruned once
 )
 
-// PruneShard has the writer remove what is spent; a second look finds what was
-// too much for one write.
+// PruneShard has up to maxPruned values of a shard cleaned of their spent elements. walk does that as a side effect.
 func (t *Table) PruneShard(ctx context.Context, shard uint16) {
 	err := t.walk(shard, presence.UserID{}, func(*badger.Txn, *userSummary) (bool, error) { return ctx.Err() == nil, nil })
 	if err != nil {
@@ -125,8 +118,7 @@ func (t *Table) PruneShard(ctx context.Context, shard uint16) {
 	}
 }
 
-// Prune removes spent elements under these keys some time. A full queue leaves
-// them to the next look.
+// Prune queues the removal of the spent elements under keys. If the queue is full, they stay until the next walk.
 func (t *Table) Prune(keys [][]byte) {
 	if len(keys) > 0 {
 		t.writer.Post(pruneWrite{t, keys})

@@ -56,7 +56,7 @@ func (t *Table) Replace(b *writer.Batch, key []byte) error {
 	return b.Txn.Delete(key)
 }
 
-// hasBlocks tells whether blocks of a user lie beside its presence value.
+// hasBlocks reports whether any block of u is stored.
 func hasBlocks(b *writer.Batch, u presence.UserID) bool {
 	it := kv.Iterate(b.Txn, kv.UserKey(kv.KindBlock, u, ""))
 	defer it.Close()
@@ -64,8 +64,7 @@ func hasBlocks(b *writer.Batch, u presence.UserID) bool {
 	return it.Valid()
 }
 
-// completeSoon has the writer store a record whole that lies there a byte short. A
-// read meanwhile gets it completed.
+// completeSoon queues the repair of a presence value that the first release truncated. Until then, reads repair it too.
 func (t *Table) completeSoon(item *badger.Item) {
 	if kv.Kind(item.Key()[0]) == kv.KindPresence && kv.IsShort(item) {
 		t.writer.Post(completeWrite{t, item.KeyCopy(nil)})

@@ -17,20 +17,19 @@ import (
 	"rollcall/presence"
 )
 
-// metaWake marks a presence value whose user changes by itself, so that
-// Wakeups passes over the rest without reading them.
+// metaWake is the Badger metadata bit of presence values that have a Wake time. Wakeups skips all other values.
 const metaWake byte = 1
 
-// storedUser is the content of a presence value.
+// storedUser is a decoded presence value. blocks is true if the user has blocks, which are stored under other keys.
 type storedUser struct {
 	merge.User
 	blocks bool
 }
 
-// stored reads a presence value; one that is not there is empty.
+// stored returns the presence value under key, from the cache or the batch. A missing value gives the zero user.
 func (t *Table) stored(b *writer.Batch, key []byte) (u storedUser, err error) {
 	if value := t.cache.get(kv.OwnerHash(kv.OwnerIn(key))); value != nil {
-		if payload, err := kv.Unseal(key, value); err == nil { // else it is of another user
+		if payload, err := kv.Unseal(key, value); err == nil { // fails if another user has the same hash
 			if u, err = readStored(key, payload); err == nil {
 				return u, nil
 			}
@@ -68,7 +67,7 @@ func (u *storedUser) entry(key []byte) (*badger.Entry, error) {
 	return e, nil
 }
 
-// elementValue is a block or a list as it is stored.
+// elementValue encodes and seals a block or a watch list.
 func elementValue(key []byte, e presence.Element) ([]byte, error) {
 	return kv.Encode(key, func() ([]byte, error) { return messages.EncodeElement(e) }, func(payload []byte) error {
 		_, err := decodeElement(payload)
@@ -86,8 +85,8 @@ func decodeElement(payload []byte) (presence.Element, error) {
 
 var errOther = errors.New("it says something else")
 
-// intact reads a presence value to the last field and compares what it has with
-// what it should have. That costs a seventh of decoding it.
+// intact checks that an encoded presence value parses and has the expected digest, at a seventh of the cost of
+// decoding.
 func intact(payload []byte, user, digest uint64) error {
 	err := kv.Fields(payload, func(n protowire.Number, value []byte) error {
 		switch n {
@@ -110,8 +109,7 @@ func intact(payload []byte, user, digest uint64) error {
 	return err
 }
 
-// The numbers of the fields of messages.Stored, Element, Session and Policy
-// that are read without the rest.
+// Protobuf field numbers in messages.Stored, Element and Session, for reading single fields without decoding the rest.
 const (
 	storedElements = 1
 	storedVersion  = 3
@@ -125,22 +123,22 @@ const (
 	sessionLeased = 5
 )
 
-// summary is what a digest and a sweep need of the value under one key.
+// summary holds the facts about one stored value that digests and pruning need.
 type summary struct {
-	digest uint64 // of its terms
-	spent  bool   // something in it would be dropped
+	digest uint64 // the value's share of the shard's digest
+	spent  bool   // the value has an element that should be removed
 }
 
-// head is an element without its value.
+// head is a partly decoded element, whose value is still encoded.
 type head struct {
 	key     []byte // shares the payload's memory
 	stamp   presence.Stamp
 	expires int64
-	kept    protowire.Number // the field of the value; 0: cleared
+	kept    protowire.Number // field number of the value; 0 if the element is cleared
 	value   []byte
 }
 
-// summarize reads a payload of one of userKinds without decoding it.
+// summarize computes the summary of a user's value without decoding it completely.
 func summarize(k kv.Kind, user uint64, payload []byte, now time.Time) (g summary, err error) {
 	if k != kv.KindPresence {
 		err = g.element(user, payload, now)
@@ -187,7 +185,7 @@ func headOf(payload []byte) (h head, err error) {
 	return h, err
 }
 
-// spent is merge.Spent. Most elements are told from their end and their stamp.
+// spent is equivalent to merge.Spent, but decides most elements from their expiry and stamp alone.
 func (h *head) spent(now time.Time) bool {
 	recent := now.Add(-merge.KeepExpired).UnixMilli()
 	switch {
@@ -196,7 +194,7 @@ func (h *head) spent(now time.Time) bool {
 	}
 	e := presence.Element{Key: presence.Key(h.key), Stamp: h.stamp, Expires: h.expires}
 	if h.kept != 0 {
-		e.Value = presence.Block{} // any that is none of a lease
+		e.Value = presence.Block{} // a placeholder: only leased sessions are treated differently
 		if bytes.HasPrefix(h.key, []byte(presence.KindSession)) {
 			e.Value = presence.Session{Leased: leased(h.value)}
 		}
@@ -204,7 +202,7 @@ func (h *head) spent(now time.Time) bool {
 	return merge.Spent(e, now)
 }
 
-// leased reads one flag of a session; what cannot be read is kept.
+// leased reports whether an encoded session is leased. A malformed one counts as leased, so that it is not removed.
 func leased(session []byte) (yes bool) {
 	err := kv.Fields(session, func(n protowire.Number, value []byte) error {
 		if n == sessionLeased {
@@ -216,21 +214,18 @@ func leased(session []byte) (yes bool) {
 	return yes || err != nil
 }
 
-// valueCacheBytes bounds one generation of the cache; there are two.
+// valueCacheBytes is the size limit of each of the cache's two generations.
 const valueCacheBytes = 16 << 20
 
-// valueCache remembers the presence values that were written last, so that the
-// writer need not look for them in every level of the store: a user who has
-// changed will change again. A value never changes: a caller that has merged into one
-// compares it with what is remembered later to see whether it still counts.
-// Only the writer's goroutine puts and removes.
+// valueCache holds the most recently written presence values, which saves the writer a lookup in Badger. Cached slices
+// are never modified, so a slice's address identifies its content. Only the writer's goroutine puts and removes values.
 type valueCache struct {
 	mu         sync.RWMutex
-	young, old map[uint64][]byte // by UserID.Hash
-	bytes      int               // of young, about
+	young, old map[uint64][]byte // keyed by UserID.Hash
+	bytes      int               // approximate size of young
 }
 
-// get gives what lies under a key; nil when that is not remembered.
+// get returns the cached value for a user hash, or nil.
 func (r *valueCache) get(user uint64) []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -258,14 +253,12 @@ func (r *valueCache) remove(user uint64) {
 }
 
 const (
-	// largeValue is the size from which a user's presence value, all of which is
-	// written whatever changes, waits for those of others.
+	// largeValue is the size from which a presence value is written with lower priority than those of other users.
 	largeValue = 16 << 10
-	maxLarge   = 1 << 17 // users whose size is remembered
+	maxLarge   = 1 << 17 // limit of entries in largeUsers
 )
 
-// largeUsers are the sizes of large presence values, by UserID.Hash. Those of users who
-// were neither read nor written for very long are not known.
+// largeUsers maps user hashes to the sizes of their large presence values. It is cleared when it is full.
 type largeUsers struct {
 	mu sync.RWMutex
 	of map[uint64]int
@@ -293,6 +286,5 @@ func (l *largeUsers) note(user uint64, size int) {
 	l.of[user] = size
 }
 
-// Large tells whether much is stored of a user, as far as is known: what is said of
-// others is not to wait for it.
+// Large reports whether u is known to have a large presence value.
 func (t *Table) Large(u presence.UserID) bool { return t.large.size(u.Hash()) > 0 }

@@ -14,18 +14,16 @@ import (
 	"rollcall/shard"
 )
 
-// userKeys goes through the keys of users, user by user, in all kinds side by side:
-// in every kind users are in the same order. Keys that are none of a user are passed
-// over and quarantined.
+// userKeys iterates over the stored keys user by user. It advances one iterator for each kind of key in parallel, since
+// all kinds order users alike. Malformed keys are skipped and quarantined.
 type userKeys struct {
 	table   *Table
-	bad     func(key []byte) // is told of such keys; nil: nobody
+	bad     func(key []byte) // if not nil, called with each skipped key
 	its     [len(kv.UserKinds)]*badger.Iterator
-	current []byte // the present user as in its keys: shard, tenant, MRI
+	current []byte // shard, tenant and MRI of the current user
 }
 
-// begin opens all users of the transaction, or of one shard, those after a given one
-// if it is given. end must be called.
+// begin opens the iterators, on one shard unless shard is nil, and after a user unless after is zero. Call end later.
 func (w *userKeys) begin(txn *badger.Txn, shard []byte, after presence.UserID) {
 	for i, k := range kv.UserKinds {
 		from := append([]byte{byte(k)}, shard...)
@@ -36,7 +34,7 @@ func (w *userKeys) begin(txn *badger.Txn, shard []byte, after presence.UserID) {
 		}
 		from = append(from[:len(from):len(from)], after.Tenant[:]...)
 		from = append(from, after.MRI...)
-		w.its[i].Seek(append(from, 1)) // behind the zero that ends the MRI in longer keys
+		w.its[i].Seek(append(from, 1)) // skips the user's own keys, in which a 0 follows the MRI
 	}
 }
 
@@ -46,7 +44,7 @@ func (w *userKeys) end() {
 	}
 }
 
-// next goes to the next user; false at the end.
+// next advances to the next user and reports whether there is one.
 func (w *userKeys) next() bool {
 	var first []byte
 	for _, it := range w.its {
@@ -61,7 +59,7 @@ func (w *userKeys) next() bool {
 	return first != nil
 }
 
-// each shows everything of the present user, and goes past it.
+// each calls f for all items of the current user, and moves the iterators past them.
 func (w *userKeys) each(f func(k kv.Kind, item *badger.Item) error) error {
 	for i, it := range w.its {
 		for ; it.Valid() && bytes.Equal(kv.UserIn(it.Item().Key()), w.current); w.skip(it) {
@@ -74,7 +72,7 @@ func (w *userKeys) each(f func(k kv.Kind, item *badger.Item) error) error {
 	return nil
 }
 
-// skip passes over keys that are none of a user.
+// skip moves an iterator past malformed keys.
 func (w *userKeys) skip(it *badger.Iterator) {
 	for ; it.Valid() && !w.table.wellFormed(it.Item().Key()); it.Next() {
 		w.report(it.Item().Key())
@@ -136,27 +134,26 @@ func (u *Stored) add(key, payload []byte) error {
 	return err
 }
 
-// userSummary is one user of a walk.
+// userSummary is the digest and size of one stored user.
 type userSummary struct {
-	owner  []byte // as in its keys
+	owner  []byte // tenant and MRI, as in the keys
 	hash   uint64
 	digest uint64
-	size   int // bytes of its values
+	size   int // total bytes of the user's values
 }
 
 func (g *userSummary) user() presence.UserID { return kv.OwnerID(g.owner) }
 
-// shardWalk sums up the users of a shard.
+// shardWalk computes the summaries of a shard's users.
 type shardWalk struct {
 	userKeys
 	now     time.Time
 	user    userSummary
-	expired [][]byte // keys that something spent lies under
+	expired [][]byte // keys of values that hold spent elements
 }
 
-// walk shows the users of a shard after one of them, in the order of their ids,
-// until each returns false. Expired data is removed
-// soon, so that it does not make two stores differ for long.
+// walk calls each for the users of a shard whose ID is greater than after, in order, until each returns false. It
+// queues the removal of the spent elements that it meets, so that they do not keep two stores' digests apart.
 func (t *Table) walk(number uint16, after presence.UserID, each func(*badger.Txn, *userSummary) (bool, error)) error {
 	if number >= shard.Count {
 		return fmt.Errorf("persistence: there is no shard %d: %w", number, presence.ErrValue)
@@ -183,7 +180,7 @@ func (t *Table) walk(number uint16, after presence.UserID, each func(*badger.Txn
 	return err
 }
 
-// add counts one value of the present user.
+// add includes one value in the current user's summary.
 func (w *shardWalk) add(k kv.Kind, item *badger.Item) error {
 	err := kv.Open(item, func(payload []byte) error {
 		g, err := summarize(k, w.user.hash, payload, w.now)

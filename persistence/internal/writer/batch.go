@@ -12,11 +12,10 @@ import (
 	"rollcall/persistence/internal/kv"
 )
 
-// Step is something that the writer does inside its transactions. apply begins
-// with one of its parts and goes on while there is room: after errFull the next
-// transaction begins with next. An error of callers comes before anything of the
-// part is written. After another one, or a panic, the transaction is begun anew
-// without this step; only what Badger cannot read ends the store.
+// Step is work that the writer does inside transactions. It has one or more parts. Apply starts at the given part. If
+// it returns ErrFull, the next transaction continues at part next. It may return a refusal (see IsRefusal) only before
+// it has written anything of the part. After any other error or a panic, the transaction is redone without the step,
+// except that kv.ErrBadger fails the store.
 type Step interface {
 	Apply(b *Batch, part int) (next int, err error)
 }
@@ -27,7 +26,6 @@ type Sharded interface {
 	// Queued is called once, with the queue locked, so calls are in queue order. It returns the size of the large
 	// values that the step will rewrite. Such a step may be overtaken by small steps of other shards.
 	Queued() (largeBytes int)
-	// Shards returns the shards that the step writes.
 	Shards() []uint16
 }
 
@@ -40,13 +38,12 @@ type Participant interface {
 	Discard()
 }
 
-// IsRefusal tells whether an error is about what one caller wants stored.
+// IsRefusal reports whether err rejects one caller's data and leaves the transaction usable.
 func IsRefusal(err error) bool {
 	return errors.Is(err, kv.ErrTooBig) || errors.Is(err, kv.ErrUnreadable)
 }
 
-// ErrFull says that the transaction has no room for what comes next. Nothing of
-// that was written.
+// ErrFull means that the transaction has no room for the next part of a step. Nothing of that part was written.
 var ErrFull = errors.New("persistence: the transaction is full")
 
 // Batch is the transaction that the writer is filling. Steps must account for the bytes that they write.
@@ -59,7 +56,7 @@ type Batch struct {
 	committed  []func()
 }
 
-// Room is errFull where so many bytes do not fit beside what is there.
+// Room returns ErrFull if the batch has no room for this many more bytes.
 func (b *Batch) Room(bytes int) error {
 	if !b.page.Fits(bytes) {
 		return ErrFull
@@ -81,8 +78,8 @@ func (b *Batch) Reserve(bytes int) error {
 // AfterCommit has f called once the batch is on the disk and published. If the batch is discarded, f is not called.
 func (b *Batch) AfterCommit(f func()) { b.committed = append(b.committed, f) }
 
-// Get reads a value, also one that this transaction has written. One that cannot
-// be read is quarantined; use is shown what stands in its place.
+// Get calls use with the payload under key, if there is one. It sees the batch's own writes. If the value is
+// unreadable, Get quarantines it and calls use with its placeholder, if any.
 func (b *Batch) Get(key []byte, use func(payload []byte) error) error {
 	item, found, err := kv.Find(b.Txn, key)
 	if err != nil || !found {
@@ -99,8 +96,7 @@ func (b *Batch) Get(key []byte, use func(payload []byte) error) error {
 	return b.Get(key, use)
 }
 
-// tryCommit is commit. A panic in it, outside of a step, leaves open what is stored and
-// what others see of it: the store ends, and all are told.
+// tryCommit calls commit. A panic outside a step fails the store and all of ops, because it is unknown what was stored.
 func (w *Writer) tryCommit(ops []*Write) (n int, err error) {
 	over := false
 	defer func() {
@@ -114,8 +110,8 @@ func (w *Writer) tryCommit(ops []*Write) (n int, err error) {
 	return n, err
 }
 
-// commit stores what fits into one transaction. Any error is a storage error. A
-// transaction that Badger finds too big all the same is begun anew with less.
+// commit stores as many of ops as fit into one transaction. If Badger finds that too big, commit retries with less
+// room.
 func (w *Writer) commit(ops []*Write) (int, error) {
 	for room := w.cfg.MaxBytes; ; room /= 16 {
 		n, err := w.transact(ops, room)
@@ -178,12 +174,12 @@ func (w *Writer) discard(b *Batch) {
 	}
 }
 
-// fill gives how many operations are over, and with which part the next goes on.
-// An error is that of the next.
+// fill applies ops until the batch is full or a step fails. It returns the number of finished writes, and the part at
+// which the following write must continue. An error belongs to that following write.
 func (b *Batch) fill(ops []*Write) (n, next int, err error) {
 	for ; n < len(ops); n++ {
 		op := ops[n]
-		if op.Step == nil { // it was given up
+		if op.Step == nil { // the step failed in an earlier attempt
 			continue
 		}
 		err = kv.RecoverPanic(func() (err error) {
@@ -207,12 +203,11 @@ func (w *Writer) Pad(bytes int64) error { return w.Await(padWrite(bytes/padSize 
 
 const padSize = 256 << 10
 
-// padWrite fills Badger's log, which moves into a table only when it is full, by
-// writing one value again and again, and removes that.
+// padWrite writes the same key this many times and then deletes it. That fills Badger's write-ahead log.
 type padWrite int
 
 func (p padWrite) Apply(b *Batch, part int) (int, error) {
-	if err := b.Room(b.page.Room); err != nil { // each has a transaction of its own
+	if err := b.Room(b.page.Room); err != nil { // each part needs an empty transaction
 		return part, err
 	}
 	if part == int(p) {

@@ -25,8 +25,8 @@ const (
 	maxBatch  = 1024
 )
 
-// SpareDelay is how long a spare copy waits for another write to share its transaction and sync. A commit whose
-// other replica fails waits this much longer at most.
+// SpareDelay is how long a spare write waits for another write with which it can share a transaction and a sync. A
+// commit whose other replica fails is delayed by at most this long.
 const SpareDelay = 25 * time.Millisecond
 
 // Config configures a Writer. All fields are required.
@@ -95,8 +95,7 @@ func New(cfg Config) *Writer {
 	return w
 }
 
-// Add queues what belongs together, or answers all of it at once with the same
-// error. The caller has checked the disk guard.
+// Add queues all of ops, or answers all of them immediately with the same error. It does not check the free space.
 func (w *Writer) Add(ops ...*Write) {
 	if err := w.enqueue(ops); err != nil {
 		for _, op := range ops {
@@ -139,7 +138,7 @@ func (w *Writer) enqueue(ops []*Write) error {
 	return nil
 }
 
-// schedule wakes the writer for writes that were just queued, or starts the delay of a spare one. The caller holds mu.
+// schedule wakes the writer for newly queued writes, or starts the delay of a spare write. The caller holds mu.
 func (w *Writer) schedule(queued []*Write) {
 	switch {
 	case len(queued) > 1 || !queued[0].Spare:
@@ -158,7 +157,7 @@ func (w *Writer) endDelay() {
 	w.arrived.Signal()
 }
 
-// taken follows the removal of a batch from the queue. The caller holds mu.
+// taken updates due and stops the spare timer after a batch has left the queue. The caller holds mu.
 func (w *Writer) taken() {
 	w.due = len(w.queue) > 0
 	if w.spareTimer != nil {
@@ -174,7 +173,7 @@ func (w *Writer) Wake() {
 	w.arrived.Signal()
 }
 
-// Close lets the writer end once everything queued is stored.
+// Close refuses further writes, and makes Run return once the queue is empty.
 func (w *Writer) Close() {
 	w.mu.Lock()
 	w.closed = true
@@ -188,9 +187,8 @@ func (w *Writer) Depth() int {
 	return len(w.queue)
 }
 
-// take waits for work and moves one batch out of the queue into batch, which
-// is empty when a shard is to be read instead. It returns false when the
-// writer is closed and the queue empty.
+// take waits for writes or background work, and returns the next batch, which may be empty. It reuses the slice batch.
+// It returns false when the writer is closed and the queue is empty.
 func (w *Writer) take(batch []*Write) ([]*Write, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -229,8 +227,7 @@ func (w *Writer) Run(hooks Hooks) {
 	}
 }
 
-// serve stores as much of the operations as fits into one transaction, answers
-// those that are over, and returns their number.
+// serve stores as many of ops as fit into one transaction, answers the finished ones, and returns their number.
 func (w *Writer) serve(ops []*Write) int {
 	begin, n := time.Now(), len(ops)
 	err := w.cfg.Failure.Err()
@@ -272,10 +269,10 @@ func (w *Writer) Backlogged() bool {
 	return time.Duration(turns)*w.largeBatchTime > w.cfg.LargeWait
 }
 
-// largeRoom is what large values may take of a transaction: the rest is for others.
+// largeRoom returns the bytes of a transaction that large values may use. The rest is reserved for small writes.
 func (w *Writer) largeRoom() int { return max(1, w.cfg.MaxBytes*3/4) }
 
-// pace learns how long a turn with large values takes.
+// pace updates largeBatchTime after a batch that held this many bytes of large values.
 func (w *Writer) pace(bytes int, took time.Duration) {
 	if bytes == 0 {
 		return
@@ -292,9 +289,8 @@ func sizeOf(ops []*Write) (bytes int) {
 	return bytes
 }
 
-// nextBatch parts a queue into what is written next and what waits: all that is small,
-// and of the large as much as there is room for, first the oldest, then what small
-// ones of the same shard wait for. Writes of one shard stay in order.
+// nextBatch splits the queue into a batch of at most most writes and the remainder. The batch gets all small writes,
+// and large ones up to room bytes: first the oldest, then those that hold up small writes. Each shard keeps its order.
 func nextBatch(queue []*Write, room, most int) (now, later []*Write) {
 	var large, awaited, held shard.Set
 	for _, op := range queue {
