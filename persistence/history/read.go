@@ -5,11 +5,15 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
+	"time"
 
+	"rollcall/messages"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // window is the buffer through which Read scans a file. Unlike a whole file, it fits into the CPU's cache.
@@ -60,4 +64,66 @@ func collect(from io.Reader, wanted func(Record) bool) (list []Record, err error
 		}
 		left = copy(w[:], scan(w[:], maxRecord, wanted, keep))
 	}
+}
+
+const pageBytes = 512 << 10
+
+// cell identifies the shard and hour of a record. Nodes compare their histories with one digest per cell.
+func (r Record) cell() uint64 {
+	return uint64(r.ID().Millis()/time.Hour.Milliseconds())*shard.Count + uint64(r.shard())
+}
+
+func digests(list []Record) map[uint64]uint64 {
+	sums := map[uint64]uint64{}
+	for _, r := range list {
+		sums[r.cell()] += shard.Mix(uint64(r.ID()) ^ uint64(r.sum()))
+	}
+	return sums
+}
+
+// covered calls use with the records in the bucket, shards and time range of a pull request.
+func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
+	shards, err := shard.ParseSet(m.Shards)
+	if err != nil || m.Bucket >= Buckets {
+		return errors.New("history: a pull of no bucket, or of no set of shards")
+	}
+	if err := l.checkFormat(); err != nil {
+		return err
+	}
+	return l.buckets[m.Bucket].view(func(r Record) bool {
+		at := r.ID().Millis()
+		return shards.Has(r.shard()) && at >= m.Since && at <= m.Until
+	}, use)
+}
+
+// FillHave sets m.Have to the digests of this node's records in the range of m.
+func (l *Log) FillHave(m *messages.PullHistory) error {
+	return l.covered(m, func(list []Record) { m.Have = slices.Sorted(maps.Values(digests(list))) })
+}
+
+// Differing returns a page of the records whose cells differ from m.Have. The requesting node passes them to Compact.
+func (l *Log) Differing(m *messages.PullHistory) (*messages.HistoryPage, error) {
+	page := &messages.HistoryPage{}
+	err := l.covered(m, func(list []Record) {
+		own := digests(list)
+		list = slices.DeleteFunc(list, func(r Record) bool {
+			_, same := slices.BinarySearch(m.Have, own[r.cell()])
+			return same || uint64(r.ID()) <= m.After
+		})
+		slices.SortFunc(list, byID)
+		for i, r := range list {
+			if len(page.Records) >= pageBytes && r.ID() != list[i-1].ID() {
+				page.After = uint64(list[i-1].ID())
+				return
+			}
+			page.Records = append(page.Records, r...)
+		}
+	})
+	for page.Next = m.Bucket + 1; page.Next < Buckets; page.Next++ {
+		b := &l.buckets[page.Next]
+		if pending, _ := b.waiting(); len(pending) > 0 || b.size.Load() > 0 {
+			break
+		}
+	}
+	return page, err
 }

@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/crc32"
+	"io"
 	"strings"
 	"time"
 
@@ -186,4 +188,201 @@ func (r BackupRecord) eachRevocation(each func(*messages.Revocation) error) erro
 		}
 	}
 	return nil
+}
+
+// BackupReader reads a backup as untrusted input. It verifies each record's size and checksum before returning it, and
+// each part's counts and checksum at its end. Errors are permanent. It is not safe for concurrent use.
+type BackupReader struct {
+	r      io.Reader
+	sum    hash.Hash
+	buf    []byte     // the record read last
+	head   BackupHead // head of the current part; Part is 0 before the first
+	inside bool       // the current part has not been read to its end
+	part   BackupCount
+	total  BackupCount
+	fault  error
+}
+
+// NewBackupReader returns a reader of the backup in r.
+func NewBackupReader(r io.Reader) *BackupReader {
+	return &BackupReader{r: r, sum: sha256.New()}
+}
+
+// Count returns the totals of all parts read so far.
+func (r *BackupReader) Count() BackupCount { return r.total }
+
+// Next starts the next part, or returns io.EOF after the last. The previous part must have been read to its end.
+func (r *BackupReader) Next() (BackupHead, error) {
+	if r.fault != nil {
+		return BackupHead{}, r.fault
+	}
+	if r.inside {
+		return BackupHead{}, errors.New("persistence: the part before was not read to its end")
+	}
+	head, err := r.next()
+	if err != nil {
+		r.fault = err
+		return BackupHead{}, err
+	}
+	r.inside = true
+	return head, nil
+}
+
+// NextPart is like Next, for an input that holds only the given part of a backup.
+func (r *BackupReader) NextPart(part, of int) (BackupHead, error) {
+	r.head = BackupHead{Part: part - 1, Of: of}
+	return r.Next()
+}
+
+func (r *BackupReader) next() (h BackupHead, err error) {
+	before := r.head
+	began, err := r.begin()
+	if err != nil {
+		return h, err
+	}
+	if !began {
+		if before.Part < before.Of {
+			return h, damaged(r.total.Bytes, "it ends after part %d of %d", before.Part, before.Of)
+		}
+		return h, io.EOF
+	}
+	at := r.total.Bytes
+	kind, payload, err := r.frame()
+	if err != nil {
+		return h, err
+	}
+	if kind != recordHead {
+		return h, damaged(at, "a part begins with a record of kind %q", kind)
+	}
+	if h, err = parseHead(payload); err != nil {
+		return h, damaged(at, "%v", err)
+	}
+	follows := h.Part == 1
+	if before.Part < before.Of {
+		follows = h.Part == before.Part+1 && h.Of == before.Of
+	}
+	if !follows {
+		return h, damaged(at, "part %d of %d follows part %d of %d", h.Part, h.Of, before.Part, before.Of)
+	}
+	r.sum.Write(r.buf)
+	r.head = h
+	return h, nil
+}
+
+// begin reads the magic bytes and the format number that start each part. It returns false at the end of the input.
+func (r *BackupReader) begin() (bool, error) {
+	first := r.total.Bytes == 0
+	b := r.space(len(backupMagic) + 4)
+	n, err := io.ReadFull(r.r, b)
+	switch {
+	case n == 0 && errors.Is(err, io.EOF) && !first:
+		return false, nil
+	case first && n < len(b) && err != nil && !ended(err):
+		return false, r.readError(err)
+	case !bytes.HasPrefix(b[:n], []byte(backupMagic)) && first:
+		return false, ErrNoBackup
+	case err != nil:
+		return false, r.readError(err)
+	case !bytes.HasPrefix(b, []byte(backupMagic)):
+		return false, damaged(r.total.Bytes, "something that is no part of a backup")
+	}
+	if format := binary.BigEndian.Uint32(b[len(backupMagic):]); format != backupFormat {
+		return false, fmt.Errorf("%w (it says format %d, this version reads %d)", ErrBackupFormat, format, backupFormat)
+	}
+	r.sum.Reset()
+	r.sum.Write(b)
+	r.part = BackupCount{}
+	r.total.Bytes += int64(n)
+	return true, nil
+}
+
+// Read returns the next record of the current part, or io.EOF after it has verified the end of the part.
+func (r *BackupReader) Read() (BackupRecord, error) {
+	if r.fault != nil {
+		return BackupRecord{}, r.fault
+	}
+	rec, err := r.read()
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.fault = err
+	}
+	return rec, err
+}
+
+func (r *BackupReader) read() (rec BackupRecord, err error) {
+	if !r.inside {
+		return rec, io.EOF
+	}
+	at := r.total.Bytes
+	kind, payload, err := r.frame()
+	if err != nil {
+		return rec, err
+	}
+	one := BackupCount{Records: 1}
+	switch kind {
+	case recordUser:
+		one.Users = 1
+	case recordMore:
+		if r.part.Users == 0 {
+			return rec, damaged(at, "more of a user, and no user before")
+		}
+	case recordPolicy:
+		one.Policies = 1
+	case recordEnd:
+		if !bytes.Equal(payload, endRecord(r.part, r.sum.Sum(nil))) {
+			return rec, damaged(at, "part %d of %d does not match its checksum or count", r.head.Part, r.head.Of)
+		}
+		r.inside = false
+		return rec, io.EOF
+	default:
+		return rec, damaged(at, "a record of unknown kind %q", kind)
+	}
+	r.sum.Write(r.buf)
+	r.part.add(one)
+	if rec = (BackupRecord{kind, payload, at}); rec.hasRevocations() {
+		one.Policies = 0
+	}
+	r.total.add(one)
+	return rec, nil
+}
+
+// frame reads one record into buf and verifies its checksum.
+func (r *BackupReader) frame() (kind byte, payload []byte, err error) {
+	at := r.total.Bytes
+	b := r.space(recordFrame)
+	if _, err := io.ReadFull(r.r, b); err != nil {
+		return 0, nil, r.readError(err)
+	}
+	n := binary.BigEndian.Uint32(b[1:])
+	if n > maxRecord {
+		return 0, nil, damaged(at, "a record of %d bytes, at most %d", n, maxRecord)
+	}
+	b = r.space(recordFrame + int(n) + kv.SumSize)
+	if _, err := io.ReadFull(r.r, b[recordFrame:]); err != nil {
+		return 0, nil, r.readError(err)
+	}
+	body := b[:recordFrame+n]
+	if crc32.Checksum(body, kv.Castagnoli) != binary.BigEndian.Uint32(b[recordFrame+n:]) {
+		return 0, nil, damaged(at, "a record does not match its checksum")
+	}
+	r.total.Bytes += int64(len(b))
+	return b[0], body[recordFrame:], nil
+}
+
+// space resizes buf to n bytes, keeping its content, and returns it.
+func (r *BackupReader) space(n int) []byte {
+	if cap(r.buf) < n {
+		r.buf = append(make([]byte, 0, max(n, 2*cap(r.buf))), r.buf...)
+	}
+	r.buf = r.buf[:n]
+	return r.buf
+}
+
+func ended(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+
+// readError reports an unexpected end of the input as a damaged backup, and wraps other errors.
+func (r *BackupReader) readError(err error) error {
+	if ended(err) {
+		return damaged(r.total.Bytes, "it ends in the middle of a part")
+	}
+	return fmt.Errorf("read the backup: %w", err)
 }

@@ -1,3 +1,12 @@
+// Package merge defines how copies of a user are merged, and the digests that show whether two copies are equal. It is
+// pure, and shared by the store on disk and the one in memory.
+//
+// Copies may be merged in any order and any number of times. For each element the newer stamp wins, and for the state
+// the greater version. An element that ended long ago is dropped and not accepted again, so that two nodes that prune
+// at different times do not keep sending it to each other.
+//
+// A digest is a sum modulo 2^64, with one term for each element, state version and feed origin, so it can be updated
+// incrementally. Terms depend on keys and stamps but not on values, so renewing a lease does not change a digest.
 package merge
 
 import (
@@ -5,6 +14,7 @@ import (
 	"time"
 
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // How long ended elements are kept, so that no older copy can bring them back.
@@ -132,4 +142,38 @@ func (u *User) Digest(hash uint64) uint64 {
 		d += Term(hash, e.Key, e.Stamp)
 	}
 	return d
+}
+
+const (
+	versionKey = "version"
+	feedSalt   = 0x9e3779b97f4a7c15
+)
+
+// Term returns one element's contribution to a digest. user is the UserID.Hash of the element's owner.
+func Term[K presence.Key | []byte](user uint64, key K, stamp presence.Stamp) uint64 {
+	return shard.Mix(shard.Mix(keyHash(user, key)^uint64(stamp.Version)) ^ stamp.Node)
+}
+
+// Version returns the contribution of a user's state version to a digest, or 0 if v is 0.
+func Version(user uint64, v presence.Version) uint64 {
+	if v == 0 {
+		return 0
+	}
+	return shard.Mix(keyHash(user, presence.Key(versionKey)) ^ uint64(v))
+}
+
+// Feed returns the contribution of an origin's newest feed entry to a shard's digest, or 0 if seq is 0.
+func Feed(origin, seq uint64) uint64 {
+	if seq == 0 {
+		return 0
+	}
+	return shard.Mix(shard.Mix(origin^feedSalt) ^ seq)
+}
+
+// keyHash returns the FNV-1a hash of key, with h as the initial value.
+func keyHash[K presence.Key | []byte](h uint64, key K) uint64 {
+	for i := range len(key) {
+		h = (h ^ uint64(key[i])) * 1099511628211
+	}
+	return h
 }
