@@ -19,7 +19,7 @@ import (
 	"rollcall/presence"
 )
 
-// rich is everything that can be stored of a user, as of now.
+// rich returns a user with elements of most kinds, live and cleared, stamped with now.
 func rich(u presence.UserID, now time.Time) Commit {
 	v := presence.Version(now.UnixMilli()) << 16
 	add := func(k presence.Key, expires time.Time, value presence.Value) presence.Element {
@@ -48,7 +48,7 @@ func rich(u presence.UserID, now time.Time) Commit {
 	return c
 }
 
-// mergeAll fills a store at one stroke.
+// mergeAll stores all commits with one Merge.
 func mergeAll(t testing.TB, s *Store, cs ...Commit) {
 	t.Helper()
 	if err := await(t, func(done func(error)) {
@@ -58,7 +58,7 @@ func mergeAll(t testing.TB, s *Store, cs ...Commit) {
 	}
 }
 
-// richUsers are so many of one tenant.
+// richUsers returns n rich users of one tenant.
 func richUsers(n int, now time.Time) (cs []Commit) {
 	for i := range n {
 		cs = append(cs, rich(user(contoso, i), now))
@@ -76,7 +76,7 @@ func storedPolicy(t testing.TB, s *Store, tenant presence.TenantID, v presence.V
 	return p
 }
 
-// backedUp is what a store writes as a part of a backup.
+// backedUp returns a backup of s with the head h.
 func backedUp(t testing.TB, s *Store, h BackupHead) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -87,7 +87,7 @@ func backedUp(t testing.TB, s *Store, h BackupHead) []byte {
 	return b.Bytes()
 }
 
-// only is the head of a backup of one node.
+// only is the head of a backup that has a single part.
 var only = BackupHead{Cluster: "berlin", Part: 1, Of: 1}
 
 func file(t testing.TB, content ...[]byte) string {
@@ -157,7 +157,7 @@ func TestBackupRestoresEverything(t *testing.T) {
 	}
 }
 
-// gate is a reader of a backup who waits after the first bytes.
+// gate is a backup destination that blocks in its first Write until open is closed.
 type gate struct {
 	bytes.Buffer
 	begun, open chan struct{}
@@ -171,7 +171,7 @@ func (g *gate) Write(b []byte) (int, error) {
 	return g.Buffer.Write(b)
 }
 
-func TestBackupIsOfOneMoment(t *testing.T) {
+func TestBackupIsASnapshot(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	now := time.Now()
@@ -210,7 +210,7 @@ func TestBackupIsOfOneMoment(t *testing.T) {
 	}
 }
 
-func TestBackupEndsWithItsReader(t *testing.T) {
+func TestBackupFailsWithoutFailingTheStore(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	mergeAll(t, s, richUsers(400, time.Now())...)
@@ -234,7 +234,7 @@ func TestBackupEndsWithItsReader(t *testing.T) {
 	}
 }
 
-func TestAUserWithVeryMuchIsSeveralRecords(t *testing.T) {
+func TestLargeUserIsBackedUpInSeveralRecords(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
 	s := openStore(t, testConfig(t))

@@ -44,7 +44,7 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(use.Utime.Nano() + use.Stime.Nano())
 }
 
-// fill says what to commit: so many commits over so many users.
+// fill describes a workload: a number of commits spread over a number of users.
 type fill struct {
 	commits, users, inFlight int
 	announced                bool
@@ -74,7 +74,7 @@ func (f fill) run(b *testing.B, s *Store) {
 	wg.Wait()
 }
 
-// Every commit is a user's record and a feed entry, on the disk when counted.
+// Each commit writes a user and a feed entry, and counts only once it is synced.
 func BenchmarkCommit(b *testing.B) {
 	for _, inFlight := range []int{1, 64, 4096} {
 		b.Run(fmt.Sprintf("in-flight=%d", inFlight), func(b *testing.B) {
@@ -167,9 +167,8 @@ func BenchmarkWakeups(b *testing.B) {
 	b.ReportMetric(float64(users)*float64(b.N)/b.Elapsed().Seconds(), "users/s")
 }
 
-// BenchmarkBesideLargeUsers is a disk that takes 20 ms for every transaction, 300 people
-// of whom 60 KB are stored, for all of whom something small changes at once, and what
-// 20 others wait who come right behind them.
+// BenchmarkBesideLargeUsers measures how long 20 small users wait when they commit right after 300 users of 60 KB each,
+// on a disk that takes 20 ms per transaction.
 func BenchmarkBesideLargeUsers(b *testing.B) {
 	var slow atomic.Bool
 	cfg := Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}

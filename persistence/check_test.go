@@ -91,7 +91,7 @@ func TestCheckFindsGhosts(t *testing.T) {
 	}
 }
 
-func TestCheckFindsWhatIsWrong(t *testing.T) {
+func TestCheckFindsOrphansFutureVersionsAndWrongDigests(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	u := user(contoso, 1)
@@ -117,8 +117,8 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 	}
 }
 
-// A check of a store that is written to meanwhile finds nothing.
-func TestCheckWhileCommitsGoOn(t *testing.T) {
+// Concurrent commits must not cause false findings.
+func TestCheckPassesDuringCommits(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	stop := make(chan struct{})

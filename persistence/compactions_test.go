@@ -67,7 +67,7 @@ func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
 	wantRefusedCommit(t, s)
 }
 
-// The log is the only copy of its commits until the name of its table is on the disk.
+// The write-ahead log is the only durable copy of its commits until the directory entry of its table is synced.
 func TestLogStaysUntilTheNameOfItsTableIsSynced(t *testing.T) {
 	var failing atomic.Bool // and so no parallel test: the error would reach stores with a table of the same id
 	cfg := testConfig(t)

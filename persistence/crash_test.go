@@ -36,9 +36,8 @@ func crashConfig(dir string) Config {
 	return cfg
 }
 
-// crashChild is the process that gets killed: it publishes as fast as the
-// disk lets it, and prints every commit that was acknowledged. It tells
-// whether this process was meant to be one.
+// crashChild runs the child process that gets killed, and reports whether this process is one. The child commits as
+// fast as it can and prints every acknowledged commit.
 func crashChild() bool {
 	dir := os.Getenv(crashDirEnv)
 	if dir == "" {
@@ -83,8 +82,7 @@ func crashWriter(s *Store, w int, base presence.Version) {
 	}
 }
 
-// roundsOf is how often a test ends a process: ROLLCALL_CRASH_ROUNDS, or as often as
-// an ordinary run does.
+// roundsOf returns how many times a test kills a process: ROLLCALL_CRASH_ROUNDS if it is set, and otherwise ordinary.
 func roundsOf(t *testing.T, ordinary int) int {
 	t.Helper()
 	text := os.Getenv("ROLLCALL_CRASH_ROUNDS")
@@ -100,7 +98,7 @@ func roundsOf(t *testing.T, ordinary int) int {
 
 type crashKey struct{ tenant, who int }
 
-// crash is one life of a child.
+// crash describes one run of a child process.
 type crash struct {
 	round int
 	acked map[crashKey][]presence.Version // what all children acknowledged
@@ -200,8 +198,7 @@ func checkAfterCrash(t *testing.T, dir string, round int, acked map[crashKey][]p
 	}
 }
 
-// readFeed follows a feed from its start in pages; versions of each user must
-// rise, so nothing stands in it twice.
+// readFeed reads a whole feed in pages, and checks that each user's versions strictly increase.
 func readFeed(t *testing.T, s *Store, tenant presence.TenantID, into map[presence.UserID][]presence.Version) {
 	t.Helper()
 	var at Token
@@ -287,7 +284,7 @@ func cycleRound(t *testing.T, dir string, round int, life time.Duration) (newest
 	return newest
 }
 
-func TestKilledWhileOpeningOrClosingItOpensAgain(t *testing.T) {
+func TestStoreReopensAfterAKillDuringOpenOrClose(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var newest presence.Version

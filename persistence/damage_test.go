@@ -73,7 +73,7 @@ func copyDir(t *testing.T, from string) string {
 	return to
 }
 
-// contents are the sums of every file under dir; a directory has none.
+// contents returns the size and checksum of every file under dir, by name.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	sums := map[string]string{}
@@ -135,8 +135,7 @@ func edit(t *testing.T, name string, change func([]byte) []byte) {
 	}
 }
 
-// wantRefused opens a spoiled directory: it must be refused for that reason,
-// in clear words, and stay as it is to the last byte.
+// wantRefused checks that Open refuses dir for the given reason, explains why, and changes no byte in it.
 func wantRefused(t *testing.T, dir string, reason error) {
 	t.Helper()
 	before := contents(t, dir)
@@ -270,8 +269,7 @@ func inLog(share float64) func([]byte) []byte {
 	}
 }
 
-// lastTransaction flips a bit so far from the start (or, negative, from the
-// end) of the log's last transaction.
+// lastTransaction flips a bit at offset from the start of the log's last transaction, or from its end if negative.
 func lastTransaction(offset int) func([]byte) []byte {
 	return func(b []byte) []byte {
 		ends := append([]int{logHeader}, transactionEnds(b)...)
@@ -284,7 +282,7 @@ func lastTransaction(offset int) func([]byte) []byte {
 	}
 }
 
-func TestEveryBitOfTheIdentityCounts(t *testing.T) {
+func TestAnyFlippedBitInTheIdentityIsDetected(t *testing.T) {
 	t.Parallel()
 	dir := copyDir(t, crashedImage(t))
 	name := filepath.Join(dir, datadir.IdentityFile)
@@ -303,7 +301,7 @@ func TestEveryBitOfTheIdentityCounts(t *testing.T) {
 	wantRefused(t, dir, ErrIdentity)
 }
 
-// What a crash leaves behind opens, with everything that was acknowledged.
+// A directory left by a crash must open and hold every acknowledged commit.
 func TestCrashedDirectoryOpens(t *testing.T) {
 	t.Parallel()
 	image := crashedImage(t)

@@ -12,8 +12,7 @@ import (
 	"rollcall/shard"
 )
 
-// pull brings to one store what another one has of a shard, page by page, and
-// returns the number of pages and copies.
+// pull copies the differences of a shard from one store to another, and returns the number of pages and copies.
 func pull(t testing.TB, to, from *Store, shard uint16, maxBytes int) (pages, copies int) {
 	t.Helper()
 	root(t, from, shard)
@@ -86,7 +85,7 @@ func equalRoots(a, b map[uint16]uint64) bool {
 	return len(a) == len(b)
 }
 
-func TestPagesHoldAboutWhatIsAsked(t *testing.T) {
+func TestDifferingRespectsThePageSize(t *testing.T) {
 	t.Parallel()
 	s, empty := atNoon(t), atNoon(t)
 	shard, users := crowd(100)
@@ -126,7 +125,7 @@ func TestPagesHoldAboutWhatIsAsked(t *testing.T) {
 	}
 }
 
-// What another node says it has only decides what it is sent.
+// The summary from another node only selects the users that are sent to it.
 func TestGarbageInHaveIsHarmless(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
@@ -174,8 +173,8 @@ func TestGarbageInHaveIsHarmless(t *testing.T) {
 	}
 }
 
-// Nothing that is over is handed to and fro.
-func TestWhatIsLongOverIsNotTaken(t *testing.T) {
+// Spent elements are not stored, so that nodes do not keep sending them to each other.
+func TestSpentElementsAreNotStored(t *testing.T) {
 	t.Parallel()
 	a, b := atNoon(t), atNoon(t)
 	alice := user(contoso, 1)

@@ -19,7 +19,7 @@ import (
 	"rollcall/shard"
 )
 
-// recomputed are the digests of all shards, from what is stored, decoded.
+// recomputed returns the digests of all shards, computed from the decoded values.
 func recomputed(t testing.TB, s *Store) map[uint16]uint64 {
 	t.Helper()
 	sums := map[uint16]uint64{}
@@ -68,9 +68,8 @@ func wantRoots(t testing.TB, s *Store) {
 	}
 }
 
-// The digests follow whatever happens, also while shards are read for the
-// first time, and are the same after a restart.
-func TestDigestsFollowWhatIsStored(t *testing.T) {
+// The digests must match the data after any operation, also during the first scan and after a restart.
+func TestDigestsMatchTheStoredData(t *testing.T) {
 	t.Parallel()
 	var clock testClock
 	clock.set(noon)
@@ -121,8 +120,7 @@ func randomStep(t testing.TB, s *Store, r *rand.Rand) {
 	}
 }
 
-// A shard that is larger than a piece is read between commits that change it on
-// both sides of where the reading is.
+// Commits change the shard both before and after the scan's position, while it is scanned in pieces.
 func TestShardIsReadWhileItChanges(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
@@ -171,7 +169,7 @@ func TestShardIsReadWhileItChanges(t *testing.T) {
 	}
 }
 
-// found are the users that crowd has found so far: each costs 4,096 hashes.
+// found caches the results of crowd, because finding each user takes about 4,096 hashes.
 var found struct {
 	sync.Mutex
 	users []presence.UserID
@@ -218,7 +216,7 @@ func drop(t testing.TB, s *Store, shard uint16, root uint64) (dropped bool) {
 	return dropped
 }
 
-func TestDropRemovesAShardThatIsStillTheSame(t *testing.T) {
+func TestDropRemovesOnlyAnUnchangedShard(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.NoSync = true
@@ -263,8 +261,8 @@ func TestDropRemovesAShardThatIsStillTheSame(t *testing.T) {
 	}
 }
 
-// What comes between two transactions of a drop ends it.
-func TestDropStopsAtWhatComesMeanwhile(t *testing.T) {
+// A commit between two transactions of a drop cancels the rest of the drop.
+func TestDropStopsAfterAConcurrentCommit(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
@@ -292,8 +290,8 @@ func TestDropStopsAtWhatComesMeanwhile(t *testing.T) {
 	wantRoots(t, s)
 }
 
-// Lists go when their time has come, and the digests with them.
-func TestSweepRemovesWhatIsLongOver(t *testing.T) {
+// Spent elements are removed at the right times, and the digests follow.
+func TestPruneRemovesSpentElements(t *testing.T) {
 	t.Parallel()
 	var clock testClock
 	clock.set(noon)

@@ -42,7 +42,7 @@ func TestForeignDirectoryIsRefusedAndNothingIsMadeInIt(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoUsableDirectoryIsRefused(t *testing.T) {
+func TestUnusablePathIsRefused(t *testing.T) {
 	t.Parallel()
 	plain := filepath.Join(t.TempDir(), "file")
 	writeFile(t, plain, "content")
@@ -175,7 +175,7 @@ func TestResetMovesADamagedStoreAside(t *testing.T) {
 	}
 }
 
-func TestResetLeavesWhatIsNotAStore(t *testing.T) {
+func TestResetLeavesOtherDirectoriesUnchanged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := Reset(dir); err != nil {

@@ -52,9 +52,9 @@ func TestFailedStoreOpensAgainWithEverything(t *testing.T) {
 	}
 }
 
-// The first release left no log after a failure, for Badger had moved it into tables,
-// also where it was killed before Badger had come to the end.
-func TestDirectoryOfAFailedStoreIsToldFromOneThatLostItsLog(t *testing.T) {
+// After a failure, the first release closed Badger, which removes the log, but kept the directory marked as open. Such
+// a directory must open, whereas one that is in use and has lost its log must not.
+func TestMissingLogIsDamageOnlyInADirectoryInUse(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	s := openStore(t, cfg)
@@ -77,8 +77,7 @@ func TestDirectoryOfAFailedStoreIsToldFromOneThatLostItsLog(t *testing.T) {
 	}
 }
 
-// limitFiles lets the process open no more than some files more until the test
-// ends or raise is called.
+// limitFiles allows the process only more further open files, until the test ends or raise is called.
 func limitFiles(t *testing.T, more uint64) (raise func()) {
 	t.Helper()
 	var was syscall.Rlimit
@@ -102,9 +101,8 @@ func limitFiles(t *testing.T, more uint64) (raise func()) {
 	return raise
 }
 
-// A sound store that the process has too few files for is not called damaged,
-// however far the opening comes, and stays as it is.
-func TestTooFewFilesToOpen(t *testing.T) {
+// If Open runs out of file descriptors at any step, it must not report the store as damaged.
+func TestFileLimitIsNotReportedAsDamage(t *testing.T) {
 	dir := copyDir(t, crashedImage(t))
 	before := contents(t, dir)
 	for more := uint64(2); ; more++ {
@@ -125,7 +123,7 @@ func TestTooFewFilesToOpen(t *testing.T) {
 	}
 }
 
-// What root does with a node's directory leaves files that the node can open.
+// After root has used a node's directory, the node must still be able to open all files.
 func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {

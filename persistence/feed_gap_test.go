@@ -51,7 +51,7 @@ func trimAll(t *testing.T, s *Store) {
 	}
 }
 
-func TestTokenIsGoodAtANodeThatHasMet(t *testing.T) {
+func TestTokenIsValidOnAnotherNodeAfterTheyHaveSynced(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	a, b := openStore(t, cfg), openStore(t, func() Config { c, _ := clocked(t); c.Now = cfg.Now; return c }())
@@ -81,8 +81,8 @@ func TestTokenIsGoodAtANodeThatHasMet(t *testing.T) {
 	}
 }
 
-// What a node could not get any more is told to the readers that it had.
-func TestWhatOthersHaveRemovedIsNoSilentGap(t *testing.T) {
+// If another node has trimmed entries before this one pulled them, this node's readers must get ErrResync.
+func TestEntriesTrimmedElsewhereCauseResync(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	cfg2, _ := clocked(t)
@@ -126,9 +126,8 @@ func knownRoot(t *testing.T, s *Store, shard uint16) (root uint64) {
 	return root
 }
 
-// A node that is filled gets what is left of old logs; that is no gap for those
-// who began to read there.
-func TestFillingANewNodeVoidsNoToken(t *testing.T) {
+// Entries that were trimmed before a new node was created are no gap for that node's readers.
+func TestFillingANewNodeKeepsItsTokensValid(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	a := openStore(t, cfg)
@@ -182,7 +181,7 @@ func TestEndsOfDeadChainsAreForgotten(t *testing.T) {
 	}
 }
 
-// An entry whose predecessor died with its process is kept after all.
+// An entry whose predecessor was lost in a crash enters the feed after a delay.
 func TestEntryWithoutItsPredecessorIsLateAndNotLost(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)

@@ -19,8 +19,8 @@ var (
 	feedSeed = flag.Uint64("feed.seed", 0, "play this seed of TestReadersOfSeveralNodesMissNothing alone")
 )
 
-// nodes are some stores that tell each other what they commit, over a network
-// that loses, repeats and reorders, and that compare and pull now and then.
+// nodes simulates stores that exchange commits over a network that loses, repeats and reorders them. They also compare
+// digests and pull occasionally.
 type nodes struct {
 	t         *testing.T
 	rnd       *rand.Rand
@@ -104,8 +104,7 @@ func (w *nodes) reopen(i int) {
 	n.Store = openStore(w.t, n.cfg)
 }
 
-// commit publishes at one node. It may die with it, or its disk may be full;
-// what it has sent may be stored elsewhere.
+// commit publishes on a random node, which may crash or have a full disk. Other nodes may store the commit anyway.
 func (w *nodes) commit() {
 	i := w.rnd.IntN(len(w.list))
 	n := w.list[i]
@@ -141,8 +140,7 @@ func (w *nodes) commit() {
 
 var errDies = errors.New("the process dies")
 
-// loses numbers a change as Commit does, and stores it not: the process dies
-// before.
+// loses numbers a change like Commit but does not store it, as if the process had crashed in between.
 func (n *feedNode) loses(t *testing.T, c *Commit) {
 	c.Feed.User, c.Feed.State, c.Feed.Version = c.User, c.State, c.Version
 	op, err := feed.Encode(c.Feed)
@@ -236,7 +234,7 @@ func (r *feedReaderAt) begin(w *nodes) {
 	}
 }
 
-// read takes one page; false when it had to begin anew or there was nothing.
+// read reads one page. It returns false if the page was empty or the reader had to resync.
 func (r *feedReaderAt) read(w *nodes, limit int) bool {
 	token, err := ParseToken(r.token)
 	if err != nil {

@@ -134,8 +134,7 @@ func TestTokenOfAnotherFeedIsRefused(t *testing.T) {
 	}
 }
 
-// A number that a crash took back is not given again, so a token from before
-// it never points into other changes.
+// A position that was lost in a crash is never reused, so an old token cannot point at other changes.
 func TestTokenFromLostCommitGetsResync(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
@@ -152,7 +151,7 @@ func TestTokenFromLostCommitGetsResync(t *testing.T) {
 	wantChanges(t, s, contoso, Token{}, 10, "[1 2 5 6 7 8 9]")
 }
 
-func TestHoleInTheFeedIsNeverPassedOver(t *testing.T) {
+func TestGapInTheFeedCausesResync(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	s := openStore(t, cfg)

@@ -15,7 +15,7 @@ import (
 	"rollcall/presence"
 )
 
-// disk stands in for the file system's answer about its space.
+// disk simulates the free space of a file system.
 type disk struct{ free, total, fails atomic.Uint64 }
 
 func (d *disk) statfs(string) (free, total uint64, err error) {
@@ -84,7 +84,7 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 	}
 }
 
-func TestBallastIsGivenUpWhenTheDiskIsNearlyFull(t *testing.T) {
+func TestBallastIsDeletedWhenTheDiskIsNearlyFull(t *testing.T) {
 	t.Parallel()
 	const mib, total = 1 << 20, 4096 << 20
 	cfg, d := guarded(t, total, total)
@@ -105,7 +105,7 @@ func TestBallastIsGivenUpWhenTheDiskIsNearlyFull(t *testing.T) {
 	eventually(t, "the ballast is back", func() bool { return there(ballast) })
 }
 
-func TestDiskThatDoesNotAnswerCountsAsFull(t *testing.T) {
+func TestUnknownFreeSpaceCountsAsFull(t *testing.T) {
 	t.Parallel()
 	cfg, d := guarded(t, 1<<40, 1<<40)
 	s := openStore(t, cfg)
@@ -115,7 +115,7 @@ func TestDiskThatDoesNotAnswerCountsAsFull(t *testing.T) {
 	eventually(t, "commits are taken again", s.Writable)
 }
 
-func TestTooLittleRoomToStart(t *testing.T) {
+func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
 	t.Parallel()
 	const mib, total = 1 << 20, 4096 << 20
 	cfg, d := guarded(t, 512*mib, total)
@@ -189,9 +189,8 @@ func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 	eventually(t, "commits are taken again", func() bool { return !refused() })
 }
 
-// A store whose directory has gone ends, although Badger goes on trying to write
-// its last table.
-func TestCloseWithoutADisk(t *testing.T) {
+// Close must return even if the directory is gone and Badger keeps retrying to write its last table.
+func TestCloseReturnsWhenTheDirectoryIsGone(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.Fatal = func(error) {}

@@ -18,8 +18,7 @@ import (
 	"rollcall/presence"
 )
 
-// largeUser has a record of nearly so many bytes: a calendar, all of it legal,
-// and sessions of applications.
+// largeUser returns a user whose presence value has nearly size bytes, made of a calendar and application sessions.
 func largeUser(n, size int) Commit {
 	const reply = 1100
 	c := Commit{User: user(contoso, n), Version: versionAt(noon), Wake: noon.Add(time.Hour)}
@@ -47,7 +46,7 @@ func appSession(id string) presence.Element {
 	}
 }
 
-// small is a change of a user by another node.
+// small returns a small change of user n, without a feed entry.
 func small(n int) Commit {
 	e, state := session(versionAt(noon.Add(time.Minute)), presence.Busy)
 	return Commit{User: user(contoso, n), Elements: []presence.Element{e}, State: state, Version: e.Stamp.Version}
@@ -55,8 +54,7 @@ func small(n int) Commit {
 
 const atOnce = 64 // users in one message of another node
 
-// What counts is what is written: the whole record of each user who has changed,
-// not the change.
+// A small change rewrites the user's whole value, so transactions must be sized by the values and not by the changes.
 func TestManyLargeUsersChangeAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ size, users int }{
@@ -92,8 +90,8 @@ func blocks(n int) (all []presence.Element) {
 	return all
 }
 
-// All blocks of a user are more than a transaction takes.
-func TestAUserWithManyBlocks(t *testing.T) {
+// The user's blocks do not fit into one transaction.
+func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
 	const n = 25_000
@@ -144,8 +142,8 @@ func TestABackupOfLargeUsersIsRestored(t *testing.T) {
 	wantSame(t, s, restored)
 }
 
-// What is removed from large records rewrites them.
-func TestLargeRecordsAreSwept(t *testing.T) {
+// Pruning rewrites whole values, which do not all fit into one transaction.
+func TestLargeValuesArePruned(t *testing.T) {
 	t.Parallel()
 	var clock testClock
 	clock.set(noon)
@@ -174,8 +172,7 @@ func TestLargeRecordsAreSwept(t *testing.T) {
 	}
 }
 
-// One user who fits nowhere costs the others nothing.
-func TestAUserThatIsTooLargeIsRefusedAlone(t *testing.T) {
+func TestOversizedUserDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	big := largeUser(0, kv.MaxValue-1024)
@@ -201,9 +198,9 @@ func TestAUserThatIsTooLargeIsRefusedAlone(t *testing.T) {
 	}
 }
 
-// Badger's own bound is no failure of the disk: what it refuses goes in smaller
-// transactions, and what fits into none is refused alone.
-func TestATransactionThatBadgerRefuses(t *testing.T) {
+// If Badger finds a transaction too big, the store retries with smaller ones and refuses only the write that never
+// fits.
+func TestTransactionTooBigForBadgerIsSplit(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
@@ -247,8 +244,8 @@ func TestATransactionThatBadgerRefuses(t *testing.T) {
 	}
 }
 
-// TestManyLongChangesThatCameTooEarly that came before their predecessors are looked at many at a time.
-func TestManyLongChangesThatCameTooEarly(t *testing.T) {
+// The late entries are too many and too large to be resolved by one write.
+func TestManyLargeLateEntriesAreResolved(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	cfg.NoSync = true
@@ -271,9 +268,9 @@ func TestManyLongChangesThatCameTooEarly(t *testing.T) {
 	}
 }
 
-// While very many users with full calendars wait for the disk, somebody else's change
-// is in the next transaction, and one more of theirs is refused if it would take long.
-func TestNobodyWaitsForFullCalendars(t *testing.T) {
+// While many large users are queued, a small user's change enters the next transaction, and only large users are
+// backlogged.
+func TestSmallUsersDoNotWaitForLargeOnes(t *testing.T) {
 	t.Parallel()
 	const people = 60
 	var slow atomic.Bool

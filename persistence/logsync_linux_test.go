@@ -16,7 +16,7 @@ import (
 	"rollcall/presence"
 )
 
-// Each commit is answered after the sync of the very file that has it, also the first in a new log.
+// Each commit is answered only after the log file that holds it was synced, including the first commit in a new log.
 func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 	t.Parallel()
 	var synced atomic.Pointer[[]byte]
@@ -91,7 +91,7 @@ func TestACommitIsNeitherReadNorAnsweredBeforeItsSync(t *testing.T) {
 }
 
 // The beginning of the feed is written at the first opening, outside the writer.
-func TestANewStoreSyncsItsLogUnlessToldNotTo(t *testing.T) {
+func TestNewStoreSyncsItsLogUnlessNoSyncIsSet(t *testing.T) {
 	t.Parallel()
 	for noSync, want := range map[bool]int32{false: 1, true: 0} {
 		var syncs atomic.Int32

@@ -36,8 +36,8 @@ func mergeCopies(t testing.TB, s *Store, cs []Commit, feed ...FeedEntry) (change
 	return changed
 }
 
-// randomCommit says something of one of some users. Few keys and few times, so
-// that commits meet; what it says of a version is always the same.
+// randomCommit returns a commit of one of the users. It uses few keys and times, so that commits conflict. Equal
+// versions always have equal states.
 func randomCommit(r *rand.Rand, users int) Commit {
 	ago := func(n int) presence.Version { return versionAt(noon.Add(-time.Duration(r.IntN(n)) * time.Minute)) }
 	c := Commit{User: user(contoso, r.IntN(users))}
@@ -80,7 +80,7 @@ func randomElement(r *rand.Rand) presence.Element {
 	return e
 }
 
-// contentsOf are the stored values of all users.
+// contentsOf returns the stored values of all users, by key.
 func contentsOf(t testing.TB, s *Store) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -141,8 +141,7 @@ func allRoots(t testing.TB, s *Store) map[uint16]uint64 {
 	return all
 }
 
-// The order in which commits come, and how often, and how many share a
-// transaction, makes no difference to a bit of what is stored.
+// The stored bytes must not depend on the order, repetition or batching of commits.
 func TestCopiesMergeInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for seed := range *seeds {
@@ -204,7 +203,7 @@ func TestOlderStateAndElementsNeverReplaceNewerOnes(t *testing.T) {
 	}
 }
 
-// A session whose lease was renewed without a commit is not taken for dead.
+// Lease renewals are not stored, so a leased session must not be pruned when its stored expiry has passed.
 func TestLeasedSessionStaysUntilItIsCleared(t *testing.T) {
 	t.Parallel()
 	var clock testClock
@@ -232,7 +231,7 @@ func TestLeasedSessionStaysUntilItIsCleared(t *testing.T) {
 }
 
 // Copies of users with many long lists do not fit into one transaction.
-func TestLargeCopiesAreAbsorbedInParts(t *testing.T) {
+func TestLargeCopiesAreMergedInParts(t *testing.T) {
 	t.Parallel()
 	s, other := atNoon(t), atNoon(t)
 	targets := make([]presence.UserID, presence.MaxTargets)

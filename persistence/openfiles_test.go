@@ -31,9 +31,8 @@ const (
 	filesLimit = 300
 )
 
-// filesChild is a process that stores users while it runs out of files. It says
-// how many commits were acknowledged, and ends with the store or after enough
-// of them.
+// filesChild runs the child process that stores users while it runs out of file descriptors. It prints the number of
+// acknowledged commits.
 func filesChild() bool {
 	dir := os.Getenv(filesDirEnv)
 	if dir == "" {
@@ -76,7 +75,7 @@ func filesChild() bool {
 	return true
 }
 
-// fill stores users until the strike, or more than Badger takes without a compaction.
+// fill stores users until strike has run, or until Badger must have compacted.
 func (t *fileHog) fill(s *Store) {
 	answers := make(chan error, filesGroup)
 	for n := 0; n < 6*filesUsers; n += filesGroup {
@@ -105,8 +104,7 @@ func (t *fileHog) fill(s *Store) {
 	}
 }
 
-// filesCommit is the n-th; each user has its turn in every round, in an order
-// that spreads over all tables.
+// filesCommit returns commit number n. Each round updates every user once, in an order that touches all tables.
 func filesCommit(n int) Commit {
 	c := commitOf(user(contoso, n*7919%filesUsers), presence.Version(n+1), presence.Busy)
 	c.Elements = append(c.Elements, presence.Element{
@@ -115,7 +113,7 @@ func filesCommit(n int) Commit {
 	return c
 }
 
-// fileHog takes the process' files.
+// fileHog uses up the process's file descriptors.
 type fileHog struct {
 	held   []*os.File
 	dir    string
@@ -141,8 +139,7 @@ func (t *fileHog) give(n int) {
 	}
 }
 
-// run leaves a few files for a moment, again and again, as connections do that
-// come and go.
+// run repeatedly frees a few descriptors for a moment, like connections that come and go.
 func (t *fileHog) run() {
 	for {
 		t.take()
@@ -151,8 +148,7 @@ func (t *fileHog) run() {
 	}
 }
 
-// strike takes all files while the first table of the first compaction is made,
-// and nothing else goes on.
+// strike uses up all descriptors while the first compaction creates its first table.
 func (t *fileHog) strike() {
 	t.once.Do(func() {
 		<-t.waits
@@ -214,9 +210,9 @@ func runOutOfFiles(t *testing.T, mode string) (stored, lost int, said string) {
 	return stored, lost, said
 }
 
-// A compaction that cannot make a table deletes nothing: the store ends and opens
-// again with everything. Badger alone would go on without the table's users.
-func TestTableThatACompactionCannotMake(t *testing.T) {
+// If a compaction cannot create a table, the store must fail and reopen with all data. Badger alone would lose the
+// users.
+func TestCompactionThatCannotCreateATableLosesNothing(t *testing.T) {
 	t.Parallel()
 	stored, lost, said := runOutOfFiles(t, "once")
 	if !strings.Contains(said, ErrFailed.Error()) {
@@ -227,9 +223,8 @@ func TestTableThatACompactionCannotMake(t *testing.T) {
 	}
 }
 
-// While the process has no file left but a few that come and go the store goes
-// on or ends, and loses nothing.
-func TestFilesRunOut(t *testing.T) {
+// With almost no free descriptors the store may fail, but it must not lose an acknowledged commit.
+func TestRunningOutOfFileDescriptorsLosesNothing(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
 	for round := range roundsOf(t, 1) {

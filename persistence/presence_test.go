@@ -14,7 +14,7 @@ import (
 	"rollcall/shard"
 )
 
-func TestCommittedUserIsThereAfterReopen(t *testing.T) {
+func TestCommittedUserSurvivesReopen(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	s := openStore(t, cfg)
@@ -40,7 +40,7 @@ func TestCommittedUserIsThereAfterReopen(t *testing.T) {
 	}
 }
 
-func TestBlocksComeBackAndWatchesStayOut(t *testing.T) {
+func TestLoadReturnsBlocksButNotWatchLists(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	alice, bob := user(contoso, 1), user(contoso, 2)

@@ -19,7 +19,7 @@ import (
 	"rollcall/shard"
 )
 
-// replaceValue changes what lies under a key behind the store's back.
+// replaceValue modifies the value under key, bypassing the writer.
 func replaceValue(t testing.TB, s *Store, key []byte, change func(value []byte) []byte) {
 	t.Helper()
 	err := s.spoil(func(txn *badger.Txn) error {
@@ -41,7 +41,7 @@ func replaceValue(t testing.TB, s *Store, key []byte, change func(value []byte) 
 	}
 }
 
-// damages are what can be wrong with a value.
+// damages returns several ways to corrupt a value, by name.
 func damages(t testing.TB, s *Store, key, other []byte) map[string]func([]byte) []byte {
 	return map[string]func([]byte) []byte{
 		"a flipped bit": func(value []byte) []byte { value[len(value)/2] ^= 4; return value },
@@ -64,9 +64,8 @@ func damages(t testing.TB, s *Store, key, other []byte) map[string]func([]byte) 
 	}
 }
 
-// A record that cannot be read is never served. It costs its user what it held
-// until another node brings it, and nobody else anything.
-func TestAnUnreadableRecordCostsOneUser(t *testing.T) {
+// An unreadable value is never served. Only its user is affected, and only until another node supplies it.
+func TestUnreadableValueAffectsOnlyItsUser(t *testing.T) {
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
 	for _, name := range []string{"a flipped bit", "no value", "another form", "the value of another"} {
@@ -126,7 +125,7 @@ func metric(t testing.TB, registry *prometheus.Registry, name string) float64 {
 	return 0
 }
 
-// readersOfRecords is everything that meets a user's values.
+// readersOfRecords returns every operation that reads a user's values, by name.
 func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func() error {
 	wait := func(op func(done func(error))) func() error { return func() error { return await(t, op) } }
 	list := presence.Element{Key: presence.WatchKey("phone"), Stamp: presence.Stamp{Version: versionAt(noon), Node: 99}, Value: presence.NewWatch(nil)}
@@ -168,8 +167,7 @@ func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func
 	}
 }
 
-// Whoever meets a value that cannot be read goes past it, and the store goes on.
-func TestNoReaderStumblesOverAnUnreadableValue(t *testing.T) {
+func TestEveryOperationSurvivesAnUnreadableValue(t *testing.T) {
 	norace.Only(t)
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
@@ -206,8 +204,8 @@ func TestNoReaderStumblesOverAnUnreadableValue(t *testing.T) {
 	}
 }
 
-// Who was blocked stays so, and a tenant whose policy is lost is closed to others.
-func TestWhatIsUnreadableHidesRatherThanShows(t *testing.T) {
+// A corrupt block stays in force, and a corrupt policy closes the tenant to other tenants.
+func TestUnreadableBlocksAndPoliciesStayStrict(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	alice, viewer := user(contoso, 1), presence.BlockKey(user(contoso, 900))
@@ -238,8 +236,7 @@ func TestWhatIsUnreadableHidesRatherThanShows(t *testing.T) {
 	}
 }
 
-// Keys that no release has written are quarantined too.
-func TestAKeyOfNobody(t *testing.T) {
+func TestMalformedKeysAreQuarantined(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	alice := user(contoso, 1)
@@ -269,8 +266,7 @@ func TestAKeyOfNobody(t *testing.T) {
 	})
 }
 
-// What was quarantined is kept for a week.
-func TestWhatWasPutAsideIsForgotten(t *testing.T) {
+func TestQuarantinedValuesAreRemovedAfterAWeek(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	s := openStore(t, cfg)
@@ -298,7 +294,7 @@ func TestWhatWasPutAsideIsForgotten(t *testing.T) {
 	}
 }
 
-// keysWith are all keys that begin so.
+// keysWith returns all keys with the prefix.
 func keysWith(t testing.TB, s *Store, prefix ...byte) (keys [][]byte) {
 	t.Helper()
 	err := s.reader.View(func(txn *badger.Txn) error {
@@ -315,8 +311,7 @@ func keysWith(t testing.TB, s *Store, prefix ...byte) (keys [][]byte) {
 	return keys
 }
 
-// A change that came before its predecessor is something that the store reads.
-func TestAChangeThatWaitsIsNothingWrong(t *testing.T) {
+func TestCheckAcceptsLateFeedEntries(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	early := commitOf(user(contoso, 1), versionAt(noon), presence.Busy)
@@ -331,9 +326,9 @@ func TestAChangeThatWaitsIsNothingWrong(t *testing.T) {
 	}
 }
 
-// Whatever of the feed cannot be read, the store goes on and opens again; readers
-// are told to begin anew where something is missing, and miss nothing after it.
-func TestTheFeedBehindAnUnreadableValue(t *testing.T) {
+// After damage to any value of the feed, the store keeps working and reopens. Readers get ErrResync where entries are
+// missing, and miss nothing afterwards.
+func TestFeedRecoversFromAnUnreadableValue(t *testing.T) {
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(fabrikam, 2)
 	for name, prefix := range map[string][]byte{

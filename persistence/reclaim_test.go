@@ -13,7 +13,7 @@ import (
 
 const mib = 1 << 20
 
-// used is what the tables in a store take on the disk.
+// used returns the disk space of the store's tables.
 func used(t *testing.T, s *Store) (n int64) {
 	t.Helper()
 	err := filepath.WalkDir(filepath.Join(s.cfg.Dir, datadir.BadgerDir), func(name string, _ fs.DirEntry, err error) error {
@@ -48,8 +48,8 @@ func storeUsers(t *testing.T, s *Store, users int) {
 	})
 }
 
-// A disk that is nearly full gets back what is deleted, without a commit.
-func TestLowDiskGetsBackWhatIsDeleted(t *testing.T) {
+// On a nearly full disk, deleted data must be freed without any further commit.
+func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
 	t.Parallel()
 	const users = filesUsers
 	cfg, d := guarded(t, 4096*mib, 4096*mib)

@@ -112,7 +112,7 @@ func readAll(content []byte) error {
 	}
 }
 
-// isWorded says whether an error is one of those that a bad file has.
+// isWorded reports whether err is one of the documented errors for a bad backup.
 func isWorded(err error) bool {
 	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBackupFormat) || errors.Is(err, ErrBackupDamaged)
 }
@@ -154,7 +154,7 @@ func partWithHead(head []byte) []byte {
 	return appendRecord([]byte(backupMagic+"\x00\x00\x00\x02"), recordHead, head)
 }
 
-// without leaves out one record of a part, in which nothing else is wrong.
+// without removes the first record of a kind from a part.
 func without(t *testing.T, part []byte, kind byte) []byte {
 	t.Helper()
 	for at := len(backupMagic) + 4; at < len(part); {
@@ -168,7 +168,7 @@ func without(t *testing.T, part []byte, kind byte) []byte {
 	return nil
 }
 
-func TestRestoreRefuses(t *testing.T) {
+func TestRestoreRefusesBadBackups(t *testing.T) {
 	t.Parallel()
 	good := sample(t, only)
 	other := bytes.Clone(good)
@@ -224,7 +224,7 @@ func TestRestoreRefuses(t *testing.T) {
 }
 
 // A backup taken under a wrong clock is restored all the same.
-func TestRestoreTakesWhatIsAheadOfTime(t *testing.T) {
+func TestRestoreAcceptsFutureVersions(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	u := user(contoso, 1)
@@ -235,7 +235,7 @@ func TestRestoreTakesWhatIsAheadOfTime(t *testing.T) {
 	}
 }
 
-func TestRestoreTouchesNoDirectoryThatHoldsSomething(t *testing.T) {
+func TestRestoreRefusesANonEmptyDirectory(t *testing.T) {
 	t.Parallel()
 	backup := file(t, sample(t, only))
 	used := testConfig(t)
@@ -277,7 +277,7 @@ func tree(t *testing.T, dir string) map[string]int64 {
 	return files
 }
 
-func TestRestoreThatIsCutOffLeavesNothing(t *testing.T) {
+func TestInterruptedRestoreLeavesNothing(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	var all []Commit

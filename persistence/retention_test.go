@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// eventually runs check until it is true; the store's own sweep makes it so.
+// eventually polls check until it returns true, and fails the test after maxWait.
 func eventually(t testing.TB, what string, check func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -70,7 +70,7 @@ func TestOldChangesAreRemovedAndTheirReadersResync(t *testing.T) {
 	wantChanges(t, s, contoso, end, 10, "[6]")
 }
 
-func TestTheLargestTenantGivesWayFirst(t *testing.T) {
+func TestLargestTenantIsTrimmedFirst(t *testing.T) {
 	t.Parallel()
 	const loud = 3000 // several trim chunks
 	cfg := testConfig(t)

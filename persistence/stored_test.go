@@ -13,8 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// shortened is a value as the first release has stored it for a user with so many
-// locations without type and place.
+// shortened truncates a value as the first release did for a user with lost empty locations.
 func shortened(key []byte, lost int) func(value []byte) []byte {
 	return func(value []byte) []byte {
 		short := append(make([]byte, kv.SumSize+lost), value[kv.SumSize:len(value)-lost]...)
@@ -22,7 +21,7 @@ func shortened(key []byte, lost int) func(value []byte) []byte {
 	}
 }
 
-// located is a user with such locations.
+// located returns the unsealed presence value of c with that many empty locations added.
 func located(t testing.TB, c *Commit, locations int) []byte {
 	t.Helper()
 	m := &messages.Stored{State: messages.FromState(c.State), Version: uint64(c.Version), Wake: c.Wake.UnixMilli()}
@@ -45,9 +44,8 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 	return append(make([]byte, kv.SumSize), payload...)
 }
 
-// What the first release has stored a byte short is whole for whoever reads it, and
-// is stored whole soon after the store was opened.
-func TestRecordsThatWereStoredShort(t *testing.T) {
+// A value that the first release truncated is repaired when it is read, and rewritten soon after Open.
+func TestValuesTruncatedByTheFirstReleaseAreRepaired(t *testing.T) {
 	t.Parallel()
 	alice := rich(user(contoso, 1), noon)
 	key := kv.UserKey(kv.KindPresence, alice.User, "")
@@ -99,9 +97,7 @@ func isShort(t testing.TB, s *Store, key []byte) (yes bool) {
 	return yes
 }
 
-// What would be stored and could not be read back is refused to the one who wants
-// it.
-func TestWhatCannotBeReadBackIsNotStored(t *testing.T) {
+func TestValueThatCannotBeReadBackIsRefused(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	alice := user(contoso, 1)

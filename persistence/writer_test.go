@@ -18,8 +18,8 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// A disk that fails at the n-th commit: nothing of it is announced, its
-// callers hear of it, and the store takes no more.
+// When the disk fails, the failed commit does not enter the feed, its caller gets the error, and later commits are
+// refused.
 func TestStorageErrorEndsTheStore(t *testing.T) {
 	t.Parallel()
 	const good = 3
@@ -71,7 +71,7 @@ func TestStorageErrorEndsTheStore(t *testing.T) {
 	}
 }
 
-func TestFullQueueRefusesAndWhatWasQueuedIsStored(t *testing.T) {
+func TestFullQueueRefusesNewCommitsAndStoresQueuedOnes(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
@@ -142,7 +142,7 @@ func TestLoadsBeyondTheQueueAreRefused(t *testing.T) {
 	wg.Wait()
 }
 
-func TestCloseStoresWhatIsQueuedAndRefusesTheRest(t *testing.T) {
+func TestCloseStoresQueuedCommitsAndRefusesLaterCalls(t *testing.T) {
 	t.Parallel()
 	const queued = 1000
 	hold := newBlockedDisk()
@@ -224,7 +224,7 @@ func TestLargeCommitsAreSplitOverTransactions(t *testing.T) {
 	}
 }
 
-func TestMetricsAreThereWhileTheStoreIsOpen(t *testing.T) {
+func TestMetricsAreRegisteredWhileTheStoreIsOpen(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	registry := prometheus.NewRegistry()
@@ -263,15 +263,14 @@ func TestSpareCopyIsStored(t *testing.T) {
 	}
 }
 
-// spoil changes the store behind its back.
+// spoil modifies the database, bypassing the writer.
 func (s *Store) spoil(change func(*badger.Txn) error) error {
 	err := s.db.Badger.Update(change)
 	s.db.Publish()
 	return err
 }
 
-// A commit is on its way to a slow disk: reads show what was there before it, and
-// do not wait.
+// While a commit waits for a slow disk, reads return the previous data without waiting.
 func TestReadsDoNotWaitForTheCommitUnderWay(t *testing.T) {
 	t.Parallel()
 	stored, release := make(chan struct{}), make(chan struct{})

@@ -68,7 +68,7 @@ func want(t *testing.T, l *Log, u presence.UserID, list ...string) {
 	}
 }
 
-func TestDamageCostsOneRecord(t *testing.T) {
+func TestDamageLosesOnlyOneRecord(t *testing.T) {
 	l := open(t.TempDir() + "/history")
 	for i, text := range []string{"flipped", "sound", "torn"} {
 		l.Append(entry(ann, time.Duration(9-i)*time.Hour, text))
@@ -100,7 +100,7 @@ func TestRetention(t *testing.T) {
 	want(t, l, ann)
 }
 
-func TestBusyUsersGiveRoomFirst(t *testing.T) {
+func TestLargestUsersAreTrimmedFirst(t *testing.T) {
 	l := open(t.TempDir())
 	l.room = 16 << 10
 	l.Append(entry(ben, 20*time.Hour, "quiet"))
@@ -168,7 +168,7 @@ func pull(t *testing.T, to, from *Log) (pages int) {
 	}
 }
 
-func TestPullFetchesWhatIsMissingOnce(t *testing.T) {
+func TestPullFetchesMissingRecordsOnce(t *testing.T) {
 	full, empty := open(t.TempDir()), open(t.TempDir())
 	for i := range 20 {
 		for _, u := range neighbours {
@@ -218,8 +218,8 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// BenchmarkFullLog is what a record costs where files have reached their bound, compaction
-// included. 50 records share a write, as at 13,000 publishes a second.
+// BenchmarkFullLog measures the cost of a record when the files are full, including compaction. 50 records share a
+// write, as at 13,000 publishes a second.
 func BenchmarkFullLog(b *testing.B) {
 	l, users, m := open(b.TempDir()), usersOfBucketZero(400), &messages.Sources{Node: strings.Repeat("x", 200)}
 	for i := 0; b.Loop(); i++ {

@@ -14,8 +14,7 @@ var noon = time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 
 func version(t time.Time) uint64 { return uint64(t.UnixMilli())<<16 | 1 }
 
-// shortened is what the first release has made of a message with so many empty
-// locations.
+// shortened truncates a message as the first release did for the given number of empty locations.
 func shortened(t *testing.T, m interface{ MarshalVT() ([]byte, error) }, locations int) (whole, short []byte) {
 	t.Helper()
 	whole, err := m.MarshalVT()
@@ -25,8 +24,7 @@ func shortened(t *testing.T, m interface{ MarshalVT() ([]byte, error) }, locatio
 	return whole, append(make([]byte, locations), whole[:len(whole)-locations]...)
 }
 
-// elements are some of a user, so many locations without type and place among
-// them, which were set at a time.
+// elements returns some elements of a user, including the given number of empty locations.
 func elements(r *rand.Rand, at time.Time, locations int) (all []*messages.Element) {
 	for i := range r.IntN(3) {
 		all = append(all, &messages.Element{
@@ -64,10 +62,9 @@ func TestStoredUsersAreCompletedExactly(t *testing.T) {
 	}
 }
 
-// A version that was given long before, or a change that comes in months, may be
-// lost in part: what is guessed then does no harm. The version is not of the
-// future, and the user is looked at no later than is needed.
-func TestWhatCannotBeToldIsHarmless(t *testing.T) {
+// A very old version or a distant wake time cannot be inferred exactly. The guess must be harmless: the version is not
+// in the future, and the user is not woken too late.
+func TestInexactRepairIsHarmless(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 1000 {
 		locations := 1 + r.IntN(mostLost)

@@ -84,8 +84,8 @@ type disk interface {
 
 var _, _ disk = (*Store)(nil), (*persistence.Store)(nil)
 
-// Whatever is done to both, a store in memory and one on a disk say the same.
-func TestTwinOfTheStoreOnDisk(t *testing.T) {
+// The same operations must give the same results in memory and on disk.
+func TestMemoryStoreMatchesTheStoreOnDisk(t *testing.T) {
 	norace.Only(t)
 	real, err := persistence.Open(persistence.Config{Dir: t.TempDir(), Ballast: -1, NoSync: true, Now: atNoon})
 	if err != nil {

@@ -76,8 +76,8 @@ func TestFailedCompactionLetsTheNextOneBegin(t *testing.T) {
 	_ = d.Close() // the store has failed
 }
 
-// A program may have a Badger database of its own beside a store.
-func TestOtherDatabaseCompactsBesideAStore(t *testing.T) {
+// A program may use a Badger database of its own in the same process as a store.
+func TestManifestHookIgnoresOtherDatabases(t *testing.T) {
 	own := testDB(t, t.TempDir(), nil)
 	defer func() { _ = own.Close() }() // it only has to be open
 	options := badger.DefaultOptions(t.TempDir()).WithLogger(nil).WithMemTableSize(8 << 20).WithValueLogFileSize(1 << 20)
@@ -100,7 +100,7 @@ func TestOtherDatabaseCompactsBesideAStore(t *testing.T) {
 	}
 }
 
-// A log of any content is walked to an end inside it.
+// Parsing any bytes as a log must stay within their bounds.
 func FuzzLog(f *testing.F) {
 	f.Add(make([]byte, 40), 0)
 	f.Add(append(make([]byte, logHeader), 0x40, 0, 9, 1, 0, 'k', 0, 0, 0, 0, 0, 0, 0, 1, 'v'), 3)

@@ -38,9 +38,8 @@ func TestALockIsWaitedForBriefly(t *testing.T) {
 	})
 }
 
-// What the system refuses is named as that wherever a store cannot be read, also
-// by Badger, whose errors are only text.
-func TestWhatTheSystemRefusesIsNoDamage(t *testing.T) {
+// This includes errors from Badger, which contain the system's error only as text.
+func TestSystemErrorsAreNotReportedAsDamage(t *testing.T) {
 	t.Parallel()
 	for _, errno := range []syscall.Errno{
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EIO, syscall.ENOSPC, syscall.EDQUOT,

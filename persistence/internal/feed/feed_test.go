@@ -47,7 +47,7 @@ func FuzzFeedEntry(f *testing.F) {
 	})
 }
 
-func TestWhatIsNoIndexOrPageIsCorrupt(t *testing.T) {
+func TestMalformedPacksAndPagesAreCorrupt(t *testing.T) {
 	t.Parallel()
 	rows := packEntry(chainKey{1, 2}, []row{{contoso, 3, 4}, {contoso, 5, 6}}).Value[kv.SumSize:]
 	if got, err := packedRows(rows); err != nil || len(got) != 2 || got[1] != (row{contoso, 5, 6}) {

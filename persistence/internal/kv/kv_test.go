@@ -8,7 +8,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestKeysAreFixedAndApart(t *testing.T) {
+func TestKeyLayoutIsStableAndUsersDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	u := presence.UserID{Tenant: presence.TenantID{0xAA}, MRI: "8:x"}
 	shard := u.Shard()

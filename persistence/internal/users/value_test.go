@@ -38,7 +38,7 @@ func withCalendar(days int) (u storedUser) {
 	return u
 }
 
-func TestReadingBack(t *testing.T) {
+func TestReadBackDetectsWrongEncodings(t *testing.T) {
 	t.Parallel()
 	key := kv.UserKey(kv.KindPresence, alice, "")
 	hash := alice.Hash()
@@ -64,7 +64,7 @@ func TestReadingBack(t *testing.T) {
 	}
 }
 
-// Whatever lies in the store, decoding it ends in a value or an error.
+// Decoding any bytes must return a value or an error.
 func FuzzStoredValue(f *testing.F) {
 	e, state := session("desk"), presence.State{Availability: presence.Busy}
 	var r presence.Record
@@ -93,8 +93,7 @@ func FuzzStoredValue(f *testing.F) {
 	})
 }
 
-// BenchmarkReadBack shows what a look at what is about to be stored costs beside
-// the encoding of it.
+// BenchmarkReadBack compares the cost of checking an encoded value with the cost of encoding and checking it.
 func BenchmarkReadBack(b *testing.B) {
 	key := kv.UserKey(kv.KindPresence, alice, "")
 	for name, u := range map[string]storedUser{"usual": withCalendar(0), "60-KB": withCalendar(54)} {

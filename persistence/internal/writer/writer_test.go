@@ -24,9 +24,9 @@ type noBackground struct{}
 func (noBackground) Pending() bool { return false }
 func (noBackground) Work(bool)     {}
 
-// Whatever waits: all of it is written, what is of one shard in its order, and what
-// is small at once, unless it comes after something large of its shard.
-func TestSmallChangesPassLargeOnes(t *testing.T) {
+// For any queue: every write is stored, each shard keeps its order, and a small write waits only for large writes of
+// its own shard.
+func TestSmallWritesOvertakeLargeOnes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		const room, most = 1000, 50
@@ -76,7 +76,7 @@ func TestSmallChangesPassLargeOnes(t *testing.T) {
 	})
 }
 
-// alone tells whether none of several users, who wait for one of them, shares the shard.
+// alone reports whether no waiting write of several shards shares a shard with op.
 func alone(op *Write, later []*Write) bool {
 	return !slices.ContainsFunc(later, func(other *Write) bool {
 		var shards shard.Set

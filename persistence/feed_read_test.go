@@ -54,7 +54,7 @@ func versionsOf(list string) (out []presence.Version) {
 	return out
 }
 
-func TestFeedReadOfSomeShards(t *testing.T) {
+func TestFeedReadFiltersByShard(t *testing.T) {
 	t.Parallel()
 	cfg, clock := clocked(t)
 	s := openStore(t, cfg)
@@ -98,7 +98,7 @@ func TestFeedReadOfSomeShards(t *testing.T) {
 	wantPart(t, s, FeedQuery{From: FeedOldest, Shards: of}, "[]")
 }
 
-func TestFeedArrives(t *testing.T) {
+func TestFeedArrivedWaitsForAChange(t *testing.T) {
 	t.Parallel()
 	cfg, _ := clocked(t)
 	s := openStore(t, cfg)
@@ -116,9 +116,8 @@ func TestFeedArrives(t *testing.T) {
 	}
 }
 
-// A mark is good for shards that the node was to hold when it was made, and only
-// while it is to.
-func TestMarksAreOfTheShardsHeld(t *testing.T) {
+// A mark is valid only for shards that the node has held continuously since the mark was made.
+func TestMarksApplyOnlyToHeldShards(t *testing.T) {
 	t.Parallel()
 	cfg, _ := clocked(t)
 	s := openStore(t, cfg)

@@ -12,13 +12,12 @@ import (
 	"rollcall/presence"
 )
 
-// odd is a step that goes wrong in a way that nobody has thought of.
+// odd is a writer step that fails in an unforeseen way.
 type odd func(*writer.Batch) error
 
 func (o odd) Apply(b *writer.Batch, _ int) (int, error) { return 0, o(b) }
 
-// What goes wrong with one write, whatever it is, is the trouble of its caller.
-func TestAnOddWriteIsItsCallersTrouble(t *testing.T) {
+func TestFailingWriteAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)
@@ -54,9 +53,8 @@ func TestAnOddWriteIsItsCallersTrouble(t *testing.T) {
 	}
 }
 
-// A reader that panics costs its caller an answer, a value that makes one panic is
-// looked at again.
-func TestAnOddReadIsItsCallersTrouble(t *testing.T) {
+// A panic in a read becomes that read's error. A value that was being read is checked again, not quarantined blindly.
+func TestPanickingReadAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	commit(t, s, small(1))
@@ -76,8 +74,7 @@ func TestAnOddReadIsItsCallersTrouble(t *testing.T) {
 	}
 }
 
-// What Badger cannot read concerns everybody: the store ends.
-func TestWhatBadgerCannotReadEndsTheStore(t *testing.T) {
+func TestBadgerReadErrorFailsTheStore(t *testing.T) {
 	t.Parallel()
 	for name, op := range map[string]func(s *Store){
 		"a read": func(s *Store) { _ = s.reader.View(func(*badger.Txn) error { return kv.ErrBadger }) },
@@ -104,8 +101,7 @@ func TestWhatBadgerCannotReadEndsTheStore(t *testing.T) {
 	}
 }
 
-// What a caller does with its answer is no trouble of those who are answered after it.
-func TestAnAnswerThatPanicsIsItsCallersTrouble(t *testing.T) {
+func TestPanickingCallbackAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
 	s := atNoon(t)
 	odd := func(error) { panic("odd") }
@@ -126,9 +122,8 @@ func TestAnAnswerThatPanicsIsItsCallersTrouble(t *testing.T) {
 	}
 }
 
-// A panic in the midst of a commit leaves open what is stored: the store ends, and all
-// who wait are told.
-func TestAPanicInACommitEndsTheStore(t *testing.T) {
+// After a panic during a commit it is unknown what was stored, so the store fails and answers all waiting callers.
+func TestPanicDuringACommitFailsTheStore(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 2)
 	hold := newBlockedDisk()

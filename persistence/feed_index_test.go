@@ -25,8 +25,7 @@ type chainKey struct {
 	chain uint64
 }
 
-// indexed is a store whose index is compared with a look at every entry of the
-// logs: what is packed, what waits, and what was read again at a start.
+// indexed is a store under random operations, whose index is compared with a full read of its logs.
 type indexed struct {
 	t       *testing.T
 	rnd     *rand.Rand
@@ -82,7 +81,7 @@ func (x *indexed) burst() {
 	done.Wait()
 }
 
-// mergeRemote brings the next entries of another node's chains, or that some are gone.
+// mergeRemote merges the next entries of another node's chains, with occasional gap markers.
 func (x *indexed) mergeRemote() {
 	var entries []FeedEntry
 	for range 1 + x.rnd.IntN(40) {
@@ -115,8 +114,7 @@ func (x *indexed) trim() {
 	}
 }
 
-// stored reads all logs entry by entry, and checks that they are the newest of
-// what was stored.
+// stored reads all logs, checks that they hold the newest entries that were written, and returns them by chain.
 func (x *indexed) stored() map[chainKey][]FeedEntry {
 	chains := map[chainKey][]FeedEntry{}
 	for tenant, all := range x.logs {
@@ -146,7 +144,7 @@ func sameEntry(a, b FeedEntry) bool {
 	return a.Origin == b.Origin && a.Seq == b.Seq && a.Prev == b.Prev && a.User == b.User && a.State == b.State && a.Version == b.Version
 }
 
-// missing is what feedAfter is to find, computed from all entries.
+// missing computes the expected result of Chains.After from all entries of a chain.
 func missing(entries []FeedEntry, had uint64) (out []FeedEntry) {
 	for _, e := range entries {
 		if e.Seq <= had {
@@ -185,7 +183,7 @@ func (x *indexed) check() {
 	}
 }
 
-// read asks for all after what is had, in small pages.
+// read fetches all entries after the numbers in had, in small pages.
 func (x *indexed) read(shard uint16, had map[uint64]uint64) map[uint64][]FeedEntry {
 	got := map[uint64][]FeedEntry{}
 	for more := true; more; {
@@ -232,7 +230,7 @@ func (x *indexed) endsOf(shard uint16) string {
 	return fmt.Sprint(ends, x.s.feed.Root(shard))
 }
 
-func TestIndexFindsWhatTheLogsHave(t *testing.T) {
+func TestIndexMatchesTheLogs(t *testing.T) {
 	t.Parallel()
 	first, last := uint64(0), max(*seeds, 4)-1 // one for each way to pack
 	if *feedSeed != 0 {
