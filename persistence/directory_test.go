@@ -139,10 +139,7 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 
 func makeIdentity(t *testing.T, dir string) {
 	t.Helper()
-	id, err := datadir.NewIdentity(noon)
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := datadir.NewIdentity(noon)
 	if err := datadir.WriteIdentity(dir, id); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: "rollcall_store_" + name, Help: help})
 	}
-	m := &metrics{
+	return &metrics{
 		registerer: registerer,
 		commits:    counter("commits_total", "Commits that are on the disk."),
 		failures:   counter("commit_failures_total", "Commits that failed in storage."),
@@ -37,7 +37,6 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 15),
 		}),
 	}
-	return m
 }
 
 // publish registers all metrics. s must be open, because the gauges read from it.

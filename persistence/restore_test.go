@@ -193,7 +193,7 @@ func TestRestoreRefusesBadBackups(t *testing.T) {
 		"an enormous record":   {[][]byte{huge}, ErrBackupDamaged, "at most 1048576"},
 		"a missing part":       {[][]byte{sample(t, BackupHead{Part: 1, Of: 2})}, ErrBackupDamaged, "ends after part 1 of 2"},
 		"the second part":      {[][]byte{sample(t, BackupHead{Part: 2, Of: 2})}, ErrBackupDamaged, "part 2 of 2 follows part 0 of 0"},
-		"something after it":   {[][]byte{append(bytes.Clone(good), "and more of something"...)}, ErrBackupDamaged, "no part of a backup"},
+		"something after it":   {[][]byte{append(bytes.Clone(good), "and more of something"...)}, ErrBackupDamaged, "not part of a backup"},
 		"garbage for a user":   {[][]byte{bad(recordUser, []byte("garbage"))}, ErrBackupDamaged, "a user that"},
 		"garbage for a policy": {[][]byte{bad(recordPolicy, []byte{8})}, ErrBackupDamaged, "a policy that"},
 		"a user left out":      {[][]byte{without(t, good, recordUser)}, ErrBackupDamaged, "checksum or count"},
@@ -202,8 +202,8 @@ func TestRestoreRefusesBadBackups(t *testing.T) {
 		"a second head":        {[][]byte{bad(recordHead, extra)}, ErrBackupDamaged, "unknown kind 'h'"},
 		"more of nobody":       {[][]byte{bad(recordMore, nil)}, ErrBackupDamaged, "no user before"},
 		"an unknown head":      {[][]byte{partWithHead(extra)}, ErrBackupDamaged, "colour"},
-		"two clusters":         {[][]byte{good, sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not of "berlin"`},
-		"the other cluster":    {[][]byte{sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not of "berlin"`},
+		"two clusters":         {[][]byte{good, sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not from "berlin"`},
+		"the other cluster":    {[][]byte{sample(t, BackupHead{Cluster: "paris", Part: 1, Of: 1})}, ErrBackupCluster, `"paris", not from "berlin"`},
 		"one of two is bad":    {[][]byte{good, good[:50]}, ErrBackupDamaged, "ends in the middle"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -85,7 +85,7 @@ func digests(list []Record) map[uint64]uint64 {
 func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
 	shards, err := shard.ParseSet(m.Shards)
 	if err != nil || m.Bucket >= Buckets {
-		return errors.New("history: a pull of no bucket, or of no set of shards")
+		return errors.New("history: the pull has an invalid bucket or set of shards")
 	}
 	if err := l.checkFormat(); err != nil {
 		return err

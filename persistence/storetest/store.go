@@ -46,7 +46,7 @@ func New(node uint64, now func() time.Time) *Store {
 	}
 	return &Store{
 		node: node, now: now, shards: make(map[uint16]*shardData),
-		policies: make(map[presence.TenantID]presence.Policy), complete: make(map[uint64]uint64),
+		policies: make(map[presence.TenantID]presence.Policy), complete: make(map[uint64]uint64), lost: make(map[presence.UserID]bool),
 	}
 }
 
@@ -162,9 +162,6 @@ func (s *Store) Lose(u presence.UserID) {
 	if was, ok := h.users[u]; ok {
 		h.sum -= was.Digest(u.Hash())
 		delete(h.users, u)
-	}
-	if s.lost == nil {
-		s.lost = make(map[presence.UserID]bool)
 	}
 	s.lost[u] = true
 }
@@ -305,11 +302,7 @@ func (s *Store) CommitPolicy(p presence.Policy, done func(error)) {
 func (s *Store) Policies() ([]presence.Policy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]presence.Policy, 0, len(s.policies))
-	for _, p := range s.policies {
-		all = append(all, p)
-	}
-	return all, nil
+	return slices.AppendSeq([]presence.Policy{}, maps.Values(s.policies)), nil
 }
 
 // Large and Backlogged always return false, because this store has no queue.
@@ -410,7 +403,7 @@ func (h *shardData) sorted() []presence.UserID {
 // Differing returns a page of the data that another store lacks in a shard.
 func (s *Store) Differing(n uint16, have []byte, after presence.UserID, ends []persistence.FeedEnd, maxBytes int) (persistence.Part, error) {
 	if len(have)%16 != 0 {
-		return persistence.Part{}, fmt.Errorf("memory: %d bytes do not tell what is had: %w", len(have), presence.ErrValue)
+		return persistence.Part{}, fmt.Errorf("memory: a shard summary of %d bytes is malformed: %w", len(have), presence.ErrValue)
 	}
 	sums := make(map[uint64]uint64, len(have)/16)
 	for ; len(have) > 0; have = have[16:] {

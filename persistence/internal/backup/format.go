@@ -54,10 +54,10 @@ const MaxBackupParts = 1000
 
 // Errors for files that cannot be restored.
 var (
-	ErrNoBackup      = errors.New("this is no Rollcall backup: name a file that the backup command has written")
+	ErrNoBackup      = errors.New("this is not a Rollcall backup: name a file that the backup command has written")
 	ErrBackupFormat  = errors.New("the backup has a format that this version does not know: restore it with the version of Rollcall that wrote it")
 	ErrBackupDamaged = errors.New("the backup is damaged or cut off: use another copy of it, or another backup")
-	ErrBackupCluster = errors.New("the backup is of another cluster")
+	ErrBackupCluster = errors.New("the backup is from another cluster")
 )
 
 // BackupHead describes one part of a backup.
@@ -74,7 +74,7 @@ func (h *BackupHead) check() error {
 		return fmt.Errorf("part %d of %d", h.Part, h.Of)
 	}
 	if len(h.Cluster) > maxCluster || strings.ContainsFunc(h.Cluster, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return errors.New("the cluster's name has characters that no name has")
+		return errors.New("the cluster's name is too long or has invalid characters")
 	}
 	return nil
 }
@@ -124,14 +124,6 @@ func endRecord(c BackupCount, sum []byte) []byte {
 	return append(b, sum...)
 }
 
-func decodeCopy(payload []byte) (users.Commit, error) {
-	var m messages.UserCopy
-	if err := m.UnmarshalVT(payload); err != nil {
-		return users.Commit{}, err
-	}
-	return users.CommitOf(&m)
-}
-
 // BackupRecord is one record of a backup. Decode it with User or Policy. It is valid until the next Read.
 type BackupRecord struct {
 	kind    byte
@@ -144,7 +136,10 @@ func (r BackupRecord) User() (c users.Commit, ok bool, err error) {
 	if r.kind != recordUser && r.kind != recordMore {
 		return c, false, nil
 	}
-	c, err = decodeCopy(r.payload)
+	var m messages.UserCopy
+	if err = m.UnmarshalVT(r.payload); err == nil {
+		c, err = users.CommitOf(&m)
+	}
 	if err != nil {
 		return c, true, damaged(r.at, "a user that this version would not store: %v", err)
 	}
@@ -217,7 +212,7 @@ func (r *BackupReader) Next() (BackupHead, error) {
 		return BackupHead{}, r.fault
 	}
 	if r.inside {
-		return BackupHead{}, errors.New("persistence: the part before was not read to its end")
+		return BackupHead{}, errors.New("persistence: the previous part was not read to its end")
 	}
 	head, err := r.next()
 	if err != nil {
@@ -284,10 +279,10 @@ func (r *BackupReader) begin() (bool, error) {
 	case err != nil:
 		return false, r.readError(err)
 	case !bytes.HasPrefix(b, []byte(backupMagic)):
-		return false, damaged(r.total.Bytes, "something that is no part of a backup")
+		return false, damaged(r.total.Bytes, "data that is not part of a backup")
 	}
 	if format := binary.BigEndian.Uint32(b[len(backupMagic):]); format != backupFormat {
-		return false, fmt.Errorf("%w (it says format %d, this version reads %d)", ErrBackupFormat, format, backupFormat)
+		return false, fmt.Errorf("%w (it has format %d, this version reads %d)", ErrBackupFormat, format, backupFormat)
 	}
 	r.sum.Reset()
 	r.sum.Write(b)
@@ -323,7 +318,7 @@ func (r *BackupReader) read() (rec BackupRecord, err error) {
 		one.Users = 1
 	case recordMore:
 		if r.part.Users == 0 {
-			return rec, damaged(at, "more of a user, and no user before")
+			return rec, damaged(at, "a continuation record with no user before it")
 		}
 	case recordPolicy:
 		one.Policies = 1

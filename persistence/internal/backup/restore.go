@@ -140,7 +140,7 @@ func (r *restore) examineFiles() error {
 	for _, name := range r.cfg.Files {
 		err := r.read(name, func(h BackupHead) error {
 			if h.Cluster != "" && cluster != "" && h.Cluster != cluster {
-				return fmt.Errorf("%w: it is of %q, not of %q", ErrBackupCluster, h.Cluster, cluster)
+				return fmt.Errorf("%w: it is from %q, not from %q", ErrBackupCluster, h.Cluster, cluster)
 			}
 			if cluster == "" {
 				cluster = h.Cluster

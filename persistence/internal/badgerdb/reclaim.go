@@ -29,7 +29,7 @@ func (d *DB) Reclaim(pad func(bytes int64) error) {
 		before := d.tableBytes()
 		d.compact(pad)
 		freed := before - d.tableBytes()
-		d.cfg.Log.Info("the store was compacted, for space is low", "before", before, "freed", freed)
+		d.cfg.Log.Info("the store was compacted because disk space is low", "before", before, "freed", freed)
 		if rest *= 2; freed >= before/100 {
 			rest = first
 		}

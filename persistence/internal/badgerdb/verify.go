@@ -54,20 +54,20 @@ func Verify(cfg Config) error {
 func compareIdentities(dir string, id datadir.Identity, inside []byte) error {
 	if inside == nil {
 		if id.State != datadir.StateMaking {
-			return datadir.Refuse(dir, datadir.ErrIdentity, datadir.RemedyReset, "the store inside holds no identity")
+			return datadir.Refuse(dir, datadir.ErrIdentity, datadir.RemedyReset, "the database holds no identity")
 		}
 		return nil
 	}
 	payload, err := kv.Unseal(kv.IdentityKey(), inside)
 	if err != nil || len(payload) != 12 {
-		return datadir.Refuse(dir, datadir.ErrDamaged, datadir.RemedyReset, "the identity inside does not match its checksum")
+		return datadir.Refuse(dir, datadir.ErrDamaged, datadir.RemedyReset, "the identity in the database does not match its checksum")
 	}
 	if format := binary.BigEndian.Uint32(payload); format != datadir.FormatVersion {
-		return datadir.Refuse(dir, datadir.ErrFormat, datadir.RemedyFormat, "format %d inside, this version knows %d", format, datadir.FormatVersion)
+		return datadir.Refuse(dir, datadir.ErrFormat, datadir.RemedyFormat, "format %d in the database, this version knows %d", format, datadir.FormatVersion)
 	}
 	if node := binary.BigEndian.Uint64(payload[4:]); node != id.Node {
 		return datadir.Refuse(dir, datadir.ErrMismatch, datadir.RemedyReset,
-			"the file says node %016x, the store inside %016x", id.Node, node)
+			"the identity file has node %016x, the database %016x", id.Node, node)
 	}
 	return nil
 }
@@ -105,20 +105,10 @@ type verifier struct {
 }
 
 func (v *verifier) run() error {
-	if err := v.readManifest(); err != nil {
-		return err
-	}
-	if err := v.readRegistry(); err != nil {
-		return err
-	}
-	if err := v.openTables(); err != nil {
-		return err
-	}
-	if err := v.checkLogs(); err != nil {
-		return err
-	}
-	if err := v.checkOrphans(); err != nil {
-		return err
+	for _, step := range []func() error{v.readManifest, v.readRegistry, v.openTables, v.checkLogs, v.checkOrphans} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
 	return checkOpenFiles(v.dir) // now, so that the open tables count against the limit
 }
@@ -299,7 +289,7 @@ func openTable(dir string, id uint64, mode options.ChecksumVerificationMode) (t 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := checkIndex(f.Data); err != nil {
+	if err := checkIndex(f.Data); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", filepath.Base(name), err), f.Close(-1))
 	}
 	t, err = table.OpenTable(f, table.Options{BlockSize: 4 << 10, ChkMode: mode, ReadOnly: true})
@@ -309,8 +299,8 @@ func openTable(dir string, id uint64, mode options.ChecksumVerificationMode) (t 
 	return t, nil
 }
 
-// checkIndex verifies the end of a table file (index, its length, checksum, its length) and returns the index.
-func checkIndex(b []byte) ([]byte, error) {
+// checkIndex verifies the end of a table file (index, its length, checksum, its length).
+func checkIndex(b []byte) error {
 	cut := func() ([]byte, bool) {
 		if len(b) < 4 {
 			return nil, false
@@ -324,19 +314,16 @@ func checkIndex(b []byte) ([]byte, error) {
 		b = b[:uint64(len(b))-n]
 		return part, true
 	}
-	sum, ok := cut()
-	if !ok {
-		return nil, errors.New("the footer is broken")
-	}
-	index, ok := cut()
-	if !ok {
-		return nil, errors.New("the footer is broken")
+	sum, hasSum := cut()
+	index, hasIndex := cut()
+	if !hasSum || !hasIndex {
+		return errors.New("the footer is broken")
 	}
 	var want pb.Checksum
 	if err := proto.Unmarshal(sum, &want); err != nil {
-		return nil, fmt.Errorf("the footer is broken: %w", err)
+		return fmt.Errorf("the footer is broken: %w", err)
 	}
-	return index, y.VerifyChecksum(index, &want)
+	return y.VerifyChecksum(index, &want)
 }
 
 // checkOrphans examines tables that the manifest does not name, which Badger would delete. A crash can leave such
@@ -380,18 +367,12 @@ func (v *verifier) checkOrphan(id uint64, logged map[string]uint64) error {
 	defer func() { _ = it.Close() }() // nothing was written
 	for it.Rewind(); it.Valid(); it.Next() {
 		key, version := y.ParseKey(it.Key()), y.ParseTs(it.Key())
-		if logged[string(key)] < version && !v.holds(key, version) {
+		if _, newest := v.newest(key); max(newest, logged[string(key)]) < version {
 			return fmt.Errorf("%s lacks table %s, which holds data that is nowhere else",
 				ManifestFile, filepath.Base(table.NewFilename(id, v.dir)))
 		}
 	}
 	return nil
-}
-
-// holds reports whether a table in the manifest has this or a newer version of key.
-func (v *verifier) holds(key []byte, version uint64) bool {
-	_, newest := v.newest(key)
-	return newest >= version
 }
 
 // newest returns the newest value of key in the manifest's tables. version is 0 if there is none.

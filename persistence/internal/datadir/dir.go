@@ -6,13 +6,13 @@ package datadir
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -89,7 +89,7 @@ func Reset(dir string) error {
 		return fmt.Errorf("persistence: move %s aside: %w", dir, err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return fmt.Errorf("persistence: make %s anew: %w", dir, err)
+		return fmt.Errorf("persistence: recreate %s: %w", dir, err)
 	}
 	return SyncDir(filepath.Dir(dir))
 }
@@ -206,23 +206,13 @@ func create(dir string, names []string, now time.Time, guard *Guard) (Identity, 
 	if err := guard.roomToCreate(); err != nil {
 		return Identity{}, err
 	}
-	id, err := NewIdentity(now)
-	if err != nil {
-		return id, err
-	}
+	id := NewIdentity(now)
 	return id, WriteIdentity(dir, id)
 }
 
-func NewIdentity(now time.Time) (Identity, error) {
-	id := Identity{Format: FormatVersion, State: StateMaking, Created: now.UTC().Truncate(time.Second)}
-	for id.Node == 0 {
-		var b [8]byte
-		if _, err := rand.Read(b[:]); err != nil {
-			return id, fmt.Errorf("persistence: choose a node id: %w", err)
-		}
-		id.Node = binary.BigEndian.Uint64(b[:])
-	}
-	return id, nil
+// NewIdentity returns an identity in StateMaking with a random, nonzero node ID.
+func NewIdentity(now time.Time) Identity {
+	return Identity{Format: FormatVersion, Node: 1 + rand.Uint64N(math.MaxUint64), State: StateMaking, Created: now.UTC().Truncate(time.Second)}
 }
 
 // readIdentity reads and verifies the identity file. It returns os.ErrNotExist if the file is missing.

@@ -84,7 +84,7 @@ func (g *Guard) ballastPath() string { return filepath.Join(g.Dir, BallastFile) 
 func (g *Guard) roomToCreate() error {
 	free, total, err := g.Statfs(g.Dir)
 	if err != nil {
-		return Refuse(g.Dir, ErrAccess, RemedyDir, "ask for free space: %v", err)
+		return Refuse(g.Dir, ErrAccess, RemedyDir, "read the free space: %v", err)
 	}
 	if need := lowLimit(total) + uint64(max(g.Ballast, 0)); free < need {
 		return Refuse(g.Dir, ErrNoSpace, remedySpace+", or "+RemedyDir,
@@ -100,7 +100,7 @@ func (g *Guard) Start() error {
 	g.Check()
 	free, _, err := g.Statfs(g.Dir)
 	if err != nil {
-		return Refuse(g.Dir, ErrAccess, RemedyDir, "ask for free space: %v", err)
+		return Refuse(g.Dir, ErrAccess, RemedyDir, "read the free space: %v", err)
 	}
 	if free < ScarceFree {
 		return Refuse(g.Dir, ErrNoSpace, remedySpace, "%d MiB are free, opening needs %d MiB", free>>20, ScarceFree>>20)
@@ -141,7 +141,7 @@ func (g *Guard) set(low bool, about ...any) {
 		g.Log.Warn("disk space is low, commits are refused", about...)
 		return
 	}
-	g.Log.Info("disk space is back, commits are taken", about...)
+	g.Log.Info("disk space has recovered, commits are accepted", about...)
 }
 
 // hold creates the ballast file and allocates its blocks.
@@ -149,7 +149,7 @@ func (g *Guard) hold(size int64) {
 	err := Allocate(g.ballastPath(), size)
 	if err != nil {
 		err = errors.Join(err, os.Remove(g.ballastPath()))
-		g.Log.Warn("the ballast could not be made, trying again", "error", err)
+		g.Log.Warn("the ballast could not be created, trying again", "error", err)
 		return
 	}
 	g.held = true

@@ -11,7 +11,7 @@ import (
 var (
 	ErrForeign  = errors.New("the directory holds files that are not a Rollcall store")
 	ErrIdentity = errors.New("the identity of the directory is missing or damaged")
-	ErrMismatch = errors.New("the identity file and the store inside belong to different nodes")
+	ErrMismatch = errors.New("the identity file and the database belong to different nodes")
 	ErrFormat   = errors.New("the store has a format that this version does not know")
 	ErrLocked   = errors.New("another process uses the directory")
 	ErrAccess   = errors.New("the directory cannot be used")
@@ -68,7 +68,7 @@ var osErrors = []osError{
 	{syscall.EACCES, ErrAccess, remedyOwner},
 	{syscall.EPERM, ErrAccess, remedyOwner},
 	{syscall.EROFS, ErrAccess, "look at the kernel's log, then mount its file system for writing"},
-	{syscall.EIO, ErrAccess, "the disk does not answer as it should: look at the kernel's log and at the disk"},
+	{syscall.EIO, ErrAccess, "the disk reports I/O errors: check the kernel's log and the disk"},
 	{syscall.ENOSPC, ErrNoSpace, remedySpace},
 	{syscall.EDQUOT, ErrNoSpace, remedySpace},
 }

@@ -32,7 +32,7 @@ import (
 )
 
 var (
-	ErrResync = errors.New("persistence: the feed no longer reaches back to the token, read the state anew")
+	ErrResync = errors.New("persistence: the feed no longer reaches back to the token; read the current state again")
 	ErrToken  = errors.New("persistence: not a valid feed token")
 )
 

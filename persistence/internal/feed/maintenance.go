@@ -43,7 +43,11 @@ func (f *Log) Measure(ctx context.Context) bool {
 		}
 		return nil
 	})
-	f.grow(sizes)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for t, n := range sizes {
+		f.tenant[t].bytes += n
+	}
 	return whole && err == nil
 }
 
@@ -56,14 +60,6 @@ func (f *Log) lasts() map[presence.TenantID]uint64 {
 		out[t] = now.loaded
 	}
 	return out
-}
-
-func (f *Log) grow(sizes map[presence.TenantID]int64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for t, n := range sizes {
-		f.tenant[t].bytes += n
-	}
 }
 
 // Sizes returns the total size of all logs, and the tenant whose log is the largest.

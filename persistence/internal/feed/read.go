@@ -198,7 +198,7 @@ func (f *Log) positionOf(q *FeedQuery) (cursor, error) {
 	case FeedNewest:
 		p.at = p.end()
 	default:
-		return p, fmt.Errorf("%w: it begins nowhere", ErrToken)
+		return p, fmt.Errorf("%w: no start position", ErrToken)
 	}
 	if !known || p.at < p.start() || p.at > p.mark && p.at != p.end() {
 		return p, ErrResync
@@ -241,11 +241,7 @@ func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
 	if f.closed {
 		return nil, kv.ErrClosed
 	}
-	now, ok := f.tenant[t]
-	if !ok {
-		now = &tenantLog{}
-		f.tenant[t] = now
-	}
+	now := f.logOf(t)
 	if now.last > x.last || f.since != x.since {
 		passed := make(chan struct{})
 		close(passed)

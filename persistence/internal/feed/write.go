@@ -328,11 +328,7 @@ func (f *Log) Publish() {
 	defer f.mu.Unlock()
 	f.next, f.trimmed, f.packing = h.next, h.trimmed, h.packing
 	for t, log := range h.logs {
-		now, ok := f.tenant[t]
-		if !ok {
-			now = &tenantLog{}
-			f.tenant[t] = now
-		}
+		now := f.logOf(t)
 		now.bytes += log.bytes
 		rose := log.last > now.last
 		now.floor, now.last = log.floor, log.last
@@ -352,6 +348,14 @@ func (f *Log) Publish() {
 }
 
 func (f *Log) Discard() { f.batch = nil }
+
+// logOf returns a tenant's log, creating it if needed. The caller holds mu.
+func (f *Log) logOf(t presence.TenantID) *tenantLog {
+	if f.tenant[t] == nil {
+		f.tenant[t] = &tenantLog{}
+	}
+	return f.tenant[t]
+}
 
 // publishEnd sets the end of a chain, or removes the chain if end.seq is 0, and updates the digest. The caller holds
 // mu.

@@ -36,11 +36,13 @@ func TestKeyLayoutIsStableAndUsersDoNotOverlap(t *testing.T) {
 func TestSealedValueOpensOnlyUnderItsKeyAndUnchanged(t *testing.T) {
 	t.Parallel()
 	key, payload := []byte("key"), []byte("payload")
-	value, err := box(payload)
+	encode := func(payload []byte) ([]byte, error) {
+		return Encode(key, func() ([]byte, error) { return payload, nil }, func([]byte) error { return nil })
+	}
+	value, err := encode(payload)
 	if err != nil {
 		t.Fatal(err)
 	}
-	Seal(key, value)
 	if got, err := Unseal(key, value); err != nil || !bytes.Equal(got, payload) {
 		t.Fatalf("came back as %q, %v", got, err)
 	}
@@ -59,7 +61,7 @@ func TestSealedValueOpensOnlyUnderItsKeyAndUnchanged(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", n, err)
 		}
 	}
-	if _, err := box(make([]byte, MaxValue)); !errors.Is(err, ErrTooBig) {
+	if _, err := encode(make([]byte, MaxValue)); !errors.Is(err, ErrTooBig) {
 		t.Errorf("a value beyond the limit: %v", err)
 	}
 }

@@ -61,19 +61,10 @@ func Encode(key []byte, encode func() ([]byte, error), read func(payload []byte)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrUnreadable, Describe(key), err)
 	}
-	value, err := box(payload)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", Describe(key), err)
-	}
-	return Seal(key, value), nil
-}
-
-// box copies payload into a value that has room for the checksum in front.
-func box(payload []byte) ([]byte, error) {
 	if len(payload) > MaxValue-SumSize {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrTooBig, len(payload), MaxValue-SumSize)
+		return nil, fmt.Errorf("%s: %w: %d bytes, at most %d", Describe(key), ErrTooBig, len(payload), MaxValue-SumSize)
 	}
-	return append(make([]byte, SumSize, SumSize+len(payload)), payload...), nil
+	return Seal(key, append(make([]byte, SumSize, SumSize+len(payload)), payload...)), nil
 }
 
 // ErrPanic is wrapped by errors that come from a recovered panic.

@@ -8,6 +8,7 @@ package users
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -173,7 +174,7 @@ const separateBytes = 128 << 10
 // split divides a commit with many watch lists and blocks into parts that each fit into a transaction. The first part
 // holds the state and all other elements.
 func split(c Commit) []Commit {
-	var separate, others []presence.Element
+	var separate []presence.Element
 	for _, e := range c.Elements {
 		if IsSeparate(e.Key) {
 			separate = append(separate, e)
@@ -186,13 +187,8 @@ func split(c Commit) []Commit {
 	if len(pages) == 1 {
 		return []Commit{c}
 	}
-	for _, e := range c.Elements {
-		if !IsSeparate(e.Key) {
-			others = append(others, e)
-		}
-	}
 	parts := []Commit{c}
-	parts[0].Elements = others
+	parts[0].Elements = slices.DeleteFunc(slices.Clone(c.Elements), func(e presence.Element) bool { return IsSeparate(e.Key) })
 	for _, page := range pages {
 		parts = append(parts, Commit{User: c.User, Elements: page})
 	}
@@ -287,7 +283,7 @@ func (c *userWrite) addSeparate(k kv.Kind, part string, e presence.Element) erro
 // checkUser rejects an invalid user ID, whose keys could collide with another user's.
 func checkUser(u presence.UserID) error {
 	if !u.Valid() {
-		return fmt.Errorf("persistence: %q is no user: %w", u.MRI, presence.ErrBadID)
+		return fmt.Errorf("persistence: %q is not a valid user: %w", u.MRI, presence.ErrBadID)
 	}
 	return nil
 }
@@ -394,16 +390,8 @@ func (t *Table) prepare(c *userWrite) {
 		return
 	}
 	key := kv.UserKey(kv.KindPresence, c.user, "")
-	base := t.cache.get(c.hash)
+	user, base := t.cached(key, c.hash)
 	if base == nil {
-		return
-	}
-	payload, err := kv.Unseal(key, base)
-	if err != nil {
-		return // the cached value belongs to another user with the same hash
-	}
-	user, err := readStored(key, payload)
-	if err != nil {
 		return
 	}
 	if m, err := c.mergeInto(user, key, t.now()); err == nil {
@@ -417,8 +405,10 @@ func (c *userWrite) mergePresence(b *writer.Batch) (*mergedValue, error) {
 	if !c.writesPresence {
 		return nil, nil
 	}
-	if p := c.prepared; p != nil && &p.base[0] == first(c.table.cache.get(c.hash)) {
-		return p, nil
+	if p := c.prepared; p != nil {
+		if cached := c.table.cache.get(c.hash); len(cached) > 0 && &cached[0] == &p.base[0] {
+			return p, nil
+		}
 	}
 	key := kv.UserKey(kv.KindPresence, c.user, "")
 	user, err := c.table.stored(b, key)
@@ -427,13 +417,6 @@ func (c *userWrite) mergePresence(b *writer.Batch) (*mergedValue, error) {
 	}
 	m, err := c.mergeInto(user, key, b.Now)
 	return &m, err
-}
-
-func first(value []byte) *byte {
-	if len(value) == 0 {
-		return nil
-	}
-	return &value[0]
 }
 
 func (c *userWrite) mergeInto(user storedUser, key []byte, now time.Time) (m mergedValue, err error) {

@@ -72,7 +72,7 @@ func (t *Table) Have(shard uint16) ([]byte, error) {
 // readHave decodes the result of Have into digests by user hash. Wrong content only makes Differing send more users.
 func readHave(have []byte) (map[uint64]uint64, error) {
 	if len(have)%HaveSize != 0 {
-		return nil, fmt.Errorf("persistence: %d bytes do not tell what is had of a shard: %w", len(have), presence.ErrValue)
+		return nil, fmt.Errorf("persistence: a shard summary of %d bytes is malformed: %w", len(have), presence.ErrValue)
 	}
 	sums := make(map[uint64]uint64, len(have)/HaveSize)
 	for ; len(have) > 0; have = have[HaveSize:] {

@@ -185,23 +185,17 @@ func (t *Table) eachKey(ctx context.Context, k kv.Kind, shards *shard.Set, each 
 
 // Shards returns the shards that hold any user, in ascending order. It needs one seek for each shard and kind.
 func (t *Table) Shards() ([]uint16, error) {
-	var has [shard.Count]bool
+	var has shard.Set
 	err := t.reader.View(func(txn *badger.Txn) error {
 		for _, k := range kv.UserKinds {
 			t.markShards(txn, k, &has)
 		}
 		return nil
 	})
-	var list []uint16
-	for i, h := range has {
-		if h {
-			list = append(list, uint16(i))
-		}
-	}
-	return list, err
+	return slices.Collect(has.All()), err
 }
 
-func (t *Table) markShards(txn *badger.Txn, k kv.Kind, has *[shard.Count]bool) {
+func (t *Table) markShards(txn *badger.Txn, k kv.Kind, has *shard.Set) {
 	it := kv.Iterate(txn, []byte{byte(k)})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); {
@@ -210,7 +204,7 @@ func (t *Table) markShards(txn *badger.Txn, k kv.Kind, has *[shard.Count]bool) {
 			continue
 		}
 		shard := kv.ShardOf(it.Item().Key())
-		has[shard] = true
+		has.Add(shard)
 		it.Seek(kv.ShardPrefix(k, shard+1))
 	}
 }

@@ -75,7 +75,7 @@ func (d *dropWrite) remove(b *writer.Batch, k kv.Kind, n *int) error {
 		}
 		sum, err := digestOf(it.Item())
 		if kv.AsUnreadable(err) != nil { // delete it anyway; its share of the digest is unknown, so rescan
-			b.AfterCommit(func() { d.table.Digests.rescan(d.shard) })
+			d.table.Rescan(b, d.shard)
 			err = nil
 		}
 		if err != nil {
@@ -114,7 +114,7 @@ const (
 func (t *Table) PruneShard(ctx context.Context, shard uint16) {
 	err := t.walk(shard, presence.UserID{}, func(*badger.Txn, *userSummary) (bool, error) { return ctx.Err() == nil, nil })
 	if err != nil {
-		t.log.Warn("a shard could not be swept", "shard", shard, "error", err)
+		t.log.Warn("a shard could not be pruned", "shard", shard, "error", err)
 	}
 }
 
@@ -267,6 +267,6 @@ func (c completeWrite) Apply(b *writer.Batch, _ int) (int, error) {
 	if err := c.table.rewrite(b, c.key, &user, 0); err != nil {
 		return 0, err
 	}
-	c.table.log.Info("a record that an earlier release has stored incompletely was completed", "user", kv.Describe(c.key))
+	c.table.log.Info("repaired a record that an earlier release had truncated", "user", kv.Describe(c.key))
 	return 0, nil
 }

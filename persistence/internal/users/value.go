@@ -28,18 +28,29 @@ type storedUser struct {
 
 // stored returns the presence value under key, from the cache or the batch. A missing value gives the zero user.
 func (t *Table) stored(b *writer.Batch, key []byte) (u storedUser, err error) {
-	if value := t.cache.get(kv.OwnerHash(kv.OwnerIn(key))); value != nil {
-		if payload, err := kv.Unseal(key, value); err == nil { // fails if another user has the same hash
-			if u, err = readStored(key, payload); err == nil {
-				return u, nil
-			}
-		}
+	if u, value := t.cached(key, kv.OwnerHash(kv.OwnerIn(key))); value != nil {
+		return u, nil
 	}
 	err = b.Get(key, func(payload []byte) (err error) {
 		u, err = readStored(key, payload)
 		return err
 	})
 	return u, err
+}
+
+// cached returns the cached presence value of a user, decoded and as bytes. value is nil if there is none.
+func (t *Table) cached(key []byte, hash uint64) (u storedUser, value []byte) {
+	if value = t.cache.get(hash); value == nil {
+		return u, nil
+	}
+	payload, err := kv.Unseal(key, value) // fails if another user has the same hash
+	if err == nil {
+		u, err = readStored(key, payload)
+	}
+	if err != nil {
+		return u, nil
+	}
+	return u, value
 }
 
 func readStored(key, payload []byte) (storedUser, error) {
@@ -83,7 +94,7 @@ func decodeElement(payload []byte) (presence.Element, error) {
 	return e, nil
 }
 
-var errOther = errors.New("it says something else")
+var errOther = errors.New("the encoded value has the wrong digest")
 
 // intact checks that an encoded presence value parses and has the expected digest, at a seventh of the cost of
 // decoding.

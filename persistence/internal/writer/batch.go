@@ -65,7 +65,7 @@ func (b *Batch) Room(bytes int) error {
 }
 
 // Use accounts for bytes that are written, even if they exceed the room.
-func (b *Batch) Use(bytes int) { b.page.Used = b.page.Used + bytes }
+func (b *Batch) Use(bytes int) { b.page.Used += bytes }
 
 // Reserve accounts for bytes, or returns ErrFull if they do not fit.
 func (b *Batch) Reserve(bytes int) error {
@@ -134,7 +134,7 @@ func (w *Writer) transact(ops []*Write, room int) (int, error) {
 	n, next, err := b.fill(ops)
 	if err != nil && !errors.Is(err, badger.ErrTxnTooBig) && !errors.Is(err, kv.ErrBadger) {
 		w.discard(b)
-		w.cfg.Log.Error("something could not be stored", "error", err)
+		w.cfg.Log.Error("a write could not be stored", "error", err)
 		ops[n].Step, ops[n].err = nil, fmt.Errorf("persistence: not stored: %w", err)
 		return w.transact(ops, room) // retry without the failed step
 	}
