@@ -2,10 +2,12 @@ package users
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"rollcall/internal/fields"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"
@@ -116,5 +118,45 @@ func BenchmarkReadBack(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// mergeInto skips the write if it finds the user unchanged. A field that it does not compare, or that entry or
+// readStored omits, would lose updates.
+func TestChangeOfAnySingleFieldIsStored(t *testing.T) {
+	state, variants := fields.Vary(presence.State{})
+	base := merge.Change{State: state, Version: atNoon, Wake: noon, Own: true}
+	changes := map[string]func(*userWrite){
+		"Record":  func(c *userWrite) { c.merge.Elements = []presence.Element{session("desk")} },
+		"State":   func(c *userWrite) { c.merge.State = presence.State{} },
+		"Version": func(c *userWrite) { c.merge.Version++ },
+		"Wake":    func(c *userWrite) { c.merge.Wake = noon.Add(time.Hour) },
+		"blocks":  func(c *userWrite) { c.blocks = true },
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[storedUser]()) {
+		if !field.Anonymous && changes[field.Name] == nil {
+			t.Errorf("storedUser.%s has no case in this test", field.Name)
+		}
+	}
+	for path, variant := range variants {
+		changes[path] = func(c *userWrite) { c.merge.State = variant }
+	}
+	key := kv.UserKey(kv.KindPresence, alice, "")
+	for name, change := range changes {
+		var before storedUser
+		before.Merge(base, noon)
+		c := userWrite{hash: alice.Hash(), merge: base}
+		change(&c)
+		want := storedUser{User: before.User, blocks: c.blocks}
+		want.Merge(c.merge, noon)
+		m, err := c.mergeInto(before, key, noon)
+		if err != nil || m.entry == nil {
+			t.Errorf("a change of %s was not written: %v", name, err)
+			continue
+		}
+		got, err := readStored(key, m.entry.Value[kv.SumSize:])
+		if got.Wake = got.Wake.UTC(); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("after a change of %s: got %+v and %v, want %+v", name, got, err, want)
+		}
 	}
 }
