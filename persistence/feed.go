@@ -77,8 +77,7 @@ func (s *Store) FeedArrived(ctx context.Context, t presence.TenantID, after uint
 // FeedEnds returns the newest entry of each origin in a shard.
 func (s *Store) FeedEnds(number uint16) []FeedEnd { return s.feed.Ends(number) }
 
-// FeedMark returns a position in this node's log. Every change up to it is on the disk and counted by later calls of
-// Root.
+// FeedMark returns a position in this node's log up to which every change is on the disk and counted by Root.
 func (s *Store) FeedMark() uint64 { return s.feed.Mark() }
 
 // FeedHolds sets the shards that this node holds, to which later calls of FeedComplete refer. The default is all.

@@ -181,11 +181,11 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 		"no such place":         {[]string{"backup", "--data=" + empty, "-o", dir + "/none/out"}, "no such file"},
 		"check of no node":      {[]string{"check", "--admin=http://127.0.0.1:1"}, "give the address of its --admin-listen"},
 		"check of nothing":      {[]string{"check", "--data=" + empty}, "it is empty"},
-		"restore of no backup":  {[]string{"restore", "--data=" + out, notes}, "no Rollcall backup"},
+		"restore of no backup":  {[]string{"restore", "--data=" + out, notes}, "not a Rollcall backup"},
 		"restore of no file":    {[]string{"restore", "--data=" + out, dir + "/none"}, "no such file"},
 		"serve with too many":   {[]string{"serve", "--listen=127.0.0.1:0", "--admin-listen=", "--data=" + out, "--min-copies=4"}, "a number from 1 to 3"},
 		"serve with no such":    {[]string{"serve", "--ack=some"}, `"1","2","all"`},
-		"restore into a store":  {[]string{"restore", "--data=" + dir, notes}, "no Rollcall backup"},
+		"restore into a store":  {[]string{"restore", "--data=" + dir, notes}, "not a Rollcall backup"},
 		"backup without a name": {[]string{"backup"}, "--output"},
 	} {
 		t.Run(name, func(t *testing.T) {

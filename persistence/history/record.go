@@ -47,8 +47,7 @@ type Payload interface {
 	MarshalToSizedBufferVT([]byte) (int, error)
 }
 
-// NewRecord encodes an entry. id orders it among the user's records and gives its time. It returns nil if p is too
-// large.
+// NewRecord encodes an entry, or returns nil if p is too large. id orders the user's records and gives the time.
 func NewRecord(u presence.UserID, id presence.Version, p Payload) Record {
 	head := atMRI + len(u.MRI)
 	size := head + p.SizeVT()

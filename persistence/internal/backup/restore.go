@@ -245,8 +245,7 @@ func (r *restore) run() error {
 	return err
 }
 
-// settle syncs the finished store and moves it into place. The identity file moves last, since it makes the store
-// valid.
+// settle syncs the finished store and moves it into place. The identity file, which makes it valid, moves last.
 func (r *restore) settle() error {
 	if err := datadir.SyncAll(r.dir()); err != nil {
 		return err

@@ -17,8 +17,7 @@ import (
 
 func (d *DB) Begin() *badger.Txn { return d.Badger.NewTransaction(true) }
 
-// Commit commits and syncs txn. It stays invisible to Read until Publish. After an error the state of the disk is
-// unknown.
+// Commit commits and syncs txn, which Read sees only after Publish. After an error the state of the disk is unknown.
 func (d *DB) Commit(txn *badger.Txn) error {
 	commit := d.cfg.Commit
 	if commit == nil {

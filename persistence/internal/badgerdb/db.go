@@ -183,8 +183,7 @@ func (d *DB) Close() error {
 // closeTime is how long to wait for Badger after the store has failed.
 const closeTime = 3 * time.Second
 
-// shutDown closes Badger. After a failure it waits only for closeTime, because Badger may retry a failing write
-// forever.
+// shutDown closes Badger. After a failure it waits only for closeTime, because Badger may retry a write forever.
 func (d *DB) shutDown() error {
 	ended := make(chan error, 1)
 	go func() {

@@ -6,13 +6,13 @@ package datadir
 
 import (
 	"bytes"
+	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"math"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -212,7 +212,13 @@ func create(dir string, names []string, now time.Time, guard *Guard) (Identity, 
 
 // NewIdentity returns an identity in StateMaking with a random, nonzero node ID.
 func NewIdentity(now time.Time) Identity {
-	return Identity{Format: FormatVersion, Node: 1 + rand.Uint64N(math.MaxUint64), State: StateMaking, Created: now.UTC().Truncate(time.Second)}
+	id := Identity{Format: FormatVersion, State: StateMaking, Created: now.UTC().Truncate(time.Second)}
+	for id.Node == 0 {
+		var b [8]byte
+		_, _ = rand.Read(b[:]) // crypto/rand never returns an error
+		id.Node = binary.BigEndian.Uint64(b[:])
+	}
+	return id
 }
 
 // readIdentity reads and verifies the identity file. It returns os.ErrNotExist if the file is missing.

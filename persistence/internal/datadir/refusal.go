@@ -73,8 +73,7 @@ var osErrors = []osError{
 	{syscall.EDQUOT, ErrNoSpace, remedySpace},
 }
 
-// osErrorIn returns the operating system error in err, or nil. It matches the text, because Badger does not wrap
-// errors.
+// osErrorIn returns the operating system error in err, or nil. It matches text, because Badger does not wrap errors.
 func osErrorIn(err error) *osError {
 	if err == nil {
 		return nil

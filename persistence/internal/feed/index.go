@@ -130,8 +130,7 @@ func (h *pending) pack(txn *badger.Txn) error {
 	return nil
 }
 
-// packShard packs the rows of a shard's chains. Chains that began in this batch can wait, since they are newer than
-// first.
+// packShard packs the rows of a shard's chains. It omits chains that began in this batch; the next round packs them.
 func (h *pending) packShard(txn *badger.Txn, shard uint16, left *int) error {
 	for _, end := range h.shared.chains[shard] {
 		k := chainKey{shard, end.chain}

@@ -107,8 +107,7 @@ type Log struct {
 	closed  bool
 }
 
-// tenantLog describes one tenant's log. Its entries have positions in (floor, last]. The oldest names floor as
-// previous.
+// tenantLog describes one tenant's log. Its entries have positions in (floor, last], and the oldest one follows floor.
 type tenantLog struct {
 	floor, last uint64
 	loaded      uint64        // the value of last when the store was opened

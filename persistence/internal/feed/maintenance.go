@@ -332,8 +332,7 @@ func (f *Log) stale(oldest uint64) (cuts []cutEntry) {
 	return cuts
 }
 
-// collectForgotten finds all packs of the chains to forget. Chains that do not fit into one write are left for the
-// next.
+// collectForgotten finds all packs of the chains to forget. It leaves the chains that exceed one write for later.
 func (t *trimWrite) collectForgotten(txn *badger.Txn) error {
 	found := 0
 	for i := range t.forget {
@@ -383,8 +382,7 @@ type lateEntry struct {
 	came  uint64
 }
 
-// resolveLate appends a late entry if its predecessor has arrived, adopts it after LateWait, or drops it as a
-// duplicate.
+// resolveLate appends a late entry if its predecessor has arrived, or adopts it after LateWait. It drops duplicates.
 func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	e := *l.write.entry
 	k := chainKey{e.User.Shard(), e.Origin}

@@ -20,9 +20,8 @@ const (
 	maxToken     = tokenSize + maxMarks*markSize
 )
 
-// Token is a position in one tenant's feed. It holds a position in the log of the node that issued it, and the
-// equivalent positions in other nodes' logs. The zero Token precedes the first change. Clients treat its text as
-// opaque.
+// Token is an opaque position in one tenant's feed. It holds a position in the log of the node that issued it, and the
+// equivalent positions in other nodes' logs. The zero Token precedes the first change.
 type Token struct {
 	tenant presence.TenantID
 	node   uint64 // the node that issued the token

@@ -85,8 +85,7 @@ func (w *Encoded) Shard() uint16 {
 	return w.entry.User.Shard()
 }
 
-// Number gives an entry of this node its Origin, Seq and Prev. Call it with the writer's queue locked, to keep the
-// order.
+// Number gives a local entry its Origin, Seq and Prev. Call it with the writer's queue locked, to keep the order.
 func (f *Log) Number(w *Encoded) {
 	shard := w.entry.User.Shard()
 	now := f.now()
@@ -357,8 +356,7 @@ func (f *Log) logOf(t presence.TenantID) *tenantLog {
 	return f.tenant[t]
 }
 
-// publishEnd sets the end of a chain, or removes the chain if end.seq is 0, and updates the digest. The caller holds
-// mu.
+// publishEnd sets the end of a chain, or removes it if end.seq is 0, and updates the digest. The caller holds mu.
 func (f *Log) publishEnd(shard uint16, end chainEnd) {
 	chains := f.chains[shard]
 	at := 0

@@ -41,8 +41,7 @@ type Area struct {
 // OnLoss sets the function that is called with the shard of each quarantined value of a user.
 func (a *Area) OnLoss(f func(shard uint16)) { a.onLoss.Store(&f) }
 
-// Add queues a value for quarantine, even if the disk is nearly full. The writer first checks that it is still
-// unreadable.
+// Add queues a value for quarantine, even if the disk is nearly full. The writer first checks the value again.
 func (a *Area) Add(bad *kv.Unreadable, done func(error)) {
 	a.Writer.Add(&writer.Write{Step: &quarantineWrite{a, bad}, Done: done})
 }

@@ -145,8 +145,7 @@ func (r *Reader) Scan(txn *badger.Txn, prefix []byte, each func(key, payload []b
 	return nil
 }
 
-// SkipUnreadable returns nil if err is about one unreadable value, and has that value quarantined. Otherwise it returns
-// err.
+// SkipUnreadable returns err, unless it is about one unreadable value. Then it quarantines the value and returns nil.
 func (r *Reader) SkipUnreadable(err error) error {
 	bad := kv.AsUnreadable(err)
 	if bad == nil {

@@ -74,8 +74,7 @@ func (t *Table) Discard() {
 	}
 }
 
-// Commit is an update of one user: changed elements, and optionally a versioned state. Copy returns a whole user as
-// one.
+// Commit is an update of one user: changed elements, and optionally a versioned state. It can also hold a whole user.
 type Commit struct {
 	User     presence.UserID
 	Elements []presence.Element // may include blocks and watch lists; must not be modified until the commit is answered
@@ -136,8 +135,7 @@ func (t *Table) Commit(c Commit, done func(error)) {
 	t.writer.Add(&writer.Write{Step: step, Done: done})
 }
 
-// commitParts queues a commit that is too large for one transaction. A crash may leave some parts stored, which is
-// safe.
+// commitParts queues a commit that is too large for one transaction. After a crash, only some parts may be stored.
 func (t *Table) commitParts(parts []Commit, done func(error)) {
 	all := &jointCallback{left: len(parts), done: done}
 	ops := make([]*writer.Write, len(parts))

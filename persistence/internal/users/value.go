@@ -96,8 +96,7 @@ func decodeElement(payload []byte) (presence.Element, error) {
 
 var errOther = errors.New("the encoded value has the wrong digest")
 
-// intact checks that an encoded presence value parses and has the expected digest, at a seventh of the cost of
-// decoding.
+// intact checks that an encoded presence value parses and has the expected digest. It is 7 times faster than decoding.
 func intact(payload []byte, user, digest uint64) error {
 	err := kv.Fields(payload, func(n protowire.Number, value []byte) error {
 		switch n {

@@ -110,8 +110,7 @@ func (w *Writer) tryCommit(ops []*Write) (n int, err error) {
 	return n, err
 }
 
-// commit stores as many of ops as fit into one transaction. If Badger finds that too big, commit retries with less
-// room.
+// commit stores as many of ops as fit into one transaction. If Badger finds that too big, commit retries with fewer.
 func (w *Writer) commit(ops []*Write) (int, error) {
 	for room := w.cfg.MaxBytes; ; room /= 16 {
 		n, err := w.transact(ops, room)
