@@ -168,7 +168,7 @@ func TestGarbageInHaveIsHarmless(t *testing.T) {
 		t.Error("a shard that is none differs")
 	}
 	strange := presence.UserID{Tenant: contoso, MRI: "\x00\xff"}
-	if _, err := s.Differing(of, nil, strange, []FeedEnd{{1, 2}, {1, 1}, {}}, 1000); err != nil {
+	if _, err := s.Differing(of, nil, strange, []FeedEnd{{Origin: 1, Seq: 2}, {Origin: 1, Seq: 1}, {}}, 1000); err != nil {
 		t.Errorf("after a strange user: %v", err)
 	}
 }

@@ -40,6 +40,14 @@ func (d *DB) Set(e *badger.Entry) error {
 	return d.sync()
 }
 
+// SyncFile forces the data of a file to the disk.
+func (f *Faults) SyncFile(file *os.File) error {
+	if f.SyncLog != nil {
+		return f.SyncLog(file)
+	}
+	return datadir.SyncData(file)
+}
+
 func (d *DB) sync() error {
 	if d.cfg.NoSync {
 		return nil

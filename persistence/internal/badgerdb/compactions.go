@@ -1,10 +1,13 @@
 package badgerdb
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -25,6 +28,48 @@ const (
 
 // compactors is the smallest number of compactors that Badger accepts. Their IDs start at 0; Flatten uses a higher ID.
 const compactors = 2
+
+// logger receives Badger's log lines. Badger reports some failures only there: a table that it skips when opening, and
+// a flush or compaction that it retries forever. logger turns these into a failure of Open or of the store.
+type logger struct {
+	db      *DB
+	running atomic.Bool
+	opening atomic.Pointer[string]
+}
+
+func (l *logger) Errorf(format string, args ...any) {
+	text := l.log(slog.LevelError, format, args)
+	if l.running.Load() {
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
+		return
+	}
+	l.opening.CompareAndSwap(nil, &text)
+}
+
+func (l *logger) Warningf(format string, args ...any) {
+	l.db.compactions.observe(format, args)
+	text := l.log(slog.LevelWarn, format, args)
+	if strings.Contains(text, "Unable to fill tables") {
+		return // there was nothing to compact
+	}
+	if l.running.Load() && strings.Contains(strings.ToLower(text), "compact") {
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
+	}
+}
+
+func (l *logger) Infof(format string, _ ...any) {
+	if format == LogFlatten {
+		l.db.mayFlatten()
+	}
+}
+
+func (l *logger) Debugf(format string, args ...any) { l.db.compactions.observe(format, args) }
+
+func (l *logger) log(level slog.Level, format string, args []any) string {
+	text := strings.TrimSpace(fmt.Sprintf(format, args...))
+	l.db.cfg.Log.Log(context.Background(), level, "badger", "text", text)
+	return text
+}
 
 // compactionGuard keeps compactions from losing tables. Badger v4.9.6 drops the error of a table that a compaction
 // could not write: subcompact defers inflightBuilders.Done(err) while err is still nil. The compaction then replaces

@@ -15,7 +15,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -52,14 +51,6 @@ type Faults struct {
 // MemTableSize returns the size of Badger's memtables. It is part of the format, because each write-ahead log is
 // twice that size.
 func (f *Faults) MemTableSize() int64 { return cmp.Or(f.MemTable, 16<<20) }
-
-// SyncFile forces the data of a file to the disk.
-func (f *Faults) SyncFile(file *os.File) error {
-	if f.SyncLog != nil {
-		return f.SyncLog(file)
-	}
-	return datadir.SyncData(file)
-}
 
 // Options returns Badger's options, tuned for many small values and little memory. All values are stored in the LSM
 // tree, and blocks are read from the page cache.
@@ -202,46 +193,4 @@ func (d *DB) shutDown() error {
 	case <-time.After(closeTime):
 		return fmt.Errorf("the store in %s could not be closed: its disk has failed", d.cfg.Dir)
 	}
-}
-
-// logger receives Badger's log lines. Badger reports some failures only there: a table that it skips when opening, and
-// a flush or compaction that it retries forever. logger turns these into a failure of Open or of the store.
-type logger struct {
-	db      *DB
-	running atomic.Bool
-	opening atomic.Pointer[string]
-}
-
-func (l *logger) Errorf(format string, args ...any) {
-	text := l.log(slog.LevelError, format, args)
-	if l.running.Load() {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
-		return
-	}
-	l.opening.CompareAndSwap(nil, &text)
-}
-
-func (l *logger) Warningf(format string, args ...any) {
-	l.db.compactions.observe(format, args)
-	text := l.log(slog.LevelWarn, format, args)
-	if strings.Contains(text, "Unable to fill tables") {
-		return // there was nothing to compact
-	}
-	if l.running.Load() && strings.Contains(strings.ToLower(text), "compact") {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
-	}
-}
-
-func (l *logger) Infof(format string, _ ...any) {
-	if format == LogFlatten {
-		l.db.mayFlatten()
-	}
-}
-
-func (l *logger) Debugf(format string, args ...any) { l.db.compactions.observe(format, args) }
-
-func (l *logger) log(level slog.Level, format string, args []any) string {
-	text := strings.TrimSpace(fmt.Sprintf(format, args...))
-	l.db.cfg.Log.Log(context.Background(), level, "badger", "text", text)
-	return text
 }

@@ -159,21 +159,21 @@ func (h *pending) packChain(txn *badger.Txn, k chainKey) error {
 }
 
 // loadChains finds the end of each chain. It reads the chain's last pack, and rebuilds the later rows from the logs.
-func (f *Log) loadChains(txn *badger.Txn) error {
-	p := &f.packing
-	if err := f.readNumbers(txn, kv.PackedKey(), &p.shard, &p.began, &p.whole); err != nil {
+func (l loader) loadChains() error {
+	p := &l.packing
+	if err := l.readNumbers(kv.PackedKey(), &p.shard, &p.began, &p.whole); err != nil {
 		return err
 	}
 	if p.shard >= shard.Count { // invalid, so start a new round
 		p.shard, p.began, p.whole = 0, 0, 0
 	}
-	oldest := Position(f.now().Add(-ChainLifetime))
-	found, err := f.lastPacks(txn, oldest)
+	oldest := Position(l.now().Add(-ChainLifetime))
+	found, err := l.lastPacks(oldest)
 	if err != nil {
 		return err
 	}
-	for t, log := range f.tenant {
-		w := walk{tenant: t, node: f.node, until: log.last}
+	for t, log := range l.tenant {
+		w := walk{tenant: t, node: l.node, until: log.last}
 		w.at, w.approximate = max(log.floor, max(p.whole, 1)-1), true
 		w.each = func(at uint64, e FeedEntry, _ int) bool {
 			k := chainKey{e.User.Shard(), e.Origin}
@@ -184,7 +184,7 @@ func (f *Log) loadChains(txn *badger.Txn) error {
 			return true
 		}
 		for {
-			err := w.run(txn)
+			err := w.run(l.txn)
 			bad := kv.AsUnreadable(err)
 			if bad == nil && err != nil {
 				return err
@@ -194,28 +194,28 @@ func (f *Log) loadChains(txn *badger.Txn) error {
 			}
 			log.floor = max(log.floor, bad.Place())
 			w.at, w.approximate, w.begun = max(w.at, log.floor), true, false
-			if err := f.reader.SkipUnreadable(bad); err != nil {
+			if err := l.reader.SkipUnreadable(bad); err != nil {
 				return err
 			}
 		}
 	}
-	f.setChains(found)
+	l.setChains(found)
 	return nil
 }
 
 // lastPacks returns the end of each chain according to its last pack. It omits chains that ended before oldest.
-func (f *Log) lastPacks(txn *badger.Txn, oldest uint64) (map[chainKey]chainEnd, error) {
+func (l loader) lastPacks(oldest uint64) (map[chainKey]chainEnd, error) {
 	found := make(map[chainKey]chainEnd)
 	o := badger.DefaultIteratorOptions
 	o.PrefetchValues = false
 	o.Reverse = true
 	o.Prefix = []byte{byte(kv.KindFeedIndex)}
-	it := txn.NewIterator(o)
+	it := l.txn.NewIterator(o)
 	defer it.Close()
 	for it.Seek([]byte{byte(kv.KindFeedIndex) + 1}); it.Valid(); {
 		k, rows, err := packIn(it.Item())
 		if kv.AsUnreadable(err) != nil { // fall back to the chain's previous pack
-			err = f.reader.SkipUnreadable(err)
+			err = l.reader.SkipUnreadable(err)
 			it.Next()
 			if err == nil {
 				continue

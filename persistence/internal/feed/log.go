@@ -47,21 +47,6 @@ const (
 	chainSlack = 24 * time.Hour
 )
 
-// FeedEntry is one visible change, with the number that its origin gave it.
-type FeedEntry struct {
-	Origin  uint64 // random ID of the process that committed the change; 0 until it is numbered
-	Seq     uint64 // number of the entry; increases within each origin and shard
-	Prev    uint64 // Seq of the origin's previous entry in this shard, or 0
-	At      time.Time
-	User    presence.UserID
-	State   presence.State
-	Version presence.Version
-}
-
-// Marker reports whether e is a gap marker instead of a change. A marker means that the sender has removed the chain's
-// entries up to Seq. Its At is the latest time at which they can have arrived, and its Version holds the shard.
-func (e *FeedEntry) Marker() bool { return e.User == (presence.UserID{}) }
-
 // FeedEnd is the number of the newest entry that a store holds of one origin and shard.
 type FeedEnd struct {
 	Origin, Seq uint64
@@ -143,13 +128,14 @@ func New(cfg Config) *Log {
 // Load reads the extents of all logs and the ends of all chains. In a new store it records where the logs begin.
 func (f *Log) Load(db *badgerdb.DB) error {
 	err := db.Badger.View(func(txn *badger.Txn) error {
-		if err := f.readNumbers(txn, kv.SinceKey(), &f.born, &f.since); err != nil {
+		l := loader{f, txn}
+		if err := l.readNumbers(kv.SinceKey(), &f.born, &f.since); err != nil {
 			return err
 		}
-		if err := f.loadLogs(txn); err != nil {
+		if err := l.loadLogs(); err != nil {
 			return err
 		}
-		return f.loadChains(txn)
+		return l.loadChains()
 	})
 	if err == nil && f.born == 0 {
 		f.born = max(1, Position(f.now()))
@@ -161,13 +147,19 @@ func (f *Log) Load(db *badgerdb.DB) error {
 	return err
 }
 
+// loader fills a new Log from one read transaction.
+type loader struct {
+	*Log
+	txn *badger.Txn
+}
+
 // readNumbers decodes a value written by numbersEntry. If it is missing or unreadable, into is left unchanged.
-func (f *Log) readNumbers(txn *badger.Txn, key []byte, into ...*uint64) error {
-	item, found, err := kv.Find(txn, key)
+func (l loader) readNumbers(key []byte, into ...*uint64) error {
+	item, found, err := kv.Find(l.txn, key)
 	if err != nil || !found {
 		return err
 	}
-	return f.reader.SkipUnreadable(kv.Open(item, func(payload []byte) error { return numbersIn(key, payload, into...) }))
+	return l.reader.SkipUnreadable(kv.Open(item, func(payload []byte) error { return numbersIn(key, payload, into...) }))
 }
 
 func numbersIn(key, payload []byte, into ...*uint64) error {
@@ -180,8 +172,8 @@ func numbersIn(key, payload []byte, into ...*uint64) error {
 	return nil
 }
 
-func (f *Log) loadLogs(txn *badger.Txn) error {
-	err := f.reader.Scan(txn, []byte{byte(kv.KindMeta), byte(kv.KindFeed)}, func(key, payload []byte) error {
+func (l loader) loadLogs() error {
+	err := l.reader.Scan(l.txn, []byte{byte(kv.KindMeta), byte(kv.KindFeed)}, func(key, payload []byte) error {
 		if len(key) != 2+kv.TenantSize+8 {
 			return fmt.Errorf("%w: feed extent %x", kv.ErrCorrupt, key)
 		}
@@ -189,13 +181,13 @@ func (f *Log) loadLogs(txn *badger.Txn) error {
 		if err := numbersIn(key, payload, &floor, &last); err != nil {
 			return err
 		}
-		f.load(presence.TenantID(key[2:]), floor, last)
+		l.load(presence.TenantID(key[2:]), floor, last)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return f.findLogs(txn)
+	return l.findLogs()
 }
 
 func (f *Log) load(t presence.TenantID, floor, last uint64) {
@@ -204,22 +196,22 @@ func (f *Log) load(t presence.TenantID, floor, last uint64) {
 }
 
 // findLogs finds the logs whose stored extent is missing or unreadable, and computes their extent from their pages.
-func (f *Log) findLogs(txn *badger.Txn) error {
-	it := kv.Iterate(txn, []byte{byte(kv.KindFeed)})
+func (l loader) findLogs() error {
+	it := kv.Iterate(l.txn, []byte{byte(kv.KindFeed)})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); {
 		key := it.Item().KeyCopy(nil)
 		if len(key) != kv.FeedKeySize {
-			if err := f.reader.SkipUnreadable(&kv.Unreadable{Key: key, Err: fmt.Errorf("%w: key %x", kv.ErrCorrupt, key)}); err != nil {
+			if err := l.reader.SkipUnreadable(&kv.Unreadable{Key: key, Err: fmt.Errorf("%w: key %x", kv.ErrCorrupt, key)}); err != nil {
 				return err
 			}
 			it.Next()
 			continue
 		}
 		t := presence.TenantID(key[1:])
-		if f.tenant[t] == nil {
-			floor, last := f.logExtent(txn, t)
-			f.load(t, floor, last)
+		if l.tenant[t] == nil {
+			floor, last := l.logExtent(t)
+			l.load(t, floor, last)
 		}
 		it.Seek(append(key[:1+kv.TenantSize:1+kv.TenantSize], bytes.Repeat([]byte{0xff}, kv.FeedKeySize)...))
 	}
@@ -227,8 +219,8 @@ func (f *Log) findLogs(txn *badger.Txn) error {
 }
 
 // logExtent computes the floor and the last position of a tenant's log from its pages.
-func (f *Log) logExtent(txn *badger.Txn, t presence.TenantID) (floor, last uint64) {
-	it := kv.Iterate(txn, logPrefix(t, f.node))
+func (l loader) logExtent(t presence.TenantID) (floor, last uint64) {
+	it := kv.Iterate(l.txn, logPrefix(t, l.node))
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		if last != 0 {

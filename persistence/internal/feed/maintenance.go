@@ -126,10 +126,10 @@ type cutEntry struct {
 func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool) (more bool, err error) {
 	cut := &trimWrite{log: f, tenant: t, chains: make(map[chainKey]bool)}
 	err = f.reader.View(func(txn *badger.Txn) error {
-		if err := f.collect(txn, cut, old); err != nil {
+		if err := cut.collect(txn, old); err != nil {
 			return err
 		}
-		return f.collectPacks(txn, cut)
+		return cut.collectPacks(txn)
 	})
 	if err != nil || len(cut.entries) == 0 {
 		return false, err
@@ -137,7 +137,8 @@ func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool
 	return cut.full, f.writer.Await(cut)
 }
 
-func (f *Log) collect(txn *badger.Txn, cut *trimWrite, old func(time.Time, int64) bool) error {
+func (cut *trimWrite) collect(txn *badger.Txn, old func(time.Time, int64) bool) error {
+	f := cut.log
 	it := kv.Iterate(txn, logPrefix(cut.tenant, f.node))
 	defer it.Close()
 	floor, rows := f.extent(cut.tenant).floor, f.budget/rowSize
@@ -191,7 +192,8 @@ func (f *Log) unpacked(k chainKey) int {
 }
 
 // collectPacks adds to cut the packs that point only to removed entries, except for the last pack of each chain.
-func (f *Log) collectPacks(txn *badger.Txn, cut *trimWrite) error {
+func (cut *trimWrite) collectPacks(txn *badger.Txn) error {
+	f := cut.log
 	floors := map[presence.TenantID]uint64{cut.tenant: cut.floor}
 	stays := func(r row) bool {
 		floor, ok := floors[r.tenant]
@@ -237,22 +239,22 @@ func (f *Log) eachPack(txn *badger.Txn, k chainKey, want func(key []byte, rows [
 }
 
 // size returns an upper bound of the bytes that the step writes.
-func (t *trimWrite) size() int {
-	size := len(t.pages)*(kv.FeedKeySize+kv.EntryHead) + len(t.packs)*(indexKeySize+kv.EntryHead)
-	for _, c := range t.forget {
+func (cut *trimWrite) size() int {
+	size := len(cut.pages)*(kv.FeedKeySize+kv.EntryHead) + len(cut.packs)*(indexKeySize+kv.EntryHead)
+	for _, c := range cut.forget {
 		size += len(c.packs) * (indexKeySize + kv.EntryHead)
 	}
-	for _, l := range t.late {
+	for _, l := range cut.late {
 		size += l.write.Size() + indexKeySize + kv.EntryHead
 	}
 	return size
 }
 
-func (t *trimWrite) Apply(b *writer.Batch, _ int) (int, error) {
-	if err := b.Reserve(t.size()); err != nil {
+func (cut *trimWrite) Apply(b *writer.Batch, _ int) (int, error) {
+	if err := b.Reserve(cut.size()); err != nil {
 		return 0, err
 	}
-	return 0, t.log.batch.trim(b.Txn, t)
+	return 0, cut.log.batch.trim(b.Txn, cut)
 }
 
 // trim applies a trimWrite to the batch.
@@ -333,15 +335,15 @@ func (f *Log) stale(oldest uint64) (cuts []cutEntry) {
 }
 
 // collectForgotten finds all packs of the chains to forget. It leaves the chains that exceed one write for later.
-func (t *trimWrite) collectForgotten(txn *badger.Txn) error {
+func (cut *trimWrite) collectForgotten(txn *badger.Txn) error {
 	found := 0
-	for i := range t.forget {
+	for i := range cut.forget {
 		if found >= trimChunk {
-			t.forget = t.forget[:i]
+			cut.forget = cut.forget[:i]
 			return nil
 		}
-		c := &t.forget[i]
-		_, err := t.log.eachPack(txn, c.chain, func(key []byte, _ []row) bool {
+		c := &cut.forget[i]
+		_, err := cut.log.eachPack(txn, c.chain, func(key []byte, _ []row) bool {
 			c.packs = append(c.packs, key)
 			found++
 			return true
@@ -432,11 +434,11 @@ func (f *Log) ResolveLate() error {
 }
 
 // collectLate reads one chunk of the late entries that follow the key after, and returns the last key that it read.
-func (t *trimWrite) collectLate(txn *badger.Txn, after []byte) ([]byte, error) {
+func (cut *trimWrite) collectLate(txn *badger.Txn, after []byte) ([]byte, error) {
 	it := kv.Iterate(txn, []byte{byte(kv.KindFeedLate)})
 	defer it.Close()
 	room, full := limit.Page{Room: lateBytes}, false
-	for it.Seek(append(bytes.Clone(after), 0)); it.Valid() && len(t.late) < LateChunk; it.Next() {
+	for it.Seek(append(bytes.Clone(after), 0)); it.Valid() && len(cut.late) < LateChunk; it.Next() {
 		item := it.Item()
 		err := kv.Open(item, func(payload []byte) error {
 			e, came, err := decodeEntry(payload)
@@ -447,10 +449,10 @@ func (t *trimWrite) collectLate(txn *badger.Txn, after []byte) ([]byte, error) {
 				return nil
 			}
 			value := append(make([]byte, kv.SumSize, kv.SumSize+len(payload)), payload...)
-			t.late = append(t.late, lateEntry{&Encoded{entry: &e, value: value}, came})
+			cut.late = append(cut.late, lateEntry{&Encoded{entry: &e, value: value}, came})
 			return nil
 		})
-		if err = t.log.reader.SkipUnreadable(err); err != nil {
+		if err = cut.log.reader.SkipUnreadable(err); err != nil {
 			return nil, err
 		}
 		if full {

@@ -38,6 +38,21 @@ const (
 // they are comparable across nodes and restarts.
 func Position(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) << 20 }
 
+// FeedEntry is one visible change, with the number that its origin gave it.
+type FeedEntry struct {
+	Origin  uint64 // random ID of the process that committed the change; 0 until it is numbered
+	Seq     uint64 // number of the entry; increases within each origin and shard
+	Prev    uint64 // Seq of the origin's previous entry in this shard, or 0
+	At      time.Time
+	User    presence.UserID
+	State   presence.State
+	Version presence.Version
+}
+
+// Marker reports whether e is a gap marker instead of a change. A marker means that the sender has removed the chain's
+// entries up to Seq. Its At is the latest time at which they can have arrived, and its Version holds the shard.
+func (e *FeedEntry) Marker() bool { return e.User == (presence.UserID{}) }
+
 // Encoded is an encoded entry that has no position yet.
 type Encoded struct {
 	entry *FeedEntry
