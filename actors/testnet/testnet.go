@@ -1,7 +1,5 @@
-// Package testnet carries messages between nodes of one process, for tests in virtual time.
-//
-// A message takes a millisecond at least and keeps its place among those between the same
-// two nodes. Tests cut connections, lose messages and make nodes slow to reach.
+// Package testnet carries messages between nodes in one process, for tests in virtual time. A message takes at least a
+// millisecond, and messages between two nodes keep their order. Tests can cut off nodes, lose messages and delay them.
 package testnet
 
 import (
@@ -13,26 +11,26 @@ import (
 	"rollcall/messages"
 )
 
-// Node is a node that messages are carried to and from.
+// Node is the receiving side of a node in the network.
 type Node interface {
 	Receive(from string, e *messages.Envelope)
 	Header() (epoch, table uint64)
 	Table() *topology.Table
 }
 
-// Net joins the nodes. The zero Net is ready.
+// Net connects nodes. The zero value is ready to use.
 type Net struct {
 	carriers sync.WaitGroup
 	stop     chan struct{}
 
 	mu    sync.Mutex
-	nodes map[string]Node // that can be reached
+	nodes map[string]Node // the reachable nodes, by ID
 	lose  func(from, to string, e *messages.Envelope) bool
-	slow  string // a node to which every message takes delay
+	slow  string // the ID of the node whose incoming messages are delayed
 	delay time.Duration
 }
 
-// Link is one node's way to the others; it is the cluster.Links of that node.
+// Link sends one node's messages to the others. It implements cluster.Links.
 type Link struct {
 	net  *Net
 	id   string
@@ -47,7 +45,7 @@ type delayed struct {
 	arrives time.Time
 }
 
-// Join makes a node reachable and returns its way to the others.
+// Join makes a node reachable and returns the Link for its outgoing messages.
 func (n *Net) Join(id string, node Node) *Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -72,21 +70,21 @@ func (n *Net) Up(id string) bool {
 	return n.nodes[id] != nil
 }
 
-// Lose sets which messages are lost from here on; nil loses none.
+// Lose drops all later messages for which f returns true. A nil f drops none.
 func (n *Net) Lose(f func(from, to string, e *messages.Envelope) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lose = f
 }
 
-// Delay makes every message to one node take so long from here on.
+// Delay makes all later messages to one node take the given time.
 func (n *Net) Delay(to string, by time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.slow, n.delay = to, by
 }
 
-// Close ends the goroutines that carry messages. The nodes are closed before.
+// Close stops the goroutines that carry messages. Close the nodes first.
 func (n *Net) Close() {
 	if n.stop != nil {
 		close(n.stop)
@@ -103,7 +101,7 @@ func (n *Net) delayTo(to string) time.Duration {
 	return n.delay
 }
 
-// receiver is the node that a message reaches, nil where it is lost.
+// receiver returns the node that a message reaches, or nil if the message is lost.
 func (n *Net) receiver(from, to string, e *messages.Envelope) Node {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,7 +113,7 @@ func (n *Net) receiver(from, to string, e *messages.Envelope) Node {
 
 var errNoPeer = errors.New("testnet: no such peer")
 
-// maxMessage is what the real way to other nodes takes.
+// maxMessage is the size limit of the real transport between nodes, in bytes.
 const maxMessage = 3 << 20
 
 // Send carries a message to an actor.
@@ -136,7 +134,7 @@ func (l *Link) Notify(to string, m *messages.Notify) error {
 	return l.post(to, &messages.Envelope{Notifies: []*messages.Notify{m}})
 }
 
-// overWire is an envelope as it comes off the wire.
+// overWire returns a copy of an envelope, encoded and decoded as by the real transport.
 func overWire(e *messages.Envelope) (*messages.Envelope, error) {
 	wire, err := e.MarshalVT()
 	if err != nil {

@@ -18,15 +18,15 @@ import (
 	"rollcall/messages"
 )
 
-// barrierTimeout bounds the wait for another member's queues.
+// barrierTimeout bounds the wait for another member's answer to a backlog probe.
 const barrierTimeout = 500 * time.Millisecond
 
 const (
 	// MinLoginRate is the number of connections per second that a gateway admits under any backlog.
 	MinLoginRate = 10
-	// HelloPatience is how long an admitted connection without a hello holds back others.
+	// HelloPatience is how long an admitted connection that has sent no hello still counts as a login in progress.
 	HelloPatience = time.Second
-	// longLoginWait is the wait for admission from which logins count as queued.
+	// longLoginWait is the admission delay from which this gateway reports that logins are queued.
 	longLoginWait = time.Second
 )
 
@@ -52,8 +52,7 @@ func New(e *env.Env, loginsQueued func()) *Control {
 	return c
 }
 
-// AdmitLogin holds a new connection back while its login would slow down those who are connected.
-// It returns the error of ctx, or a function to call when the connection's hello has been handled.
+// AdmitLogin delays a new connection during a backlog. Call greeted once its hello has been handled.
 func (c *Control) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 	began := time.Now()
 	c.env.Metrics.LoginsWaiting.Inc()
@@ -78,14 +77,12 @@ func (c *Control) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 	}, nil
 }
 
-// BackgroundGate returns a gate for work that nobody waits for. It yields to publishes and logins,
-// but admits minRate callers a second under any backlog.
+// BackgroundGate returns a gate that slows background work during a backlog, but not below minRate callers per second.
 func (c *Control) BackgroundGate(minRate int) *backlog.Gate {
 	return backlog.NewGate(backlog.Config{Target: backlog.Background, MinRate: minRate, Delay: c.Backlog})
 }
 
-// Backlog waits until the work that is queued now is done, here and at one other owner, and returns
-// how long that took beyond the network's round trip. The owners take turns.
+// Backlog measures how long new work waits here and at one other owner. Successive calls probe the owners in rotation.
 func (c *Control) Backlog(ctx context.Context) time.Duration {
 	began := time.Now()
 	delays := make(chan time.Duration, 2)
@@ -110,7 +107,7 @@ func (c *Control) Backlog(ctx context.Context) time.Duration {
 	return longest
 }
 
-// OnBarrier answers when the work that is queued now is done.
+// OnBarrier answers another member's backlog probe once all currently queued work is done.
 func (c *Control) OnBarrier(_ string, m *messages.Barrier, reply func(proto.Message)) {
 	if m.LoginsWait {
 		c.loginsQueued()
@@ -118,14 +115,14 @@ func (c *Control) OnBarrier(_ string, m *messages.Barrier, reply func(proto.Mess
 	c.env.Node.GoAfterFlushes(func() { reply(m) })
 }
 
-// barriers measure how long new work waits in the queues of this node and of the other owners.
+// barriers chooses the member for each backlog probe and remembers each member's idle round-trip time.
 type barriers struct {
 	mu    sync.Mutex
-	count int                      // barriers so far; it picks the member for the next one
+	count int                      // the number of probes so far, used to rotate through the members
 	least map[string]time.Duration // the shortest round trip, by member id
 }
 
-// next returns the next other owner that answers barriers.
+// next returns the ID of the next other owner that can answer a backlog probe.
 func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -140,7 +137,7 @@ func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
 	return "", false
 }
 
-// excess returns by how much a round trip to a member exceeds the shortest one.
+// excess returns how much longer a round trip to a member took than the shortest one so far.
 func (b *barriers) excess(id string, took time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

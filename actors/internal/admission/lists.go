@@ -3,23 +3,22 @@ package admission
 import "sync"
 
 const (
-	// MaxListRequests bounds the requests about durable lists that a gateway has under way.
-	// The others wait here, in order: in a login storm owners would answer too late, and be
-	// asked again.
+	// MaxListRequests bounds a gateway's concurrent requests for stored watch lists. Without it, owners would answer
+	// too late in a login storm and the requests would be repeated.
 	MaxListRequests = 256
-	// MaxListRequestsWaiting bounds those that wait.
+	// MaxListRequestsWaiting bounds the requests that are queued behind the concurrent ones.
 	MaxListRequestsWaiting = 200_000
 )
 
-// ListLimiter bounds the requests of this gateway's endpoints about their durable lists.
+// ListLimiter limits a gateway's concurrent requests for stored watch lists, and queues the rest in order.
 type ListLimiter struct {
 	mu      sync.Mutex
 	active  int
 	waiting []func()
 }
 
-// Enter calls ask as soon as its turn comes, maybe on a run queue; leave must follow
-// each call. It is false when too many wait.
+// Enter calls ask once a slot is free, possibly later and from another goroutine. The request must then call Leave.
+// Enter returns false, and never calls ask, if the queue is full.
 func (l *ListLimiter) Enter(ask func()) bool {
 	l.mu.Lock()
 	if l.active >= MaxListRequests {
@@ -36,8 +35,8 @@ func (l *ListLimiter) Enter(ask func()) bool {
 	return true
 }
 
-// EnterIfQuiet takes a turn for a request that may be left out, if three quarters of the turns are
-// free. leave must follow a true result.
+// EnterIfQuiet takes a slot for an optional request if more than three quarters of the slots are free. If it returns
+// true, the caller must call Leave.
 func (l *ListLimiter) EnterIfQuiet() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +47,7 @@ func (l *ListLimiter) EnterIfQuiet() bool {
 	return true
 }
 
-// Leave ends a turn and returns whose turn comes now, nil if nobody waits.
+// Leave frees a slot. If a request is queued, it gets the slot and the caller must run the returned function.
 func (l *ListLimiter) Leave() (next func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,14 +62,14 @@ func (l *ListLimiter) Leave() (next func()) {
 	return next
 }
 
-// Unanswered returns the number of requests that are under way or wait for their turn.
+// Unanswered returns the number of running and queued requests.
 func (l *ListLimiter) Unanswered() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.active + len(l.waiting)
 }
 
-// Waiting is how many wait for their turn.
+// Waiting returns the number of queued requests.
 func (l *ListLimiter) Waiting() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,20 +14,20 @@ import (
 	"rollcall/trouter"
 )
 
-// connection is the client's connection as its endpoint sees it.
+// connection is the endpoint's state for its client's current or most recent connection.
 type connection struct {
 	endpoint   *endpoint
-	conn       Conn // nil while there is none
+	conn       Conn // nil while the client is disconnected
 	epoch      uint32
 	device     presence.Device
-	unwritten  bool  // conn holds what no flush has written
-	attachedAt int64 // unix ms, of the connection there was last
-	openedAt   int64 // unix ms of its Attach.Opened, which orders the connections of a device
+	unwritten  bool  // conn has queued output that needs a Flush
+	attachedAt int64 // when the latest connection was attached, in unix ms
+	openedAt   int64 // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
 
-	lostAt      time.Time // when the last one ended; zero: there is one
-	checkAt     time.Time // when the client is asked for a sign of life, or its answer is looked for
-	sleptAt     time.Time // since when the device sleeps, by its own word; zero: it does not
-	silentSince time.Time // the last sign of life of a device that does not answer; zero: it answers
+	lostAt      time.Time // when the last connection ended; zero while connected
+	checkAt     time.Time // when the next heartbeat check is due
+	sleptAt     time.Time // when the device reported that it sleeps; zero while it is awake
+	silentSince time.Time // the last sign of life before an unanswered ping; zero while the device answers
 }
 
 // isOpen reports whether a connection exists, and neither side is known to have begun to close it.
@@ -36,12 +36,11 @@ func isOpen(conn Conn) bool {
 	return conn != nil && (!ok || !c.Closing())
 }
 
-// onAttach takes a new connection. With the session that is still here the
-// client gets what it has not acknowledged and nothing else; otherwise its
-// durable list is read and every watched user registered anew.
+// onAttach accepts a new connection. A client that resumes gets only its unacknowledged batches. Otherwise the endpoint
+// reads the stored watch list and registers with every watched user again.
 func (e *endpoint) onAttach(m *attach) {
 	if e.bye != nil {
-		e.signOut() // Attach goes on with a new endpoint
+		e.signOut() // the caller sees the endpoint end and retries with a new one
 		return
 	}
 	if e.leaving {
@@ -54,7 +53,7 @@ func (e *endpoint) onAttach(m *attach) {
 	}
 	if e.erased {
 		e.client.disconnect(CloseSuperseded)
-		e.end() // Attach goes on with a new endpoint
+		e.end() // the caller sees the endpoint end and retries with a new one
 		return
 	}
 	now := e.gw.Now()
@@ -92,7 +91,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.watches.read()
 }
 
-// resumes reports whether the queue has all batches that follow the last one that the client has.
+// resumes reports whether a client can resume: its token must match, and the queue must hold every batch after last.
 func (e *endpoint) resumes(session string, last uint64) bool {
 	return e.resumeToken != (secret{}) && session == e.resumeToken.String() && e.postedAck <= last && last <= e.queue.LastSeq()
 }
@@ -107,13 +106,13 @@ func (e *endpoint) limitsFor(lazyAcks bool) *trouter.Limits {
 	return &e.gw.Limits
 }
 
-// callLimits bound what waits for a receiver. It is called with one batch at a time, and
-// waited for as long as its subscription lives.
+// callLimits are the queue limits for a webhook subscription. Its receiver gets one batch at a time, and may be
+// unreachable for as long as the subscription lives.
 var callLimits = trouter.Limits{
 	Window: 1, BatchItems: 100, BatchBytes: 128 << 10, QueueBytes: 256 << 10, TTL: 24 * time.Hour, Stall: 24 * time.Hour,
 }
 
-// begin starts a new session without the queue and the versions of the old one.
+// begin starts a new delivery session, discarding the old one's queue and sent versions.
 func (e *endpoint) begin() {
 	e.resumeToken, e.postedAck = newSecret(), 0
 	e.queue = trouter.Queue[*Update]{}
@@ -138,8 +137,7 @@ func (c *connection) onDetach(m detach) {
 	}
 }
 
-// disconnect closes the connection from this side; the endpoint stays for its
-// grace.
+// disconnect closes the connection. The endpoint remains for EndpointGrace.
 func (c *connection) disconnect(r CloseReason) {
 	if c.conn == nil {
 		return
@@ -151,8 +149,8 @@ func (c *connection) disconnect(r CloseReason) {
 	c.onDetach(detach{c.epoch})
 }
 
-// disconnectFor is disconnect without a word to the owner, for which the device stays connected.
-func (c *connection) disconnectFor(r CloseReason) {
+// disconnectKeepingLease is like disconnect, but does not shorten the session's lease at the owner.
+func (c *connection) disconnectKeepingLease(r CloseReason) {
 	e := c.endpoint
 	leasing := e.session.alive
 	e.session.alive = false
@@ -160,18 +158,18 @@ func (c *connection) disconnectFor(r CloseReason) {
 	e.session.alive = leasing
 }
 
-// supersededElsewhere says that the client has connected to another gateway.
+// supersededElsewhere reports that the client has connected to another gateway.
 type supersededElsewhere struct {
-	openedAt int64 // unix ms of that connection; 0: not known
+	openedAt int64 // when that connection was opened, in unix ms; 0 if unknown
 }
 
-// onSuperseded ends the endpoint of a client that has connected to another gateway. Its session
-// and its list go on there.
+// onSuperseded ends the endpoint because its client has connected to another gateway, which takes over the session and
+// the watch list.
 func (e *endpoint) onSuperseded(m supersededElsewhere) {
 	if m.openedAt != 0 && m.openedAt < e.client.openedAt {
-		return // the client has come back since
+		return // the client has since reconnected here
 	}
-	e.client.disconnectFor(CloseSuperseded)
+	e.client.disconnectKeepingLease(CloseSuperseded)
 	e.session.alive = false
 	e.end()
 }
@@ -193,7 +191,7 @@ func (e *endpoint) onGoingAway(m connectionMove) {
 type evict struct{ ended chan<- bool }
 
 func (e *endpoint) onEvict(m evict) {
-	// A client has the answer to its close frame before the endpoint is told of the end.
+	// A client can finish closing its connection, and open the next, before the endpoint has been notified.
 	if !isOpen(e.client.conn) {
 		e.client.onDetach(detach{e.client.epoch})
 	}
@@ -203,33 +201,34 @@ func (e *endpoint) onEvict(m evict) {
 	m.ended <- e.ended
 }
 
-// userErased tells an endpoint that its durable list is gone.
+// userErased tells an endpoint that its user and its stored watch list have been erased.
 type userErased struct{ done chan<- struct{} }
 
 func (e *endpoint) onErased(m userErased) {
 	defer close(m.done)
 	e.erased = true
-	if !isOpen(e.client.conn) { // see onEvict
+	if !isOpen(e.client.conn) { // the connection may have closed before the endpoint was notified
 		e.client.onDetach(detach{e.client.epoch})
 	}
 	e.endIfErased()
 }
 
-// onBye signs out once the client's earlier requests are answered. Later ones are ignored.
+// onBye records a sign-out, which Receive performs once the client's earlier requests are answered. Later requests are
+// ignored.
 func (e *endpoint) onBye(m bye) {
 	if e.takes(m.epoch) {
 		e.bye = &m
 	}
 }
 
-// signOut ends the endpoint, and has the owner clear its session and its durable list. A client that
-// wants an answer keeps its connection until both are stored.
+// signOut ends the endpoint and asks the owner to delete its session and stored watch list. If the client wants an
+// answer, its connection stays open until both deletions are stored.
 func (e *endpoint) signOut() {
 	m := e.bye
 	e.signedOut.Store(true)
 	conn, gateway, openedAt := e.client.conn, e.gw.Node.Name, e.client.openedAt
 	var writes []write.Request
-	if e.session.alive || m.id != 0 && !e.key.User.Application() { // a session may be on its way from another gateway
+	if e.session.alive || m.id != 0 && !e.key.User.Application() { // even with no session known here, another gateway may have published one
 		end := e.session.publication(presence.Mutation{Op: presence.Clear, Key: presence.SessionKey(e.key.ID)}, e.gw.Now())
 		writes = append(writes, end.Message)
 	}
@@ -251,11 +250,11 @@ func (e *endpoint) signOut() {
 
 // farewell answers a bye after its endpoint has ended, and closes the connection.
 type farewell struct {
-	conn Conn // nil: there is none
+	conn Conn // nil if the client is disconnected or wants no answer
 	id   uint64
 
 	mu      sync.Mutex
-	pending int // writes without an answer
+	pending int // the number of writes not yet answered
 	err     error
 }
 
@@ -264,7 +263,7 @@ func (f *farewell) onAnswer(a any, err error) {
 		err = answer.GetError().Err()
 	}
 	if errors.Is(err, messages.ErrPublishRate) {
-		err = nil // the end of a session is never counted, so there was none
+		err = nil // ending a session is never rate-limited, so this error means that there was no session
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -281,7 +280,7 @@ func (f *farewell) finish() {
 	f.conn.Answer(f.id, Answer{Err: f.err})
 	f.conn.Flush()
 	if f.err != nil {
-		f.conn.Close(CloseGoingAway) // the client may connect and sign out again
+		f.conn.Close(CloseGoingAway) // this reason lets the client reconnect and retry the sign-out
 		return
 	}
 	f.conn.Close(CloseEnded)

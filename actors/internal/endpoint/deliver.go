@@ -15,21 +15,21 @@ import (
 	"rollcall/tracing"
 )
 
-// Update is one publisher's state on its way to clients. One is shared by all
-// endpoints that get it; each form of it is kept by the first that needs it.
+// Update is one publisher's state on its way to clients. All endpoints of a gateway share the same Update, and its
+// encodings are cached on first use.
 type Update struct {
 	Publisher presence.UserID
 	Version   presence.Version
 	State     presence.State
 	received  int64         // when the front end received the publish, in unix ns; 0 if no publish caused the update
-	due       int64         // received, plus the time for which pacing has held it back; 0: not known
-	span      *tracing.Span // of its delivery by this gateway
-	arrived   time.Time     // at this gateway; zero for a snapshot
+	due       int64         // received plus the delay added by pacing; 0 if unknown
+	span      *tracing.Span // traces the delivery by this gateway
+	arrived   time.Time     // when the update reached this gateway; zero for a snapshot
 	of        *watchedUser
 	renders   [4]render
 }
 
-// render is nil until it is needed.
+// render caches one encoding of an Update.
 type render struct{ b atomic.Pointer[[]byte] }
 
 func (r *render) made() []byte {
@@ -44,8 +44,7 @@ func (r *render) keep(b []byte) []byte {
 	return b
 }
 
-// JSON is the update as an item of the JSON subprotocol for a viewer of the
-// given tenant.
+// JSON returns the update as an item of the JSON subprotocol, for a viewer of the given tenant.
 func (u *Update) JSON(viewer presence.TenantID) []byte {
 	home := viewer == u.Publisher.Tenant
 	r := &u.renders[index(home, 0)]
@@ -55,8 +54,7 @@ func (u *Update) JSON(viewer presence.TenantID) []byte {
 	return r.keep(messages.EncodeItemJSON(u.name(home), u.Version, u.State))
 }
 
-// Proto is the update as an encoded messages.PresenceItem for a viewer of the given
-// tenant.
+// Proto returns the update as an encoded messages.PresenceItem, for a viewer of the given tenant.
 func (u *Update) Proto(viewer presence.TenantID) []byte {
 	home := viewer == u.Publisher.Tenant
 	r := &u.renders[index(home, 1)]
@@ -73,8 +71,7 @@ func index(home bool, form int) int {
 	return form + 2
 }
 
-// name is how the publisher is called towards a viewer: by MRI at home, with
-// its tenant elsewhere.
+// name returns the publisher's ID as a viewer sees it: the bare MRI within the same tenant, and the full ID otherwise.
 func (u *Update) name(home bool) string {
 	if home {
 		return u.Publisher.MRI
@@ -82,7 +79,7 @@ func (u *Update) name(home bool) string {
 	return u.Publisher.String()
 }
 
-// size is about what the update takes in a batch.
+// size estimates the update's size in a batch, in bytes.
 func (u *Update) size() int {
 	return 140 + len(u.Publisher.MRI) + len(u.State.Note.Content) + len(u.State.OutOfOfficeMessage) + len(u.State.Location.PlaceID)
 }
@@ -96,7 +93,7 @@ type Deliverer struct {
 	relays    relays
 }
 
-// OnNotify takes a publisher's state from another node.
+// OnNotify handles a state, a release or an alert from an owner on another node.
 func (t *Deliverer) OnNotify(n *messages.Notify) {
 	publisher, err := messages.ToUser(n.Publisher)
 	if err != nil {
@@ -126,8 +123,7 @@ func (t *Deliverer) OnNotify(n *messages.Notify) {
 	}, n.Endpoints)
 }
 
-// FanOut posts the update to endpoints of this gateway. One whose mailbox is
-// full is told by a flag that it has to catch up.
+// FanOut posts a change to the endpoints with the given numbers. A very large fan-out is posted in parts.
 func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
 	u := &Update{Publisher: c.Publisher, Version: c.Version, State: c.State, received: c.Received, due: c.Due}
 	u.of = t.watched.onVersion(u.Publisher, u.Version, len(to))
@@ -143,8 +139,7 @@ func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
 	t.post(u, u.Publisher, to)
 }
 
-// Snapshot sends a state that no publish has caused to one endpoint of this gateway. It returns the publisher as the
-// gateway has it, or nil: as known it spares the next call a search.
+// Snapshot posts a publisher's current state to one endpoint. It returns a handle that saves the next call a lookup.
 func (t *Deliverer) Snapshot(endpoint uint32, publisher presence.UserID, h interest.Handle, v presence.Version, s presence.State) interest.Handle {
 	known, _ := h.(*watchedUser)
 	u := t.watched.onSnapshot(publisher, known, v, s)
@@ -164,8 +159,8 @@ func (t *Deliverer) Alert(publisher presence.UserID) {
 	}
 }
 
-// post hands a publisher's message to endpoints. Those that are no more are
-// taken off the publisher's list.
+// post posts a publisher's message to endpoints. An endpoint that has ended is unregistered from the publisher, and one
+// with a full mailbox is flagged for a resync.
 func (t *Deliverer) post(msg any, publisher presence.UserID, to []uint32) {
 	var room [64]*cluster.Mailbox
 	for part := range slices.Chunk(to, len(room)) {
@@ -173,17 +168,17 @@ func (t *Deliverer) post(msg any, publisher presence.UserID, to []uint32) {
 			if e := t.endpoints.get(part[i]); e == nil {
 				t.unregister(publisher, part[i])
 			} else if !e.overflowed.Swap(true) {
-				e.mailbox.PostOwn(endpointTick{}) // also when no other message comes
+				e.mailbox.PostOwn(endpointTick{}) // makes sure that the endpoint sees the flag
 			}
 		})
 	}
 }
 
-// unregister takes an endpoint off a publisher's list.
+// unregister cancels an endpoint's registration with a publisher.
 func (t *Deliverer) unregister(publisher presence.UserID, endpoint uint32) {
 	msg := &messages.Unregister{Gateway: t.env.Node.Name, Endpoint: endpoint}
 	if t.env.Node.Tell(cluster.User(publisher), msg) != nil {
-		t.env.Metrics.Dropped.Inc() // the next update finds it out
+		t.env.Metrics.Dropped.Inc() // the publisher's next update triggers another attempt
 	}
 }
 
@@ -200,8 +195,8 @@ func (t *numbered) get(n uint32) *endpoint {
 	return t.all[n]
 }
 
-// mailboxes appends those of the endpoints, nil for one that has ended. With no lock between them, the waits
-// for memory overlap.
+// mailboxes appends the endpoints' mailboxes to list, with nil for an endpoint that has ended. Looking them all up
+// under one lock lets the cache misses overlap.
 func (t *numbered) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*cluster.Mailbox {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -216,34 +211,34 @@ func (t *numbered) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*clust
 }
 
 const (
-	// RelaySize is the largest fan-out that is posted at once.
+	// RelaySize is the largest fan-out that is posted at once. A larger one is relayed in parts.
 	RelaySize = 1024
-	// relayPartSize is how many endpoints get a larger one at a time. The next ones follow when those have
-	// been written to, about a millisecond later: another user's change waits for one part at each of its steps.
+	// relayPartSize is the minimum number of endpoints per part. The next part starts when the last has been written,
+	// about a millisecond later, so other users' changes wait for only one part at a time.
 	relayPartSize = 64
-	// relayWithin is about how long a round takes on a node that is busy with other things: parts grow then.
+	// relayWithin is the target duration of a relay on a busy node. Parts grow to meet it.
 	relayWithin = time.Second
-	// relayCost is more than one delivery takes. A part's own time must not count as a wait: where a round takes
-	// longer than relayWithin, each part would be larger than the one before.
+	// relayCost is an upper estimate of the time for one delivery. It is subtracted from the time between parts, since
+	// otherwise a relay that exceeds relayWithin by itself would make each part larger than the last.
 	relayCost = 40 * time.Microsecond
 )
 
-// relays are the very large fan-outs under way at this gateway, one for a publisher.
+// relays holds the very large fan-outs in progress at this gateway, at most one per publisher.
 type relays struct {
 	mu      sync.Mutex
 	running map[*watchedUser]*relay
 }
 
-// relay goes round the endpoints with the newest update. A newer one goes on from where the last one was, so that
-// the end of the list is served however often the publisher changes.
+// relay delivers a publisher's newest update to a long list of endpoints. A newer update continues from the current
+// position and wraps around, so the end of the list is served however often the publisher changes.
 type relay struct {
 	update   *Update
-	to       []uint32 // shared, never changed
+	to       []uint32 // the endpoints' numbers; shared, so never modified
 	at, left int
-	lastPart int // its size
+	lastPart int // the size of the previous part
 }
 
-// relay begins a very large fan-out, or puts it in the place of the publisher's last one.
+// relay starts a very large fan-out, or merges it into the publisher's running one.
 func (t *Deliverer) relay(u *Update, to []uint32) {
 	older, olderTo := t.relays.put(u, to)
 	if older == nil {
@@ -253,7 +248,8 @@ func (t *Deliverer) relay(u *Update, to []uint32) {
 	}
 }
 
-// put returns the update that has given way, with the endpoints that the other one is not for.
+// put adds an update to the publisher's relay. If one was running, put returns the older of the two updates and the
+// endpoints that only the older one was addressed to.
 func (rs *relays) put(u *Update, to []uint32) (*Update, []uint32) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -269,7 +265,7 @@ func (rs *relays) put(u *Update, to []uint32) (*Update, []uint32) {
 	return u, missingFrom(r.to, to)
 }
 
-// missingFrom are the numbers that the list lacks. Unless both are sorted it gives too many.
+// missingFrom returns the numbers that are not in list. If either slice is unsorted, it may return too many.
 func missingFrom(list, numbers []uint32) (missing []uint32) {
 	for _, n := range numbers {
 		for len(list) > 0 && list[0] < n {
@@ -285,7 +281,7 @@ func missingFrom(list, numbers []uint32) (missing []uint32) {
 func (t *Deliverer) relayPart(of *watchedUser, last time.Time) {
 	now := t.env.Now()
 	u, part, more := t.relays.next(of, now.Sub(last))
-	if more { // also after a panic: later updates count on it
+	if more { // deferred, so that the relay continues after a panic; later updates depend on it
 		defer t.env.Node.GoAfterFlushes(func() { t.relayPart(of, now) })
 	}
 	t.post(u, u.Publisher, part)

@@ -12,66 +12,58 @@ import (
 )
 
 const (
-	// MovesPerSecond is how many endpoints are moved a second unless a Drain says
-	// otherwise.
+	// MovesPerSecond is the default for Drain.PerSecond.
 	MovesPerSecond = 1000
-	// drainInterval is the time between two waves. A wave that comes late is not made
-	// up for: the rate is a bound.
+	// drainInterval is the shortest time between two waves of moved clients. A late wave is not made up for, so the
+	// rate is an upper bound.
 	drainInterval = 50 * time.Millisecond
-	// reconnectSpread is how far the clients of one wave come apart on their way: enough
-	// to mix those of a few waves, little beside what they miss meanwhile.
+	// reconnectSpread is the largest random delay before a moved client reconnects. It is long enough to blend a few
+	// waves, and short enough that clients miss little.
 	reconnectSpread = 4 * drainInterval
-	// arrivalTime is how long a client that was sent to another gateway is waited
-	// for: until then it is under way, and too many of these hold the next wave
-	// back. Clients that are not moved yet are served meanwhile.
+	// arrivalTime is how long a moved client counts as in transit if it does not arrive at another gateway. Too many
+	// clients in transit slow down the following waves.
 	arrivalTime = 5 * time.Second
 )
 
-// Hint says where a client should connect next and when.
+// Hint tells a client where and when to reconnect.
 type Hint struct {
-	URL   string // public URL of another gateway; empty: where the client is now
+	URL   string // the public URL of another gateway; empty means the URL that the client uses now
 	Delay time.Duration
 }
 
-// Drain says how endpoints are moved to other gateways. Its functions are called
-// by the goroutine of MoveEndpoints.
+// Drain holds the options of MoveEndpoints. Its functions are called in the goroutine of MoveEndpoints.
 type Drain struct {
-	PerSecond int                            // endpoints told a second; 0: MovesPerSecond
-	Hint      func(u presence.UserID) string // public URL of another gateway for a user, empty if there is none; nil: none
-	Progress  func(moved, left int)          // called after each wave; nil: nobody is told
+	PerSecond int                            // the number of clients moved per second; 0 means MovesPerSecond
+	Hint      func(u presence.UserID) string // optional; returns the public URL of another gateway for a user, or ""
+	Progress  func(moved, left int)          // optional; called after each wave
 }
 
-// connectionMove ends an endpoint's connection because the node goes away, and keeps
-// new ones from it.
+// connectionMove tells an endpoint that the node is shutting down. The endpoint closes its connection and refuses new
+// ones.
 type connectionMove struct {
-	stay bool   // a connection that is there stays for now
-	move *drain // nil: the client gets no hint
+	stay bool   // keep the current connection for now, and only refuse new ones
+	move *drain // the drain that counts this move; if nil, the client gets no hint
 	hint Hint
 }
 
-// drain is a drain under way.
+// drain is the state of a running MoveEndpoints call.
 type drain struct {
 	Drain
-	interval time.Duration   // between two waves
-	size     int             // of a wave
-	pending  []*endpoint     // not told yet
-	moving   []movedEndpoint // told where to go, oldest first
+	interval time.Duration   // the time between two waves
+	size     int             // the number of endpoints in a full wave
+	pending  []*endpoint     // the endpoints whose clients have not been told to move
+	moving   []movedEndpoint // the endpoints whose clients are in transit, oldest first
 	moved    atomic.Int64
 }
 
-// movedEndpoint is an endpoint whose client is perhaps not at its new gateway yet.
+// movedEndpoint is an endpoint whose client may not have reached its new gateway yet.
 type movedEndpoint struct {
 	*endpoint
 	since time.Time
 }
 
-// MoveEndpoints tells the clients of all endpoints to connect elsewhere, in
-// waves, and takes no new ones from here on: Attach returns messages.ErrClosing.
-// The sessions of their devices stay for the tenant's grace, in which the
-// clients come back somewhere else, so nobody goes offline. While many of them
-// have not arrived the waves are no larger than ctx's deadline makes necessary.
-// It returns how many clients were told when no endpoint has a connection any
-// more, or when ctx ends, then with an error that says how many are left.
+// MoveEndpoints refuses new endpoints and tells all clients, in waves, to connect elsewhere. It returns when no
+// connection is left or ctx ends.
 func (s *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
 	m := newMoves(d)
 	m.pending = s.endpoints.refuse()
@@ -108,8 +100,8 @@ func newMoves(d Drain) *drain {
 	return m
 }
 
-// allowed is how many may be told now: a full wave, or, when those of half a
-// second are still under way, what is needed to be through in time.
+// allowed returns the size of the next wave. That is a full wave, unless half a second's worth of clients is still in
+// transit. Then it is just enough to finish before the deadline of ctx.
 func (m *drain) allowed(ctx context.Context) int {
 	if len(m.moving) < max(m.PerSecond/2, 1) {
 		return m.size
@@ -118,11 +110,11 @@ func (m *drain) allowed(ctx context.Context) int {
 	if !bounded {
 		return 0
 	}
-	waves := int(time.Until(until) * 4 / 5 / m.interval) // the last fifth is a reserve
+	waves := int(time.Until(until) * 4 / 5 / m.interval) // keep a fifth of the time in reserve
 	return min(len(m.pending)/max(waves, 1)+1, m.size)
 }
 
-// wave tells the next endpoints.
+// wave tells up to size endpoints to send their clients elsewhere.
 func (m *drain) wave(size int) {
 	for ; size > 0 && len(m.pending) > 0; m.pending = m.pending[1:] {
 		e := m.pending[0]
@@ -138,8 +130,8 @@ func (m *drain) wave(size int) {
 	}
 }
 
-// stillMoving are those of the list that left after a moment and have not ended:
-// an endpoint ends when its client has connected to another gateway.
+// stillMoving filters list down to the endpoints that were moved after the given time and still exist. An endpoint ends
+// once its client has connected to another gateway.
 func (t *endpoints) stillMoving(list []movedEndpoint, after time.Time) []movedEndpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()

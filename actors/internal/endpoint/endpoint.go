@@ -21,37 +21,36 @@ import (
 )
 
 const (
-	// EndpointGrace is how long an endpoint waits for its client to come back.
+	// EndpointGrace is how long an endpoint waits for its client to reconnect.
 	EndpointGrace = 60 * time.Second
-	// PingEvery is what clients are told: they hear of the node at least as often.
+	// PingEvery is the longest interval between two messages from the node, as announced to clients.
 	PingEvery = 25 * time.Second
 )
 
-// endpoint owns what one client watches and has not acknowledged. It runs on the gateway
-// that holds the connection and outlives the connection by a grace. It keeps the actor's
-// life and the queue of updates; its parts own the rest.
+// endpoint is the actor that serves one client. It owns the lifecycle and the queue of updates, and delegates to its
+// connection, session and watches.
 type endpoint struct {
 	gw      *Gateway
 	key     EndpointKey
 	number  uint32
 	ended   bool
-	leaving bool // the node goes away: no connection is taken any more
-	erased  bool // the user was erased: the endpoint does not outlive its connection
+	leaving bool // the node is shutting down, so new connections are refused
+	erased  bool // the user was erased, so the endpoint ends with its connection
 
-	overflowed   atomic.Bool  // updates did not fit into the mailbox
-	disconnected atomic.Bool  // there is no connection, and none is taken any more
-	signedOut    atomic.Bool  // the bye is on its way to the owner
-	connected    atomic.Bool  // client.conn is set
+	overflowed   atomic.Bool  // an update was dropped because the mailbox was full
+	disconnected atomic.Bool  // the node is shutting down and the connection is closed
+	signedOut    atomic.Bool  // the client has signed out, so its earlier writes are not retried
+	connected    atomic.Bool  // whether client.conn is set, for other goroutines
 	openedAt     atomic.Int64 // a copy of client.openedAt for other goroutines
 
 	mailbox     *cluster.Mailbox
-	doneChan    atomic.Pointer[chan struct{}] // made for who waits, closed when the endpoint has ended
-	viewer      *messages.User                // shared by all registrations
-	secret      secret                        // in its URL
-	resumeToken secret                        // zero: no session can be resumed
-	postedAck   uint64                        // the highest in this session that came to its URL
+	doneChan    atomic.Pointer[chan struct{}] // created on demand, and closed when the endpoint ends
+	viewer      *messages.User                // the user's ID in wire form, shared by all registrations
+	secret      secret                        // the unguessable part of the endpoint's URL
+	resumeToken secret                        // the token with which the client can resume; zero if it cannot
+	postedAck   uint64                        // the highest sequence number acknowledged over HTTP in this session
 
-	bye *bye // waits for earlier requests; nil: the client has not said it
+	bye *bye // a sign-out that waits for earlier requests, or nil
 
 	client  connection
 	session deviceSession
@@ -60,15 +59,15 @@ type endpoint struct {
 	limits  *trouter.Limits
 	queue   trouter.Queue[*Update]
 	counted counted
-	due     int64     // of the first update that the coming write has; 0: none, or it has waited for the client
-	armed   time.Time // for when the timer is; zero: it has fired
+	due     int64     // Update.due of the first update in the next write, for the latency metric; 0 if the write is not measured
+	armed   time.Time // the time for which the timer is set; zero once it has fired
 	timer   wheel.Timer
 }
 
-// Messages of an endpoint to itself.
+// Messages that are posted to an endpoint from callbacks and timers.
 type (
 	listAnswer struct {
-		watch   *watch // nil: the list as it was when the client connected
+		watch   *watch // the change that is answered; nil for the read at connection time
 		session secret
 		answer  *messages.Subscribed
 		err     error
@@ -76,13 +75,13 @@ type (
 	publishAnswer struct {
 		epoch  uint32
 		id     uint64
-		touch  bool // of a sign of activity
+		touch  bool // the publish only reported user activity
 		answer *messages.Published
 		err    error
 	}
 	endpointTick struct{}
 
-	// registrationLost says that a publisher has lost its list of endpoints.
+	// registrationLost reports that a publisher no longer has this endpoint's registration.
 	registrationLost struct{ publisher presence.UserID }
 )
 
@@ -94,7 +93,7 @@ func newEndpoint(g *Gateway, k EndpointKey, number uint32) *endpoint {
 	return e
 }
 
-// address is where the endpoint is reached; its organisation is its tenant's.
+// address returns the parts of the endpoint's URL.
 func (e *endpoint) address() trouter.Address {
 	org := e.gw.Policies.Of(e.key.User.Tenant).Org
 	if org == "" {
@@ -105,7 +104,7 @@ func (e *endpoint) address() trouter.Address {
 	}
 }
 
-// done is closed when the endpoint is over.
+// done returns a channel that is closed when the endpoint has ended.
 func (e *endpoint) done() <-chan struct{} {
 	made := make(chan struct{})
 	if e.doneChan.CompareAndSwap(nil, &made) {
@@ -123,10 +122,10 @@ func (e *endpoint) start(m *cluster.Mailbox) {
 	e.timer.Target = e
 }
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (e *endpoint) Fire(*wheel.Timer, time.Time) { e.mailbox.PostOwn(endpointTick{}) }
 
-// Shortcut takes the updates. A burst of them ends in one flush.
+// Shortcut handles an Update without going through Receive, and returns false for any other message.
 func (e *endpoint) Shortcut(msg any) bool {
 	u, ok := msg.(*Update)
 	if ok && !e.ended {
@@ -135,7 +134,7 @@ func (e *endpoint) Shortcut(msg any) bool {
 	return ok
 }
 
-// Receive dispatches the other messages.
+// Receive implements actor.Actor. It handles all messages except updates.
 func (e *endpoint) Receive(ctx actor.Context) {
 	if e.ended {
 		return
@@ -190,7 +189,7 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	case connectionMove:
 		e.onGoingAway(m)
 	case *actor.Stopping:
-		e.end() // only after a panic: else it is over already
+		e.end() // needed only after a panic; otherwise the endpoint has already ended
 	}
 	if e.bye != nil && !e.ended && !e.session.queue.busy && e.watches.changes == nil {
 		e.signOut()
@@ -220,7 +219,7 @@ func (e *endpoint) onUpdate(u *Update) {
 	}, e.arrival(u), e.limits)
 }
 
-// arrival spares a reading of the clock for each watcher of a change.
+// arrival returns when an update reached this gateway. Using the shared time saves one clock read per watcher.
 func (e *endpoint) arrival(u *Update) time.Time {
 	if u.arrived.IsZero() {
 		return e.gw.Now()
@@ -234,8 +233,8 @@ func (e *endpoint) onShed(m dropQueue) {
 	}
 }
 
-// Drained ends a turn: what the burst has led to is put in order, and written as
-// soon as nothing more urgent is waiting on this processor.
+// Drained is called when the mailbox is empty. It does the work that a burst of messages needs only once, and requests
+// a call of Flushed if there is output.
 func (e *endpoint) Drained() {
 	if e.endIfErased(); e.ended {
 		return
@@ -253,8 +252,7 @@ func (e *endpoint) Drained() {
 	e.arm(e.gw.Now())
 }
 
-// Flushed sends what has collected since the connection was last written to, in
-// one write.
+// Flushed sends all pending batches and answers to the client in one write.
 func (e *endpoint) Flushed() {
 	if e.ended {
 		return
@@ -266,7 +264,7 @@ func (e *endpoint) Flushed() {
 			e.gw.Metrics.Deliveries.Add(float64(len(b.Items)))
 			e.send(b)
 			if e.due != 0 {
-				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9) // by two nodes' clocks
+				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9) // the two times may come from different nodes' clocks
 				e.due = 0
 			}
 		}
@@ -278,7 +276,7 @@ func (e *endpoint) Flushed() {
 	e.arm(now)
 }
 
-// counted is this endpoint's share of the gauges.
+// counted holds the amounts that this endpoint has added to the node's queue gauges.
 type counted struct{ queued, inFlight int32 }
 
 func (e *endpoint) count() {
@@ -302,8 +300,8 @@ func (e *endpoint) send(b trouter.Batch[*Update]) {
 	e.client.unwritten = true
 }
 
-// sendAgain repeats batches without the states that a newer one has overtaken:
-// the newer one may be that the viewer must not see the user any more.
+// sendAgain resends batches without their outdated states. An outdated state must not be sent, because the viewer may
+// have been blocked since.
 func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 	for _, b := range batches {
 		e.gw.Metrics.Resends.Inc()
@@ -315,8 +313,8 @@ func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 	}
 }
 
-// onAck takes an acknowledgement. One that is posted to the endpoint's URL names no session, and may be a late one
-// of the session before: it ends no connection, and a resume checks it.
+// onAck handles an acknowledgement. One posted over HTTP names no session and may belong to the previous one. It
+// therefore never closes the connection, and is recorded so that a resume can be checked against it.
 func (e *endpoint) onAck(m ack) {
 	if !e.client.isCurrent(m.epoch) {
 		return
@@ -332,7 +330,7 @@ func (e *endpoint) onAck(m ack) {
 	case posted:
 		e.postedAck = max(e.postedAck, m.seq)
 	}
-	received := make([]int64, 0, 128) // collected first: the waits for memory overlap until a metric is touched
+	received := make([]int64, 0, 128) // collect the times before updating metrics, so that the cache misses overlap
 	for i := range batches {
 		for _, it := range batches[i].Items {
 			received = append(received, it.Value.received)
@@ -346,7 +344,8 @@ func (e *endpoint) onAck(m ack) {
 	}
 }
 
-// caughtUp reports whether the client has acknowledged all that it would without a wait.
+// caughtUp reports whether the client has acknowledged everything, apart from batches that a lazy client may still hold
+// back.
 func (e *endpoint) caughtUp() bool {
 	if e.limits == &e.gw.LazyLimits && e.client.conn != nil {
 		return e.queue.InFlight() < trouter.LazyWindow/2 && e.queue.Bytes() <= waveQueueBytes
@@ -354,8 +353,8 @@ func (e *endpoint) caughtUp() bool {
 	return e.queue.InFlight() == 0
 }
 
-// onTick sends batches again, drops expired ones, checks the connection and ends the endpoint
-// after its grace.
+// onTick resends overdue batches, drops expired ones and checks the connection. It ends the endpoint once EndpointGrace
+// has passed without a connection.
 func (e *endpoint) onTick() {
 	e.armed = time.Time{}
 	now := e.gw.Now()
@@ -366,7 +365,7 @@ func (e *endpoint) onTick() {
 	switch e.queue.Expire(now, e.limits) {
 	case trouter.Stalled:
 		e.client.disconnect(CloseSlow)
-	case trouter.Resync: // batches are gone for good: only a new session can go on
+	case trouter.Resync: // unacknowledged batches were dropped, so the client must start a new session
 		e.gw.Metrics.Resyncs.Inc()
 		e.resumeToken = secret{}
 		e.client.disconnect(CloseSlow)
@@ -377,7 +376,7 @@ func (e *endpoint) onTick() {
 	}
 }
 
-// arm sets the timer to the next of these.
+// arm sets the timer to the earliest deadline of the connection, the queue and the registrations.
 func (e *endpoint) arm(now time.Time) {
 	next := e.client.checkAt
 	if e.client.conn == nil {
@@ -398,14 +397,14 @@ func (e *endpoint) arm(now time.Time) {
 	}
 }
 
-// endIfErased ends an endpoint of an erased user that has lost its connection.
+// endIfErased ends the endpoint if its user was erased and its connection is gone.
 func (e *endpoint) endIfErased() {
 	if e.erased && e.bye == nil && !e.client.lostAt.IsZero() {
 		e.end()
 	}
 }
 
-// end is the endpoint's last turn.
+// end closes the connection, cancels all registrations and stops the actor.
 func (e *endpoint) end() {
 	if e.ended {
 		return
@@ -417,7 +416,7 @@ func (e *endpoint) end() {
 	e.watches.end(e.watches.list)
 	e.watches.list, e.queue = nil, trouter.Queue[*Update]{}
 	e.count()
-	e.done() // so that nobody makes another
+	e.done() // creates the channel if there is none
 	close(*e.doneChan.Load())
 	e.mailbox.Stop()
 }

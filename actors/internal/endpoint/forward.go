@@ -26,14 +26,13 @@ import (
 const findTimeout = 2 * time.Second
 
 var (
-	// The next attempt may reach the older node itself, so the wait is short.
+	// A retry may reach the older node directly through the load balancer, so the suggested wait is short.
 	errOlderGateway = messages.ErrOldMember.After(messages.ErrMoved.RetryAfter).With(
 		"the endpoint may be at a node of an earlier release, which takes this request only from the client: send it again")
 	errGatewaySilent = messages.ErrMoved.After(time.Second).With("the node that may hold the endpoint does not answer, send it again")
 )
 
-// WatchAt changes what the endpoint with an address watches, also if another
-// gateway holds it. Errors are those of Endpoint and Link.WatchWait.
+// WatchAt changes the watch list of the endpoint with the given address, on any gateway.
 func (s *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
 	if _, remote := s.otherMember(a.Node); !remote {
 		l, err := s.Endpoint(u, a)
@@ -55,7 +54,7 @@ func (s *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Addr
 	return Answer{Watching: int(answer.GetWatching()), Refused: answer.GetRefused()}, err
 }
 
-// AckAt is Link.Ack for the endpoint with an address, at any gateway.
+// AckAt acknowledges batches of the endpoint with the given address, on any gateway.
 func (s *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Address, seq uint64) error {
 	m, remote := s.otherMember(a.Node)
 	if !remote {
@@ -72,10 +71,9 @@ func (s *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Addres
 	return err
 }
 
-// PublishAt is Link.PublishWait for the endpoint that has one of the ids, at any gateway. The ids are
-// spellings of one id, and p changes the session of the first.
+// PublishAt publishes through the endpoint that has one of the ids, on any gateway.
 func (s *Gateway) PublishAt(ctx context.Context, u presence.UserID, ids []string, p write.Publish) (write.Snapshot, error) {
-	w, err := s.Writes.New(inbound.FromContext(ctx)) // before the search, which takes time
+	w, err := s.Writes.New(inbound.FromContext(ctx)) // stamp the write before the search for the endpoint, which takes time
 	if err != nil {
 		return write.Snapshot{}, err
 	}
@@ -144,8 +142,7 @@ func (s *Gateway) locate(ctx context.Context, m *messages.FindEndpoint) (endpoin
 	return best, nil
 }
 
-// askGateways sends m to the other gateways. notFound is the error to report if none of those that
-// were asked has the endpoint.
+// askGateways sends m to the other gateways. notFound is the error to report if none of them has the endpoint.
 func (s *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLocation, asked int, notFound error) {
 	members := s.Node.Table().Members
 	answers, notFound = make(chan endpointLocation, len(members)), errNotConnected
@@ -165,7 +162,7 @@ func (s *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLo
 	return answers, asked, notFound
 }
 
-// otherMember returns the member with an id, unless that is this node.
+// otherMember returns the member with the given ID, and reports whether it exists and is not this node.
 func (s *Gateway) otherMember(id string) (topology.Member, bool) {
 	m, ok := s.Node.Table().Member(id)
 	return m, ok && id != s.Node.ID
@@ -186,7 +183,7 @@ func forward[A any](ctx context.Context, s *Gateway, node string, m proto.Messag
 	}
 }
 
-// forwardWrite is writeStamped for a write that goes through an endpoint of another gateway.
+// forwardWrite is like write.SendStamped for a write that goes through an endpoint on another gateway.
 func forwardWrite[A write.Answer](ctx context.Context, s *Gateway, w order.Write, node string, request func(*messages.WriteStamp) proto.Message) (A, error) {
 	for {
 		a, err := forward[A](ctx, s, node, request(write.FromStamp(w.Stamp)))
@@ -201,7 +198,8 @@ func forwardWrite[A write.Answer](ctx context.Context, s *Gateway, w order.Write
 	}
 }
 
-// onForwarded handles a request for an endpoint. A bare Status is a refusal.
+// onForwarded handles a request that another gateway has forwarded to an endpoint here. Errors are answered with a bare
+// Status.
 func (s *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Message)) {
 	var err error
 	switch m := msg.(type) {
@@ -219,7 +217,7 @@ func (s *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Mess
 	}
 }
 
-// find describes the endpoint with one of the ids, and prefers a connected one.
+// find describes the local endpoint that has one of the requested IDs, preferring a connected one.
 func (s *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
 	best := &messages.EndpointFound{}
 	u, err := messages.ToUser(m.User)
@@ -243,7 +241,7 @@ func (s *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
 	return best
 }
 
-// owned returns the endpoint with the secret of a URL, if it belongs to the user.
+// owned returns the endpoint whose URL has the given secret, provided that it belongs to the user.
 func (s *Gateway) owned(user *messages.User, secret string) (*endpoint, error) {
 	u, err := messages.ToUser(user)
 	if err != nil {
@@ -267,13 +265,14 @@ func (s *Gateway) onEndpointAck(m *messages.EndpointAck, reply func(proto.Messag
 	return nil
 }
 
-// forwardedWrite returns a write that another gateway has stamped. Only that gateway knows whether
-// the client still waits, so a refused stamp goes back to it: see neverRestamp.
+// forwardedWrite returns a write with another gateway's stamp. Only that gateway knows whether the client is still
+// waiting, so only it may stamp the write again.
 func forwardedWrite(m *messages.WriteStamp) order.Write {
 	return order.NewWrite(write.ToStamp(m), time.Time{}, false)
 }
 
-// neverRestamp is the waits function of a forwarded write.
+// neverRestamp is the waits function of a forwarded write. Returning false passes a refusal back to the forwarding
+// gateway.
 func neverRestamp() bool { return false }
 
 func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {
@@ -284,7 +283,7 @@ func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Me
 	w := &watch{write: forwardedWrite(m.Write), waits: neverRestamp, done: func(a Answer) {
 		reply(&messages.EndpointWatched{Error: write.Status(a.Err), Watching: uint32(a.Watching), Refused: a.Refused})
 	}}
-	if m.Write == nil { // from a gateway of an earlier release
+	if m.Write == nil { // a gateway of an earlier release sends no stamp
 		w.write, w.waits = s.Writes.Own(), func() bool { return true }
 	}
 	w.Replace = m.Replace
@@ -320,7 +319,7 @@ func (s *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(prot
 	return e.mailbox.Post(&publish{write: forwardedWrite(m.Publish.Write), forwarded: true, Outgoing: p, waits: neverRestamp, done: done})
 }
 
-// onSuperseded ends an endpoint that has connected to another gateway.
+// onSuperseded handles an owner's notice that an endpoint's client has connected to another gateway.
 func (s *Gateway) onSuperseded(_ string, m *messages.Superseded, _ func(proto.Message)) {
 	u, err := messages.ToUser(m.User)
 	if err != nil {

@@ -31,7 +31,8 @@ type Config struct {
 	LazyLimits trouter.Limits // for clients that acknowledge lazily
 }
 
-// Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use.
+// Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use. The methods of
+// actors.System that forward to them document the details.
 type Gateway struct {
 	Config
 	Deliverer Deliverer
@@ -98,16 +99,16 @@ func (s *Gateway) Count() (endpoints, users, watches int) {
 type Attach struct {
 	Key     EndpointKey
 	Device  presence.Device
-	Session string                               // to resume, or empty
-	Ack     uint64                               // last sequence received in that session
-	Have    map[presence.UserID]presence.Version // of watched users, from elsewhere; not kept
+	Session string                               // the token of the session to resume, or empty
+	Ack     uint64                               // the last sequence number received in that session
+	Have    map[presence.UserID]presence.Version // the versions that the client already has, which are not sent again
 	Conn    Conn
 
-	LazyAcks  bool // see trouter.LazyWindow
-	CountList bool // Attached.Watching includes a list from another gateway or process, which costs a read
+	LazyAcks  bool // the client may delay its acknowledgements; see trouter.LazyWindow
+	CountList bool // read the stored watch list first, so that Attached.Watching is correct even for a new endpoint
 
-	// Opened is the System.ClusterTime at which the client opened the connection; zero: now. Of two
-	// connections of an endpoint the one that was opened later stays, whenever their hellos arrive.
+	// Opened is the System.ClusterTime at which the client opened the connection; zero means now. Of two connections of
+	// one endpoint, the one opened later wins, regardless of the order of their hellos.
 	Opened time.Time
 }
 
@@ -115,14 +116,12 @@ type Attach struct {
 type Attached struct {
 	Address  trouter.Address
 	Session  string
-	Resumed  bool // what was not acknowledged follows; the watches are as they were
-	Watching int  // see Attach.CountList
+	Resumed  bool // the old session continues: watches are unchanged, and unacknowledged batches follow
+	Watching int  // the length of the watch list; see Attach.CountList
 	LazyAcks bool
 }
 
-// Attach connects a client to its endpoint, which is made if need be. The
-// endpoint calls Conn.Welcome before anything else. An older connection of the
-// same endpoint is closed as superseded.
+// Attach connects a client to its endpoint, creating the endpoint if necessary.
 func (s *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 	if a.Opened.IsZero() {
 		a.Opened = s.Writes.ClusterTime()
@@ -139,7 +138,7 @@ func (s *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 		done := make(chan attachResult, 1)
 		err = e.mailbox.Post(&attach{Attach: a, inherited: inherited, done: done})
 		if errors.Is(err, cluster.ErrClosed) && ctx.Err() == nil {
-			s.endpoints.forget(e) // it ended just now
+			s.endpoints.forget(e) // the endpoint has just ended, so try again with a new one
 			continue
 		}
 		if err != nil {
@@ -156,8 +155,7 @@ func (s *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 	}
 }
 
-// Endpoint finds a user's endpoint by its address. ErrBadID if there is none on
-// this gateway, also if it is somebody else's.
+// Endpoint returns a link to the endpoint of u on this gateway that has the given address.
 func (s *Gateway) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) {
 	if e := s.endpoints.secret(a.Endpoint); e != nil && e.key.User == u && e.address() == a {
 		return &Link{endpoint: e}, nil
@@ -167,8 +165,7 @@ func (s *Gateway) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) 
 
 var errNoEndpoint = messages.ErrBadID.With("no endpoint of this user has that URL, it may have ended")
 
-// EndpointOf finds a user's endpoint by its id. ErrBadID if there is none on this
-// gateway.
+// EndpointOf returns a link to the endpoint on this gateway that has the given key.
 func (s *Gateway) EndpointOf(k EndpointKey) (*Link, error) {
 	e := s.endpoints.keyed(k)
 	if e == nil {
@@ -179,10 +176,8 @@ func (s *Gateway) EndpointOf(k EndpointKey) (*Link, error) {
 
 var errNotConnected = messages.ErrBadID.With("no endpoint of this user has that id, connect it first")
 
-// Evict ends one of a user's endpoints on this gateway that waits for its client to come back,
-// and reports whether a place is free. The newest goes first: a program that restarts
-// replaces itself, not the user's other devices. The durable list and the device's session stay,
-// so a client that does come back only cannot resume.
+// Evict ends a disconnected endpoint of u if u is at its quota, and reports whether there is room for another. The
+// newest goes first, so a program that keeps restarting replaces itself and not the user's other devices.
 func (s *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
 	all := s.endpoints.ofUser(u)
 	if len(all) < s.Policies.Of(u.Tenant).Quotas.Endpoints {
@@ -205,8 +200,7 @@ func (s *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
 	return false
 }
 
-// EndErased ends the endpoints on this gateway of a user whom Erase has erased, since each has a
-// copy of its watch list. An endpoint that has a connection ends with it, and cannot be resumed.
+// EndErased ends the disconnected endpoints of an erased user, and marks the others to end with their connections.
 func (s *Gateway) EndErased(ctx context.Context, u presence.UserID) error {
 	all := s.endpoints.ofUser(u)
 	for _, e := range all {
@@ -222,23 +216,20 @@ func (s *Gateway) EndErased(ctx context.Context, u presence.UserID) error {
 	return nil
 }
 
-// Shed makes every endpoint that holds at least so many bytes for its client
-// drop them. The clients are given the present states instead as soon as they
-// keep up again. It is what a node does when it runs out of memory.
+// Shed makes every endpoint whose queue holds at least the given number of bytes drop that queue.
 func (s *Gateway) Shed(bytes int) {
 	for _, e := range s.endpoints.all() {
 		e.mailbox.PostOwn(dropQueue{bytes})
 	}
 }
 
-// EndpointKey names an endpoint of a user: the id is the client's own, stable
-// over its reconnects.
+// EndpointKey identifies an endpoint. The client chooses the ID and keeps it across reconnects.
 type EndpointKey struct {
 	User presence.UserID
 	ID   string
 }
 
-// isSubscription tells whether the endpoint is a subscription's.
+// isSubscription reports whether the endpoint serves a webhook subscription.
 func (k *EndpointKey) isSubscription() bool {
 	_, ok := presence.WatchKey(k.ID).SubscriptionID()
 	return ok
@@ -255,7 +246,7 @@ type endpoints struct {
 	closed   bool
 }
 
-// open returns the endpoint of a key and makes it if there is none.
+// open returns the endpoint with the given key, creating it if necessary.
 func (s *Gateway) open(k EndpointKey) (*endpoint, error) {
 	t := &s.endpoints
 	t.mu.Lock()
@@ -322,7 +313,6 @@ func (t *endpoints) ofUser(u presence.UserID) []*endpoint {
 	return slices.Clone(t.perUser[u])
 }
 
-// all lists the endpoints.
 func (t *endpoints) all() []*endpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -333,7 +323,7 @@ func (t *endpoints) all() []*endpoint {
 	return list
 }
 
-// secret finds an endpoint by the secret in its URL, nil if there is none.
+// secret returns the endpoint whose URL has the given secret, or nil.
 func (t *endpoints) secret(text string) *endpoint {
 	var k secret
 	b, err := hex.DecodeString(text)
@@ -363,7 +353,7 @@ func (t *endpoints) keyed(k EndpointKey) *endpoint {
 type secret [16]byte
 
 func newSecret() (s secret) {
-	_, _ = rand.Read(s[:]) // never fails
+	_, _ = rand.Read(s[:]) // crypto/rand.Read never returns an error
 	return s
 }
 

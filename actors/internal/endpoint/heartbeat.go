@@ -9,24 +9,24 @@ import (
 	"rollcall/wheel"
 )
 
-// A process that is stopped still has a kernel that answers for it, so a device is asked
-// itself. That is what idle connections cost: it is not done more often than needed.
+// The kernel of a stopped client process still answers TCP keep-alives, so the endpoint pings the client itself. Pings
+// are the main cost of an idle connection, so they are sent as rarely as possible.
 const (
-	// AskAfter is how long a connection may be silent before it is asked for a sign of life.
+	// AskAfter is how long a connection may be silent before it is pinged.
 	AskAfter = env.RenewLeaseEvery / 2
-	// pongTimeout is how long the answer may take before the device's time runs out.
+	// pongTimeout is how long a device has to answer a ping before it counts as silent.
 	pongTimeout = 8 * time.Second
-	// silenceLost is the silence after which a device counts as one that has lost its
-	// connection: it has its tenant's grace from then, and 30 s with that of 15 s.
+	// silenceLost is how long after its last sign of life a silent device counts as disconnected. The tenant's grace
+	// period starts then, so with the default of 15 s the session ends after 30 s.
 	silenceLost = 15 * time.Second
-	// SilentCheckEvery is how often one that has not answered is looked after.
+	// SilentCheckEvery is the interval between checks of a device that has not answered a ping.
 	SilentCheckEvery = time.Second
-	// SilentAfter is how long a connection may be silent before it is closed. A device
-	// that is heard of until then goes on where it was.
+	// SilentAfter is how long a connection may be silent before it is closed.
 	SilentAfter = 60 * time.Second
 )
 
-// check pings a silent client, and renews the lease of the device's session and its list.
+// check is the periodic heartbeat. It pings or closes a silent connection, and renews the device's session and the
+// stored watch list when they are due.
 func (c *connection) check(now time.Time) {
 	e := c.endpoint
 	heard := c.conn.LastHeard()
@@ -43,13 +43,13 @@ func (c *connection) check(now time.Time) {
 		c.silentSince, e.session.renewAt = time.Time{}, time.Time{}
 	}
 	c.checkAt = heard.Add(AskAfter)
-	if silence >= AskAfter-pongTimeout { // else it speaks by itself
+	if silence >= AskAfter-pongTimeout { // a client that was heard more recently needs no ping
 		e.gw.pings.send(e, now)
 		c.checkAt = now.Add(AskAfter)
 	}
 	if e.session.alive && !c.absent() && !now.Before(e.session.renewAt) {
 		e.session.renewAt = now.Add(env.RenewLeaseEvery - SilentCheckEvery)
-		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // whose owners wait for 30 s
+		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // owners of the first release expect a renewal every 30 s
 			e.session.renewAt = now
 		}
 		e.session.lease(heard.Add(env.LeaseTime + PingEvery))
@@ -62,11 +62,11 @@ func (c *connection) check(now time.Time) {
 // silent reports whether the device has not answered a ping in time.
 func (c *connection) silent() bool { return !c.silentSince.IsZero() }
 
-// absent reports whether the device sleeps or is silent although it is connected.
+// absent reports whether the device is asleep or silent, although its connection is open.
 func (c *connection) absent() bool { return c.silent() || !c.sleptAt.IsZero() }
 
-// onSleep follows what the device says of its own sleep. The session of a sleeping device ends
-// as if the connection were lost, and comes back when the device wakes.
+// onSleep handles a device's report that it sleeps or has woken. A sleeping device's session ends as if the connection
+// were lost, and is restored when the device wakes.
 func (c *connection) onSleep(m sleep) {
 	e := c.endpoint
 	if !c.isCurrent(m.epoch) || m.on != c.sleptAt.IsZero() {
@@ -83,7 +83,8 @@ func (c *connection) onSleep(m sleep) {
 	}
 }
 
-// onSilence lets the session of a silent device end. It comes back when the device answers.
+// onSilence shortens the lease of a device that has not answered a ping. The session is restored if the device answers
+// later.
 func (c *connection) onSilence(m silence) {
 	e := c.endpoint
 	if !c.isCurrent(m.epoch) || !c.conn.LastHeard().Equal(m.since) {
@@ -96,7 +97,7 @@ func (c *connection) onSilence(m silence) {
 	}
 }
 
-// leaseEnd is when the device's session ends if the connection is lost now.
+// leaseEnd returns when the device's session should end if the connection is lost now.
 func (c *connection) leaseEnd(now time.Time) time.Time {
 	grace := c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace
 	until := now.Add(grace)
@@ -111,13 +112,14 @@ func (c *connection) leaseEnd(now time.Time) time.Time {
 	return until
 }
 
-// firstBeat spreads connections that come together: they stay as far apart.
+// firstBeat returns the delay before an endpoint's first heartbeat. It varies by endpoint, so that clients that connect
+// together are not all checked together.
 func firstBeat(number uint32) time.Duration {
 	return AskAfter - time.Duration(shard.SplitMix(uint64(number))%uint64(pongTimeout))
 }
 
-// pings are the connections that were asked and may not have answered yet, in the
-// order in which they were asked. Most have, and cost no turn of their endpoint.
+// pings holds a gateway's outstanding pings, oldest first. One shared timer checks them, so a ping that is answered
+// costs its endpoint no extra turn.
 type pings struct {
 	env   *env.Env
 	timer wheel.Timer
@@ -133,10 +135,10 @@ type ping struct {
 	conn     Conn
 	silence
 	due    time.Time
-	stalls uint32 // of this process: while it was stopped it heard nobody
+	stalls uint32 // the stall count when the ping was sent; after a stall, a missing answer proves nothing
 }
 
-// silence says that a connection has not been heard of since a moment.
+// silence reports that a connection has not answered a ping, and when it was last heard.
 type silence struct {
 	epoch uint32
 	since time.Time
@@ -154,7 +156,7 @@ func (q *pings) close() {
 	q.env.Wheel.Stop(&q.timer)
 }
 
-// send asks a connection for a sign of life.
+// send pings an endpoint's connection and schedules the check for its answer.
 func (q *pings) send(e *endpoint, now time.Time) {
 	x := ping{
 		endpoint: e, conn: e.client.conn, silence: silence{e.client.epoch, e.client.conn.LastHeard()},
@@ -167,7 +169,7 @@ func (q *pings) send(e *endpoint, now time.Time) {
 	q.arm()
 }
 
-// arm is called with mu held.
+// arm sets the timer for the oldest outstanding ping. The caller must hold mu.
 func (q *pings) arm() {
 	if !q.armed && !q.closed && len(q.unanswered) > 0 {
 		q.armed = true
@@ -175,7 +177,7 @@ func (q *pings) arm() {
 	}
 }
 
-// Fire is called by the wheel.
+// Fire notifies the endpoints whose pings have timed out.
 func (q *pings) Fire(_ *wheel.Timer, now time.Time) {
 	stalls := q.env.Stalls.Count()
 	q.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"rollcall/trouter"
 )
 
-// inspection runs in a turn of an endpoint, and changes nothing of it.
+// inspection is a message that runs a read-only function in an endpoint's turn.
 type inspection struct {
 	look func(*endpoint)
 	done chan struct{}
@@ -25,10 +25,10 @@ func (m *inspection) run(e *endpoint) {
 	m.look(e)
 }
 
-// inspectAtOnce bounds the turns that an operator's question puts ahead of a delivery.
+// inspectAtOnce bounds the inspections queued at a time, so that an admin request delays deliveries only briefly.
 const inspectAtOnce = 256
 
-// inspect collects what look finds in the endpoints that have not ended; nil is left out.
+// inspect calls look in a turn of each live endpoint and returns the non-nil results.
 func inspect[T any](ctx context.Context, list []*endpoint, look func(*endpoint) *T) (all []T, err error) {
 	for part := range slices.Chunk(list, inspectAtOnce) {
 		found, asked := make([]*T, len(part)), make([]inspection, len(part))
@@ -51,28 +51,28 @@ func inspect[T any](ctx context.Context, list []*endpoint, look func(*endpoint) 
 	return all, nil
 }
 
-// matching lists the endpoints whose keys are wanted.
+// matching returns the endpoints for whose keys wanted returns true.
 func (t *endpoints) matching(wanted func(EndpointKey) bool) []*endpoint {
 	return slices.DeleteFunc(t.all(), func(e *endpoint) bool { return !wanted(e.key) })
 }
 
-// EndpointStatus is how far an endpoint's client has got.
+// EndpointStatus describes an endpoint's connection and queue.
 type EndpointStatus struct {
 	Key      EndpointKey
 	Device   presence.Device
-	Lost     time.Time // when its connection ended; zero: it has one
+	Lost     time.Time // when the connection ended; zero while connected
 	Watching int
-	Queue    int           // states that are not acknowledged, sent or not
-	Lag      time.Duration // the age of the oldest of them
-	Watches  []WatchStatus // from DeviceStatuses only
+	Queue    int           // the number of unacknowledged states, whether sent or not
+	Lag      time.Duration // the age of the oldest unacknowledged state
+	Watches  []WatchStatus // filled in only by DeviceStatuses
 }
 
-// WatchStatus is what a device has of one user.
+// WatchStatus describes the delivery of one watched user's state to a device.
 type WatchStatus struct {
 	User presence.UserID
 	Progress
-	Version presence.Version // the newest that the endpoint has got; 0: none
-	State   *presence.State  // of that version; nil once it is acknowledged
+	Version presence.Version // the newest version that the endpoint has received; 0 if none
+	State   *presence.State  // the state of that version; nil once it is acknowledged
 }
 
 func (e *endpoint) status() *EndpointStatus {
@@ -85,12 +85,12 @@ func (e *endpoint) status() *EndpointStatus {
 	return s
 }
 
-// EndpointStatuses describes the wanted endpoints of this gateway.
+// EndpointStatuses describes the endpoints for which wanted returns true.
 func (s *Gateway) EndpointStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
 	return inspect(ctx, s.endpoints.matching(wanted), (*endpoint).status)
 }
 
-// DeviceStatuses is EndpointStatuses with every watch.
+// DeviceStatuses is like EndpointStatuses, but also fills in the Watches field.
 func (s *Gateway) DeviceStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
 	return inspect(ctx, s.endpoints.matching(wanted), func(e *endpoint) *EndpointStatus {
 		status := e.status()
@@ -119,25 +119,25 @@ func (e *endpoint) watchStatuses() []WatchStatus {
 	return list
 }
 
-// DeliveryStatus says whether a device has a change.
+// DeliveryStatus tells whether a device has received a change.
 type DeliveryStatus string
 
-// The statuses, as the administration words them.
+// The values of DeliveryStatus, spelled as in the admin API.
 const (
-	Acknowledged DeliveryStatus = "acknowledged" // that change or a later one
+	Acknowledged DeliveryStatus = "acknowledged" // the device has acknowledged the change or a later one
 	Lagging      DeliveryStatus = "lagging"
-	Untold       DeliveryStatus = "untold"  // and it will not be told
-	Uncertain    DeliveryStatus = "unknown" // what would tell is not kept
+	Untold       DeliveryStatus = "untold"  // the device will not get the change
+	Uncertain    DeliveryStatus = "unknown" // the gateway no longer has the data to decide
 )
 
-// Progress is how far a change has got on its way to one device.
+// Progress is the delivery status of one change for one device, with the reason.
 type Progress struct {
 	Status DeliveryStatus
 	Why    string
-	Lag    time.Duration // while it is Lagging
+	Lag    time.Duration // the age of the change, if Status is Lagging
 }
 
-// Delivery is the Progress towards an endpoint.
+// Delivery is the Progress of a change towards one endpoint.
 type Delivery struct {
 	Key    EndpointKey
 	Device presence.Device
@@ -146,8 +146,8 @@ type Delivery struct {
 
 var overflowed = Progress{Status: Lagging, Why: "its queue overflowed: it gets the present states when it catches up"}
 
-// Deliveries says how far a change of u has got to each endpoint of this gateway that watches u.
-// With a viewer it is about all endpoints of that viewer instead.
+// Deliveries returns the progress of one change of u towards its watchers here, or towards all endpoints of viewer if
+// that is not zero.
 func (s *Gateway) Deliveries(ctx context.Context, u presence.UserID, version presence.Version, viewer presence.UserID) ([]Delivery, error) {
 	everybody := viewer == presence.UserID{}
 	c := &trackedChange{user: u, version: version, watched: s.watched.find(u)}
@@ -179,17 +179,18 @@ func (s *Gateway) Deliveries(ctx context.Context, u presence.UserID, version pre
 	})
 }
 
-// trackedChange is a change whose delivery was asked about.
+// trackedChange is the change that a Deliveries call asks about.
 type trackedChange struct {
 	user    presence.UserID
-	version presence.Version // 0: the user has never published
+	version presence.Version // 0 if the user has never published
 	watched *watchedUser
 	owner   *messages.Watchers
 }
 
 func (c *trackedChange) made() time.Time { return time.UnixMilli(c.version.Millis()) }
 
-// progress is for an endpoint that watches the user and has got a version, which may still be in its queue.
+// progress returns the status of the change for an endpoint that watches the user. got is the newest version that the
+// endpoint has received, and may still be in its queue.
 func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	const waits = "the user's node waits for other nodes"
 	i, registered := slices.BinarySearch(c.owner.Endpoints, e.number)
@@ -216,12 +217,13 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	return e.lagging("it has not reached the device's gateway")
 }
 
-// unregistered does not know what the viewer may see. A disconnected endpoint stays so after the
-// user has moved. Its version may be that of a block or a policy, unless it is that of a change.
+// unregistered is like progress for an endpoint that the owner does not list, such as a disconnected one after the user
+// has moved. The viewer's permission is then unknown, and got may be the version of a block or policy, so it proves
+// delivery only if it equals the version of a change.
 func (c *trackedChange) unregistered(e *endpoint, got presence.Version) Progress {
 	const why = "it is not registered with the user's node"
 	switch {
-	case got == 1 && c.owner.Version != 0 && e.client.conn != nil: // see onRegister
+	case got == 1 && c.owner.Version != 0 && e.client.conn != nil: // an owner at its watcher quota answers with version 1
 		return Progress{Status: Untold, Why: "the user had as many watchers as the policy allows"}
 	case got < cmp.Or(c.version, 1) || e.queue.NeedsResync():
 		return e.lagging(why)
@@ -231,13 +233,13 @@ func (c *trackedChange) unregistered(e *endpoint, got presence.Version) Progress
 	return Progress{Status: Uncertain, Why: why}
 }
 
-// queueClockStep is above the error of the times in a queue.
+// queueClockStep is an upper bound on the error of the timestamps in a queue.
 const queueClockStep = 100 * time.Millisecond
 
-// inQueue looks at the oldest state of the user that is not acknowledged. A newer state takes
-// the place and the age of one that is pending.
+// inQueue derives the status from the user's oldest unacknowledged state in the queue. A newer state replaces a pending
+// one there and inherits its age.
 func (c *trackedChange) inQueue(e *endpoint) Progress {
-	behind := false // an older state is not acknowledged, so no later one is
+	behind := false // an older state is unacknowledged, so all later ones are too
 	for held := range e.queue.All() {
 		switch {
 		case held.Value.of != c.watched:
@@ -254,13 +256,13 @@ func (c *trackedChange) inQueue(e *endpoint) Progress {
 
 func (e *endpoint) unacknowledged(sent int) Progress {
 	if e.key.isSubscription() {
-		sent = min(sent, 1) // a repeated batch is no further call: only package webhooks can count those
+		sent = min(sent, 1) // resending a batch makes no new webhook call, so the count would mislead
 	}
 	switch sent {
 	case 0:
 		return e.lagging("queued, not sent yet")
 	case 1:
-		if e.caughtUp() { // although a batch is in flight: its client is lazy
+		if e.caughtUp() { // caught up despite a batch in flight, so the client acknowledges lazily
 			return e.lagging("sent, not acknowledged: its client may take " + trouter.LazyAckDelay.String())
 		}
 		return e.lagging("sent, not acknowledged")
@@ -268,7 +270,7 @@ func (e *endpoint) unacknowledged(sent int) Progress {
 	return e.lagging(fmt.Sprintf("sent %d times, not acknowledged", sent))
 }
 
-// lagging adds what is known to be wrong with the connection.
+// lagging returns a Lagging status, adding any known problem of the connection to the reason.
 func (e *endpoint) lagging(why string) Progress {
 	switch {
 	case e.client.conn == nil:

@@ -11,67 +11,64 @@ import (
 	"rollcall/presence"
 )
 
-// Conn is a client's connection as its endpoint sees it; every framing (JSON,
-// protobuf, server-sent events) is one. The endpoint calls it from its own turns
-// only, and once after its end to answer a bye, so calls never overlap. No method may
-// block: bytes go to the connection's outbox, and what does not fit there closes it.
+// Conn is a client's connection, implemented once for each framing (JSON, protobuf, server-sent events). The endpoint
+// never calls two methods at once, except LastHeard. No method may block: output is buffered, and the connection closes
+// itself if the buffer overflows.
 type Conn interface {
-	// Welcome is called once, before anything else.
+	// Welcome queues the answer to the hello. It is called once, before any other method.
 	Welcome(a Attached)
 	// SendBatch queues one batch. updates are shared and must not be changed.
 	SendBatch(seq uint64, updates []*Update)
 	// Answer queues the answer to the client's request id.
 	Answer(id uint64, a Answer)
-	// Flush writes what is queued, in as few writes as possible.
+	// Flush writes the queued output in as few writes as possible.
 	Flush()
 	// Ping asks the client for a sign of life.
 	Ping()
-	// LastHeard is when the client was last heard of.
+	// LastHeard returns the time at which the client last sent anything. It may be called from any goroutine.
 	LastHeard() time.Time
-	// Move queues where and when the client should connect next. A Close follows.
+	// Move queues a hint about where and when to reconnect. It is followed by a call of Close.
 	Move(h Hint)
 	// Close ends the connection with a reason. Later calls do nothing.
 	Close(r CloseReason)
 }
 
-// CloseReason says why an endpoint ends a connection. The framing turns it into
-// its own close code.
+// CloseReason is the reason for which an endpoint closes a connection. Each framing maps it to its own close code.
 type CloseReason uint8
 
-// The reasons.
+// The reasons for which an endpoint closes a connection.
 const (
 	CloseSuperseded CloseReason = iota + 1 // the same endpoint connected again
-	CloseSlow                              // nothing was acknowledged for too long
-	CloseSilent                            // nothing was heard for too long
-	CloseGoingAway                         // the node shuts down
-	CloseProtocol                          // an acknowledgement of what was never sent
-	CloseEnded                             // the client said goodbye
+	CloseSlow                              // the client acknowledged nothing for too long
+	CloseSilent                            // the client sent nothing for too long
+	CloseGoingAway                         // the node is shutting down
+	CloseProtocol                          // the client acknowledged a batch that was never sent
+	CloseEnded                             // the client signed out
 )
 
-// Answer is what a client's request led to.
+// Answer is the result of a client's request.
 type Answer struct {
 	Err      error  // *messages.Error or nil
-	Version  uint64 // of a publish
-	Copies   int    // of a publish: nodes that had stored it, 0 if nothing had to be stored
+	Version  uint64 // after a publish, the user's version
+	Copies   int    // after a publish, the number of nodes that had stored it; 0 if nothing had to be stored
 	Refused  []string
 	Watching int
-	OfWatch  bool // the request was a change of the list, so Watching is its length
+	OfWatch  bool // the request changed the watch list, and Watching is the list's new length
 }
 
-// Link is how a front end speaks to an endpoint. Input from a connection
-// that has been superseded is ignored. Methods return at once; an error means
-// that nothing was done and says why (the client asks too much, or the endpoint
-// has ended).
+// Link is a front end's handle on an endpoint. Input from a superseded connection is ignored. Unless their name ends in
+// Wait, methods return at once, and an error means that nothing was done because the mailbox is full or the endpoint
+// has ended.
 type Link struct {
 	endpoint *endpoint
-	epoch    uint32 // of the connection; 0 speaks for whichever is there
+	epoch    uint32 // identifies the connection; 0 matches any connection
 }
 
-// Messages of links to their endpoint.
+// Messages that a Link posts to its endpoint.
 type (
 	attach struct {
 		Attach
-		inherited int // users in the stored list of a new endpoint
+		inherited int // the length of the stored watch list that a new endpoint takes over
 		done      chan<- attachResult
 	}
 	attachResult struct {
@@ -88,18 +85,18 @@ type (
 		id    uint64
 		write order.Write
 		write.Outgoing
-		done  func(*messages.Published, error) // instead of an answer over the connection
-		waits func() bool                      // whether the caller of done still waits
+		done  func(*messages.Published, error) // if set, receives the answer in place of the connection
+		waits func() bool                      // reports whether the caller is still waiting for done
 
-		forwarded bool // another gateway has stamped it
+		forwarded bool // the publish was stamped and forwarded by another gateway
 	}
 	watch struct {
 		epoch uint32
 		id    uint64
 		write order.Write
 		WatchChange
-		done  func(Answer) // instead of an answer over the connection
-		waits func() bool  // whether the caller of done still waits
+		done  func(Answer) // if set, receives the answer in place of the connection
+		waits func() bool  // reports whether the caller is still waiting for done
 	}
 	activity struct {
 		epoch uint32
@@ -118,38 +115,37 @@ type (
 	dropQueue struct{ bytes int }
 )
 
-// isCurrent reports whether a message came over the present connection.
+// isCurrent reports whether a message with this epoch came from the current connection. Epoch 0 always matches.
 func (c *connection) isCurrent(epoch uint32) bool {
 	return epoch == 0 || (epoch == c.epoch && c.conn != nil)
 }
 
-// takes reports whether the endpoint acts on a request of the connection with this epoch.
+// takes reports whether the endpoint accepts a request with this epoch. It accepts none after a sign-out.
 func (e *endpoint) takes(epoch uint32) bool { return e.bye == nil && e.client.isCurrent(epoch) }
 
-// stillWaits returns a function that reports, in any goroutine, whether the client still waits for
-// answers on this connection.
+// stillWaits returns a function that reports whether the client is still waiting for answers on the current connection.
+// The function may be called from any goroutine.
 func (c *connection) stillWaits() func() bool {
 	e, conn := c.endpoint, c.conn
 	return func() bool { return !e.signedOut.Load() && isOpen(conn) }
 }
 
-// WatchChange changes what an endpoint watches. Replace drops what is not in
-// Add.
+// WatchChange is a change to an endpoint's watch list. If Replace is set, the list becomes exactly Add.
 type WatchChange struct {
 	Add, Remove []presence.UserID
 	Replace     bool
 }
 
-// Key is the endpoint's.
+// Key returns the key of the link's endpoint.
 func (l *Link) Key() EndpointKey { return l.endpoint.key }
 
-// Publish sends a publish of the endpoint's own user; the answer goes over the
-// connection under id.
+// Publish publishes for the endpoint's own user. The answer is sent over the connection with the given request id.
 func (l *Link) Publish(id uint64, p write.Publish) error {
 	return l.now().Publish(id, p)
 }
 
-// PublishWait is Publish for a front end that is not the endpoint's connection.
+// PublishWait is like Publish, but waits for the result and returns it. It serves requests that arrive outside the
+// endpoint's connection.
 func (l *Link) PublishWait(ctx context.Context, p write.Publish) (write.Snapshot, error) {
 	w, err := l.endpoint.gw.Writes.New(inbound.FromContext(ctx))
 	if err != nil {
@@ -189,13 +185,13 @@ func (l *Link) publishWait(ctx context.Context, w order.Write, p write.Publish) 
 	}
 }
 
-// Watch changes the endpoint's list; the answer goes over the connection under
-// id, and the snapshots follow it.
+// Watch changes the endpoint's watch list. The answer is sent over the connection with the given request id, followed
+// by the states of the added users.
 func (l *Link) Watch(id uint64, c WatchChange) error {
 	return l.now().Watch(id, c)
 }
 
-// WatchWait is Watch for a front end that is not the endpoint's connection.
+// WatchWait is like Watch, but waits for the answer and returns it.
 func (l *Link) WatchWait(ctx context.Context, c WatchChange) (Answer, error) {
 	got := make(chan Answer, 1)
 	w, err := l.endpoint.gw.Writes.New(inbound.FromContext(ctx))
@@ -216,43 +212,42 @@ func (l *Link) WatchWait(ctx context.Context, c WatchChange) (Answer, error) {
 	}
 }
 
-// Ack says that every batch up to seq has arrived.
+// Ack acknowledges all batches up to and including seq.
 func (l *Link) Ack(seq uint64) error {
 	return l.endpoint.mailbox.Post(ack{l.epoch, seq})
 }
 
-// Active says that the device's user is active now.
+// Active reports that the user is using the device now.
 func (l *Link) Active(id uint64) error {
 	return l.now().Active(id)
 }
 
-// Sleep says that the device is about to sleep, or that it is awake. While it sleeps it
-// counts as one that has lost its connection, whatever its system answers for it.
+// Sleep reports that the device is about to sleep (on) or has woken. A sleeping device counts as disconnected, even if
+// its operating system still answers pings.
 func (l *Link) Sleep(on bool) error { return l.endpoint.mailbox.Post(sleep{l.epoch, on}) }
 
-// Bye ends the endpoint for good: its session leaves the presence at once and
-// its list is forgotten. The answer under id follows when both are stored.
+// Bye signs the client out: it ends the endpoint and deletes the device's session and the stored watch list. The answer
+// to request id is sent once both deletions are stored.
 func (l *Link) Bye(id uint64) error {
 	return l.now().Bye(id)
 }
 
-// Closed says that the connection is gone. The endpoint waits for the client to
-// come back.
+// Closed reports that the connection has ended. The endpoint waits EndpointGrace for the client to reconnect.
 func (l *Link) Closed() { l.endpoint.mailbox.PostOwn(detach{l.epoch}) }
 
-// StampedLink is a Link for one write that its front end has stamped by System.NewWrite. The
-// methods of Link stamp a write when they are called.
+// StampedLink is a Link for one write that the front end has already stamped with System.NewWrite. The methods of Link
+// itself stamp a write at the time of the call.
 type StampedLink struct {
 	link  *Link
 	write order.Write
 }
 
-// Stamped returns the link for a write.
+// Stamped returns a StampedLink that uses the stamp of w.
 func (l *Link) Stamped(w order.Write) StampedLink { return StampedLink{l, w} }
 
 func (l *Link) now() StampedLink { return l.Stamped(l.endpoint.gw.Writes.Own()) }
 
-// Publish is Link.Publish.
+// Publish is like Link.Publish.
 func (s StampedLink) Publish(id uint64, p write.Publish) error {
 	e := s.link.endpoint
 	out := write.Outgoing{Publish: p}
@@ -260,17 +255,17 @@ func (s StampedLink) Publish(id uint64, p write.Publish) error {
 	return e.mailbox.Post(&publish{epoch: s.link.epoch, id: id, write: s.write, Outgoing: out})
 }
 
-// Watch is Link.Watch.
+// Watch is like Link.Watch.
 func (s StampedLink) Watch(id uint64, c WatchChange) error {
 	return s.link.endpoint.mailbox.Post(&watch{epoch: s.link.epoch, id: id, write: s.write, WatchChange: c})
 }
 
-// Active is Link.Active.
+// Active is like Link.Active.
 func (s StampedLink) Active(id uint64) error {
 	return s.link.endpoint.mailbox.Post(activity{s.link.epoch, id, s.write})
 }
 
-// Bye is Link.Bye.
+// Bye is like Link.Bye.
 func (s StampedLink) Bye(id uint64) error {
 	return s.link.endpoint.mailbox.Post(bye{s.link.epoch, id, s.write})
 }

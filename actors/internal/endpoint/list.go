@@ -12,13 +12,11 @@ import (
 	"rollcall/wheel"
 )
 
-// MaxListChanges bounds the changes of an endpoint's list that wait.
+// MaxListChanges bounds the queued changes of one endpoint's watch list.
 const MaxListChanges = 64
 
-// onWatch changes the durable list when the changes before have been answered:
-// sent together they could be placed in another order while the user moves
-// between nodes, and a list that is to replace the old one would replace what
-// was added after it.
+// onWatch sends a change of the stored watch list, or queues it behind earlier ones. Concurrent changes could be
+// reordered while the user moves between nodes, and a replacement could then undo a later addition.
 func (ws *endpointWatches) onWatch(m *watch) {
 	if !ws.endpoint.takes(m.epoch) {
 		return
@@ -35,7 +33,7 @@ func (ws *endpointWatches) onWatch(m *watch) {
 	ws.changes.waiting = append(ws.changes.waiting, m)
 }
 
-// listChanges are what waits while a change of the list is under way.
+// listChanges holds the changes that wait for the one in progress.
 type listChanges struct{ waiting []*watch }
 
 func (ws *endpointWatches) change(m *watch) {
@@ -53,7 +51,7 @@ func (ws *endpointWatches) change(m *watch) {
 	})
 }
 
-// nextChange sends the next change that its client still wants.
+// nextChange sends the next queued change, skipping changes from connections that have ended.
 func (ws *endpointWatches) nextChange() {
 	for len(ws.changes.waiting) > 0 {
 		m := ws.changes.waiting[0]
@@ -66,8 +64,8 @@ func (ws *endpointWatches) nextChange() {
 	ws.changes = nil
 }
 
-// onList takes the durable list as it is now: the client is answered,
-// then what is new is registered and what is gone let go.
+// onList handles the owner's answer with the current stored list. It answers the client, then updates the watches to
+// match.
 func (ws *endpointWatches) onList(m listAnswer) {
 	e := ws.endpoint
 	if m.watch != nil {
@@ -91,7 +89,7 @@ func (ws *endpointWatches) onList(m listAnswer) {
 	if m.watch != nil {
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
-	if m.watch == nil && m.answer.Session && !e.session.alive { // it was published at another gateway
+	if m.watch == nil && m.answer.Session && !e.session.alive { // the device published its session through another gateway; renew it from here now
 		e.session.alive = true
 		e.session.lease(e.gw.Now().Add(env.LeaseTime + PingEvery))
 	}
@@ -101,10 +99,9 @@ func (ws *endpointWatches) onList(m listAnswer) {
 	}
 }
 
-// onListFailed tells the client. A list that could not be read is read again while
-// the connection is young: an owner whose disk has failed answers so until others
-// have its users, and clients that were sent away for it would come back later
-// each time. Then the client is asked to try another gateway.
+// onListFailed reports a failed change to the client. A failed read is retried for the first seconds of the connection,
+// since an owner with a broken disk fails reads only until other nodes take over its users, and disconnected clients
+// back off for longer each time. After that the client is told to try another gateway.
 func (ws *endpointWatches) onListFailed(m listAnswer, err error) {
 	e := ws.endpoint
 	now := e.gw.Now()
@@ -122,14 +119,14 @@ func (ws *endpointWatches) onListFailed(m listAnswer, err error) {
 	}
 }
 
-// listRetry is the next attempt at reading the list of a session.
+// listRetry is a timer for the next attempt to read the stored watch list.
 type listRetry struct {
 	timer    wheel.Timer
 	endpoint *endpoint
 	session  secret
 }
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (r *listRetry) Fire(*wheel.Timer, time.Time) { r.endpoint.mailbox.PostOwn(r) }
 
 func (ws *endpointWatches) onListRetry(r *listRetry) {
@@ -150,7 +147,7 @@ func (ws *endpointWatches) reply(w *watch, a Answer) {
 	}
 }
 
-// names are the users as the client calls them.
+// names formats users for the client, omitting the tenant if it is the client's own.
 func (ws *endpointWatches) names(users []presence.UserID) []string {
 	var out []string
 	for _, u := range users {
@@ -163,7 +160,7 @@ func (ws *endpointWatches) names(users []presence.UserID) []string {
 	return out
 }
 
-// read asks the endpoint's own user for the durable list, which renews it.
+// read asks the user's actor for the endpoint's stored watch list, which also renews the list's lease.
 func (ws *endpointWatches) read() {
 	e := ws.endpoint
 	ws.renewAt = e.gw.Now().Add(env.RenewListEvery).Unix()
@@ -171,13 +168,13 @@ func (ws *endpointWatches) read() {
 	ws.requestList(nil, func(done func(any, error)) { e.gw.Node.Ask(cluster.User(e.key.User), m, env.RequestTimeout, done) })
 }
 
-// listRequest asks for the durable list and says where the endpoint is.
+// listRequest returns the message that reads the stored list and tells the owner which gateway holds the endpoint.
 func (ws *endpointWatches) listRequest() *messages.Subscribe {
 	e := ws.endpoint
 	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.gw.Node.Name, Attached: e.client.openedAt}
 }
 
-// renew reads the durable list, which renews it, without need of the answer.
+// renew extends the lease of the stored watch list without waiting for an answer.
 func (ws *endpointWatches) renew(now time.Time) {
 	e := ws.endpoint
 	if e.gw.Node.Tell(cluster.User(e.key.User), ws.listRequest()) != nil {
@@ -187,9 +184,8 @@ func (ws *endpointWatches) renew(now time.Time) {
 	ws.renewAt = now.Add(env.RenewListEvery).Unix()
 }
 
-// requestList sends a request about the endpoint's durable list when its turn comes, and
-// posts the answer. send is called then, beside the endpoint's turns: it must only
-// read what does not change.
+// requestList calls send once the gateway's ListLimiter has a free slot, and posts the answer to the endpoint. send may
+// run outside the endpoint's turns, so it must read only immutable state.
 func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error))) {
 	e := ws.endpoint
 	s, session := e.gw, e.resumeToken
@@ -210,7 +206,7 @@ func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error)
 	}
 }
 
-// trySend is false after a panic: the turn must end all the same.
+// trySend calls send and returns false if it panics, so that the caller can still free the limiter's slot.
 func (ws *endpointWatches) trySend(send func(done func(any, error)), done func(any, error)) (sent bool) {
 	defer ws.endpoint.gw.Panics.One("the list of an endpoint")
 	send(done)
@@ -220,9 +216,9 @@ func (ws *endpointWatches) trySend(send func(done func(any, error)), done func(a
 // InheritTimeout bounds how long a welcome waits for the length of the stored list.
 const InheritTimeout = 250 * time.Millisecond
 
-// inheritedLength returns the length of the stored list that a new endpoint is about to take over.
-// It is 0 if the endpoint exists and knows its list, in a login storm, and if the owner does not
-// answer in time. The endpoint reads the list again, and handles errors then.
+// inheritedLength returns the length of the stored list that a new endpoint is about to take over. It returns 0 if the
+// endpoint already exists, if the gateway is busy with logins, or if the owner does not answer in time. Errors are
+// ignored, because the endpoint reads the list again.
 func (s *Gateway) inheritedLength(ctx context.Context, k EndpointKey) int {
 	if s.endpoints.keyed(k) != nil || !s.Admission.Lists.EnterIfQuiet() {
 		return 0

@@ -14,22 +14,22 @@ import (
 	"rollcall/shard"
 )
 
-// shardsLost says that the registrations with users of these shards are gone.
+// shardsLost tells an endpoint that its registrations with the users of these shards are gone.
 type shardsLost struct {
 	shards shard.Set
 	users  numberSet     // the watched users of these shards
-	spread time.Duration // over which devices renew their leases
+	spread time.Duration // the period over which the devices' lease renewals are spread
 }
 
-// Each renewal makes the new owner load a user, so a gateway spreads them by its number of
-// endpoints. The longest spread is well within the shortest grace of a lease.
+// Each lease renewal makes the new owner load a user, so a gateway spreads the renewals over a period that grows with
+// its number of endpoints. The maximum is well below the shortest grace period of a lease.
 const (
 	renewalSpacing   = 500 * time.Microsecond
 	maxRenewalSpread = 3 * time.Second
 )
 
-// reregistration tells a gateway's endpoints of lost shards. A round costs a look at every watch, and losses
-// come in bursts when nodes are overloaded, so all losses during one round share the next.
+// reregistration notifies a gateway's endpoints of lost shards, in rounds. A round visits every watch, and losses come
+// in bursts under overload, so all losses during one round are combined into the next.
 type reregistration struct {
 	env       *env.Env
 	endpoints *endpoints
@@ -69,7 +69,7 @@ func (r *reregistration) take() *shardsLost {
 	return m
 }
 
-// tell posts to a part of the endpoints. Other work has its turn before the next part.
+// tell posts m to the endpoints in chunks, letting other work run in between, and then starts the next round.
 func (r *reregistration) tell(m *shardsLost, to []*endpoint) {
 	if len(to) == 0 {
 		r.round()
@@ -82,12 +82,11 @@ func (r *reregistration) tell(m *shardsLost, to []*endpoint) {
 	r.env.Node.Go(func() { r.tell(m, to[n:]) })
 }
 
-// onShardsLost handles shards whose owner knows of no registrations. It renews the lease of the
-// device's session. The session itself is published again only if the owner does not know it: its
-// record has copies, and the client may have left this endpoint.
+// onShardsLost handles shards whose owner has lost this endpoint's registrations. Users whose state the client still
+// lacks are registered again soon; the others wait for the registrationPacer.
 //
-// Users whose state the client still lacks are asked for again soon. The other registrations wait
-// for the registrationPacer.
+// If the endpoint's own user is affected, the session's lease is renewed early. The session is published again only if
+// the owner lacks it, because the client may have left this endpoint.
 func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 	e := ws.endpoint
 	now := e.gw.Now()
@@ -128,22 +127,22 @@ const (
 	MinRegistrationRate = 100
 )
 
-// registrationTurn lets an endpoint repeat its lost registrations.
+// registrationTurn tells an endpoint that it may now repeat its lost registrations.
 type registrationTurn struct{}
 
-// registrationPacer lets the endpoints of a gateway register again only as fast as the owners handle
-// it. After the loss of a node all endpoints want to, and publishes would wait behind them.
+// registrationPacer lets a gateway's endpoints register again only as fast as the owners can handle. After a node
+// fails, all endpoints need to at once, and publishes would have to wait behind them.
 type registrationPacer struct {
 	wake    chan struct{}
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	owed    atomic.Int64 // turns that were asked for and not given yet
+	owed    atomic.Int64 // the number of endpoints that are still waiting for a registrationTurn
 
 	mu        sync.Mutex
-	waiting   []*endpoint          // each at most once
-	lost      lostWatches          // of the endpoints that wait
-	lostEarly lostWatches          // of the endpoints that are being given their turns
-	changedAt map[uint32]time.Time // by the number of the watched user
+	waiting   []*endpoint          // the endpoints for the next pass, each at most once
+	lost      lostWatches          // the lost watches of the endpoints in waiting
+	lostEarly lostWatches          // the lost watches of the endpoints in the current pass
+	changedAt map[uint32]time.Time // the time of each recent alert, by the watched user's number
 }
 
 func (p *registrationPacer) start(s *env.Env, gate *backlog.Gate) {
@@ -161,8 +160,8 @@ func (p *registrationPacer) close() {
 	p.running.Wait()
 }
 
-// add notes that an endpoint has lost its registrations with the users of some numbers, and queues it
-// for a turn if enqueue is set. It returns the users who have just changed: those must not wait.
+// add records an endpoint's lost watches, given by user number, and queues the endpoint if enqueue is set. It returns
+// the users with a recent alert, with whom the endpoint must register at once.
 func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now time.Time) (urgent []uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -179,13 +178,13 @@ func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now ti
 		e.gw.Metrics.RegistrationsWaiting.Inc()
 		select {
 		case p.wake <- struct{}{}:
-		default: // it is awake
+		default: // a wake-up is already pending
 		}
 	}
 	return urgent
 }
 
-// changed notes that a user has changed, and returns the endpoints that may have missed it.
+// changed records an alert for a user, and returns the endpoints that may have missed the change.
 func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -193,10 +192,10 @@ func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
 	return p.lost.take(p.lostEarly.take(nil, u.number), u.number)
 }
 
-// busy reports whether endpoints wait for their turn.
+// busy reports whether any endpoint is waiting to register again.
 func (p *registrationPacer) busy() bool { return p.owed.Load() > 0 }
 
-// take begins a pass over the endpoints that wait. Those of the last pass have had their turns.
+// take starts a pass and returns the waiting endpoints. The previous pass must be complete.
 func (p *registrationPacer) take() (waiting []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -205,7 +204,7 @@ func (p *registrationPacer) take() (waiting []*endpoint) {
 	return waiting
 }
 
-// prune drops the notes that are no longer needed.
+// prune drops expired alerts, and the lost watches if no endpoint is waiting.
 func (p *registrationPacer) prune(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -227,7 +226,7 @@ func (p *registrationPacer) run(ctx context.Context, s *env.Env, gate *backlog.G
 		case <-ctx.Done():
 			return
 		}
-		if pause.For(ctx, env.RegisterAgainWithin/2) != nil { // the other members learn of the loss meanwhile
+		if pause.For(ctx, env.RegisterAgainWithin/2) != nil { // give the other members time to learn of the failure
 			return
 		}
 		for _, e := range p.take() {
@@ -251,7 +250,8 @@ func (ws *endpointWatches) onRegistrationTurn() {
 	}
 }
 
-// numberSet is a set of numbers of watched users.
+// numberSet is a bit set of watched users' numbers. A node failure affects a large share of all watches, and reading
+// the watchedUser of each would stall the gateway.
 type numberSet []uint64
 
 func (s *numberSet) add(number uint32) {
@@ -265,7 +265,7 @@ func (s numberSet) has(number uint32) bool {
 	return int(number/64) < len(s) && s[number/64]&(1<<(number%64)) != 0
 }
 
-// inShards returns the watched users of some shards who can have a presence.
+// inShards returns the watched users in the shards, except IDs that cannot have a presence.
 func (p *watchedUsers) inShards(shards *shard.Set) (set numberSet) {
 	for i := range p.shards {
 		part := &p.shards[i]
@@ -280,9 +280,9 @@ func (p *watchedUsers) inShards(shards *shard.Set) (set numberSet) {
 	return set
 }
 
-// lostWatches finds the endpoints that have lost their registration with a user.
+// lostWatches maps a watched user to the endpoints that have lost their registration with it.
 type lostWatches struct {
-	buckets *[lostBuckets][]lostWatch // by the user's number; nil: there is none
+	buckets *[lostBuckets][]lostWatch // hashed by the user's number; nil until the first add
 }
 
 const lostBuckets = 1024
@@ -297,7 +297,7 @@ func (l *lostWatches) add(user, endpoint uint32) {
 	*b = append(*b, lostWatch{user, endpoint})
 }
 
-// take removes the watches of a user and appends their endpoints to a list.
+// take removes a user's lost watches and appends their endpoint numbers to endpoints.
 func (l *lostWatches) take(endpoints []uint32, user uint32) []uint32 {
 	if l.buckets == nil {
 		return endpoints

@@ -13,15 +13,15 @@ import (
 	"rollcall/presence"
 )
 
-// deviceSession is the session that the client's device has published, with the publishes that
-// are under way to the owner.
+// deviceSession holds the session that the client's device has published, and its publishes to the owner that are not
+// yet answered.
 type deviceSession struct {
 	endpoint  *endpoint
 	alive     bool              // the device has published a session whose lease must be renewed
-	returning bool              // the client was connected before, and its user has given no sign since
-	last      *publishedSession // nil if it is not known here
-	lastUsed  int64             // unix ms, when the device was; 0: not known here
-	renewAt   time.Time         // when the lease is renewed
+	returning bool              // the client has reconnected and has not reported user activity since
+	last      *publishedSession // the latest change of the session; nil if it was not published through this endpoint
+	lastUsed  int64             // when the device was last used, in unix ms; 0 if unknown
+	renewAt   time.Time         // when the next lease renewal is due
 	queue     publishes
 }
 
@@ -53,11 +53,12 @@ func (d *deviceSession) onPublish(m *publish) {
 	d.publish(m.epoch, m.id, m.write, p)
 }
 
-// restateWithin is the time in which a client that has come back repeats its state by itself.
+// restateWithin is the period after a reconnect in which a repeated state is assumed to come from the client software,
+// not from user activity.
 const restateWithin = 10 * time.Second
 
-// complete adds the device and the time of its last use to a session. The device is in use now,
-// unless its client has just come back and repeats its state, which needs no user.
+// complete fills in a session's device type and last activity. A publish counts as activity, unless the client has just
+// reconnected and only repeats its state.
 func (d *deviceSession) complete(m *presence.Mutation, s presence.Session) {
 	e := d.endpoint
 	if s.Device == presence.DeviceUnknown {
@@ -81,16 +82,16 @@ func (d *deviceSession) complete(m *presence.Mutation, s presence.Session) {
 // publishedSession is a change of the session that the device has published: a Put or a Clear.
 type publishedSession struct {
 	presence.Mutation
-	sent     presence.Version  // with which it was sent to the owner
-	stamp    presence.Stamp    // under which it is stored; zero: that is not known
-	previous *publishedSession // what it said before, until this is answered; nil: that is not known here
-	wasAlive bool              // it had a session before
+	sent     presence.Version  // the version with which the change was sent to the owner
+	stamp    presence.Stamp    // the stamp under which the owner stored it; zero if unknown
+	previous *publishedSession // the change to fall back to if this one is refused; nil once accepted, or if unknown
+	wasAlive bool              // the value of deviceSession.alive before this change
 	refused  bool
 }
 
-// version returns the place of the change in the order of writes, or 0 for nil. A forwarded publish
-// below it has been overtaken. The endpoint must refuse that itself: it would repeat the state to
-// the next owner, and an owner of an earlier release orders publishes as the endpoint sends them.
+// version returns the change's position in the order of writes, or 0 if o is nil. The endpoint itself must refuse a
+// forwarded publish with a lower version. Otherwise it would repeat that old state to the next owner, and an owner of
+// an earlier release would apply it as the newest.
 func (o *publishedSession) version() presence.Version {
 	if o == nil {
 		return 0
@@ -98,14 +99,14 @@ func (o *publishedSession) version() presence.Version {
 	return max(o.sent, o.stamp.Version)
 }
 
-// sameState reports whether s shows the same.
+// sameState reports whether s has the same availability and activity as the published session.
 func (o *publishedSession) sameState(s presence.Session) bool {
 	v, ok := o.Value.(presence.Session)
 	return ok && v.Availability == s.Availability && v.Activity == s.Activity
 }
 
-// remember keeps the last change of the session. It is published again if the owner is lost, or
-// all nodes that had stored it.
+// remember records a Put or Clear of the session, so that the session can be published again if its owner or all its
+// replicas are lost.
 func (d *deviceSession) remember(m presence.Mutation, w order.Write) *publishedSession {
 	if m.Op != presence.Put && m.Op != presence.Clear {
 		return nil
@@ -115,7 +116,8 @@ func (d *deviceSession) remember(m presence.Mutation, w order.Write) *publishedS
 	return d.last
 }
 
-// onOutcome goes back to the session before a change that the owner has refused.
+// onOutcome records the owner's answer to a session change. After a refusal it reverts to the last change that was not
+// refused.
 func (d *deviceSession) onOutcome(m publishDone) {
 	if m.session == nil {
 		return
@@ -145,8 +147,9 @@ func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p device
 	})
 }
 
-// onPublishAnswer answers the client. A request without an id is answered only if it has failed, and
-// a sign of activity only if the device must publish its session again. Epoch 0 is the endpoint's own request.
+// onPublishAnswer passes the owner's answer on to the client. A request without an id is answered only on failure, and
+// an activity report only if the device must publish its session again. The endpoint's own publishes have epoch 0 and
+// are never answered.
 func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e := d.endpoint
 	if e.client.conn == nil || !e.client.isCurrent(m.epoch) {
@@ -163,8 +166,8 @@ func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e.client.unwritten = true
 }
 
-// republish publishes the device's session again, which does not show its user as active. The
-// owner may know a newer session, since the client may have moved to another gateway unnoticed.
+// republish publishes the device's session again, without counting as user activity. The owner ignores it if it has a
+// newer session, since the client may have moved to another gateway unnoticed.
 func (d *deviceSession) republish(now, until time.Time) {
 	if !d.alive || d.last == nil || !now.Before(until) {
 		return
@@ -187,11 +190,11 @@ func (d *deviceSession) onEnded() {
 	}
 }
 
-// sessionEnded says that the owner does not know the device's session, or has ended it.
+// sessionEnded reports that a renewal failed because the owner has no session for the device.
 type sessionEnded struct{}
 
-// lease renews the lease of the device's session, with the time of its last use. A session that
-// the owner does not know any more is published again.
+// lease sets the expiry of the device's session at the owner, and reports the device's last activity. If the owner has
+// no such session, it is published again.
 func (d *deviceSession) lease(until time.Time) {
 	e := d.endpoint
 	m := presence.Mutation{Op: presence.Lease, Key: presence.SessionKey(e.key.ID), Expires: until.UnixMilli()}
@@ -217,15 +220,15 @@ func (d *deviceSession) publication(m presence.Mutation, now time.Time) (p devic
 	return p
 }
 
-// publishes sends the publishes of an endpoint one at a time, so that none overtakes another
-// while the user moves between nodes.
+// publishes queues an endpoint's publishes. They are sent one at a time, so that none overtakes another while the user
+// moves between nodes.
 type publishes struct {
-	lastID  uint64 // id of the newest
+	lastID  uint64 // the Origin.ID of the newest publish
 	busy    bool
 	waiting []*queuedPublish
 }
 
-// MaxPublishes bounds those that wait.
+// MaxPublishes bounds the queued publishes of one endpoint.
 const MaxPublishes = 64
 
 // devicePublish is a publish of the endpoint's own user.
@@ -234,23 +237,23 @@ type devicePublish struct {
 	session *publishedSession // the session change that it carries, or nil; read only in the endpoint's turns
 }
 
-// queuedPublish is a publish with all who wait for its answer.
+// queuedPublish is a publish in the queue, with the callback for its answer.
 type queuedPublish struct {
 	devicePublish
 	write  order.Write
 	wanted func() bool
 	done   func(*messages.Published, error)
-	// replaced are the earlier publishes that this one is sent in place of.
+	// replaced lists the earlier publishes that this one supersedes. They get the same answer.
 	replaced []*queuedPublish
 }
 
-// setsOnlySession reports whether all that the publish does is to set the device's state.
+// setsOnlySession reports whether the publish only sets the device's state.
 func (q *queuedPublish) setsOnlySession() bool {
 	return len(q.Mutations) == 1 && q.Mutations[0].Op == presence.Put && q.session != nil && !q.Again
 }
 
-// replace makes q stand for the publish that waits before it, if that one would leave no trace.
-// Both then have the same outcome.
+// replace lets q supersede the queued publish before it, and reports whether it did. That is possible if both only set
+// the device's state and q is newer.
 func (q *queuedPublish) replace(earlier *queuedPublish) bool {
 	if !q.setsOnlySession() || !earlier.setsOnlySession() || q.write.Stamp.Compare(earlier.write.Stamp) <= 0 {
 		return false
@@ -260,7 +263,7 @@ func (q *queuedPublish) replace(earlier *queuedPublish) bool {
 	return true
 }
 
-// unanswered returns how many publishes wait, with those that were replaced.
+// unanswered returns the number of queued publishes, including superseded ones.
 func (p *publishes) unanswered() (n int) {
 	for _, q := range p.waiting {
 		n += 1 + len(q.replaced)
@@ -268,8 +271,8 @@ func (p *publishes) unanswered() (n int) {
 	return n
 }
 
-// send sends a publish of the endpoint's own user when those before it have been answered. Of
-// states that wait in a row only the newest is sent. done may run in any goroutine and must not block.
+// send sends a publish to the user's actor once the earlier ones are answered. Of consecutive queued device states,
+// only the newest is sent. done may run in any goroutine and must not block.
 func (d *deviceSession) send(w order.Write, p devicePublish, wanted func() bool, done func(*messages.Published, error)) {
 	e := d.endpoint
 	if d.queue.unanswered() >= MaxPublishes {
@@ -310,15 +313,15 @@ func (d *deviceSession) sendNow(q *queuedPublish) {
 	})
 }
 
-// publishDone is the outcome of a publish. The next one follows.
+// publishDone reports the outcome of a publish to the endpoint, which then sends the next one.
 type publishDone struct {
-	session *publishedSession // nil: it was about none
+	session *publishedSession // nil if the publish did not change the session
 	refused bool
 	stamp   presence.Stamp
 }
 
-// outcome returns the effect of an answer on the session. After a timeout a change may be stored, so it
-// counts as such; a session that is published again was stored before.
+// outcome converts the owner's answer to a publishDone. A timeout does not count as a refusal, because the change may
+// have been stored. Neither does the failure of a repeated session, which was stored before.
 func (p *devicePublish) outcome(answer *messages.Published, err error) publishDone {
 	if err == nil {
 		err = answer.GetError().Err()

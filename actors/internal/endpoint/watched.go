@@ -14,36 +14,35 @@ import (
 
 const watchedUserShards = 64
 
-// watchedUser is a user that endpoints of this gateway show. Its number keys the
-// endpoints' lists and queues and is unique among those in use. Lists hold no
-// pointers, which the garbage collector would follow: there are millions of watches.
+// watchedUser is a user whom endpoints of this gateway watch. Watch lists and queues refer to it by number, so the
+// garbage collector need not scan millions of pointers. A number is reused after its user is released.
 type watchedUser struct {
 	id       presence.UserID
-	hash     uint64 // of id
+	hash     uint64 // the hash of id
 	number   uint32
-	released atomic.Bool // nobody shows it, its number may be another's
+	released atomic.Bool // no endpoint watches the user any more, and the number may have been reused
 
-	// guarded by its shard:
+	// The following fields are guarded by the mutex of the user's watchedUserShard.
 	endpointCount int32
-	sent          uint32               // states for those endpoints since EachWatched
-	registrations uint64               // sum of the spread numbers of those that are registered
-	version       presence.Version     // the newest that has come
-	snapshot      weak.Pointer[Update] // the last one, while an endpoint holds it
+	sent          uint32               // the updates for these endpoints since the last call of EachWatched
+	registrations uint64               // the sum of the registered endpoints' hashed numbers, for the checksum
+	version       presence.Version     // the newest version received
+	snapshot      weak.Pointer[Update] // the latest snapshot, kept for sharing while any endpoint holds it
 }
 
 func (p *watchedUser) shard() uint16 { return uint16(p.hash % shard.Count) }
 
-// watchedUsers interns the users that this gateway's endpoints show.
+// watchedUsers holds one watchedUser for each user whom this gateway's endpoints watch.
 type watchedUsers struct {
 	seed   maphash.Seed
-	sums   interest.Sums // what is registered, as this gateway believes
+	sums   interest.Sums // the checksums of this gateway's registrations
 	shards [watchedUserShards]watchedUserShard
 }
 
 type watchedUserShard struct {
 	mu   sync.Mutex
 	byID map[presence.UserID]*watchedUser
-	all  []*watchedUser // by number/watchedUserShards; nil where the number is free
+	all  []*watchedUser // indexed by number/watchedUserShards; nil where the number is free
 	free []uint32
 	next uint32
 }
@@ -60,14 +59,14 @@ func (p *watchedUsers) shard(id presence.UserID) *watchedUserShard {
 	return &p.shards[maphash.String(p.seed, id.MRI)%watchedUserShards]
 }
 
-// acquire counts one more endpoint that shows the user.
+// acquire returns the watchedUser for id, creating it if necessary, and counts one more watching endpoint.
 func (p *watchedUsers) acquire(id presence.UserID) *watchedUser {
 	s := p.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.byID[id]
 	if x == nil {
-		id.MRI = strings.Clone(id.MRI) // it may be a part of a whole list's text
+		id.MRI = strings.Clone(id.MRI) // do not keep alive the buffer of a whole watch list
 		x = &watchedUser{id: id, hash: id.Hash(), number: s.number()}
 		s.byID[id] = x
 		s.all[x.number/watchedUserShards] = x
@@ -87,7 +86,7 @@ func (s *watchedUserShard) number() uint32 {
 	return s.next
 }
 
-// at is the publisher that an endpoint shows under a number.
+// at returns the watched user with the given number.
 func (p *watchedUsers) at(number uint32) *watchedUser {
 	s := &p.shards[number%watchedUserShards]
 	s.mu.Lock()
@@ -107,7 +106,7 @@ func (p *watchedUsers) release(x *watchedUser) {
 	}
 }
 
-// setRegistered notes that an endpoint is registered with the user, or no more.
+// setRegistered adds an endpoint's registration to the user's checksum, or removes it.
 func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
 	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
@@ -119,7 +118,7 @@ func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
 	p.alter(x, x.registrations+change, x.version)
 }
 
-// newest is the newest version that has come of a user.
+// newest returns the newest version of a user that this gateway has received.
 func (p *watchedUsers) newest(x *watchedUser) presence.Version {
 	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
@@ -127,8 +126,8 @@ func (p *watchedUsers) newest(x *watchedUser) presence.Version {
 	return x.version
 }
 
-// onVersion notes a version that has come for so many endpoints and returns the user, nil where no
-// endpoint of this gateway shows it.
+// onVersion records that a version has arrived for the given number of endpoints. It returns the user, or nil if no
+// endpoint here watches it.
 func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoints int) *watchedUser {
 	s := p.shard(id)
 	s.mu.Lock()
@@ -144,9 +143,9 @@ func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoin
 	return x
 }
 
-// onSnapshot is onVersion for a state that goes to one endpoint. Watchers that come at about the same time share
-// one update and its encodings. The version alone does not say that they may: viewers see different states under it.
-// x is the result of an earlier search, or nil.
+// onSnapshot is like onVersion for a state sent to one endpoint, and returns its Update. Watchers that register at
+// about the same time share one Update. That requires an equal state as well as an equal version, because viewers with
+// different permissions see different states. x is the result of an earlier lookup, or nil.
 func (p *watchedUsers) onSnapshot(id presence.UserID, x *watchedUser, v presence.Version, state presence.State) *Update {
 	var s *watchedUserShard
 	if x != nil {
@@ -174,14 +173,14 @@ func (p *watchedUsers) onSnapshot(id presence.UserID, x *watchedUser, v presence
 	return u
 }
 
-// alter is called with the shard's lock held.
+// alter sets a user's registrations and version, and updates the checksum. The caller must hold the shard's lock.
 func (p *watchedUsers) alter(x *watchedUser, endpoints uint64, v presence.Version) {
 	from := interest.Share(x.hash, x.registrations, x.version)
 	x.registrations, x.version = endpoints, v
 	p.sums.Change(x.shard(), from, interest.Share(x.hash, endpoints, v))
 }
 
-// count is how many users are shown, and by how many watches.
+// count returns the number of watched users and the total number of watches.
 func (p *watchedUsers) count() (users, watches int) {
 	for i := range p.shards {
 		s := &p.shards[i]
@@ -195,7 +194,7 @@ func (p *watchedUsers) count() (users, watches int) {
 	return users, watches
 }
 
-// find is nil where no endpoint of this gateway shows the user.
+// find returns the watchedUser for id, or nil if no endpoint here watches the user.
 func (p *watchedUsers) find(id presence.UserID) *watchedUser {
 	s := p.shard(id)
 	s.mu.Lock()
@@ -203,8 +202,7 @@ func (p *watchedUsers) find(id presence.UserID) *watchedUser {
 	return s.byID[id]
 }
 
-// EachWatched calls visit for each user whom this gateway's endpoints show, with the number of these and
-// the states that came for them since the last call. No lock is held during visit.
+// EachWatched calls visit for each watched user, with its number of watchers and of updates since the previous call.
 func (s *Gateway) EachWatched(visit func(u presence.UserID, watchers, sent int)) {
 	type count struct {
 		of             *watchedUser

@@ -10,29 +10,27 @@ import (
 	"rollcall/presence"
 )
 
-// endpointWatches are the users that an endpoint shows, and what has still to be asked of
-// their owners.
+// endpointWatches holds the users that an endpoint watches, and the state of its registrations with their owners.
 type endpointWatches struct {
 	endpoint       *endpoint
-	list           []watchEntry // sorted by number
+	list           []watchEntry // sorted by the watched users' numbers
 	wave           registrationWave
-	changes        *listChanges                         // nil: none is under way
-	clientVersions map[presence.UserID]presence.Version // that the client has, until the list is known
+	changes        *listChanges                         // the queued changes of the stored list; nil if no change is in progress
+	clientVersions map[presence.UserID]presence.Version // Attach.Have, kept until the stored list has been read
 	awaitsTurn     bool                                 // the endpoint is queued at the registrationPacer
-	renewAt        int64                                // unix seconds, when the durable list is renewed
+	renewAt        int64                                // when the stored list is next renewed, in unix seconds
 }
 
-// watchEntry is one user that the endpoint shows, with the version it was sent
-// last.
+// watchEntry is one watched user with the newest version that the endpoint has received.
 type watchEntry struct {
-	number    uint32 // of the publisher
-	high, low uint32 // the version in halves, which need no padding; high has the flags too
+	number    uint32 // the watchedUser's number
+	high, low uint32 // the version, split to avoid padding; high also holds the flag bits
 }
 
-// The flags of a watchEntry are bits that no version has before the year 4199.
+// The flags of a watchEntry use the top bits of its version, which stay zero until the year 4199.
 const (
 	registeredBit = 1 << 31
-	lostBit       = 1 << 30 // the owner may not know the registration, which waits for the registrationPacer
+	lostBit       = 1 << 30 // the owner may have lost the registration, and the registrationPacer will have it repeated
 	watchFlags    = registeredBit | lostBit
 )
 
@@ -56,8 +54,8 @@ func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	return i, i < len(ws.list) && ws.list[i].number == p.number && !p.released.Load()
 }
 
-// search is the first place whose number is not below this one. The last steps of a binary search would each
-// wait for memory; reads in strides do not depend on each other.
+// search returns the index of the first entry whose number is at least the given one. It ends with a linear scan in
+// strides, whose memory reads can overlap, unlike the last steps of a binary search.
 func (ws *endpointWatches) search(number uint32) int {
 	const stride = 5 // entries in a cache line
 	list, i, end := ws.list, 0, len(ws.list)
@@ -77,8 +75,8 @@ func (ws *endpointWatches) search(number uint32) int {
 	return i
 }
 
-// apply makes the endpoint watch exactly the targets, which are sorted. With all, those watched
-// before are registered again too.
+// apply makes the endpoint watch exactly the targets, which must be sorted. New targets are queued for registration; if
+// all is true, so are the existing ones.
 func (ws *endpointWatches) apply(targets []presence.UserID, all bool) {
 	e := ws.endpoint
 	had := make([]bool, len(targets))
@@ -112,7 +110,8 @@ func (ws *endpointWatches) apply(targets []presence.UserID, all bool) {
 	ws.end(gone)
 }
 
-// seedVersions gives the endpoint's list the versions that its client has from elsewhere.
+// seedVersions copies the versions from the client's hello into the watch list, so that states the client already has
+// are not sent again.
 func (ws *endpointWatches) seedVersions() {
 	for i := range ws.list {
 		if w := &ws.list[i]; w.version() == 0 {
@@ -122,11 +121,11 @@ func (ws *endpointWatches) seedVersions() {
 	ws.clientVersions = nil
 }
 
-// end ends what the endpoint no longer shows. A registration whose end is lost
-// is found out by the publisher's next update.
+// end cancels the registrations of removed watches. If a cancellation is lost, the publisher's next update triggers
+// another.
 func (ws *endpointWatches) end(gone []watchEntry) {
 	e := ws.endpoint
-	users := map[string][]*messages.Wanted{} // by the member that is told
+	users := map[string][]*messages.Wanted{} // grouped by the member that gets the message
 	for i := range gone {
 		of := e.gw.watched.at(gone[i].number)
 		if gone[i].registered() {
@@ -144,8 +143,8 @@ func (ws *endpointWatches) end(gone []watchEntry) {
 	}
 }
 
-// onUnwanted ends a registration that outlived its watch. One that was made
-// anew since is left alone: it is answered anew.
+// onUnwanted cancels the registration behind an update for a user who is no longer watched. If the user has been added
+// again since, the registration is kept.
 func (ws *endpointWatches) onUnwanted(publisher presence.UserID) {
 	e := ws.endpoint
 	if _, watches := ws.find(e.gw.watched.find(publisher)); !watches {
@@ -153,7 +152,7 @@ func (ws *endpointWatches) onUnwanted(publisher presence.UserID) {
 	}
 }
 
-// onRegistrationLost registers again with a publisher that has lost its list.
+// onRegistrationLost queues a new registration with a publisher that no longer has the old one.
 func (ws *endpointWatches) onRegistrationLost(publisher presence.UserID) {
 	p := ws.endpoint.gw.watched.find(publisher)
 	if _, watches := ws.find(p); watches {
@@ -161,28 +160,27 @@ func (ws *endpointWatches) onRegistrationLost(publisher presence.UserID) {
 	}
 }
 
-// Snapshots are asked for in waves, so that a long list fits through the
-// queue: the next wave goes out when the last one has been answered and the
-// client keeps up.
+// An endpoint registers in waves, so that the first states of a long watch list fit through its queue. The next wave
+// starts when the last one is answered and the client keeps up.
 const (
 	waveSize       = 100
-	waveQueueBytes = 24 << 10        // bytes in the queue up to which a wave may start
-	WaveTimeout    = 3 * time.Second // for answers: asking again too soon keeps an owner busy that is behind
-	// MaxBackoff bounds the doublings of WaveTimeout for an owner that is slow.
+	waveQueueBytes = 24 << 10        // a wave starts only if the queue holds at most this many bytes
+	WaveTimeout    = 3 * time.Second // the wait for a wave's answers; a shorter one would add load to an owner that is behind
+	// MaxBackoff bounds how often WaveTimeout is doubled for a slow owner.
 	MaxBackoff = 3
 )
 
-// registrationWave is the wave under way and what has still to be registered.
+// registrationWave tracks the current wave of registrations and the users who are still to be registered.
 type registrationWave struct {
 	pending    []*watchedUser
-	unanswered int       // answers of the last wave
-	deadline   time.Time // when the next wave goes out without them
-	size       int       // of a wave; 0: waveSize
-	retries    uint8     // waves in a row that were not answered in time
+	unanswered int       // the answers still missing from the last wave
+	deadline   time.Time // when the next wave starts even if answers are missing
+	size       int       // the number of users per wave; 0 means waveSize
+	retries    uint8     // the number of consecutive waves that timed out
 }
 
-// afterOverflow makes the next waves smaller after one that did not fit through the queue. If
-// even a single state did not fit, the next wave waits.
+// afterOverflow returns the wave state to use after the queue has overflowed. Waves become smaller, and if even a
+// single state did not fit, the next wave is delayed.
 func (a *registrationWave) afterOverflow(now time.Time) registrationWave {
 	if a.size == 1 {
 		return registrationWave{size: 1, unanswered: 1, deadline: now.Add(WaveTimeout)}
@@ -190,8 +188,8 @@ func (a *registrationWave) afterOverflow(now time.Time) registrationWave {
 	return registrationWave{size: max(1, cmp.Or(a.size, waveSize)/4)}
 }
 
-// askAgain repeats the registrations with users whose answers may be lost. The wave under way is
-// waited for until deadline at the latest. The users are sorted by number.
+// askAgain queues new registrations with users whose answers may be lost, and ends the wait for the current wave by
+// deadline at the latest. users must be sorted by number.
 func (a *registrationWave) askAgain(users []*watchedUser, deadline time.Time) {
 	if len(users) == 0 {
 		return
@@ -215,14 +213,13 @@ func (a *registrationWave) answered() {
 func (a *registrationWave) remove(p *watchedUser, answered bool) {
 	before := len(a.pending)
 	a.pending = slices.DeleteFunc(a.pending, func(x *watchedUser) bool { return x == p })
-	if len(a.pending) == before && !answered { // it was asked
+	if len(a.pending) == before && !answered { // the user was in the current wave, so stop waiting for its answer
 		a.answered()
 	}
 }
 
-// askNext sends the next wave of registrations if its turn has come. Those that
-// nobody has answered go out again at the end: a busy publisher may have
-// dropped them.
+// askNext sends the next wave of registrations if one is due. Unanswered registrations are repeated at the end, because
+// a busy publisher may have dropped them.
 func (ws *endpointWatches) askNext() {
 	e := ws.endpoint
 	a := &ws.wave
@@ -231,7 +228,7 @@ func (ws *endpointWatches) askNext() {
 		return
 	}
 	if e.client.conn == nil || e.queue.Bytes() > waveQueueBytes || e.queue.NeedsResync() {
-		a.deadline = time.Time{} // an acknowledgement or a connection brings the next turn
+		a.deadline = time.Time{} // no timer is needed: the next acknowledgement or connection calls askNext again
 		return
 	}
 	now := e.gw.Now()
@@ -249,7 +246,7 @@ func (ws *endpointWatches) askNext() {
 	size := cmp.Or(a.size, waveSize)
 	left := a.pending
 	a.pending, a.unanswered, a.deadline = nil, 0, now.Add(WaveTimeout<<a.retries)
-	wave := map[string][]*watchedUser{} // by the member that is asked
+	wave := map[string][]*watchedUser{} // grouped by the member that gets the message
 	for len(left) > 0 && a.unanswered < size {
 		p := left[0]
 		left = left[1:]
@@ -257,14 +254,14 @@ func (ws *endpointWatches) askNext() {
 		if !watches {
 			continue
 		}
-		if !p.id.Tracked() { // it can have no presence
+		if !p.id.Tracked() { // this kind of ID has no presence, so answer locally
 			var c presence.Clock
 			e.onUpdate(&Update{Publisher: p.id, Version: c.Next(now), of: p})
 			continue
 		}
 		to := e.gw.Node.Towards(p.shard())
 		wave[to] = append(wave[to], p)
-		if ws.list[i].version() == 0 { // else it is only told of a newer state
+		if ws.list[i].version() == 0 { // otherwise the owner answers only if it has a newer state
 			a.unanswered++
 		}
 	}
@@ -274,7 +271,7 @@ func (ws *endpointWatches) askNext() {
 			a.unanswered = max(a.unanswered, 1)
 		}
 	}
-	a.pending = append(left, a.pending...) // what did not go out comes last
+	a.pending = append(left, a.pending...) // registrations that could not be sent go to the end
 	if len(a.pending) == 0 && a.unanswered == 0 {
 		*a = registrationWave{}
 	}
@@ -289,8 +286,8 @@ func (ws *endpointWatches) unanswered() (left []*watchedUser) {
 	return left
 }
 
-// register asks publishers, all by way of one member, for their states and for what
-// changes from now on.
+// register sends one batch of registrations to the member with ID to. Each publisher answers with its state, and then
+// sends its changes.
 func (ws *endpointWatches) register(to string, publishers []*watchedUser) error {
 	e := ws.endpoint
 	if to == e.gw.Node.ID {
@@ -313,7 +310,7 @@ func (ws *endpointWatches) register(to string, publishers []*watchedUser) error 
 	return e.gw.Node.TellNode(to, m)
 }
 
-// registerHere is register for users of this node, whose names need not be written and read again.
+// registerHere is like register for users on this node. It avoids encoding and parsing their IDs.
 func (ws *endpointWatches) registerHere(publishers []*watchedUser) {
 	e := ws.endpoint
 	each := make([]messages.Register, len(publishers))
@@ -327,7 +324,7 @@ func (ws *endpointWatches) registerHere(publishers []*watchedUser) {
 	}
 }
 
-// markRegistered returns the versions that the endpoint and its gateway have of a watched user.
+// markRegistered marks a watch as registered. It returns the user's newest version at this endpoint and at its gateway.
 func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) {
 	e := ws.endpoint
 	at, _ := ws.find(p)
@@ -340,8 +337,7 @@ func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) 
 	return uint64(w.version()), uint64(e.gw.watched.newest(p))
 }
 
-// resync starts over after updates were dropped: state, not history, is what
-// the client is owed, so every watched user is asked for its present state.
+// resync recovers from dropped updates by asking every watched user for its current state.
 func (ws *endpointWatches) resync(now time.Time) {
 	e := ws.endpoint
 	e.gw.Metrics.Resyncs.Inc()

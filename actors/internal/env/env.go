@@ -23,28 +23,26 @@ import (
 // RequestTimeout bounds a request whose context has no deadline of its own.
 const RequestTimeout = 5 * time.Second
 
-// LeaseTime is how long a client's session lives after it was last heard of. A
-// connected client renews it well before.
+// LeaseTime is how long a device's session outlives its last sign of life.
 const LeaseTime = 60 * time.Second
 
 // RenewLeaseEvery is the interval at which a gateway renews the lease of a connected device.
 const RenewLeaseEvery = 40 * time.Second
 
-// WatchLease is how long the durable list of an endpoint outlives its last
-// connection; a connected endpoint renews it.
+// WatchLease is how long an endpoint's stored watch list outlives its last renewal.
 const WatchLease = 24 * time.Hour
 
-// RenewListEvery is how often a connected endpoint renews its list.
+// RenewListEvery is the interval at which a connected endpoint renews its stored watch list.
 const RenewListEvery = 6 * time.Hour
 
-// RegisterAgainWithin is the time in which a gateway's endpoints turn to a new owner, if it has no backlog.
+// RegisterAgainWithin is how soon a gateway's endpoints register with a new owner when there is no backlog.
 const RegisterAgainWithin = 500 * time.Millisecond
 
-// ControlTime bounds a request to another node itself.
+// ControlTime is the timeout of a request that is addressed to a node and not to an actor.
 const ControlTime = 5 * time.Second
 
-// AfterFirstRelease is the version of the protocol between nodes that came after that of
-// the first release, which keeps no subscriptions and wants to hear of devices more often.
+// AfterFirstRelease is the first protocol version after the first release. Nodes of that release store no subscriptions
+// and expect more frequent lease renewals.
 const AfterFirstRelease = 3
 
 // ForwardProtocol is the first version of the protocol between nodes that forwards
@@ -66,7 +64,7 @@ type Env struct {
 	Metrics  Metrics
 }
 
-// IsMember says whether a gateway process is one of the present members.
+// IsMember reports whether the process with the given name is a current member of the cluster.
 func (s *Env) IsMember(name string) bool {
 	if name == s.Node.Name {
 		return true
@@ -82,7 +80,7 @@ func (s *Env) HasMemberBefore(version uint32) bool {
 	})
 }
 
-// retries of requests that are safe to repeat, when the owner has just moved.
+// retries bounds the attempts of a request that fails because its user has just moved to another node.
 const retries = 3
 
 // Ask sends a request that is safe to repeat and waits for its answer.
@@ -95,7 +93,7 @@ func Ask[A any](ctx context.Context, s *Env, to cluster.Address, msg any) (A, er
 		if errors.Is(err, cluster.ErrMoved) && try < retries {
 			continue
 		}
-		if err != nil && ctx.Err() != nil { // also when the client has hung up
+		if err != nil && ctx.Err() != nil { // covers both a deadline and a client that has disconnected
 			return none, messages.ErrTimeout
 		}
 		if err != nil {
@@ -118,19 +116,19 @@ func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 
 const (
 	stallBeat = 100 * time.Millisecond
-	// StallTime without a beat means that the process was stopped, or got no
-	// processor: others may have stood in for it.
+	// StallTime is the gap between two beats that counts as a stall: the process was stopped or starved of CPU, and
+	// other nodes may have taken over its users.
 	StallTime = time.Second
 )
 
-// Stalls counts how often this process was stopped. The first caller after a
-// stop finds it: nothing is handled in between.
+// Stalls counts the times this process was stopped. Count detects a stall itself, so a caller never acts on stale state
+// while waiting for the timer to notice.
 type Stalls struct {
 	timers   *wheel.Wheel
 	begun    time.Time
 	timer    wheel.Timer
 	Detector clock.PauseDetector
-	Total    atomic.Uint32 // read it through Count
+	Total    atomic.Uint32 // the stalls noticed so far; use Count, which also checks for a new one
 }
 
 // Start begins to watch for stalls. onStall is called once for each, before Count reports it.
@@ -144,7 +142,7 @@ func (s *Stalls) Start(w *wheel.Wheel, now time.Time, onStall func()) {
 	w.Schedule(&s.timer, now.Add(stallBeat))
 }
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (s *Stalls) Fire(_ *wheel.Timer, now time.Time) {
 	s.timers.Schedule(&s.timer, now.Add(stallBeat))
 	s.Count()

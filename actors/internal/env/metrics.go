@@ -2,7 +2,7 @@ package env
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are resolved once; counting one costs nanoseconds.
+// Metrics holds the actors' Prometheus collectors. NewMetrics gives the meaning of each.
 type Metrics struct {
 	Publishes, Visible, Deliveries, Batches, Acks, Resends prometheus.Counter
 	Stale, Resyncs, Dropped, StoreErrors, Stalls           prometheus.Counter

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	handoffsAtOnce = 16              // users of one shard on their way
-	handoffTimeout = 5 * time.Second // for one answer of the new owner
+	handoffsAtOnce = 16              // the number of a shard's users that move concurrently
+	handoffTimeout = 5 * time.Second // how long to wait for each answer of the new owner
 )
 
 // Request asks an actor to send its final state and stop.
@@ -31,11 +31,10 @@ type State struct {
 	Release func()          // makes the actor's watchers register again; may be nil
 }
 
-// Mover hands shards over.
+// Mover moves the active actors of this node's shards to their new owners.
 type Mover struct{ Env *env.Env }
 
-// Run moves the activations of a shard. It returns when the new owner has stored their final
-// states.
+// Run moves the active actors of one shard. It returns their number once the new owner has stored their final states.
 func (h Mover) Run(ctx context.Context, _ uint16, active []*cluster.Mailbox) (int, error) {
 	known, err := h.drain(ctx, active)
 	registered := make(map[presence.UserID]bool, len(known))
@@ -82,7 +81,7 @@ func (h Mover) Run(ctx context.Context, _ uint16, active []*cluster.Mailbox) (in
 	return moved, errors.Join(failed, ctx.Err())
 }
 
-// drain stops the activations and collects their final states.
+// drain stops the actors and collects their final states.
 func (h Mover) drain(ctx context.Context, active []*cluster.Mailbox) (map[presence.UserID]State, error) {
 	known := make(map[presence.UserID]State, len(active))
 	states := make([]chan State, len(active))
@@ -99,7 +98,7 @@ func (h Mover) drain(ctx context.Context, active []*cluster.Mailbox) (map[presen
 				known[m.Address().ID] = a
 				waiting = false
 			case <-tick.C:
-				waiting = !m.Closed() // it may have ended by itself
+				waiting = !m.Closed() // an actor that has already stopped never answers
 			case <-ctx.Done():
 				return known, ctx.Err()
 			}
@@ -117,7 +116,7 @@ func release(known map[presence.UserID]State, registered map[presence.UserID]boo
 	}
 }
 
-// errHandoffPanicked ends the handoff of one user. The stored record moves all the same.
+// errHandoffPanicked fails the handoff of one user after a panic. Replication still moves the stored record.
 var errHandoffPanicked = errors.New("actors: handing a user over has panicked")
 
 // move gives the new owner the final state of a user, and returns the answer to its last part.
@@ -136,8 +135,8 @@ func (h Mover) send(ctx context.Context, u presence.UserID, known *messages.Adop
 	return answer, nil
 }
 
-// split keeps a message within the size that nodes take: the first part carries
-// all but the elements that do not fit, and the last one the registrations, which must follow all blocks.
+// split divides a final state into parts that fit into a message between nodes. The registrations go into the last
+// part, because the new owner must know all blocks before it accepts watchers.
 func split(a *messages.Adopt) []*messages.Adopt {
 	parts := []*messages.Adopt{a}
 	for i, elements := range limit.Pages(cluster.PageBytes, a.Elements, (*messages.Element).SizeVT) {

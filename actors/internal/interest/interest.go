@@ -24,19 +24,19 @@ type Change struct {
 // snapshot of that user, which saves the gateway a lookup. It may be nil or outdated.
 type Handle any
 
-// Sums has, for each shard, a sum over the registrations of a gateway with the shard's users.
-// The gateway and the owners keep one each; where the two differ a registration was lost.
+// Sums holds one checksum per shard over a gateway's registrations with that shard's users. The gateway and the owners
+// each keep their own. A difference means that a registration or an update was lost.
 type Sums [shard.Count]atomic.Uint64
 
-// Change replaces one user's part.
+// Change updates a shard's checksum when one user's Share changes.
 func (s *Sums) Change(shard uint16, from, to uint64) {
 	if from != to {
 		s[shard].Add(to - from)
 	}
 }
 
-// Share is one user's part: endpoints is the sum of the spread numbers of the
-// endpoints that are registered, version the newest that the gateway was sent.
+// Share returns one user's contribution to a checksum. endpoints is the sum of the hashed numbers of the registered
+// endpoints, and v is the newest version sent to the gateway.
 func Share(user, endpoints uint64, v presence.Version) uint64 {
 	if endpoints == 0 {
 		return 0

@@ -15,8 +15,8 @@ import (
 
 const (
 	DigestEvery  = 60 * time.Second
-	RecheckAfter = 2 * time.Second // after the first, and so on
-	maxRechecks  = 20              // then the next comparison has come
+	RecheckAfter = 2 * time.Second // the delay before differing checksums are compared again
+	maxRechecks  = 20              // enough to last until about the next periodic comparison
 )
 
 // Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon
@@ -30,7 +30,7 @@ type Sync struct {
 	differences atomic.Uint64
 
 	mu       sync.Mutex
-	rechecks map[*recheck]struct{} // scheduled rechecks
+	rechecks map[*recheck]struct{} // the rechecks whose timers are running, so that Close can stop them
 	closed   bool
 }
 
@@ -84,19 +84,19 @@ func (d *Sync) Close() {
 	}
 }
 
-// sumDifference are the sums of a shard at a gateway and at its owner.
+// sumDifference holds a shard's checksum at this gateway (here) and at its owner (there).
 type sumDifference struct{ here, there uint64 }
 
-// recheck waits to ask an owner again about shards that differed.
+// recheck is a scheduled second comparison of the shards whose checksums differed.
 type recheck struct {
 	sync      *Sync
 	owner     string
 	differ    map[uint16]sumDifference
-	remaining int // looks after this one
+	remaining int // the number of rechecks that may follow this one
 	timer     wheel.Timer
 }
 
-// Fire asks again.
+// Fire compares the checksums again, and resets the shards whose difference is unchanged.
 func (l *recheck) Fire(*wheel.Timer, time.Time) {
 	d := l.sync
 	d.mu.Lock()
@@ -154,7 +154,7 @@ func (d *Sync) compareInterest() {
 	}
 }
 
-// askOwner calls then with the shards for which an owner's sums are others.
+// askOwner sends checksums to an owner, and passes the shards that differ to the callback.
 func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]sumDifference)) {
 	m := &messages.InterestDigest{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
 	m.Sums = make([]uint64, 0, shards.Len())
@@ -167,7 +167,7 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 	d.env.Node.AskNode(owner, m, env.ControlTime, func(a any, err error) {
 		diff, ok := a.(*messages.InterestDiff)
 		if err != nil || !ok {
-			return // the next one finds it
+			return // the next periodic comparison tries again
 		}
 		if diff.Unsettled || d.gateway.Busy() { // registrations are known to be missing
 			d.CompareAfter(RecheckAfter)
@@ -186,8 +186,8 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 	})
 }
 
-// Compare answers a gateway's digest with the shards of this owner whose sums
-// are others.
+// Compare runs at an owner. It answers a gateway's checksums with the shards that differ from known, the owner's
+// checksums for that gateway. known is nil if the gateway has no registrations here.
 func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message {
 	var differ shard.Set
 	set, err := shard.ParseSet(m.Shards)
@@ -195,7 +195,7 @@ func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message 
 		e.Metrics.Dropped.Inc()
 		return &messages.InterestDiff{Shards: differ.Bytes()}
 	}
-	if st := e.Node.Status(); st.Waiting+st.Importing > 0 { // the old owners still have registrations
+	if st := e.Node.Status(); st.Waiting+st.Importing > 0 { // shards are still moving here, and their old owners hold the registrations
 		return &messages.InterestDiff{Shards: differ.Bytes(), Unsettled: true}
 	}
 	var sums []uint64
@@ -214,8 +214,7 @@ func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message 
 	return &messages.InterestDiff{Shards: differ.Bytes(), Sums: sums}
 }
 
-// reset makes an owner forget what this gateway has registered in some shards,
-// and the endpoints here register anew.
+// reset makes an owner drop this gateway's registrations in the shards, and has the endpoints register again.
 func (d *Sync) reset(owner string, shards *shard.Set) {
 	if shards.Len() == 0 {
 		return
@@ -223,7 +222,7 @@ func (d *Sync) reset(owner string, shards *shard.Set) {
 	d.differences.Add(uint64(shards.Len()))
 	m := &messages.InterestReset{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
 	if d.env.Node.TellNode(owner, m) != nil {
-		d.env.Metrics.Dropped.Inc() // it is no member: its shards have another owner
+		d.env.Metrics.Dropped.Inc() // the owner has left the cluster, and its registrations are gone with it
 	}
 	d.gateway.Reregister(*shards)
 }

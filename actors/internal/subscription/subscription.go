@@ -21,26 +21,25 @@ import (
 	"rollcall/presence"
 )
 
-// HostedSubscription is a subscription whose receiver this node has to tell of changes, or has no
-// longer if its element has no value. It connects to the endpoint that Key names, as a
-// client does.
+// HostedSubscription is a subscription whose receiver this node must call. If the Element has no value, the
+// subscription has ended. The host attaches to the endpoint named by Key, like any client.
 type HostedSubscription struct {
 	Key   endpoint.EndpointKey
-	ID    string // of the subscription
-	Fresh bool   // it was made just now: what is Known is all that the receiver has seen
+	ID    string // the subscription's ID
+	Fresh bool   // the subscription was just created, so its Known list is all that the receiver has seen
 	presence.Element
 }
 
-// ReleaseTime bounds the waiting for another member's last call to a receiver.
+// ReleaseTime bounds the wait for another member to finish its last call to a receiver.
 const ReleaseTime = 12 * time.Second
 
 // SubscriptionHost calls the receivers of subscriptions. Its functions must not block.
 type SubscriptionHost struct {
-	// Take is given the subscriptions that this node has to tell of: each at least once, in
-	// any turn, and again when it has changed.
+	// Take receives each subscription that this node must serve, at least once and again after every change. It may be
+	// called from any goroutine.
 	Take func(HostedSubscription)
-	// Release ends the calls for one, since another node makes them. It calls done when none
-	// is under way, with what the receiver knows by target; nil if it was not told of here.
+	// Release stops the calls for a subscription that another node takes over. Once no call is in progress, it passes
+	// done the receiver's last known state of each target, or nil if this node never called it.
 	Release func(k endpoint.EndpointKey, done func([]presence.Known))
 }
 
@@ -66,7 +65,7 @@ func (s *Service) Host(u presence.UserID, e presence.Element, fresh bool) {
 	to.Take(HostedSubscription{Key: endpoint.EndpointKey{User: u, ID: name}, ID: id, Fresh: fresh, Element: e})
 }
 
-// OnRelease is another member's TakeOver.
+// OnRelease answers the request that another member sends from TakeOver.
 func (s *Service) OnRelease(_ string, m *messages.ReleaseSubscription, reply func(proto.Message)) {
 	u, err := messages.ToUser(m.User)
 	to := s.host.Load()
@@ -77,10 +76,8 @@ func (s *Service) OnRelease(_ string, m *messages.ReleaseSubscription, reply fun
 	to.Release(endpoint.EndpointKey{User: u, ID: m.Endpoint}, func(known []presence.Known) { reply(messages.FromKnown(known)) })
 }
 
-// TakeOver ends the calls that other members make for a subscription, so that
-// its receiver is told of states in their order. It returns what the receiver knows by
-// target, nil if no other member has called it. A member that is not reached, or does not
-// answer within ReleaseTime, is not waited for.
+// TakeOver makes all other members stop calling a subscription's receiver, and returns the receiver's last known
+// states. It waits for at most ReleaseTime.
 func (s *Service) TakeOver(ctx context.Context, k endpoint.EndpointKey) (known []presence.Known) {
 	ctx, cancel := context.WithTimeout(ctx, ReleaseTime)
 	defer cancel()
@@ -108,9 +105,9 @@ func (s *Service) TakeOver(ctx context.Context, k endpoint.EndpointKey) (known [
 	return known
 }
 
-// newestKnown is what a receiver knows of each target, where two members have told it.
+// newestKnown merges two members' lists of states sent to a receiver, keeping the newer version for each target.
 func newestKnown(a, b []presence.Known) []presence.Known {
-	if len(a) != len(b) { // one has told nothing
+	if len(a) != len(b) { // one of the lists is empty
 		return slices.Concat(a, b)
 	}
 	for i := range a {
@@ -121,8 +118,7 @@ func newestKnown(a, b []presence.Known) []presence.Known {
 	return a
 }
 
-// List are those of a user or an application that live, without targets. Its owner
-// sees to it that their receivers are told.
+// List returns the live subscriptions of a user or application, without their targets.
 func (s *Service) List(ctx context.Context, u presence.UserID) (all []presence.Element, err error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
@@ -155,8 +151,7 @@ func toSubscriptions(a *messages.Subscriptions, err error) ([]presence.Element, 
 	return all, a.More, nil
 }
 
-// Subscribe stores a subscription of u. While a member of the cluster is of a release that
-// would lose it there are none.
+// Subscribe stores a subscription of u. It fails while a member runs the first release, which would lose it.
 func (s *Service) Subscribe(ctx context.Context, u presence.UserID, e presence.Element) (presence.Element, error) {
 	if s.Env.HasMemberBefore(env.AfterFirstRelease) {
 		return e, messages.ErrOldMember
@@ -166,20 +161,20 @@ func (s *Service) Subscribe(ctx context.Context, u presence.UserID, e presence.E
 	})
 }
 
-// Renewal changes a subscription.
+// Renewal describes a change to a subscription. An empty Until, Certificate or URL keeps the stored value.
 type Renewal struct {
 	ID            string
-	Application   string    // that has made it, empty: whichever has
-	Until         time.Time // zero: as it was
-	Certificate   string    // with its id; empty: as it was
+	Application   string    // if not empty, the subscription must belong to this application
+	Until         time.Time // the new expiry time
+	Certificate   string    // replaced together with CertificateID
 	CertificateID string
-	URL           string // of the receiver; empty: as it was
+	URL           string // the receiver's new URL
 	End           bool
 }
 
-// Renew changes a subscription of u that lives; else it is messages.ErrNotSubscribed.
+// Renew changes a live subscription of u. It returns messages.ErrNotSubscribed if there is none.
 func (s *Service) Renew(ctx context.Context, u presence.UserID, r Renewal) (presence.Element, error) {
-	if r.URL != "" && s.Env.HasMemberBefore(cluster.StampedWrites) { // such an owner would answer and keep the old URL
+	if r.URL != "" && s.Env.HasMemberBefore(cluster.StampedWrites) { // an older owner would report success but keep the old URL
 		return presence.Element{}, messages.ErrOldMember.With("a node of the cluster is of a release that cannot change notificationUrl: upgrade all nodes first")
 	}
 	return s.changeSubscription(ctx, u, func(at *messages.WriteStamp) any {

@@ -51,7 +51,7 @@ func Spawn(e *env.Env, writes *write.Stamper, store Store) cluster.Spawn {
 }
 
 type (
-	// policiesKnown says that this node has the policies of the others, or has waited long enough.
+	// policiesKnown signals that this node has fetched the other members' policies, or has stopped waiting for them.
 	policiesKnown struct{}
 	policyStored  struct {
 		policy presence.Policy
@@ -63,7 +63,7 @@ type (
 	}
 )
 
-// Receive dispatches.
+// Receive implements actor.Actor.
 func (t *tenant) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *messages.SetPolicy:
@@ -101,7 +101,7 @@ func (t *tenant) tryHandoff() {
 	}
 }
 
-// store begins with the oldest waiting change; bad ones are refused on the way.
+// store starts to commit the oldest valid change in the queue, and refuses the invalid ones before it.
 func (t *tenant) store(ctx actor.Context) {
 	for len(t.waiting) > 0 {
 		p, err := t.accept(t.waiting[0].msg)
@@ -173,19 +173,17 @@ type Client struct {
 	condition sync.Mutex // held by SetPolicyIf while an owner may run an earlier release
 }
 
-// SetPolicy stores a tenant's policy and puts it in force: running watches
-// follow within moments. It returns the policy with its version.
+// SetPolicy sends a policy to its tenant's actor and returns it with its new version.
 func (c *Client) SetPolicy(ctx context.Context, p presence.Policy) (presence.Policy, error) {
 	return c.setPolicy(ctx, p, nil)
 }
 
-// SetPolicyIf is SetPolicy on the condition that the stored policy has one of the versions. The
-// policy's owner checks the condition.
+// SetPolicyIf is like SetPolicy, but the actor accepts the change only if the stored policy has one of the versions.
 func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []presence.Version) (presence.Policy, error) {
 	if len(versions) == 0 {
 		return p, ErrPolicyVersion
 	}
-	if c.Env.HasMemberBefore(cluster.StampedWrites) { // such an owner ignores the condition, so it is checked here too
+	if c.Env.HasMemberBefore(cluster.StampedWrites) { // an older owner ignores the condition, so check it here too
 		c.condition.Lock()
 		defer c.condition.Unlock()
 		known, err := c.Env.Policies.Known(p.Tenant)

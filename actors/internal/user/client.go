@@ -17,7 +17,7 @@ import (
 	"rollcall/presence"
 )
 
-// Client sends requests to user actors, wherever they live.
+// Client sends requests to user actors on any node. The methods of actors.System document the details.
 type Client struct {
 	Env       *env.Env
 	Writes    *write.Stamper
@@ -36,8 +36,7 @@ func (s *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, 
 	return write.PublishedAs(u, a), nil
 }
 
-// Read returns what viewer may see of u: all for the user itself, Offline for
-// one that u has blocked, PresenceUnknown without trust. It is never refused.
+// Read returns the presence of u as viewer may see it.
 func (s *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Snapshot, error) {
 	a, err := env.Ask[*messages.Presence](ctx, s.Env, cluster.User(u), &messages.Read{Viewer: messages.FromUser(viewer)})
 	if err == nil {
@@ -49,9 +48,7 @@ func (s *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Sna
 	return write.Snapshot{User: u, Version: presence.Version(a.Version), State: messages.ToState(a.State)}, nil
 }
 
-// ReadMany reads users side by side and returns their snapshots in the order
-// asked. A user whose owner does not answer in time is PresenceUnknown; only
-// when nobody answers is there an error.
+// ReadMany reads users concurrently. It returns an error only if no owner answers.
 func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
@@ -82,15 +79,13 @@ func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 	return out, errors.Join(errs...)
 }
 
-// Blocks lists whom a user has blocked. Publish with presence.BlockKey changes
-// the list.
+// Blocks returns the users whom u has blocked.
 func (s *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
 	all, err := s.blocks(ctx, u)
 	return slices.DeleteFunc(all, hidesLastSeen), err
 }
 
-// ShowsLastSeen says whether others are shown when a user was there last, as far as it is
-// up to the user. Publish with presence.LastSeenKey changes it.
+// ShowsLastSeen reports whether u lets others see when u was last online.
 func (s *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {
 	all, err := s.blocks(ctx, u)
 	return !slices.ContainsFunc(all, hidesLastSeen), err
@@ -123,13 +118,11 @@ func (s *Client) blocks(ctx context.Context, u presence.UserID) (all []presence.
 
 // Erasure is the outcome of Erase.
 type Erasure struct {
-	Found  bool     // something was stored of the user
-	Silent []string // ids of members that have not confirmed that the history is gone
+	Found  bool     // data of the user existed before the erasure
+	Silent []string // the IDs of members that have not confirmed the deletion of the history
 }
 
-// Erase deletes a user's sources, blocks, settings, watch lists, subscriptions and history.
-// Cleared elements stay in their place, so that no older copy brings them back. After an error
-// it is to be called again.
+// Erase clears a user's record, then its history, then its watch lists and subscriptions.
 func (s *Client) Erase(ctx context.Context, u presence.UserID) (Erasure, error) {
 	if owner, ok := s.Env.Node.Table().Owner(u.Shard()); ok && !s.Histories.SupportedBy(owner) {
 		return Erasure{}, messages.ErrOldMember.With("the user's node is of a release that cannot erase: upgrade all nodes first")

@@ -14,28 +14,29 @@ import (
 	"rollcall/presence"
 )
 
-// devices are a user's devices, as their owner knows them: soft state.
+// devices tracks the gateways, leases and publish rates of a user's devices. This state is kept only in memory.
 type devices struct {
 	record   *record
 	gateways *gateways
 	grace    *grace
 
-	connected []deviceGateway // in the order in which they came
-	ended     *[]endedSession // in the order in which they ended; nil: there was none
-	overdueAt int64           // unix ms at which a lease was first kept for a queued login; 0: none is
+	connected []deviceGateway // oldest first
+	ended     *[]endedSession // sessions whose lease expired, oldest first; nil if there was none
+	overdueAt int64           // when an expired lease was first extended because of queued logins, in unix ms; 0 if none is
 	rates     *rates          // nil until the user publishes
 }
 
-// deviceGateway is the gateway process that holds a device's connection. It is soft state:
-// with it a session ends soon after its gateway has died.
+// deviceGateway records which gateway holds a device's connection, so that the session can end soon after that gateway
+// dies.
 type deviceGateway struct {
 	endpoint   string
 	gateway    *gateway
-	attachedAt int64 // unix ms of its connection there, as far as it is known
-	leaving    bool  // the gateway has shortened the lease: the device is gone or silent
+	attachedAt int64 // when the device connected to the gateway, in unix ms; 0 if unknown
+	leaving    bool  // the gateway has shortened the lease because the device is disconnected or silent
 }
 
-// maxDevices bounds what is kept of a user's devices. The oldest one makes room.
+// maxDevices bounds the connected devices and the ended sessions remembered per user. The oldest entry is dropped
+// first.
 const maxDevices = 32
 
 func (d *devices) find(endpoint string) *deviceGateway {
@@ -54,8 +55,8 @@ func (d *devices) movedOn(endpoint, gateway string, attached int64) bool {
 	return h != nil && gateway != "" && h.gateway.name != gateway && attached < h.attachedAt
 }
 
-// outdatedUpkeep reports whether a publish must be answered without a change. This concerns only what
-// an endpoint sends by itself to keep its session: a renewal, or the session again.
+// outdatedUpkeep reports whether m is a lease renewal or a repeated session that newer information has made obsolete.
+// Such a publish is answered without changing the record.
 func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
 	if !m.Again && !onlyLeases(m) {
 		return false
@@ -72,8 +73,8 @@ func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
 	return d.alive(m.Device, now) || endedByClient && known.Version != 0
 }
 
-// note keeps the gateway that an applied publish came from. A new session shows where the device is
-// even if its connection looks older, as it may at a gateway with a slow clock.
+// note records the gateway that an applied publish came from. A new session always counts, even if its connection looks
+// older, because that gateway's clock may be slow.
 func (d *devices) note(m *write.Message) {
 	if m.Gateway == "" || !d.record.env.IsMember(m.Gateway) {
 		return
@@ -105,8 +106,8 @@ func (d *devices) put(endpoint, name string) *deviceGateway {
 	return h
 }
 
-// onAttached follows an endpoint to another gateway and tells the one before, which may not
-// know yet that the client has left.
+// onAttached records the gateway of an endpoint. If the endpoint has moved, it notifies the previous gateway, which may
+// not know yet that the client has left.
 func (d *devices) onAttached(m *messages.Subscribe) {
 	h := d.find(m.Endpoint)
 	switch {
@@ -120,7 +121,7 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 	case h != nil && h.gateway.name != m.Gateway && d.record.env.IsMember(h.gateway.name):
 		over := &messages.Superseded{User: messages.FromUser(d.record.id), Endpoint: m.Endpoint, Attached: m.Attached}
 		if d.record.env.Node.TellNode(topology.NodeOf(h.gateway.name), over) != nil {
-			d.record.env.Metrics.Dropped.Inc() // it finds out when the connection is silent
+			d.record.env.Metrics.Dropped.Inc() // the old gateway will notice when the connection stays silent
 		}
 	}
 	h = d.put(m.Endpoint, m.Gateway)
@@ -129,9 +130,9 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 	}
 }
 
-// onGatewaysLost drops the registrations of dead gateways and gives their devices the tenant's
-// grace to connect to another. Where the owner has died too, the gateway of a device is not
-// known; live gateways renew the leases of their devices at once.
+// onGatewaysLost shortens the leases of devices on dead gateways to the tenant's grace period, in which they can
+// reconnect. If the user's previous owner died too, it does the same for devices whose gateway is unknown; live
+// gateways renew those at once. It reports whether any lease may have changed.
 func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
 	until := now.Add(d.record.policy().Grace).UnixMilli()
 	d.connected = slices.DeleteFunc(d.connected, func(h deviceGateway) bool {
@@ -149,7 +150,7 @@ func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
 	return found
 }
 
-// shortenUnknownLeases ends the sessions whose gateway is not known at until (unix ms) at the latest.
+// shortenUnknownLeases makes the sessions with an unknown gateway expire no later than until (unix ms).
 func (d *devices) shortenUnknownLeases(now time.Time, until int64) {
 	for _, e := range slices.Clone(d.record.Kind(presence.KindSession)) {
 		if _, endpoint := e.Key.Split(); d.find(endpoint) == nil {
@@ -158,14 +159,15 @@ func (d *devices) shortenUnknownLeases(now time.Time, until int64) {
 	}
 }
 
-// endedSession is a session that ended with its lease. A client that does not say when its
-// device was used publishes the same session again when it comes back.
+// endedSession is a session whose lease has expired. If the client returns and repeats that state without an activity
+// time, the owner restores the time from here.
 type endedSession struct {
 	endpoint string
 	presence.Session
 }
 
-// complete adds to mutations what only the owner knows.
+// complete fills in the parts of the mutations that only the owner knows: the tenant's idle timeout and the device's
+// last activity.
 func (d *devices) complete(m *write.Message, ms []presence.Mutation) {
 	for i := range ms {
 		x := &ms[i]
@@ -178,7 +180,7 @@ func (d *devices) complete(m *write.Message, ms []presence.Mutation) {
 		known, there := e.Value.(presence.Session)
 		switch {
 		case x.Op == presence.Lease && there && known.LastActive > receivedAt(m).UnixMilli():
-			x.Value = nil // it was used since
+			x.Value = nil // the owner knows of later activity, so ignore the renewal's activity time
 		case x.Repeat && !there && s.LastActive == 0:
 			s.LastActive = d.lastUsed(m.Device, s)
 			x.Value = s
@@ -186,7 +188,8 @@ func (d *devices) complete(m *write.Message, ms []presence.Mutation) {
 	}
 }
 
-// lastUsed is when a device was used last whose session ended in the same state; 0: unknown.
+// lastUsed returns the last activity time of the endpoint's ended session if that had the same state as s, and
+// otherwise 0.
 func (d *devices) lastUsed(endpoint string, s presence.Session) int64 {
 	if d.ended == nil {
 		return 0
@@ -199,7 +202,7 @@ func (d *devices) lastUsed(endpoint string, s presence.Session) int64 {
 	return 0
 }
 
-// remember keeps a session whose lease has run out. The oldest one makes room.
+// remember records a session whose lease has expired, dropping the oldest entry if the list is full.
 func (d *devices) remember(k presence.Key, s presence.Session) {
 	_, endpoint := k.Split()
 	if d.ended == nil {
@@ -212,9 +215,8 @@ func (d *devices) remember(k presence.Key, s presence.Session) {
 	*d.ended = append(ended, endedSession{strings.Clone(endpoint), s})
 }
 
-// aliveSessions are the sessions, of this owner and of another, whose gateways live. An owner
-// that was cut off from a gateway has ended its sessions by mistake, and under newer stamps
-// than the devices' own.
+// aliveSessions returns the live sessions, both local ones and those in theirs, whose gateway is still a member. An
+// owner that was cut off from a gateway may have ended them by mistake, so restoreSessions checks them after a merge.
 func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []presence.Element) {
 	add := func(e presence.Element, gateway string) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) && d.record.env.IsMember(gateway) {
@@ -239,8 +241,8 @@ func leaseEnded(e presence.Element) bool {
 	return e.Value == nil && e.Expires != 0 && e.Stamp.Version.Millis() >= e.Expires
 }
 
-// restoreSessions brings back sessions of connected devices that another owner has ended, or has
-// let fade from older knowledge. It never replaces what the client itself has written.
+// restoreSessions restores sessions of connected devices that another owner has ended or marked idle from outdated
+// information. It never replaces a write of the client itself.
 func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (restored []presence.Element) {
 	idleAfter := d.record.policy().Rules.IdleAfter
 	for _, s := range alive {
@@ -260,10 +262,10 @@ func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (rest
 func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 	for _, h := range hosts {
 		switch {
-		case d.find(h.Endpoint) != nil: // it has come here already
+		case d.find(h.Endpoint) != nil: // the device has already contacted this owner
 		case d.record.env.IsMember(h.Gateway):
 			d.put(h.Endpoint, h.Gateway).attachedAt = h.Attached
-		default: // it is gone, or not known here yet: then it renews the session
+		default: // the gateway is dead or not yet known here; if it is alive, it renews the lease in time
 			d.shortenLease(h.Endpoint, now, now.Add(max(d.record.policy().Grace, env.RenewLeaseEvery+5*time.Second)).UnixMilli())
 		}
 	}
@@ -280,9 +282,9 @@ func (d *devices) adoptLeases(theirs []presence.Element, now time.Time) {
 	}
 }
 
-// leaseGrace is until when (unix ms) a session lives that another owner has stored. Where that
-// owner has died, gateways renew the leases of their devices at once, and devices that were
-// connected to the dead node get the tenant's grace.
+// leaseGrace returns the expiry time (unix ms) for a session that was stored earlier or by another owner. Normally that
+// is a whole lease. If the previous owner has just died it is only the tenant's grace period, because live gateways
+// then renew their devices at once.
 func (d *devices) leaseGrace(now time.Time) int64 {
 	if !d.ownerDied(now) {
 		return now.Add(env.LeaseTime).UnixMilli()
@@ -290,17 +292,17 @@ func (d *devices) leaseGrace(now time.Time) int64 {
 	return now.Add(max(d.record.policy().Grace, 2*OwnerGraceTime)).UnixMilli()
 }
 
-// ownerDied reports whether the user's previous owner has died within the time of a lease.
+// ownerDied reports whether the user's previous owner died within the last LeaseTime.
 func (d *devices) ownerDied(now time.Time) bool {
 	since := now.Sub(time.UnixMilli(d.grace.lostAt[d.record.id.Shard()].Load()))
 	return since >= 0 && since <= env.LeaseTime
 }
 
-// withGrace extends the lease of another owner's session until its gateway has renewed it
-// here. Renewals are not stored.
+// withGrace returns another owner's session with its lease extended, to give the gateway time to renew it here. The
+// stored expiry is outdated, because renewals are not stored.
 func (d *devices) withGrace(e presence.Element, now time.Time) presence.Element {
 	if was, known := d.record.Get(e.Key); known && was.Stamp == e.Stamp {
-		return was // what is known of its lease here is newer, also that it ends sooner
+		return was // the local copy of the same write has the current lease, even if that is shorter
 	}
 	until := d.leaseGrace(now)
 	if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Expires != 0 && e.Expires < until {
@@ -316,7 +318,7 @@ func (d *devices) alive(endpoint string, now time.Time) bool {
 	return ok && s.Leased && e.Live(now)
 }
 
-// anyAlive reports whether any endpoint has one.
+// anyAlive reports whether any endpoint has a session with a running lease.
 func (d *devices) anyAlive(now time.Time) bool {
 	for _, e := range d.record.Kind(presence.KindSession) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) {
@@ -326,9 +328,8 @@ func (d *devices) anyAlive(now time.Time) bool {
 	return false
 }
 
-// extendLeases extends the leases of devices whose gateway this node cannot reach: their
-// renewals go to another node. A gateway that has died is soon no member, and its devices get
-// the tenant's grace.
+// extendLeases extends expired leases whose renewals may be going to another node, because this node cannot reach the
+// gateway. If that gateway is dead, it soon leaves the cluster and onGatewaysLost shortens the leases.
 func (d *devices) extendLeases(now time.Time) {
 	var keys []presence.Key
 	for _, e := range d.record.Kind(presence.KindSession) {
@@ -341,9 +342,9 @@ func (d *devices) extendLeases(now time.Time) {
 	}
 }
 
-// renewedElsewhere reports whether the renewals of a session may go to another node: its gateway is
-// suspected, or the gateway or the user's owner flaps. Nodes end their hold-downs at different
-// times. Of a session that another owner has stored, only the stamp names the gateway.
+// renewedElsewhere reports whether a session's renewals may be going to another node. That is so if its gateway is
+// suspected, or if the gateway or the user's owner keeps failing and recovering, since nodes then disagree about the
+// route. For a session stored by another owner, the gateway is taken from the stamp.
 func (d *devices) renewedElsewhere(session presence.Element) bool {
 	node := d.record.env.Node
 	_, endpoint := session.Key.Split()
@@ -366,15 +367,15 @@ func (d *devices) renewedElsewhere(session presence.Element) bool {
 const (
 	// LoginWaitStep is the time by which a lease is extended while logins are queued.
 	LoginWaitStep = 2 * time.Second
-	// MaxLoginWait bounds the sum of these extensions.
+	// MaxLoginWait bounds the total time by which queued logins can extend a lease.
 	MaxLoginWait = time.Minute
 	// LoginQueueMemory is how long an owner assumes that logins are still queued. A refused client
 	// comes back within that time.
 	LoginQueueMemory = 10 * time.Second
 )
 
-// awaitLogins extends the leases that have run out while gateways keep logins waiting. The device
-// may be among them, and its Offline and return would add two fan-outs to the overload.
+// awaitLogins extends expired leases while gateways keep logins waiting. The device may be waiting to reconnect, and
+// announcing Offline and then its return would add two fan-outs to the overload.
 func (d *devices) awaitLogins(now time.Time) {
 	if now.Sub(time.UnixMilli(d.grace.loginsQueuedAt.Load())).Abs() >= LoginQueueMemory {
 		d.overdueAt = 0
@@ -395,8 +396,7 @@ func (d *devices) awaitLogins(now time.Time) {
 	}
 }
 
-// shortenLease ends the lease of a session whose gateway is gone at until (unix ms) at the
-// latest.
+// shortenLease makes an endpoint's session expire no later than until (unix ms).
 func (d *devices) shortenLease(endpoint string, now time.Time, until int64) {
 	key := presence.SessionKey(endpoint)
 	if e, _ := d.record.Get(key); !d.alive(endpoint, now) || e.Expires <= until {
@@ -409,8 +409,7 @@ func (d *devices) shortenLease(endpoint string, now time.Time, until int64) {
 	}
 }
 
-// rates are a user's publish limiters: one for all, one for each device or
-// application, of which a user has few.
+// rates holds a user's publish rate limiters: one overall, and one per device or application.
 type rates struct {
 	all     limit.Bucket
 	devices []deviceRate
@@ -421,11 +420,11 @@ type deviceRate struct {
 	bucket limit.Bucket
 }
 
-// maxRateLimited bounds the limiters kept per user; the one that came first goes.
+// maxRateLimited bounds the per-device limiters of a user. The oldest one is dropped first.
 const maxRateLimited = 32
 
-// admit applies the publish rates of the tenant. A publish that keeps a session alive or
-// ends it is not counted: its own timer, or its beginning, bounds it.
+// admit returns an error if a publish exceeds the tenant's rate limits. Renewals, activity reports and the end of the
+// device's own session are not counted, because timers or the session's start already limit them.
 func (d *devices) admit(ms []presence.Mutation, device string, now time.Time) error {
 	counts := false
 	for i := range ms {

@@ -18,7 +18,7 @@ import (
 	"rollcall/presence"
 )
 
-// renewWatch is the rest of a lease at which reading a list renews it.
+// renewWatch is the remaining lease below which reading a watch list also renews it.
 const renewWatch = env.WatchLease - env.RenewListEvery
 
 // watchLists reads and changes the stored watch lists and subscriptions of a user. Only the requests in
@@ -32,16 +32,16 @@ type watchLists struct {
 	changes listQueue
 }
 
-// listQueue are the changes of a user's lists that are under way.
+// listQueue holds a user's list requests that are not yet answered, oldest first.
 type listQueue []listChange
 
-// listChange is one change of an endpoint's list on its way through the
-// store. Changes of one endpoint follow one another.
+// listChange is a request for one endpoint's watch list or for the subscriptions. Requests for the same endpoint run
+// one at a time.
 type listChange struct {
 	endpoint string
 	req      *messages.Subscribe
-	change   any              // instead: what is asked of allSubscriptions
-	changed  presence.Element // of these
+	change   any              // a subscription request; set in place of req
+	changed  presence.Element // the subscription that is being stored
 	sender   *actor.PID
 	answer   *messages.Subscribed
 }
@@ -100,7 +100,7 @@ func (l *watchLists) load(endpoint string) {
 	})
 }
 
-// of is the index of the oldest change of an endpoint, -1 if none.
+// of returns the index of an endpoint's oldest request, or -1 if there is none.
 func (s listQueue) of(endpoint string) int {
 	return slices.IndexFunc(s, func(s listChange) bool { return s.endpoint == endpoint })
 }
@@ -116,7 +116,7 @@ func (l *watchLists) onLoaded(ctx actor.Context, m listLoaded) {
 	if w, ok := m.element.Value.(presence.Watch); ok && m.found && m.element.Live(now) {
 		old = w.Targets
 	}
-	if _, ok := presence.WatchKey(m.endpoint).SubscriptionID(); ok { // an endpoint does not change it
+	if _, ok := presence.WatchKey(m.endpoint).SubscriptionID(); ok { // a subscription's endpoint may read its targets but not change them
 		l.answer(ctx, m.endpoint, &messages.Subscribed{Targets: messages.FromUsers(old)})
 		return
 	}
@@ -131,8 +131,8 @@ func (l *watchLists) onLoaded(ctx actor.Context, m listLoaded) {
 	}
 }
 
-// changedList sets the answer to a request and returns the element to store, which has no key if
-// there is none. A request that only reads the list renews it under the next stamp.
+// changedList prepares the answer to a request and returns the element to store. The element has no key if nothing
+// needs storing. A request that only reads the list may renew its lease.
 func (l *watchLists) changedList(s *listChange, stored presence.Element, old []presence.UserID, now time.Time) (e presence.Element, err error) {
 	m := s.req
 	targets, refused, err := change(old, m, l.record.policy().Quotas.WatchesPerEndpoint)
@@ -181,13 +181,13 @@ func (l *watchLists) onStored(ctx actor.Context, m listStored) {
 	l.answer(ctx, m.endpoint, a)
 }
 
-// answer ends the oldest change of an endpoint and starts the next.
+// answer replies to an endpoint's oldest request and starts the next.
 func (l *watchLists) answer(ctx actor.Context, endpoint string, a *messages.Subscribed) {
 	reply(ctx, l.changes[l.changes.of(endpoint)].sender, a)
 	l.next(endpoint)
 }
 
-// next takes the oldest change of an endpoint off the queue.
+// next removes an endpoint's oldest request from the queue and starts the following one.
 func (l *watchLists) next(endpoint string) {
 	i := l.changes.of(endpoint)
 	l.changes = slices.Delete(l.changes, i, i+1)
@@ -196,8 +196,8 @@ func (l *watchLists) next(endpoint string) {
 	}
 }
 
-// change applies a request to a sorted list. Users beyond the limit are
-// refused, in the order asked; the rest is accepted.
+// change applies a request to a sorted list. Once the list has reached the limit, the remaining additions are returned
+// as refused.
 func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, refused []presence.UserID, err error) {
 	add, err := messages.ToUsers(req.Add)
 	if err != nil {
@@ -215,7 +215,7 @@ func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, re
 			list = slices.Delete(list, i, i+1)
 		}
 	}
-	if len(list) == 0 && len(add) <= limit { // as at a login
+	if len(list) == 0 && len(add) <= limit { // fast path for a login, which fills an empty list
 		slices.SortFunc(add, presence.UserID.Compare)
 		return slices.Compact(add), nil, nil
 	}
@@ -233,15 +233,14 @@ func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, re
 	return list, refused, nil
 }
 
-// MaxSubscriptions is how many a user or an application may have whose changes are
-// told by calls.
+// MaxSubscriptions is the largest number of webhook subscriptions of one user or application.
 const MaxSubscriptions = 100
 
-// allSubscriptions is the list in whose place the changes of all subscriptions of a user
-// wait: they are counted, so they follow one another. No endpoint has that name.
+// allSubscriptions is the pseudo endpoint under which all subscription requests of a user are queued. They must run one
+// at a time to enforce MaxSubscriptions. No real endpoint has this name.
 const allSubscriptions = "@"
 
-// subscriptionsLoaded is the store's answer.
+// subscriptionsLoaded carries the result of reading a user's subscriptions from the store.
 type subscriptionsLoaded struct {
 	all []presence.Element
 	err error
@@ -253,7 +252,7 @@ func (l *watchLists) loadSubscriptions() {
 	})
 }
 
-// onSubscriptionsLoaded answers who asks for the list, and stores what is to change.
+// onSubscriptionsLoaded continues the oldest subscription request: it answers a listing, or stores a change.
 func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptionsLoaded) {
 	if loaded.err != nil {
 		l.answerSubscriptions(ctx, &messages.Subscriptions{Error: messages.StatusOf(persistence.ClientError(loaded.err))})
@@ -288,8 +287,8 @@ func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptio
 	l.store(allSubscriptions, changed)
 }
 
-// stamped returns the subscription that change makes, under the stamp of its write. A write that
-// has been applied before gets the stored element, also if it ends the subscription and finds none.
+// stamped returns the subscription produced by change, with the write's stamp. If the write has been applied before, it
+// returns the stored element, even if that write ended the subscription.
 func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, ends bool, change func() (presence.Element, error)) (presence.Element, error) {
 	var stored presence.Element
 	if i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == key }); i >= 0 {
@@ -306,14 +305,14 @@ func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messag
 	return e, cmp.Or(err, refused)
 }
 
-// subscriptionsAfter are as many as go into a message to another node.
+// subscriptionsAfter returns one page of subscriptions, starting after the given key.
 func subscriptionsAfter(live []presence.Element, after string) *messages.Subscriptions {
 	a, page := &messages.Subscriptions{}, limit.Page{Room: cluster.PageBytes / 2}
 	for _, e := range live {
 		if string(e.Key) <= after {
 			continue
 		}
-		m := shortly(e)
+		m := withoutTargets(e)
 		if a.More = !page.Take(m.SizeVT()); a.More {
 			break
 		}
@@ -322,8 +321,9 @@ func subscriptionsAfter(live []presence.Element, after string) *messages.Subscri
 	return a
 }
 
-// shortly is a subscription without what only its host needs.
-func shortly(e presence.Element) *messages.Element {
+// withoutTargets converts a subscription to its wire form, omitting the targets and known states that only its host
+// needs.
+func withoutTargets(e presence.Element) *messages.Element {
 	if w, ok := e.Value.(presence.Watch); ok {
 		s := *w.Subscription
 		s.Known = nil
@@ -341,7 +341,7 @@ func newSubscription(live []presence.Element, m *messages.KeepSubscription) (pre
 	if _, ok := e.Key.SubscriptionID(); err == nil && (!ok || w.Subscription == nil || e.Expires == 0) {
 		err = messages.ErrBadRequest
 	}
-	known := slices.ContainsFunc(live, func(l presence.Element) bool { return l.Key == e.Key }) // it is asked again
+	known := slices.ContainsFunc(live, func(l presence.Element) bool { return l.Key == e.Key }) // a repeated request must not fail on the limit
 	if err == nil && len(live) >= MaxSubscriptions && !known {
 		err = messages.ErrSubscriptions
 	}
@@ -375,7 +375,7 @@ func renewed(live []presence.Element, m *messages.RenewSubscription) (presence.E
 	return e, e.Check()
 }
 
-// onSubscriptionStored answers, and lets the host know.
+// onSubscriptionStored passes the changed subscription to its host and answers the request.
 func (l *watchLists) onSubscriptionStored(ctx actor.Context, err error) {
 	s := &l.changes[l.changes.of(allSubscriptions)]
 	a := &messages.Subscriptions{}
@@ -383,7 +383,7 @@ func (l *watchLists) onSubscriptionStored(ctx actor.Context, err error) {
 		l.record.listsMaybeLost = l.record.listsMaybeLost || errors.Is(err, messages.ErrUnconfirmed)
 		a.Error = messages.StatusOf(persistence.ClientError(err))
 	} else {
-		a.Elements = []*messages.Element{shortly(s.changed)}
+		a.Elements = []*messages.Element{withoutTargets(s.changed)}
 	}
 	if err == nil || errors.Is(err, messages.ErrUnconfirmed) {
 		_, fresh := s.change.(*messages.KeepSubscription)

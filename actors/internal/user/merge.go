@@ -14,12 +14,11 @@ import (
 	"rollcall/wheel"
 )
 
-// replicatedCommit is a commit of another node, or one that was found there. It is stored here
-// already.
+// replicatedCommit carries another node's commit, which replication has already stored on this node.
 type replicatedCommit struct{ commit persistence.Commit }
 
-// onReplicated merges a commit of another owner. If the state that follows is the one that the
-// other owner has announced, its version is taken over; otherwise settle announces a new one.
+// onReplicated merges another owner's commit. If the merged state equals the one that owner announced, its version is
+// adopted. Otherwise settle announces a new version.
 func (u *user) onReplicated(c persistence.Commit) {
 	r := &u.record
 	now := u.owner.Now()
@@ -30,7 +29,7 @@ func (u *user) onReplicated(c persistence.Commit) {
 	for _, e := range c.Elements {
 		kind, _ := e.Key.Split()
 		if kind == presence.KindWatch {
-			continue // lists are read when they are needed
+			continue // watch lists are not kept in memory
 		}
 		news := r.merge(u.devices.withGrace(e, now), now)
 		blocked = blocked || news && kind == presence.KindBlock
@@ -48,8 +47,7 @@ func (u *user) onReplicated(c persistence.Commit) {
 	u.settle(now)
 }
 
-// follow takes over a newer announcement of another owner if it says the same as
-// the record does here.
+// follow adopts another owner's newer version and state, provided that the local record yields the same state.
 func (u *user) follow(c persistence.Commit, now time.Time) {
 	r := &u.record
 	if c.Version <= r.version {
@@ -59,26 +57,26 @@ func (u *user) follow(c persistence.Commit, now time.Time) {
 		switch {
 		case c.Version <= f.version:
 		case f.state.Visible(c.State):
-			u.commit(&pendingCommit{announceAlways: true}) // what is announced last must be the newest
-		default: // two owners with slow commits would outbid each other without end
+			u.commit(&pendingCommit{announceAlways: true}) // the states differ, so announce ours again with a version above theirs
+		default: // same state: take their version, or two owners with slow commits would outbid each other forever
 			f.state, f.version, f.announced = c.State, c.Version, true
 		}
 		return
 	}
 	state, _ := presence.AggregateAfter(&r.Record, now, r.policy().Rules, c.State)
 	if state.Visible(c.State) {
-		return // settle says what both have said
+		return // the states differ; settle announces the merged one
 	}
 	r.state, r.version = c.State, c.Version
 	u.watchers.announce(cause{})
 }
 
-// refreshed merges the record as the store and other nodes have it. A process that was stopped
-// for a while does this first: other nodes may have served its users meanwhile.
+// refreshed merges a newly read copy into the record in memory. It runs after a stall, in which other nodes may have
+// served the user.
 func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	until := u.devices.leaseGrace(now)
-	for i := range u.devices.connected { // whose gateway has died has no more time than before
+	for i := range u.devices.connected { // extend only the leases of devices whose gateway is still a member
 		if h := &u.devices.connected[i]; u.owner.IsMember(h.gateway.name) {
 			r.GraceLease(presence.SessionKey(h.endpoint), until)
 		}
@@ -99,8 +97,8 @@ func (r *record) merge(e presence.Element, now time.Time) bool {
 	return r.Merge(e) && (!known || was.Stamp != e.Stamp)
 }
 
-// advance raises the clock to a version of another node. A version that lies too far ahead is
-// counted, and kept.
+// advance moves the user's clock up to another node's version. A version too far in the future is counted in a metric,
+// but still accepted.
 func (r *record) advance(v presence.Version, now time.Time) {
 	if r.clock.Accept(v, now) != nil {
 		r.env.Metrics.ClockAhead.Inc()
@@ -108,10 +106,10 @@ func (r *record) advance(v presence.Version, now time.Time) {
 	}
 }
 
-// askOthersEvery is the time between two attempts.
+// askOthersEvery is the interval between attempts to read a user from the other replicas.
 const askOthersEvery = time.Second
 
-// askOthersTimer asks the others again.
+// askOthersTimer triggers the next attempt to read the user from the other replicas.
 type askOthersTimer struct {
 	mailbox *cluster.Mailbox
 	timer   wheel.Timer
@@ -125,12 +123,12 @@ type (
 	}
 )
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (b *askOthersTimer) Fire(*wheel.Timer, time.Time) { b.mailbox.PostOwn(askOthers{}) }
 
-// askOthersLater hides the user, since no other node has answered that may know of blocks which
-// this disk lacks. The user's own devices are served, and watchers keep the state that they
-// have, until another node answers or none of them is a member any more.
+// askOthersLater hides the user and schedules another read, because no other replica has answered and this node may be
+// missing blocks. Until a replica answers, or none is a member any more, watchers keep their last state. The user's own
+// devices are still served.
 func (u *user) askOthersLater() {
 	w := &u.watchers
 	w.blocksUnknown = true
@@ -143,7 +141,7 @@ func (u *user) askOthers() {
 	u.owner.load(u.record.id, func(l persistence.Loaded, err error) { u.mailbox.PostOwn(othersAnswered{l, err}) })
 }
 
-// onOthersAnswered makes all watchers register again when all blocks are known.
+// onOthersAnswered handles the result of askOthers. Once all blocks are known, it makes all watchers register again.
 func (u *user) onOthersAnswered(m othersAnswered) {
 	w := &u.watchers
 	if m.err != nil || m.user.Incomplete {
@@ -155,10 +153,10 @@ func (u *user) onOthersAnswered(m othersAnswered) {
 	w.releaseAll()
 }
 
-// tryHandoff sends the final state as soon as nothing is under way.
+// tryHandoff completes a requested handoff if no read, commit or list request is in progress.
 func (u *user) tryHandoff() {
 	if u.handoff != nil && u.record.pending == nil && u.loading != nil && u.loading.failed {
-		u.leave(nil) // what is stored is handed over without
+		u.leave(nil) // the user cannot be loaded; replication still moves the stored record
 		return
 	}
 	if u.handoff == nil || u.loading != nil || u.record.pending != nil || u.lists != nil {
@@ -177,7 +175,7 @@ func (u *user) tryHandoff() {
 	u.leave(a)
 }
 
-// leave sends the final state and ends the activation.
+// leave sends the final state and stops the actor.
 func (u *user) leave(a *messages.Adopt) {
 	u.stopTimers()
 	u.handoff <- handoff.State{Known: a, Release: u.watchers.detach()}
@@ -185,9 +183,9 @@ func (u *user) leave(a *messages.Adopt) {
 	u.mailbox.Leave(nil)
 }
 
-// onAdopt merges the final state of another owner and answers when all news are stored. After a
-// clean handoff the old owner's version goes on. Where both owners have announced something,
-// the merged state gets a new version.
+// onAdopt merges the final state from the user's previous owner, and answers once the changes are stored. After a clean
+// handoff the old owner's version stays in force. If both owners have announced a state, the merged state gets a new
+// version.
 func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt, sender *actor.PID) {
 	r := &u.record
 	now := u.owner.Now()
@@ -240,14 +238,14 @@ func (u *user) adoptState(m *messages.Adopt, now time.Time) (announce bool) {
 	return v != r.version
 }
 
-// adoption is a part of another owner's final state that is being stored.
+// adoption is a handoff message whose elements are being stored. It is answered after the commit.
 type adoption struct {
 	sender        *actor.PID
 	registrations []*messages.Register
 }
 
-// adopted ends an adoption. The watchers are taken over only now: they may know better than the
-// state that was committed here before the merge.
+// adopted answers a handoff message. Its watchers are taken over only now, because they may have a newer state than
+// this node had before the merge.
 func (u *user) adopted(ctx actor.Context, a *adoption, err error) {
 	answer := &messages.Adopted{Registered: err == nil && u.adoptWatchers(a.registrations)}
 	if err != nil {
@@ -256,8 +254,8 @@ func (u *user) adopted(ctx actor.Context, a *adoption, err error) {
 	reply(ctx, a.sender, answer)
 }
 
-// adoptWatchers takes over the registrations that the old owner had, and reports whether it did. It takes
-// none if one of their gateways is not a member here yet.
+// adoptWatchers takes over the old owner's registrations and reports whether it did. It takes none if one of their
+// gateways is not yet known here as a member.
 func (u *user) adoptWatchers(list []*messages.Register) bool {
 	stranger := func(m *messages.Register) bool { return !u.owner.IsMember(m.GetGateway()) }
 	if len(list) == 0 || slices.ContainsFunc(list, stranger) {

@@ -66,15 +66,15 @@ func NewOwner(c Config) *Owner {
 	return o
 }
 
-// load reads a user for its activation.
+// load reads a user from the store. It delays done until the policies are known, so that the user is not hidden from
+// other tenants while the node waits for the other members' answers.
 func (o *Owner) load(u presence.UserID, done func(persistence.Loaded, error)) {
 	o.Store.Load(u, func(l persistence.Loaded, err error) {
 		o.Policies.WhenSynced(func() { done(l, err) })
 	})
 }
 
-// Wake activates a user of this node whose presence changes by itself, so that
-// the change is announced. One that another node owns is left to it.
+// Wake activates a user, if this node owns it, so that its time-driven changes are announced.
 func (o *Owner) Wake(u presence.UserID) error {
 	if owner, ok := o.Node.Table().Owner(u.Shard()); !ok || owner.ID != o.Node.ID {
 		return nil
@@ -82,18 +82,16 @@ func (o *Owner) Wake(u presence.UserID) error {
 	return o.Node.Tell(cluster.User(u), &messages.Recheck{})
 }
 
-// Awake says whether a user is in memory here, and has it look at the clock if
-// so.
+// Awake reports whether a user is active on this node. If so, its actor checks for changes that are due.
 func (o *Owner) Awake(u presence.UserID) bool { return o.Node.PostActive(cluster.User(u), tick{}) }
 
-// Merged hands a commit of another node to the user's activation, if there is one. Replication
-// calls it; it does not block.
+// Merged passes another node's commit to the user's actor, if it is active. It does not block.
 func (o *Owner) Merged(c persistence.Commit) {
 	o.Node.PostActive(cluster.User(c.User), replicatedCommit{c})
 }
 
-// onRegisters hands the registrations of one endpoint to the users that it wants to show. The
-// endpoint repeats those that get no answer.
+// onRegisters distributes one endpoint's batch of registrations, or of cancellations, to the watched users. The
+// endpoint repeats registrations that get no answer.
 func (o *Owner) onRegisters(_ string, m *messages.Registers, _ func(proto.Message)) {
 	each := make([]messages.Register, len(m.Wanted))
 	var msg any = &messages.Unregister{Gateway: m.Gateway, Endpoint: m.Endpoint}
@@ -126,14 +124,14 @@ func (o *Owner) onInterestReset(_ string, m *messages.InterestReset, _ func(prot
 	o.Node.Each(cluster.UserKind, &forgetGateway{m.Gateway, set})
 }
 
-// Messages to all actors of a kind about members.
+// Messages that are broadcast to all active users.
 type (
 	// gatewaysLost names dead gateway processes, and the shards that they owned.
 	gatewaysLost struct {
 		names []string
 		lost  shard.Set
 	}
-	// forgetGateway drops what a gateway has registered in some shards.
+	// forgetGateway makes the users of the shards drop one gateway's registrations.
 	forgetGateway struct {
 		name   string
 		shards shard.Set
@@ -172,11 +170,11 @@ type grace struct {
 	loginsQueuedAt atomic.Int64 // when a gateway last reported waiting logins, in unix ms
 }
 
-// OwnerGraceTime is that time after the death of the old owner, of which gateways learn within
-// a second of each other, and after nodes have met that were apart.
+// OwnerGraceTime is how long an owner waits for devices after the previous owner has died or a partition has healed.
+// Gateways learn of a death within about a second of each other.
 const (
 	OwnerGraceTime = 2 * time.Second
-	// ownerGraceMax is the same while another member still hands the shard over.
+	// ownerGraceMax is the longest grace period. It applies while another member is still handing the shard over.
 	ownerGraceMax   = 10 * time.Second
 	ownerGraceCheck = 250 * time.Millisecond
 )
@@ -199,8 +197,8 @@ func (o *Owner) NoteMoved(shards shard.Set) { o.gateways.movedAt.set(shards, o.N
 // NoteLoginsQueued records that some gateway keeps logins waiting.
 func (o *Owner) NoteLoginsQueued() { o.grace.loginsQueuedAt.Store(o.Now().UnixMilli()) }
 
-// gateways interns them by name. The one that is asked for exists; one whose
-// process is no more is forgotten with its member.
+// gateways holds the gateway processes that have registrations on this node, by name, and sends to them. An entry is
+// created on first use and removed when its process leaves the cluster.
 type gateways struct {
 	env     *env.Env
 	local   LocalGateway
@@ -244,8 +242,7 @@ func (g *gateways) forget(names []string) {
 	}
 }
 
-// release tells endpoints of one gateway process that the publisher's list of
-// them is gone.
+// release makes endpoints of one gateway register with the publisher again.
 func (g *gateways) release(gateway string, publisher presence.UserID, to []uint32) {
 	if gateway == g.env.Node.Name {
 		g.local.Release(publisher, to)
@@ -254,8 +251,7 @@ func (g *gateways) release(gateway string, publisher presence.UserID, to []uint3
 	g.env.Node.Notify(gateway, &messages.Notify{Publisher: messages.FromUser(publisher), Endpoints: to, Released: true})
 }
 
-// gateway is one gateway process as the owners on this node know it, shared by
-// all its registrations.
+// gateway is the state that all users on this node share for one gateway process.
 type gateway struct {
 	name    string
 	sums    interest.Sums
@@ -264,12 +260,11 @@ type gateway struct {
 
 const viewerShards = 64
 
-// viewers are the users of a gateway's endpoints that are registered on this node.
-// Registrations name them by the endpoint's number and hold no pointer, which the
-// garbage collector would follow: there are millions of them.
+// viewers maps a gateway's endpoint numbers to the users who own those endpoints. This keeps pointers out of the
+// millions of registrations, so the garbage collector need not scan them.
 type viewers [viewerShards]struct {
 	mu sync.Mutex
-	of map[uint32]viewer // by endpoint
+	of map[uint32]viewer // keyed by endpoint number
 }
 
 type viewer struct {
@@ -300,7 +295,7 @@ func (v *viewers) remove(endpoint uint32) {
 	s.of[endpoint] = x
 }
 
-// at is the user of an endpoint that is registered.
+// at returns the user who owns a registered endpoint.
 func (v *viewers) at(endpoint uint32) presence.UserID {
 	s := &v[endpoint%viewerShards]
 	s.mu.Lock()

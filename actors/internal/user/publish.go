@@ -25,7 +25,7 @@ func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish, sender
 	u.onPublish(ctx, m, sender)
 }
 
-// onPublish merges what a source says. The answer comes when it is stored.
+// onPublish applies a publish to the record. The sender gets its answer once the change is stored.
 func (u *user) onPublish(ctx actor.Context, m *write.Message, sender *actor.PID) {
 	now := u.owner.Now()
 	w := waiter{sender: sender, span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
@@ -60,7 +60,7 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message, sender *actor.PID)
 func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) {
 	r := &u.record
 	if u.devices.movedOn(m.Device, m.Gateway, m.Attached+presence.MaxAhead.Milliseconds()) {
-		return nil, write.ErrNewerConnection // by any clock, so the publish was held up before it was stamped
+		return nil, write.ErrNewerConnection // the other connection is newer even allowing for clock skew, so this publish is stale
 	}
 	ms := r.Resolve(slices.Clone(m.Mutations), now)
 	at, repeated, err := r.publishStamp(m, ms, now)
@@ -94,7 +94,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 			stored = e.Stamp
 		}
 		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
-			floor = r.clock.Last() // the stamp of a block is the version of the state that its viewer sees
+			floor = r.clock.Last() // a block's stamp is also the version that the blocked viewer sees, so it must exceed all earlier versions
 		}
 	}
 	known := m.Known
@@ -104,7 +104,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 		r.advance(known.Version, now)
 		return known, false, nil
 	case ownerIsBehind:
-		return at, false, presence.ErrNoSession // the endpoint publishes the session again
+		return at, false, presence.ErrNoSession // this error makes the endpoint publish its session again
 	case onlyLeases(m):
 		return order.Successor(stored), false, nil
 	}
@@ -113,8 +113,8 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 	}})
 }
 
-// checkWrite is System.checkWrite for an element of a user. No write from before the user's erasure
-// is accepted.
+// checkWrite is like write.Stamper.Check, but also refuses writes from before the user's erasure, and advances the
+// user's clock to an accepted stamp.
 func (r *record) checkWrite(m *messages.WriteStamp, e write.Stored) (at presence.Stamp, repeated bool, err error) {
 	e.Floor = max(e.Floor, r.Erased())
 	at, repeated, err = r.writes.Check(m, e)
@@ -156,14 +156,14 @@ func writeStampOf(m *write.Message, stored presence.Stamp, seed uint64) *message
 		return m.Write
 	}
 	at := presence.Stamp{Version: order.VersionAt(receivedAt(m)), Node: seed}
-	if at.Version == stored.Version { // another owner has applied it
+	if at.Version == stored.Version { // the same version means that another owner has already applied this publish
 		at = stored
 	}
 	return write.FromStamp(at)
 }
 
-// leaveStamp adds to changed the elements that a Put or Clear has left as they were, under the
-// write's stamp. Otherwise an older write that is still on its way would replace them.
+// leaveStamp gives the write's stamp to the elements that a Put or Clear did not change, and appends them to changed.
+// Otherwise an older write that is still in flight could replace them.
 func (r *record) leaveStamp(ms []presence.Mutation, at presence.Stamp, changed []presence.Element) []presence.Element {
 	for i := range ms {
 		m := &ms[i]
@@ -179,7 +179,8 @@ func (r *record) leaveStamp(ms []presence.Mutation, at presence.Stamp, changed [
 	return changed
 }
 
-// receivedAt returns the time at which a publish reached its gateway. The ids of an endpoint are times too.
+// receivedAt returns the time at which a publish reached its gateway. If the publish has an ID, that is the time in
+// unix microseconds.
 func receivedAt(m *write.Message) time.Time {
 	if m.ID != 0 {
 		return time.UnixMicro(int64(m.ID))
@@ -192,15 +193,14 @@ func onlyLeases(m *write.Message) bool {
 }
 
 const (
-	// maxBlocks bounds the people whom a user has blocked.
+	// maxBlocks bounds the number of people whom a user may block.
 	maxBlocks = 1000
-	// maxBlockKeys bounds them with those unblocked of late, which the record
-	// remembers for keepCleared.
+	// maxBlockKeys bounds the blocks plus the recently lifted ones, whose tombstones stay for keepCleared.
 	maxBlockKeys = 2 * maxBlocks
 )
 
-// admitBlocks refuses to block more people than one may. A list that is longer from
-// before stays as it is, and can shrink.
+// admitBlocks returns an error if the mutations would exceed the limits on blocks. A list that is already too long is
+// kept, and may shrink.
 func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 	more, keys := 0, 0
 	for i := range ms {
@@ -233,7 +233,7 @@ func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 	return nil
 }
 
-// blocks is what the record has now under the blocks that mutations name.
+// blocks returns the record's current element for each block that the mutations would change.
 func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
 	for i := range ms {
 		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
@@ -254,8 +254,8 @@ func blocksOf(changed []presence.Element) (blocks []presence.Element) {
 	return blocks
 }
 
-// onErase clears the record. Of an unknown user it stores only the marker, which refuses older
-// writes that are still on their way.
+// onErase clears the record. For an unknown user it stores only the erasure marker, which rejects older writes that are
+// still in flight.
 func (u *user) onErase(ctx actor.Context, m *messages.Erase, sender *actor.PID) {
 	r := &u.record
 	marker, erasedBefore := r.Get(presence.ErasedKey)

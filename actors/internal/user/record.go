@@ -21,63 +21,61 @@ import (
 	"rollcall/tracing"
 )
 
-// keepCleared is how long an ended element stays in the record so that no older
-// copy of it can come back.
+// keepCleared is how long a cleared element stays in the record as a tombstone, so that an older copy cannot bring it
+// back.
 const keepCleared = 24 * time.Hour
 
-// record is what is known of a user as publisher: the elements that its state follows from,
-// the state that was announced last, and the commits under way.
+// record holds a user's presence: the elements from which the state is derived, the last committed state, and the
+// commits in progress.
 type record struct {
-	presence.Record // with what is being committed
+	presence.Record // includes the changes that are not committed yet
 	env             *env.Env
 	writes          *write.Stamper
 	id              presence.UserID
-	state           presence.State // as committed last
+	state           presence.State // the last committed state
 	version         presence.Version
 	clock           presence.Clock
-	// maybeLost says that too few disks may have the record for it to count as stored when a
-	// device says the same again: a commit has ended unconfirmed, or the record was read where
-	// nothing may ever be acknowledged that one node alone has.
+	// maybeLost is set if the record may be on too few disks, so that even a repeated publish must store it again. That
+	// is the case after an unconfirmed commit, and after a read or merge if a change needs several copies.
 	maybeLost      bool
-	listsMaybeLost bool           // the same for the user's watch lists
-	pending        *pendingCommit // nil: none is under way
-	queued         *pendingCommit // follows when pending has ended
+	listsMaybeLost bool           // like maybeLost, for the user's watch lists
+	pending        *pendingCommit // the commit in progress, or nil
+	queued         *pendingCommit // the changes that will be committed after pending, or nil
 }
 
 func (r *record) policy() *presence.Policy { return &r.env.Policies.Of(r.id.Tenant).Policy }
 
-// aggregate is what the record says at a moment, and when that changes by itself.
+// aggregate returns the user's state at now, and the time of its next time-driven change.
 func (r *record) aggregate(now time.Time) (presence.State, time.Time) {
 	return presence.AggregateAfter(&r.Record, now, r.policy().Rules, r.state)
 }
 
-// catchUp shows a change that came by time alone before it is stored. Otherwise the first
-// reader would see a call that has ended.
+// catchUp makes a pending time-driven change visible before it is stored. Otherwise the first reader after loading
+// could see, for example, a call that has already ended.
 func (r *record) catchUp() {
 	if f := r.pending; f != nil && f.byTime {
 		r.state, r.version = f.state, f.version
 	}
 }
 
-// noteUse keeps when the user was active last before a session ends, the only place that has
-// it: activity is not stored while it goes on.
+// noteUse copies the time of last activity from the sessions to the state. Call it before a session ends, because
+// ongoing activity is recorded only in the session.
 func (r *record) noteUse() {
 	if s := &r.state; s.Availability != presence.Offline && s.LastActive != 0 {
 		s.LastActive = max(s.LastActive, r.LastUsed())
 	}
 }
 
-// stampOf is the stamp of an endpoint's session.
+// stampOf returns the stamp of an endpoint's session.
 func (r *record) stampOf(endpoint string) presence.Stamp {
 	e, _ := r.Get(presence.SessionKey(endpoint))
 	return e.Stamp
 }
 
-// block is what is stored about blocking a viewer: a change that is still being
-// committed does not count.
+// block returns the stored block element for a viewer. It ignores changes that are not committed yet.
 func (r *record) block(viewer presence.UserID) presence.Element {
 	if len(r.Kind(presence.KindBlock)) == 0 {
-		return presence.Element{} // as with most, who need no key
+		return presence.Element{} // most users block nobody, so avoid building the key
 	}
 	key := presence.BlockKey(viewer)
 	for _, f := range [...]*pendingCommit{r.pending, r.queued} {
@@ -94,7 +92,7 @@ func (r *record) block(viewer presence.UserID) presence.Element {
 	return e
 }
 
-// endSurplus ends sessions of applications beyond their number.
+// endSurplus ends the application sessions that exceed the per-user limit, and returns the elements to store.
 func (r *record) endSurplus(now time.Time) []presence.Element {
 	surplus := r.Surplus(now)
 	if len(surplus) == 0 {
@@ -107,13 +105,13 @@ func (r *record) endSurplus(now time.Time) []presence.Element {
 	return ended
 }
 
-// settle brings the announced state up to the record and the clock: it commits
-// a visible change that came by itself and arms the timer for the next one.
+// settle commits the changes that time or a merge has caused, such as expired sessions, and sets the timer for the next
+// time-driven change.
 func (u *user) settle(now time.Time) {
 	r := &u.record
 	u.keepErased()
 	u.endLeases(now)
-	if ended := r.endSurplus(now); len(ended) > 0 { // what came from elsewhere was too much
+	if ended := r.endSurplus(now); len(ended) > 0 { // a merge with another node's data can exceed the limit
 		u.commit(&pendingCommit{elements: ended})
 	}
 	u.endActivity(now)
@@ -139,7 +137,7 @@ func (u *user) settle(now time.Time) {
 	u.owner.Wheel.Schedule(&u.timer, next)
 }
 
-// keepErased clears what another node has brought from before an erasure.
+// keepErased clears elements that predate the user's erasure and were merged in from another node.
 func (u *user) keepErased() {
 	r := &u.record
 	if cleared := r.ClearErased(); len(cleared) > 0 {
@@ -147,11 +145,11 @@ func (u *user) keepErased() {
 	}
 }
 
-// endLeases stores the end of sessions whose lease has run out: a restart would give them
-// another grace.
+// endLeases commits the end of sessions whose lease has expired. If that were not stored, a restart would give them a
+// new grace period.
 func (u *user) endLeases(now time.Time) {
 	r := &u.record
-	if u.devices.ownerDied(now) { // a lease that was loaded, repaired or handed over may be longer
+	if u.devices.ownerDied(now) { // a lease that was loaded, repaired or handed over may be longer than the grace period
 		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
 	}
 	u.devices.extendLeases(now)
@@ -170,7 +168,7 @@ func (u *user) endLeases(now time.Time) {
 	}
 }
 
-// endActivity stores that devices are not used any more: a restart would show them as used.
+// endActivity commits that devices have become idle. If that were not stored, a restart would show them as active.
 func (u *user) endActivity(now time.Time) {
 	r := &u.record
 	if faded := r.EndActivity(u.owner.Seed, now, r.policy().Rules.IdleAfter); len(faded) > 0 {
@@ -178,7 +176,7 @@ func (u *user) endActivity(now time.Time) {
 	}
 }
 
-// announceAbove announces the state under a version above one that another owner has given out.
+// announceAbove announces the current state with a version greater than have, which a watcher got from another owner.
 func (u *user) announceAbove(have presence.Version) {
 	r := &u.record
 	u.watchers.deferred = 0
@@ -190,39 +188,39 @@ func (u *user) announceAbove(have presence.Version) {
 	u.commit(&pendingCommit{announceAlways: true})
 }
 
-// pendingCommit is one commit and everybody who waits for it. While one is under way
-// the next collects: a burst of publishes of one user is one write.
+// pendingCommit is one write to the store, with the requests that wait for it. While one is in progress, further
+// changes collect in the next, so a burst of publishes needs only one more write.
 type pendingCommit struct {
 	waiters        []waiter
 	adopted        []*adoption
-	elements       []presence.Element // to be stored; of one key the last is the newest
+	elements       []presence.Element // the elements to store; if a key repeats, the last one is the newest
 	blocks         []presence.Element
-	replaced       []presence.Element // what blocks replaces, the oldest of a key first
+	replaced       []presence.Element // the previous values of the changed blocks, oldest first
 	state          presence.State
 	version        presence.Version
 	announced      bool
-	announceAlways bool  // announced even if it looks the same
-	erases         bool  // the state forgets when the user was there last
-	wholeRecord    bool  // elements has all of the record
-	byTime         bool  // it stores what time has changed, nothing that somebody has said
-	cause          cause // the oldest publish in it
+	announceAlways bool  // announce the state even if it has not visibly changed
+	erases         bool  // the commit is an erasure, so the state loses its last-seen time
+	wholeRecord    bool  // elements contains the entire record
+	byTime         bool  // the commit holds only time-driven changes and no publish
+	cause          cause // the oldest publish in this commit
 }
 
 type waiter struct {
 	sender   *actor.PID
 	received int64
 	span     *tracing.Span
-	stamp    presence.Stamp   // of the device's session, if an endpoint waits
-	refusal  *messages.Status // the answer, if the commit stores only the stamp of a refused publish
+	stamp    presence.Stamp   // the stamp of the device's session, if the sender is an endpoint
+	refusal  *messages.Status // if set, the publish was refused and only its stamp is being stored
 }
 
-// cause is the publish behind a change; zero for a change that time has made.
+// cause identifies the publish that led to a change. It is zero for a time-driven change.
 type cause struct {
-	received int64  // unix ns at the front end
-	trace    string // traceparent; empty: it is not traced
+	received int64  // when the front end received the publish, in unix ns
+	trace    string // W3C traceparent; empty if the publish is not traced
 }
 
-// answer is the answer to a publish.
+// answer builds the answer to the waiter's publish.
 func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messages.Published {
 	if w.refusal != nil {
 		return &messages.Published{Error: w.refusal}
@@ -253,8 +251,8 @@ func (u *user) unchanged(ctx actor.Context, m *write.Message, w waiter) {
 	}
 }
 
-// commit stores what has changed and the state that follows from it, or joins the
-// write that comes after the one under way.
+// commit writes the changed elements and the resulting state to the store. If a commit is already in progress, f is
+// merged into the queued one.
 func (u *user) commit(f *pendingCommit) {
 	r := &u.record
 	if r.pending != nil {
@@ -278,7 +276,7 @@ func (u *user) commit(f *pendingCommit) {
 	now := u.owner.Now()
 	r.Compact(now, keepCleared)
 	changed := f.elements
-	if r.maybeLost { // what comes from now on is not in it, what was forgotten is in f alone
+	if r.maybeLost { // store the whole record again, plus any changed elements that Compact has just dropped
 		f.elements, f.wholeRecord, r.maybeLost = slices.Concat(f.elements, r.Elements()), true, false
 	}
 	state, next := r.aggregate(now)
@@ -287,11 +285,11 @@ func (u *user) commit(f *pendingCommit) {
 	}
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
-	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would show them to everybody
-	// Nor does a user become known by clearing what was never there.
+	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would reveal to everybody that a block was made
+	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
 	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
-		f.version = r.clock.Next(u.owner.Latest(now)) // not below the stamp of a policy, which viewers get as a version
+		f.version = r.clock.Next(u.owner.Latest(now)) // use cluster time, so that the version is not below a policy's version, which viewers may already have
 	}
 	r.pending = f
 	u.owner.Store.Commit(persistence.Commit{
@@ -299,7 +297,7 @@ func (u *user) commit(f *pendingCommit) {
 	}, f.announced, func(copies int, err error) { u.mailbox.PostOwn(commitDone{copies, err}) })
 }
 
-// onCommitted answers, then fans out, then starts the write that waited.
+// onCommitted answers the waiting publishers, notifies the watchers and starts the queued commit.
 func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	r := &u.record
 	f := r.pending
@@ -310,7 +308,7 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	}
 	r.state, r.version = f.state, f.version
 	if len(f.blocks) > 0 {
-		u.watchers.recheck() // a block holds by its answer, and for the changes that were stored with it
+		u.watchers.recheck() // apply blocks before the answer is sent, and before any change in the same commit is announced
 	}
 	u.acknowledge(ctx, f, m.copies)
 	if f.announced {
@@ -361,11 +359,11 @@ func (u *user) undo(ctx actor.Context, f *pendingCommit, err error) {
 	u.load(loading{afterFailure: true})
 }
 
-// maxCauses bounds the changed elements that an entry of the history names as such.
+// maxCauses bounds the elements that a history entry lists as changed.
 const maxCauses = 32
 
-// historyOf is a commit's entry in the history. It has all live sources, so that it explains
-// its moment without the entries before it, and none of the user's texts.
+// historyOf returns the history entry for a commit, or nil if none is kept. The entry has all live sources, so it can
+// be explained without earlier entries. It has none of the user's free text.
 func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.Time) history.Record {
 	r := &u.record
 	id := f.version
@@ -421,7 +419,7 @@ func (u *user) addSource(m *messages.Sources, e presence.Element) {
 	m.Elements = append(m.Elements, messages.FromElement(e))
 }
 
-// sources answers ReadSources.
+// sources returns the user's current elements and state, from which the admin API explains a presence.
 func (u *user) sources(q *messages.ReadSources) *messages.Sources {
 	r := &u.record
 	m := histories.NewSources(u.owner.Node.ID, r.policy().Rules, r.state, r.version, u.owner.Now())
@@ -434,8 +432,8 @@ func (u *user) sources(q *messages.ReadSources) *messages.Sources {
 	return m
 }
 
-// listBlocks answers with as many as go into a message to another node. One of an
-// older release asks for all at once.
+// listBlocks returns one page of the user's blocks. A node of an older release does not ask for pages, and gets them
+// all.
 func (r *record) listBlocks(m *messages.ListBlocks) *messages.Blocks {
 	now := r.env.Now()
 	page := limit.Page{Room: cluster.PageBytes}

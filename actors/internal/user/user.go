@@ -25,7 +25,7 @@ import (
 	"rollcall/wheel"
 )
 
-// MaxWaiting bounds what waits for a user to be loaded.
+// MaxWaiting bounds the messages queued while a user loads, and also its queued list requests.
 const MaxWaiting = 1000
 
 // user is the actor. It owns the lifecycle and all steps that involve the store or several parts.
@@ -44,31 +44,31 @@ type user struct {
 	stalls  uint32               // the process's stall count when the user was last read
 }
 
-// loading holds what waits for a user to be loaded.
+// loading is the state of a read from the store, with the messages that wait for it.
 type loading struct {
 	waiting      []request
-	afterFailure bool // a commit has failed: the next one waits a little
-	refresh      bool // it was loaded before: what is read is merged
-	failed       bool // the timer begins the next attempt
+	afterFailure bool // the read follows a failed commit, so the next commit is delayed
+	refresh      bool // the user is already in memory, so the result is merged into its record
+	failed       bool // the read failed, and the timer will start another
 }
 
-// retryAfter is the time between two attempts at what the store refuses.
+// retryAfter is the delay before a failed store operation is tried again.
 const retryAfter = time.Second
 
-// request is a message that waits, and its sender.
+// request is a queued message with its sender.
 type request struct {
 	msg    any
 	sender *actor.PID
 }
 
-// Messages of an activation to itself.
+// Messages that the actor posts to itself from callbacks and timers.
 type (
 	loadDone struct {
 		user persistence.Loaded
 		err  error
 	}
 	commitDone struct {
-		copies int // nodes that have it
+		copies int // the number of nodes that have stored the commit
 		err    error
 	}
 	tick     struct{}
@@ -86,7 +86,8 @@ func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
 	return u
 }
 
-// Shortcut takes the registrations of a loaded user: a login brings one for each contact.
+// Shortcut handles a registration without going through Receive, because every login sends one for each contact. It
+// returns false for other messages and while the user is loading.
 func (u *user) Shortcut(msg any) bool {
 	m, ok := msg.(*messages.Register)
 	if !ok {
@@ -99,16 +100,15 @@ func (u *user) Shortcut(msg any) bool {
 	return true
 }
 
-// Drained and Flushed have nothing to do for a user.
+// Drained and Flushed complete the mailbox's hook interface. A user needs neither.
 func (*user) Drained() {}
 
 func (*user) Flushed() {}
 
-// Fire is called by the wheel: presence changes by itself now.
+// Fire implements wheel.Target. The timer is set for the next time-driven change, or for a retry.
 func (u *user) Fire(*wheel.Timer, time.Time) { u.mailbox.PostOwn(tick{}) }
 
-// Receive dispatches. Until the record is loaded everything but the answer of
-// the store waits.
+// Receive implements actor.Actor. While the record is loading, messages that need it are queued.
 func (u *user) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
@@ -224,15 +224,14 @@ func (u *user) onRegister(m *messages.Register) {
 	w.send(g, m.Endpoint, version, w.seen(view))
 }
 
-// awaitDevices reports whether the user may be online although this owner knows of no device:
-// during the owner's grace devices and other owners are waited for before a watcher is sent
-// that the user is offline.
+// awaitDevices reports whether an announcement should be delayed because the user may be online unknown to this owner.
+// A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
 	return now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (!u.devices.anyAlive(now) || u.record.pending != nil)
 }
 
-// onRecheck follows a changed policy: its times may move the state, its trust
-// may show or hide it. Without a tenant it only settles what time has changed.
+// onRecheck applies changes that are due by now. If m names a tenant, that tenant's policy has changed, so it also
+// decides again what each watcher may see.
 func (u *user) onRecheck(m *messages.Recheck) {
 	if len(m.Tenant) > 0 {
 		u.watchers.recheck()
@@ -247,15 +246,15 @@ func (u *user) load(l loading) {
 	})
 }
 
-// waits keeps a message for the time when the user is loaded. It is false for
-// what needs no record: the store's answers about lists, the pace.
+// waits queues or discards the current message while the user is loading. It returns false for messages that can be
+// handled without the record.
 func (u *user) waits(ctx actor.Context) bool {
 	switch ctx.Message().(type) {
 	case listLoaded, listStored, subscriptionsLoaded, paceTick:
 		return false
-	case commitDone: // of before a refresh: there is one at most
+	case commitDone: // from a commit that began before the refresh; at most one is in flight, so it needs no limit
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
-	case cluster.Idle, *messages.Recheck: // what has changed is looked at anyway
+	case cluster.Idle, *messages.Recheck: // discarded, because loading checks for changes anyway
 	case tick:
 		if u.loading.failed {
 			u.load(loading{waiting: u.loading.waiting, afterFailure: u.loading.afterFailure, refresh: u.loading.refresh})
@@ -299,8 +298,8 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 	u.tryHandoff()
 }
 
-// become replaces the record by the stored one. That may hold a commit whose outcome was not
-// known; its state is announced.
+// become replaces the record with the stored one. If the store has a newer version, such as a commit that was reported
+// as failed, that version is announced.
 func (u *user) become(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	before := r.version
@@ -319,8 +318,8 @@ func (u *user) become(l persistence.Loaded, now time.Time) {
 	}
 }
 
-// loadFailed refuses the messages that wait, but for the end of a commit. Loading is tried
-// again where an endpoint or a commit still needs the user.
+// loadFailed refuses all queued messages except the result of a commit. It schedules another read if a watcher, a
+// commit or a list request still needs the user. Otherwise the actor stops.
 func (u *user) loadFailed(ctx actor.Context, err error, now time.Time) {
 	var ended []request
 	for _, a := range u.loading.waiting {
@@ -342,13 +341,13 @@ func (u *user) loadFailed(ctx actor.Context, err error, now time.Time) {
 	u.retry(now)
 }
 
-// retry sets the timer for another attempt at the store.
+// retry sets the timer for another attempt at a failed store operation.
 func (u *user) retry(now time.Time) {
 	u.owner.Wheel.Schedule(&u.timer, now.Add(wheel.Jitter(retryAfter, uint64(now.UnixNano()))))
 }
 
-// refresh begins to read the user again, if the process has been stopped since it
-// was read last.
+// refresh starts to read the user again if the process has stalled since the last read. Another node may have changed
+// the user in the meantime.
 func (u *user) refresh() {
 	stalls := u.owner.Stalls.Count()
 	if u.stalls == stalls {
@@ -360,7 +359,8 @@ func (u *user) refresh() {
 	}
 }
 
-// awaitsRefresh is false for messages that end a step under way.
+// awaitsRefresh reports whether a message must wait for a refresh after a stall. Messages that only complete earlier
+// work need not.
 func awaitsRefresh(msg any) bool {
 	switch msg.(type) {
 	case commitDone, replicatedCommit, listLoaded, listStored, cluster.Idle, *messages.Unregister:
@@ -369,8 +369,7 @@ func awaitsRefresh(msg any) bool {
 	return true
 }
 
-// onIdle goes back to the store if nobody watches and nothing will change by
-// itself.
+// onIdle stops the actor if it has no watchers, no work in progress and no time-driven change ahead.
 func (u *user) onIdle() {
 	u.endLeases(u.owner.Now())
 	_, next := u.record.aggregate(u.owner.Now())

@@ -16,7 +16,7 @@ import (
 	"rollcall/wheel"
 )
 
-// watchers are the live endpoints that show a user, and the versions that they were sent.
+// watchers holds the endpoints that are registered for a user's changes, grouped by gateway.
 type watchers struct {
 	record    *record
 	processes *gateways
@@ -25,25 +25,26 @@ type watchers struct {
 	local     interest.Handle
 
 	gateways  []gatewayWatchers
-	announced presence.Version // the newest that was sent to watchers without being stored
-	deferred  presence.Version // a watcher has this newer one; a still newer one is announced at the end of the owner's grace
-	// blocksUnknown says that other nodes may know of blocks that are not known here. Nobody
-	// but the user is shown anything new meanwhile.
+	announced presence.Version // the newest version that was sent to watchers without being stored
+	deferred  presence.Version // a watcher's version that must be exceeded by an announcement when the owner's grace period ends; 0 if none
+	// blocksUnknown is set while other replicas may have blocks that this node lacks. Meanwhile only the user's own
+	// endpoints get new states.
 	blocksUnknown bool
-	alertedFor    int64 // the move of the shard (unix ms) after which the gateways were alerted
+	alertedFor    int64 // the time of the shard move for which alertGateways last ran, in unix ms
 	pace          *pacing
 }
 
-// gatewayWatchers are the endpoints of one gateway that show the user, sorted by number. They
-// are soft state: gateways register again when they are lost.
+// gatewayWatchers holds one gateway's watchers of the user, sorted by endpoint number. They are not stored: if they are
+// lost, the gateway registers them again.
 type gatewayWatchers struct {
 	gateway   *gateway
 	watchers  []watcher
-	endpoints uint64           // sum of the watchers' spread numbers
-	sent      presence.Version // the newest that the gateway was sent
+	endpoints uint64           // the sum of the watchers' hashed endpoint numbers, for the checksum
+	sent      presence.Version // the newest version sent to the gateway
 }
 
-// watcher is kept small, since a user may have thousands. Its user is in the gateway's viewers.
+// watcher is one registered endpoint. A user may have thousands, so the viewer's ID is kept once per gateway, in
+// viewers.
 type watcher struct {
 	endpoint uint32
 	view     presence.View
@@ -59,7 +60,8 @@ func (w *watchers) of(name string) *gatewayWatchers {
 	return &w.gateways[len(w.gateways)-1]
 }
 
-// find looks at the end first: a new endpoint has the highest number.
+// find returns an endpoint's position and whether it is present. It checks the end first, because a new endpoint has
+// the highest number.
 func (g *gatewayWatchers) find(endpoint uint32) (int, bool) {
 	if n := len(g.watchers); n == 0 || g.watchers[n-1].endpoint < endpoint {
 		return n, false
@@ -69,8 +71,8 @@ func (g *gatewayWatchers) find(endpoint uint32) (int, bool) {
 	})
 }
 
-// insert makes room for one more; lists grow by an eighth, since there is one
-// for every user that is watched.
+// insert adds an empty watcher at position i. The slice grows by only an eighth, to save memory across all watched
+// users.
 func (g *gatewayWatchers) insert(i int) {
 	if len(g.watchers) == cap(g.watchers) {
 		grown := make([]watcher, len(g.watchers), len(g.watchers)+len(g.watchers)/8+2)
@@ -150,7 +152,7 @@ func (w *watchers) onUnregister(m *messages.Unregister) {
 	}
 }
 
-// alter keeps the sums of the gateway's registrations.
+// alter sets g.endpoints and g.sent, and updates the gateway's checksum to match.
 func (w *watchers) alter(g *gatewayWatchers, endpoints uint64, sent presence.Version) {
 	if endpoints == g.endpoints && sent == g.sent {
 		return
@@ -168,7 +170,7 @@ func (w *watchers) forget(g *gatewayWatchers) {
 	}
 }
 
-// drop forgets the registrations of gateways.
+// drop removes the registrations of every gateway for which the function returns true.
 func (w *watchers) drop(which func(*gateway) bool) {
 	w.gateways = slices.DeleteFunc(w.gateways, func(g gatewayWatchers) bool {
 		if !which(g.gateway) {
@@ -204,8 +206,8 @@ func (w *watchers) releaseAll() {
 // maxHandedWatchers bounds the registrations that move with a user, so that they fit into one message.
 const maxHandedWatchers = 2000
 
-// registrations returns what the watchers would send to register with another owner. It returns nil
-// if they must do that themselves: there are too many, or some have not been sent the current state.
+// registrations returns the watchers as Register messages for the user's next owner. It returns nil if the endpoints
+// must register themselves, because there are too many or some lack the current state.
 func (w *watchers) registrations() []*messages.Register {
 	count := w.count()
 	if count > maxHandedWatchers || w.blocksUnknown || w.deferred != 0 || w.pace != nil && w.pace.waiting {
@@ -240,7 +242,7 @@ func (w *watchers) list(gateway string) *messages.Watchers {
 	return a
 }
 
-// decide applies the tenants' policies and this user's blocks.
+// decide returns the view that v has of this user, according to both tenants' policies and the user's blocks.
 func (w *watchers) decide(v presence.UserID) presence.View {
 	if v == w.record.id {
 		return presence.Full
@@ -249,26 +251,25 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 		return presence.Unknown
 	}
 	block := w.record.block(v)
-	blocked := block.Value != nil && block.Live(w.record.env.Now()) // the clock is the dearest part
+	blocked := block.Value != nil && block.Live(w.record.env.Now()) // test for a value first, since reading the clock is the most expensive step
 	return presence.Decide(v, w.record.id, w.record.env.Policies.Trust(v.Tenant), w.record.env.Policies.Trust(w.record.id.Tenant), blocked)
 }
 
-// viewerID reads a viewer that the front end has made from a token.
+// viewerID converts a viewer without validating it, because the front end took it from a verified token.
 func viewerID(m *messages.User) (id presence.UserID) {
 	copy(id.Tenant[:], m.GetTenant())
 	id.MRI = m.GetMri()
 	return id
 }
 
-// seen is the committed state as a viewer may see it. A user without a record is offline.
+// seen returns the committed state as it appears in the given view.
 func (w *watchers) seen(v presence.View) presence.State {
 	return w.record.state.Public().Seen(v)
 }
 
-// shownVersion is the version of the state that a viewer sees. A change of permission has a
-// version too, that of the block or the policy. All of them are stored, so that a client never
-// sees a version go back, whichever owner answers. A viewer without trust must not learn when
-// a block was made.
+// shownVersion returns the version of the state that a viewer sees. A change of permission counts too, with the version
+// of the block or policy. These versions are stored, so a client never sees one go back, whichever owner answers.
+// Blocks are ignored for an untrusted viewer, who must not learn when they were made.
 func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
 	p := w.record.env.Policies
 	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version)
@@ -281,11 +282,10 @@ func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.
 	return max(version, w.announced)
 }
 
-// recheck decides again what every watcher may see, and sends a state to those for whom that
-// has changed.
+// recheck decides each watcher's view again, and sends a state to the watchers whose view has changed.
 func (w *watchers) recheck() {
 	if w.blocksUnknown {
-		return // nobody is shown anything
+		return // no decision is possible until all blocks are known
 	}
 	for i := range w.gateways {
 		g := &w.gateways[i]
@@ -299,7 +299,7 @@ func (w *watchers) recheck() {
 			}
 			one.view = view
 			version := w.shownVersion(viewer, view)
-			if version <= max(sent, w.announced) { // a policy that looks older than what was sent
+			if version <= max(sent, w.announced) { // the watcher would ignore a version this old, so create a newer one
 				w.record.clock.Observe(sent)
 				version = w.record.clock.Next(w.record.env.Now())
 				w.announced = version
@@ -320,13 +320,13 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 		}
 	}
 	if view != presence.Full {
-		a.Version = 0 // a version would tell when somebody hidden changed
+		a.Version = 0 // a version would reveal when a hidden user last changed
 	}
 	a.State = messages.FromState(state)
 	return a
 }
 
-// send gives one endpoint one state.
+// send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
 	if g.gateway.name != w.record.env.Node.Name {
@@ -336,8 +336,8 @@ func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version,
 	w.local = w.processes.local.Snapshot(endpoint, w.record.id, w.local, v, s)
 }
 
-// fanOut sends the committed state to everybody who may see it: one update per
-// gateway, whatever the number of its endpoints. held is how long pacing has kept it.
+// fanOut sends the committed state to all watchers who may see it, with one message per gateway. held is the time by
+// which pacing has delayed it.
 func (w *watchers) fanOut(c cause, held time.Duration) {
 	if w.record.version > w.deferred {
 		w.deferred = 0
@@ -396,19 +396,18 @@ func (g *gateways) deliver(name string, u *update, to []uint32) {
 	})
 }
 
-// pacing holds back the announcements of a user that changes all the time.
+// pacing limits the rate of announcements for a user who changes very often.
 type pacing struct {
 	paceTimer
 	tokens  paceBucket
 	waiting bool
-	urgent  bool  // an urgent state went out ahead of its turn, and no other has had one since
-	cause   cause // of the oldest change that waits
-	since   int64 // unix ns, from when it does
+	urgent  bool  // an urgent state has skipped the limit, and no regular announcement has followed it yet
+	cause   cause // the cause of the oldest delayed change
+	since   int64 // when that change was delayed, in unix ns
 }
 
-// announce fans out at once unless the user has changed too often; then the
-// newest state goes out when its turn comes. A call or do-not-disturb that
-// comes up in the meantime does not wait.
+// announce sends the committed state to the watchers. If the user has changed too often, the newest state is sent later
+// instead. A call or do-not-disturb may skip that delay once.
 func (w *watchers) announce(c cause) {
 	w.alertGateways()
 	if len(w.gateways) == 0 {
@@ -437,7 +436,7 @@ func (w *watchers) announce(c cause) {
 	}
 }
 
-// release drops a state that was held back, since a newer one goes out.
+// release cancels a delayed announcement, because a newer state is being sent.
 func (p *pacing) release(w *wheel.Wheel) {
 	if p.waiting {
 		p.waiting = false
@@ -448,7 +447,7 @@ func (p *pacing) release(w *wheel.Wheel) {
 func (w *watchers) onPaceTick() {
 	p := w.pace
 	if !p.waiting {
-		return // something newer was quicker
+		return // a newer state has been sent since the timer was set
 	}
 	if ok, wait := p.tokens.take(w.record.env.Now(), w.interval()); !ok {
 		w.record.env.Wheel.Schedule(&p.timer, w.record.env.Now().Add(wait))
@@ -458,8 +457,7 @@ func (w *watchers) onPaceTick() {
 	w.fanOut(p.cause, time.Duration(w.record.env.Now().UnixNano()-p.since))
 }
 
-// SlowInterval is the least time between two fan-outs of a user with very many
-// watchers.
+// SlowInterval is the minimum interval between announcements of a user with very many watchers.
 const SlowInterval = 5 * time.Second
 
 func (w *watchers) interval() time.Duration {
@@ -478,9 +476,8 @@ func urgent(s presence.State) bool {
 	return s.Availability == presence.DoNotDisturb
 }
 
-// PaceBurst is how many announcements may follow each other at once; then they
-// come a little slower than one per interval, so that ten changes a second for
-// a minute stay within the 32 announcements that one per two seconds would give.
+// PaceBurst is the number of announcements allowed without delay. Later ones are spaced 10% wider than the interval, so
+// that a minute of constant changes at a 2 s interval yields at most 32 announcements.
 const PaceBurst = 3
 
 type paceBucket struct{ bucket limit.Bucket }
@@ -502,7 +499,7 @@ func newPacing(m *cluster.Mailbox) *pacing {
 	return p
 }
 
-// Fire is called by the wheel.
+// Fire implements wheel.Target.
 func (p *paceTimer) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
 
 // After a node fails, every endpoint has registrations to repeat, but only those with users who change
@@ -516,7 +513,7 @@ const (
 	undeliveredTime = 5 * time.Second
 )
 
-// alertGateways tells every gateway of the user's first change since the shard changed hands.
+// alertGateways notifies every gateway of the user's first change after its shard has moved.
 func (w *watchers) alertGateways() {
 	moved := w.processes.movedAt[w.record.id.Shard()].Load()
 	after := time.Duration(w.record.version.Millis()-moved) * time.Millisecond

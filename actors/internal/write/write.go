@@ -40,13 +40,13 @@ var errOvertaken = messages.ErrMoved.With("a newer write has overtaken this one,
 // ErrNewerConnection refuses a hello or a publish from a connection that the device has replaced.
 var ErrNewerConnection = messages.ErrMoved.With("the endpoint has a newer connection")
 
-// Stamper stamps the writes that arrive at this node, and checks the stamps of those that its actors receive.
+// Stamper stamps the writes that arrive at this node, and checks the stamps of the writes that its actors receive.
 type Stamper struct {
 	Env      *env.Env
 	versions versionSequence
 }
 
-// ClusterTime returns the time by which writes are stamped: that of the member whose clock is ahead.
+// ClusterTime returns the time used for stamps, which is that of the member whose clock is furthest ahead.
 func (s *Stamper) ClusterTime() time.Time { return s.Env.Latest(s.Env.Now()) }
 
 // New stamps a write with the time of its request. It refuses a request that waited in its
@@ -55,7 +55,7 @@ func (s *Stamper) New(r inbound.Request) (order.Write, error) {
 	now, made := s.ClusterTime(), time.Now()
 	age, known := r.Socket.Age()
 	if age > 0 {
-		age = max(age-time.Since(made), 0) // a pause within Age must not date the request before its arrival
+		age = max(age-time.Since(made), 0) // if the process was paused inside Age, do not date the request before its arrival
 	}
 	margin := wakeMargin
 	if !known {
@@ -81,17 +81,17 @@ func (s *Stamper) New(r inbound.Request) (order.Write, error) {
 	return w, nil
 }
 
-// Own stamps a write that this process makes now.
+// Own stamps a write that originates in this process with the current time.
 func (s *Stamper) Own() order.Write {
 	w, _ := s.New(inbound.Request{}) // only requests from the network are refused
 	return w
 }
 
-// versionSequence keeps the versions of writes apart that arrive within one tick of the clock.
+// versionSequence gives distinct versions to writes that arrive within one tick of the clock.
 type versionSequence struct{ last atomic.Uint64 }
 
-// unique returns v, or the version after the last one if that is as high. It follows a clock that
-// has gone back by more than a millisecond.
+// unique returns v, or the successor of the last version if v is not newer. If the clock has gone back by more than a
+// millisecond, the sequence restarts at v.
 func (q *versionSequence) unique(v presence.Version) presence.Version {
 	for {
 		last, next := presence.Version(q.last.Load()), v
@@ -104,12 +104,13 @@ func (q *versionSequence) unique(v presence.Version) presence.Version {
 	}
 }
 
-// Restamp returns the write to send again after an owner's status. It is false if the status is final.
+// Restamp gives a write a new stamp after its owner has refused the old one. It returns false if the status is final
+// and the write must not be sent again.
 func (s *Stamper) Restamp(w order.Write, status *messages.Status) (order.Write, bool) {
 	if status.GetRestamp() == 0 {
 		return w, false
 	}
-	fresh := s.Own().Stamp.Version // taken first: a pause from here on makes the refusal late
+	fresh := s.Own().Stamp.Version // read the clock first, so that a pause after this line cannot give the write a later stamp
 	return w.Restamp(presence.Version(status.Restamp), fresh, time.Now())
 }
 
@@ -119,7 +120,7 @@ type Answer interface{ GetError() *messages.Status }
 // Request builds the message of a write. It is called again for each new stamp, in any goroutine.
 type Request func(*messages.WriteStamp) any
 
-// write stamps a write by the request in ctx, sends it and waits for the answer.
+// Send stamps a write with the time of the request in ctx, sends it and waits for the answer.
 func Send[A Answer](ctx context.Context, s *Stamper, to cluster.Address, request Request) (A, error) {
 	w, err := s.New(inbound.FromContext(ctx))
 	if err != nil {
@@ -129,7 +130,7 @@ func Send[A Answer](ctx context.Context, s *Stamper, to cluster.Address, request
 	return SendStamped[A](ctx, s, &w, to, request)
 }
 
-// writeStamped is write for a write that has its stamp. It leaves the final stamp in w.
+// SendStamped is like Send for a write that already has a stamp. It leaves the final stamp in w.
 func SendStamped[A Answer](ctx context.Context, s *Stamper, w *order.Write, to cluster.Address, request Request) (A, error) {
 	for {
 		a, err := env.Ask[A](ctx, s.Env, to, request(FromStamp(w.Stamp)))
@@ -144,8 +145,8 @@ func SendStamped[A Answer](ctx context.Context, s *Stamper, w *order.Write, to c
 	}
 }
 
-// SendAsync is write for an actor, which must not wait. wanted reports whether the client still
-// waits for the answer. Both wanted and done may run in any goroutine, and must not block.
+// SendAsync is like SendStamped, but does not block, so actors can use it. A refused write is sent again only while
+// wanted reports that the client is waiting. wanted and done may run in any goroutine and must not block.
 func (s *Stamper) SendAsync(w order.Write, to cluster.Address, request Request, wanted func() bool, done func(any, error)) {
 	s.Env.Node.Ask(to, request(FromStamp(w.Stamp)), env.RequestTimeout, func(a any, err error) {
 		if answer, ok := a.(Answer); ok {
@@ -158,7 +159,8 @@ func (s *Stamper) SendAsync(w order.Write, to cluster.Address, request Request, 
 	})
 }
 
-// RefusedStamp is the error of a write that was refused for its stamp.
+// RefusedStamp is the error for a write whose stamp the owner refused. Offered is a version that the owner would
+// accept.
 type RefusedStamp struct{ Offered presence.Version }
 
 func (RefusedStamp) Error() string { return errOvertaken.Error() }
@@ -168,8 +170,8 @@ func (RefusedStamp) Unwrap() error { return errOvertaken }
 // Stored describes the element that a write would replace.
 type Stored struct {
 	Stamp presence.Stamp
-	Floor presence.Version // which the write's version must exceed too
-	// holdsWrite reports whether the element already is as the write would leave it.
+	Floor presence.Version // a further version that the write's version must exceed
+	// HoldsWrite reports whether the element already has the value that the write would give it.
 	HoldsWrite func() bool
 }
 
@@ -191,7 +193,7 @@ func (s *Stamper) Check(m *messages.WriteStamp, e Stored) (at presence.Stamp, re
 	return at, verdict == order.Repeat, nil
 }
 
-// Status returns the status with which an error is answered, or nil for nil.
+// Status converts an error to the status of an answer. It returns nil for nil.
 func Status(err error) *messages.Status {
 	if refused, ok := errors.AsType[RefusedStamp](err); ok {
 		status := messages.StatusOf(errOvertaken)
@@ -247,9 +249,10 @@ func (s *Stamper) LocalVersion(ctx context.Context, prepare func() (presence.Ver
 	}
 }
 
-// Publish is what one source says about a user.
+// Publish is a set of changes to a user's presence from one device or application. Received is the time at which the
+// front end got it.
 type Publish struct {
-	Device    string // endpoint or application id
+	Device    string // the ID of the endpoint or application; rate limits apply per Device
 	Mutations []presence.Mutation
 	Received  time.Time
 }
@@ -270,7 +273,7 @@ type Origin struct {
 	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
 }
 
-// Message returns the *Message for the user's actor. It is a Request.
+// Message builds the *Message for the user's actor with the given stamp. Its method value is a Request.
 func (p *Outgoing) Message(at *messages.WriteStamp) any {
 	m := &Message{Mutations: make([]presence.Mutation, len(p.Mutations)), Device: p.Device, Received: p.Received.UnixNano(), Origin: p.Origin, Trace: p.Span.ID(), Write: at}
 	for i := range p.Mutations {
@@ -279,8 +282,8 @@ func (p *Outgoing) Message(at *messages.WriteStamp) any {
 	return m
 }
 
-// normalize returns m as it would arrive at another node, so that the result of a publish does not
-// depend on where its user lives. The copy shares no mutable memory with the caller's calendar.
+// normalize returns m as it would arrive at another node, so that the result of a publish does not depend on which node
+// owns the user.
 func normalize(m presence.Mutation) presence.Mutation {
 	m.IdleAfter = 0
 	switch v := m.Value.(type) {
@@ -345,7 +348,7 @@ type Snapshot struct {
 	User    presence.UserID
 	Version presence.Version
 	State   presence.State
-	Copies  int // of a publish: nodes that had stored it when it was answered, 0 if nothing had to be stored
+	Copies  int // after a publish, the number of nodes that had stored it; 0 if nothing had to be stored
 }
 
 // PublishedAs converts the answer to a publish of user u.
@@ -353,12 +356,12 @@ func PublishedAs(u presence.UserID, a *messages.Published) Snapshot {
 	return Snapshot{u, presence.Version(a.GetVersion()), messages.ToState(a.GetState()), int(a.GetCopies())}
 }
 
-// The spans of a publish, each the parent of the next.
+// The names of the trace spans of a publish. Each span is the parent of the next.
 const (
-	SpanPublish = "publish" // at the publisher's gateway, until the answer is there
+	SpanPublish = "publish" // at the publisher's gateway, until the answer arrives
 	SpanCommit  = "commit"  // at the user's owner, until enough nodes have stored it
-	SpanFanOut  = "fan out" // at the owner, with the time for which pacing has held it back
-	SpanDeliver = "deliver" // at each gateway with watchers, until it is sent to the first of them
+	SpanFanOut  = "fan out" // at the owner, including any delay added by pacing
+	SpanDeliver = "deliver" // at each gateway with watchers, until the update is sent to the first one
 )
 
 // Trace starts the trace of a client's publish for user u. Lease renewals are not traced.
