@@ -14,8 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-// A node that returns gets its shards and its missed data quickly in an idle cluster, and slowly in
-// one that is behind.
+// A returning node gets its shards and missed data quickly in an idle cluster, and slowly during a backlog.
 func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 	norace.Only(t)
 	afterReturn := func(behind bool) (adopts, pulls int64) {
@@ -65,15 +64,15 @@ func (p *peerNode) queueLogins() (stop func()) {
 	for range 3 * admission.MinLoginRate {
 		go func() {
 			for ctx.Err() == nil {
-				_, _ = p.AdmitLogin(ctx) // it never says hello
+				_, _ = p.AdmitLogin(ctx) // the connection never sends a hello
 			}
 		}()
 	}
 	return cancel
 }
 
-// A device whose gateway has died may be waiting for admission at another one. It is not shown
-// offline while logins are queued there, but not kept for more than a minute either.
+// A device whose gateway has died may be waiting for admission at another one. It stays online while logins are queued
+// there, but for at most a minute.
 func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	for name, queuedFor := range map[string]time.Duration{"the queue ends": 30 * time.Second, "it does not": time.Hour} {
 		t.Run(name, func(t *testing.T) {
@@ -103,8 +102,8 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	}
 }
 
-// Connections that have not said hello hold back others for a second, and no longer.
-func TestSilentConnectionsMakeRoom(t *testing.T) {
+// Connections that have sent no hello delay other logins for only a second.
+func TestConnectionsWithoutHelloDelayLoginsOnlyBriefly(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		admitIn := func(d time.Duration) (admitted int) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)

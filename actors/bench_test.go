@@ -37,7 +37,7 @@ func (s *sink) LastHeard() time.Time  { return time.Now().Add(time.Hour) }
 func (s *sink) Move(Hint)             {}
 func (s *sink) Close(CloseReason)     {}
 
-// benchWorld answers commits from memory: what is measured is the actors.
+// benchWorld keeps commits in memory, so that only the actors are measured.
 func benchWorld(b *testing.B) *world {
 	w := start(b)
 	m := &memoryStore{users: map[presence.UserID]persistence.Loaded{}}
@@ -74,8 +74,8 @@ func total(sinks []*sink) (n int64) {
 	return n
 }
 
-// BenchmarkFanOut50 is one publish and its delivery to 50 endpoints that
-// acknowledge, without disk and sockets: 64 publishes under way.
+// BenchmarkFanOut50 measures one publish and its delivery to 50 acknowledging endpoints, with 64 publishes in flight
+// and no disk or sockets.
 func BenchmarkFanOut50(b *testing.B) {
 	w := benchWorld(b)
 	const watchers, publishers = 50, 20
@@ -133,9 +133,8 @@ func BenchmarkEndpointMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkUserMemory reports the heap of an active user actor with one session,
-// and with 50 endpoints that watch it; without what the endpoints keep and
-// without the store.
+// BenchmarkUserMemory reports the heap of an active user actor with one session, first alone and then with 50 watchers.
+// It excludes the endpoints' watch lists and the store.
 func BenchmarkUserMemory(b *testing.B) {
 	for range b.N {
 		w := benchWorld(b)
@@ -165,7 +164,7 @@ func BenchmarkUserMemory(b *testing.B) {
 }
 
 // forgetful is a store that keeps nothing.
-type forgetful struct{ Store } // handovers are not part of it
+type forgetful struct{ Store } // the embedded nil Store stands for methods that are never called
 
 func (forgetful) Commit(_ persistence.Commit, _ bool, done func(int, error)) { done(1, nil) }
 
@@ -184,7 +183,7 @@ func (forgetful) Policies() ([]presence.Policy, error)             { return nil,
 
 func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.env.Policies.Of(t).Policy }
 
-// passivate lets every user that may go back to the store do so.
+// passivate advances time until all idle user actors have stopped.
 func (w *world) passivate() {
 	eventually(w.t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
 	for range 700 {

@@ -12,7 +12,7 @@ import (
 )
 
 // A list far larger than the queue arrives whole, wave after wave.
-func TestThousandWatches(t *testing.T) {
+func TestListLargerThanTheQueueArrivesInWaves(t *testing.T) {
 	w := start(t)
 	d := w.connect(bob, "phone")
 	var users []presence.UserID
@@ -28,7 +28,7 @@ func TestThousandWatches(t *testing.T) {
 	}
 }
 
-// A client that falls too far behind loses updates, never the state.
+// A client that falls too far behind skips updates, but gets the newest state.
 func TestOverflowEndsInTheNewestState(t *testing.T) {
 	w := start(t)
 	w.fast(home)
@@ -58,8 +58,8 @@ func TestOverflowEndsInTheNewestState(t *testing.T) {
 	}
 }
 
-// A node short of memory drops what slow clients have not fetched; they end in
-// the newest state all the same. Who holds little keeps it.
+// A node that is short of memory drops the queues of slow clients, who still end with the newest state. Small queues
+// are kept.
 func TestShedQueuesAreFilledAgain(t *testing.T) {
 	w := start(t)
 	w.fast(home)
@@ -95,9 +95,8 @@ func TestShedQueuesAreFilledAgain(t *testing.T) {
 	}
 }
 
-// Everybody publishes, watches, unwatches, blocks and reconnects at once. When
-// it is quiet every device shows what a fresh read gives, and no version has
-// ever gone back.
+// All users publish, watch, unwatch, block and reconnect at once. Afterwards every device agrees with a fresh read, and
+// no version has gone back.
 func TestChaosConverges(t *testing.T) {
 	w := start(t)
 	w.fast(home, foreign)
@@ -133,8 +132,7 @@ func TestChaosConverges(t *testing.T) {
 	eventually(t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
 }
 
-// back counts versions that went back; repeats of the same are fine, they come
-// with a new session.
+// back counts the versions that went back. A repeated version is fine, since a new session sends it again.
 func (d *device) back() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()

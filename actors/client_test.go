@@ -11,8 +11,7 @@ import (
 	"rollcall/trouter"
 )
 
-// device is a client of the test: a connection that keeps what it was sent and
-// acknowledges it, as a real one would.
+// device is a test client. It records the updates that it receives and acknowledges them like a real one.
 type device struct {
 	t    testing.TB
 	w    *world
@@ -21,17 +20,17 @@ type device struct {
 
 	mu       sync.Mutex
 	receiver trouter.Receiver
-	deaf     bool          // takes nothing in and acknowledges nothing
-	lag      time.Duration // before it acknowledges, in virtual time
-	batches  int           // as they came, repeats too
-	items    int           // applied
+	deaf     bool          // ignores all batches and pings
+	lag      time.Duration // the delay before each acknowledgement, in virtual time
+	batches  int           // received batches, including repeats
+	items    int           // applied updates
 	stale    int           // versions that were not newer
 
 	regressions int // versions that were older
 	states      map[presence.UserID]presence.State
 	versions    map[presence.UserID]presence.Version
 	history     []presence.State
-	arrived     []time.Time // of history
+	arrived     []time.Time // the arrival time of each entry in history
 	welcomes    []Attached
 	answers     map[uint64]Answer
 	closed      CloseReason
@@ -69,7 +68,7 @@ func (d *device) attach(session string, ack uint64) {
 	d.mu.Unlock()
 }
 
-// again comes back after a lost connection, as a client that resumes.
+// again reconnects and resumes the session.
 func (d *device) again() {
 	d.t.Helper()
 	d.mu.Lock()
@@ -151,7 +150,7 @@ func (d *device) pinged() int {
 	return d.pings
 }
 
-// speak gives a sign of life by itself.
+// speak gives a sign of life without being pinged.
 func (d *device) speak() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -223,7 +222,7 @@ func (d *device) add(users ...presence.UserID) Answer {
 	return d.watch(WatchChange{Add: users})
 }
 
-// sees waits until the device shows a user so.
+// sees waits until the device shows a user with the given state.
 func (d *device) sees(u presence.UserID, a presence.Availability, act presence.Activity) {
 	d.t.Helper()
 	eventually(d.t, u.MRI+" is seen as "+a.String()+"/"+act.String(), func() bool {

@@ -32,9 +32,8 @@ func TestPublishAcrossNodes(t *testing.T) {
 	})
 }
 
-// Whatever node a user is handed over to, and back: the state, its version, the
-// watchers and the lists stay as they are, and what is published meanwhile
-// arrives.
+// A user moves to another node and back. Its state, version, watchers and lists are unchanged, and publishes made
+// meanwhile arrive.
 func TestHandoverKeepsEverything(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -72,14 +71,14 @@ func TestHandoverKeepsEverything(t *testing.T) {
 	})
 }
 
-// When an owner dies its users come back from what their devices have said,
-// under higher versions, and are watched as before.
-func TestOwnerDies(t *testing.T) {
+// When an owner dies, its users are restored from their devices' sessions with higher versions, and their watchers
+// still get updates.
+func TestUsersRecoverAfterTheirOwnerDies(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		left := topology.NewTable(0, []topology.Member{nodes[0].self, nodes[2].self})
 		var u presence.UserID
-		for i := 0; ; i++ { // one whose next owner knows of the death before the device's gateway does
+		for i := 0; ; i++ { // find a user whose next owner learns of the death before the device's gateway does
 			u = n.userOn("n2", fmt.Sprint("pub", i, "-"))
 			if next, _ := left.Owner(u.Shard()); next.ID == "n3" {
 				break
@@ -117,9 +116,9 @@ func TestOwnerDies(t *testing.T) {
 	})
 }
 
-// A node that was believed dead and is not gives up what others have taken over;
-// what it has heard meanwhile is merged.
-func TestFalseDeathIsMerged(t *testing.T) {
+// A node that was wrongly believed dead gives up the shards that others took over, and the publishes it received
+// meanwhile are merged.
+func TestWritesOfANodeWronglyBelievedDeadAreMerged(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -132,7 +131,7 @@ func TestFalseDeathIsMerged(t *testing.T) {
 		wait(time.Second)
 		nodes[0].publish(u, nodes[0].busy()) // to the new owner
 		if _, err := nodes[1].System.Publish(t.Context(), u, note("second")); err == nil {
-			t.Error("a node that nobody listens to has acknowledged a publish") // it may count or not; here it does
+			t.Error("a node that nobody listens to has acknowledged a publish") // the unacknowledged publish may or may not take effect; here it does
 		}
 		wait(time.Second)
 		n.members("n1", "n2", "n3")
@@ -148,9 +147,8 @@ func TestFalseDeathIsMerged(t *testing.T) {
 	})
 }
 
-// The devices of a gateway that dies have the grace to come back elsewhere; the
-// others go offline with it, and no ghost stays.
-func TestGatewayDies(t *testing.T) {
+// The devices of a dead gateway get a grace period to reconnect elsewhere. The rest go offline.
+func TestDevicesOfADeadGatewayGetAGracePeriod(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		lost, back := n.userOn("n2", "lost"), n.userOn("n2", "back")
@@ -177,9 +175,9 @@ func TestGatewayDies(t *testing.T) {
 	})
 }
 
-// A client that comes back to another gateway while its old one does not know
-// yet that it is gone: the old one's late word takes nothing from it.
-func TestClientChangesItsGateway(t *testing.T) {
+// A client reconnects at another gateway before the old one has noticed. Late messages of the old gateway do not affect
+// it.
+func TestOldGatewayDoesNotDisturbAClientThatMoved(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -202,8 +200,7 @@ func TestClientChangesItsGateway(t *testing.T) {
 	})
 }
 
-// A policy reaches every node: at once, after a loss within seconds, and a node
-// that joins later.
+// A policy reaches every node at once, or within seconds if a message is lost. It also reaches a node that joins later.
 func TestPolicyReachesEveryNode(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -268,9 +265,8 @@ func TestWatchThroughAnotherGateway(t *testing.T) {
 	})
 }
 
-// While an owner was cut off from a gateway it let the gateway's sessions lapse:
-// when the two meet again the devices, which were there all the time, are online,
-// and nobody shows another version than the owner's.
+// An owner that is cut off from a gateway lets that gateway's sessions expire. After the partition heals, the devices
+// are online again and all watchers have the owner's version.
 func TestPartitionDoesNotEndLivingSessions(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -316,9 +312,8 @@ func TestPartitionDoesNotEndLivingSessions(t *testing.T) {
 	})
 }
 
-// A session that lapsed although its device is there comes back with the next
-// renewal.
-func TestLapsedSessionIsSaidAgain(t *testing.T) {
+// A session that expired although its device is connected is restored by the next renewal.
+func TestExpiredSessionOfAConnectedDeviceIsRepublished(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		u := n.userOn("n2", "pub")
@@ -339,7 +334,7 @@ func TestLapsedSessionIsSaidAgain(t *testing.T) {
 	})
 }
 
-// forget begins the device's history anew.
+// forget clears the device's history.
 func (d *device) forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

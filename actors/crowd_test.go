@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// keeping is a commit of n sessions of one application that has a new id for each.
+// keeping returns a commit with n sessions of one application, each with its own ID.
 func keeping(u presence.UserID, n int, application string, now time.Time) persistence.Commit {
 	c := persistence.Commit{User: u, Version: presence.Version(1)}
 	for i := range n {
@@ -37,7 +37,7 @@ func (w *world) absorb(c persistence.Commit) {
 	}
 }
 
-// stored counts the live and all elements that the disk has of a user.
+// stored returns the numbers of live elements and of all elements on disk for a user.
 func (w *world) stored(u presence.UserID) (live, all int) {
 	w.t.Helper()
 	done := make(chan persistence.Loaded, 1)
@@ -56,8 +56,8 @@ func (w *world) stored(u presence.UserID) (live, all int) {
 	return live, all
 }
 
-// What was stored before there was a limit opens, and is small after one change.
-func TestACrowdOfSessionsShrinks(t *testing.T) {
+// A record with more sessions than today's limit loads, and shrinks with its next change.
+func TestRecordWithTooManySessionsShrinks(t *testing.T) {
 	w := start(t)
 	w.absorb(keeping(alice, 4000, "pbx", w.clock.now()))
 	if live, _ := w.stored(alice); live != 4000 {
@@ -72,9 +72,9 @@ func TestACrowdOfSessionsShrinks(t *testing.T) {
 	})
 }
 
-// Two owners who did not know of each other have let applications keep as many
-// sessions each as they may.
-func TestCrowdsThatMeetAreOne(t *testing.T) {
+// Two owners that were separated each accepted the maximum number of application sessions. The merged record is within
+// the limit.
+func TestMergedSessionsStayWithinTheLimit(t *testing.T) {
 	w := start(t)
 	w.absorb(keeping(alice, presence.MaxKept, "pbx", w.clock.now()))
 	w.read(alice, alice)
@@ -87,9 +87,8 @@ func TestCrowdsThatMeetAreOne(t *testing.T) {
 	})
 }
 
-// All copies of a crowd that was stored before there was a limit shrink to the same,
-// one that was away meanwhile as well.
-func TestCopiesOfACrowdShrinkToTheSame(t *testing.T) {
+// All replicas of an oversized record shrink to the same sessions, including a replica that was down meanwhile.
+func TestReplicasDropTheSameSurplusSessions(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.min = 2
 		nodes := n.start(3)

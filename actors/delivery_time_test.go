@@ -22,8 +22,8 @@ func (w *world) seconds(name string) (sum float64) {
 	return sum
 }
 
-// In virtual time work takes none, so all that the histogram may have is the second by which each publish is late.
-func TestDeliveryTimeHasNoDeliberateWaiting(t *testing.T) {
+// Work takes no virtual time, so the histogram must hold only the one second by which each publish is backdated.
+func TestDeliveryTimeExcludesPacingAndClientDelays(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(bob, "desk")
 		d.add(alice)

@@ -13,9 +13,8 @@ import (
 	"rollcall/presence"
 )
 
-// What a gateway that the device has left says late does not take the device
-// back: neither that it was attached there before, nor a lease.
-func TestLateWordOfAnOldGateway(t *testing.T) {
+// A late attachment or lease from a gateway that the device has left does not move the device back.
+func TestLateMessagesOfAnOldGatewayAreIgnored(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -45,8 +44,8 @@ func TestLateWordOfAnOldGateway(t *testing.T) {
 	})
 }
 
-// A device goes to another gateway and publishes there before its owner has heard
-// that it was at the first one: it stays with the second, whose leases count.
+// A device publishes at its second gateway before the owner learns of the first. The device stays with the second,
+// whose renewals count.
 func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -77,7 +76,7 @@ func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 		if s := nodes[2].read(bob, u); s.State.Availability != presence.Busy {
 			t.Errorf("after two minutes of leases the device is %+v", s.State)
 		}
-		// Whoever has it later has it, even if the owner was told of another one.
+		// The gateway with the later connection wins, even if the owner last heard of another.
 		tell(&messages.Subscribe{Endpoint: "phone", Gateway: nodes[0].self.Name(), Attached: second + 1})
 		second += 2
 		for range 6 {
@@ -90,10 +89,9 @@ func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 	})
 }
 
-// An endpoint whose client has left unheard says its session again: that undoes
-// nothing of what the device has published elsewhere, and brings back only a
-// session that has ended.
-func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
+// An endpoint whose client has left unnoticed repeats its session. That restores an ended session, but never replaces a
+// live one.
+func TestRepeatedSessionDoesNotReplaceALiveOne(t *testing.T) {
 	w := start(t)
 	d := w.connect(alice, "phone")
 	d.publishSession(1, presence.Busy, presence.ActInACall)
@@ -121,9 +119,8 @@ func TestSessionSaidAgainDoesNotReplaceALivingOne(t *testing.T) {
 	}
 }
 
-// While a connection comes and goes both its ends take users of the other's, and
-// what a gateway renews is renewed at one of them only: the other must not take the
-// device for gone.
+// While a link between two nodes flaps, each serves the other's users, and a renewal reaches only one of them. The
+// other must not end the session.
 func TestFlappingConnectionEndsNoLivingSession(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -168,9 +165,8 @@ func (n *network) calling() (nodes []*peerNode, u presence.UserID, d *device) {
 	return nodes, u, d
 }
 
-// A device whose gateway has died is gone after its grace, also where the owner
-// stands still again and again meanwhile.
-func TestStallsDoNotKeepGhosts(t *testing.T) {
+// A device whose gateway has died goes offline after the grace period, even if the owner stalls repeatedly.
+func TestStallsDoNotExtendSessionsOfADeadGateway(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes, u, d := n.calling()
 		n.kill("n1")
@@ -185,9 +181,9 @@ func TestStallsDoNotKeepGhosts(t *testing.T) {
 	})
 }
 
-// What a gateway renewed while its user's owner was stopped may have been lost: the
-// device has a lease's time from then on, since its gateway lives.
-func TestStallGivesLivingSessionsTime(t *testing.T) {
+// Renewals sent while the owner was stalled may be lost. A device whose gateway is alive therefore gets a whole new
+// lease.
+func TestStallExtendsLeasesOfConnectedDevices(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes, u, d := n.calling()
 		d.forget()
@@ -206,7 +202,7 @@ func TestStallGivesLivingSessionsTime(t *testing.T) {
 		wait(LeaseTime - 5*time.Second)
 		nodes[1].env.Stalls.Total.Add(1)
 		nodes[1].read(bob, u)
-		wait(PingEvery + 6*time.Second) // the lease of before has ended
+		wait(PingEvery + 6*time.Second) // the lease from before the stall has expired
 		n.losing(nil)
 		wait(2 * LeaseTime)
 		if lost == 0 {
@@ -217,21 +213,19 @@ func TestStallGivesLivingSessionsTime(t *testing.T) {
 	})
 }
 
-// An owner that hung takes a publish out of its mailbox when others have long
-// stood in for it: what the device has said since is newer, whether the owner is
-// told of that later or asks first.
-func TestHungOwnerUndoesNothing(t *testing.T) {
+// An owner that hung handles an old publish long after other nodes took over. The device's newer state stays, whether
+// the owner learns of it by replication or by reading.
+func TestHungOwnerDoesNotApplyAnOutdatedPublish(t *testing.T) {
 	t.Run("is told", func(t *testing.T) { hangs(t, false) })
 	t.Run("asks", func(t *testing.T) { hangs(t, true) })
 }
 
-// A publish that a gateway could not bring to the owner before its device left for
-// another one comes too late.
-func TestLatePublishOfAnOldGateway(t *testing.T) {
+// A publish that reaches the owner after its device has moved to another gateway is refused.
+func TestLatePublishOfAnOldGatewayIsRefused(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
-		late := word(nodes[0], time.Now(), presence.Busy)
+		late := sessionFrom(nodes[0], time.Now(), presence.Busy)
 		wait(time.Second)
 		phone := nodes[1].connect(u, "phone")
 		wait(time.Millisecond)
@@ -251,9 +245,9 @@ func TestLatePublishOfAnOldGateway(t *testing.T) {
 	})
 }
 
-// A gateway that hung reads a publish from a connection which its device has given
-// up since: it comes to that gateway later than what the device said elsewhere.
-func TestPublishOnAConnectionThatWasLeft(t *testing.T) {
+// A gateway that hung reads a publish from a connection that the device has since abandoned. The publish gets a late
+// stamp, but must not replace the device's newer state.
+func TestPublishOnAnAbandonedConnectionIsRefused(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -262,7 +256,7 @@ func TestPublishOnAConnectionThatWasLeft(t *testing.T) {
 		phone := nodes[1].connect(u, "phone")
 		phone.publishSession(1, presence.Away, presence.ActAway)
 		wait(time.Second)
-		a, err := env.Ask[*messages.Published](t.Context(), nodes[0].env, userAddress(u), word(nodes[0], left, presence.Busy))
+		a, err := env.Ask[*messages.Published](t.Context(), nodes[0].env, userAddress(u), sessionFrom(nodes[0], left, presence.Busy))
 		if err != nil || a.GetError().Err() == nil {
 			t.Errorf("it was taken: %v, %v", a, err)
 		}
@@ -272,9 +266,8 @@ func TestPublishOnAConnectionThatWasLeft(t *testing.T) {
 	})
 }
 
-// What a connected device has published lives on with its gateway, even if both
-// nodes that had it die at once.
-func TestDeviceOutlivesBothCopies(t *testing.T) {
+// A connected device's session survives in its gateway, even if both nodes that stored it die at once.
+func TestSessionSurvivesTheLossOfBothReplicas(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -300,8 +293,8 @@ func TestDeviceOutlivesBothCopies(t *testing.T) {
 	})
 }
 
-// word is what a device has said at a gateway, on its way to the owner.
-func word(at *peerNode, attached time.Time, a presence.Availability) *write.Message {
+// sessionFrom returns the message with which a gateway publishes the state of the user's phone.
+func sessionFrom(at *peerNode, attached time.Time, a presence.Availability) *write.Message {
 	act := map[presence.Availability]presence.Activity{
 		presence.Available: presence.ActAvailable, presence.Busy: presence.ActInACall, presence.Away: presence.ActAway,
 	}
@@ -324,7 +317,7 @@ func hangs(t *testing.T, asks bool) {
 			}
 			return err
 		}
-		if err := say(nodes[0], word(nodes[0], began, presence.Available)); err != nil {
+		if err := say(nodes[0], sessionFrom(nodes[0], began, presence.Available)); err != nil {
 			t.Fatal(err)
 		}
 		wait(time.Second)
@@ -332,12 +325,12 @@ func hangs(t *testing.T, asks bool) {
 		for _, p := range []*peerNode{nodes[0], nodes[2]} {
 			p.Cluster().Suspect("n2", true)
 		}
-		second := word(nodes[0], began, presence.Busy)
+		second := sessionFrom(nodes[0], began, presence.Busy)
 		if err := say(nodes[0], second); err != nil {
 			t.Fatal(err)
 		}
 		wait(100 * time.Millisecond)
-		if err := say(nodes[0], word(nodes[0], began, presence.Away)); err != nil {
+		if err := say(nodes[0], sessionFrom(nodes[0], began, presence.Away)); err != nil {
 			t.Fatal(err)
 		}
 		wait(100 * time.Millisecond)
@@ -385,16 +378,16 @@ func onlyGhostEnds(t *testing.T, meanwhile func(*network)) {
 	})
 }
 
-// The lease that a dead owner has stored can last for most of a minute. A device of the dead node
-// is gone after its grace all the same, also if its user is loaded only after the death.
-func TestGhostsEndWhenLoadedAfterTheDeath(t *testing.T) {
+// A lease stored by a dead owner can last for most of a minute. A device of the dead node still goes offline after the
+// grace period, even if its user is loaded only after the death.
+func TestSessionOfADeadNodeEndsWhenLoadedAfterTheDeath(t *testing.T) {
 	onlyGhostEnds(t, func(n *network) {
 		wait(18 * time.Second)
 	})
 }
 
 // A node that returns within the grace of its former devices does not start that grace again.
-func TestGhostsEndThoughTheirNodeReturns(t *testing.T) {
+func TestSessionOfADeadNodeEndsThoughTheNodeReturns(t *testing.T) {
 	onlyGhostEnds(t, func(n *network) {
 		wait(5 * time.Second)
 		n.restart("n1", 0)
@@ -405,7 +398,7 @@ func TestGhostsEndThoughTheirNodeReturns(t *testing.T) {
 
 // The dead owner's last write of a session can arrive after the user was loaded, by a repair or
 // from a stand-in. Its whole lease does not count either.
-func TestGhostsEndWhenTheirSessionArrivesLate(t *testing.T) {
+func TestSessionOfADeadNodeEndsWhenItIsReplicatedLate(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		ghost := n.ownedBy([]string{"n2", "n3", "n1"}, []string{"n3", "n2"})

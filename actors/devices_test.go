@@ -7,7 +7,7 @@ import (
 	"rollcall/presence"
 )
 
-// session publishes a device's state as a client does that says nothing of its use.
+// session publishes a device's state without an activity time.
 func (d *device) session(kind presence.Device, a presence.Availability, act presence.Activity) {
 	d.t.Helper()
 	now := d.w.clock.now()
@@ -20,9 +20,9 @@ func (d *device) session(kind presence.Device, a presence.Availability, act pres
 	}
 }
 
-// Somebody who is available at two devices and uses them in turn is available:
-// nothing of it is announced, stored, or taken from the turns of real changes.
-func TestTwoDevicesInTurnChangeNothing(t *testing.T) {
+// A user who alternates between two available devices stays available. Nothing is announced or stored, and pacing is
+// not used up.
+func TestAlternatingBetweenTwoDevicesAnnouncesNothing(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		d := w.connect(alice, "desk")
 		d.add(bob)
@@ -45,10 +45,9 @@ func TestTwoDevicesInTurnChangeNothing(t *testing.T) {
 	})
 }
 
-// Somebody has been away for long when the connection of the device is lost, for longer
-// than the tenant's grace. Whoever says then that the device is there, its client or its
-// gateway, does not say that its user is.
-func TestNobodyComesBackByAReconnect(t *testing.T) {
+// A user who has long been away loses the connection for longer than the grace period. The device's return does not
+// count as user activity.
+func TestReconnectIsNotUserActivity(t *testing.T) {
 	for name, tt := range map[string]struct {
 		lost  time.Duration
 		again func(d *device)
@@ -93,9 +92,8 @@ func TestNobodyComesBackByAReconnect(t *testing.T) {
 	}
 }
 
-// What the user of a device says again is a sign of the user, at any time but the first
-// moments of a connection, in which clients say it by themselves.
-func TestSayingItAgainIsASign(t *testing.T) {
+// Repeating a state counts as user activity, except just after a reconnect, when clients repeat it automatically.
+func TestRepeatingAStateCountsAsActivity(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(alice, "desk")
 		d.add(bob)
@@ -118,10 +116,9 @@ func TestSayingItAgainIsASign(t *testing.T) {
 	})
 }
 
-// The node restarts. Who was away is not shown as available because of that, and who was
-// there is not shown as away, although nothing has stored when the device was used last;
-// also while the devices have not come back yet.
-func TestRestartMovesNobody(t *testing.T) {
+// After a restart, away users stay away and active users stay active, although activity times are not stored. This also
+// holds before the devices have reconnected.
+func TestRestartKeepsUsersAwayOrAvailable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		used bool // during the last twenty minutes
 		want presence.Availability

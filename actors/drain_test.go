@@ -23,12 +23,12 @@ func (d *device) hinted() []Hint {
 // elsewhere gives every user a gateway of its own.
 func elsewhere(u presence.UserID) string { return "https://" + strings.TrimPrefix(u.MRI, "8:") }
 
-// arrived says that a device has connected to another gateway.
+// arrived tells the node that a device has connected to another gateway.
 func (w *world) arrived(d *device) {
 	w.tellSelf(&messages.Superseded{User: messages.FromUser(d.key.User), Endpoint: d.key.ID})
 }
 
-// crowd are devices of as many users.
+// crowd connects one device for each of n users.
 func (w *world) crowd(n int) []*device {
 	all := make([]*device, n)
 	for i := range all {
@@ -83,8 +83,8 @@ func TestEndpointsAreMovedInWaves(t *testing.T) {
 	})
 }
 
-// Only those who are connected take part in a wave.
-func TestSlowWavesAreSlow(t *testing.T) {
+// Only connected endpoints count towards a wave.
+func TestDrainKeepsToALowRate(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		for i, d := range w.crowd(33) {
 			if i%11 != 0 {
@@ -102,7 +102,7 @@ func TestSlowWavesAreSlow(t *testing.T) {
 	})
 }
 
-// Where clients do not arrive no more are sent than must be.
+// If moved clients do not arrive, the drain moves only as many as its deadline requires.
 func TestWavesWaitForArrivals(t *testing.T) {
 	for name, tt := range map[string]struct {
 		bound       time.Duration
@@ -180,9 +180,8 @@ func TestLeavingNodeTakesNoEndpoints(t *testing.T) {
 	})
 }
 
-// Whoever comes while the drain begins is either moved or refused, never left
-// behind.
-func TestNobodyIsLeftBehind(t *testing.T) {
+// A client that connects as the drain begins is either moved or refused.
+func TestClientsThatConnectDuringADrainAreMovedOrRefused(t *testing.T) {
 	w := start(t)
 	const n = 400
 	devices := make([]*device, n)
@@ -215,7 +214,7 @@ func TestNobodyIsLeftBehind(t *testing.T) {
 	}
 }
 
-func TestDrainSaysWhoIsLeft(t *testing.T) {
+func TestUnfinishedDrainReportsTheRemainingEndpoints(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		all := w.crowd(100)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second-time.Millisecond)

@@ -12,8 +12,8 @@ import (
 	"rollcall/presence"
 )
 
-// Whoever vanishes without a word is shown as offline 30 s after the last sign of life,
-// and is back at once when the same connection speaks again.
+// A device that vanishes is shown as offline 30 s after its last sign of life. It is back as soon as the same
+// connection answers.
 func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
 	for _, since := range []time.Duration{time.Millisecond, 7 * time.Second, 13 * time.Second, 19 * time.Second} {
 		virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
@@ -51,8 +51,7 @@ func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
 	}
 }
 
-// An answer may take its way: a slow line, or one that stands still for a while, turns
-// nobody offline.
+// A slow or briefly interrupted connection does not make a user offline.
 func TestSlowLineStaysOnline(t *testing.T) {
 	for _, late := range []time.Duration{3 * time.Second, 8500 * time.Millisecond} {
 		virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
@@ -78,9 +77,9 @@ func TestSlowLineStaysOnline(t *testing.T) {
 	}
 }
 
-// A device that says that it sleeps is gone after the grace, though its system answers
-// for it, and is back when it says so.
-func TestSleepingDevice(t *testing.T) {
+// A device that reports sleep goes offline after the grace period, although it still answers pings. It is back when it
+// reports waking.
+func TestSleepingDeviceGoesOfflineUntilItWakes(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		watcher := w.connect(alice, "desk")
 		watcher.add(bob)
@@ -111,9 +110,8 @@ func TestSleepingDevice(t *testing.T) {
 	})
 }
 
-// An owner of the first release that does not know a device's gateway yet waits 30 s to
-// hear of the device.
-func TestFirstReleaseHearsOfDevicesInTime(t *testing.T) {
+// An owner of the first release expects a renewal within 30 s if it does not know the device's gateway.
+func TestLeasesAreRenewedSoonerForTheFirstRelease(t *testing.T) {
 	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, env.AfterFirstRelease: env.RenewLeaseEvery + time.Second} {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes, _, _ := n.calling()

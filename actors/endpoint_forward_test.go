@@ -77,7 +77,7 @@ func TestDevicePublishPrefersTheConnectedEndpoint(t *testing.T) {
 	})
 }
 
-func TestDevicePublishUnderAnotherSpelling(t *testing.T) {
+func TestDevicePublishAcceptsAnotherSpellingOfTheID(t *testing.T) {
 	inForwarding(t, func(s *failover) {
 		tablet := s.live.connect(s.user, "TABLET")
 		p := deviceState(presence.Busy, presence.ActInACall)
@@ -91,7 +91,7 @@ func TestDevicePublishUnderAnotherSpelling(t *testing.T) {
 
 // A forwarded publish that is held up replaces no later one: not at the owner, and not in the
 // endpoint, which repeats its session to the next owner.
-func TestForwardedPublishKeepsItsPlace(t *testing.T) {
+func TestDelayedForwardedPublishReplacesNoLaterOne(t *testing.T) {
 	for name, ownerAnswers := range map[string]bool{"the owner answers": true, "the owner dies": false} {
 		t.Run(name, func(t *testing.T) {
 			inForwarding(t, func(s *failover) {
@@ -145,8 +145,8 @@ func TestAckAtAnotherGateway(t *testing.T) {
 	})
 }
 
-// "No such endpoint" is final, so it is answered only when every gateway has said so.
-func TestEndpointThatIsNotFound(t *testing.T) {
+// "No such endpoint" is final, so it is returned only when every gateway has answered.
+func TestEndpointIsNotFoundOnlyIfAllGatewaysAnswer(t *testing.T) {
 	inForwarding(t, func(s *failover) {
 		ctx, busy := s.t.Context(), deviceState(presence.Busy, presence.ActInACall)
 		_, err := s.old.PublishAt(ctx, carol, []string{"phone"}, busy)

@@ -11,9 +11,8 @@ import (
 	"rollcall/presence"
 )
 
-// Changes of one endpoint's list follow each other: none overtakes another, and
-// no more than a bounded number waits.
-func TestListChangesOfAnEndpointFollowEachOther(t *testing.T) {
+// Changes of one endpoint's list are applied in order, and the queue of waiting changes is bounded.
+func TestListChangesOfAnEndpointKeepTheirOrder(t *testing.T) {
 	w := start(t)
 	d := w.connect(alice, "phone")
 	before := w.store.count()
@@ -37,9 +36,8 @@ func TestListChangesOfAnEndpointFollowEachOther(t *testing.T) {
 	}
 }
 
-// An owner whose disk has failed cannot read the list of a client that has just
-// come. The client is not sent away for that, unless it lasts.
-func TestListIsReadAgain(t *testing.T) {
+// An owner with a failed disk cannot read a new client's list. The client is disconnected only if the failure lasts.
+func TestFailedListReadIsRetried(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		old := w.connect(bob, "phone")
 		old.add(alice)
@@ -65,9 +63,8 @@ func TestListIsReadAgain(t *testing.T) {
 	})
 }
 
-// In a login storm a gateway asks for so many lists at once; the others wait for
-// their turn.
-func TestListsAreAskedForInTurn(t *testing.T) {
+// In a login storm a gateway requests a limited number of lists at once, and queues the rest.
+func TestConcurrentListRequestsAreLimited(t *testing.T) {
 	w := start(t)
 	const sent = admission.MaxListRequests + 50
 	clients := make([]*device, sent)

@@ -13,8 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// tally counts the answers to requests from an id on: those that were carried
-// out, and those that were too many.
+// tally counts the successful and the overloaded answers to requests with IDs from the given one.
 func (d *device) tally(from uint64) (ok, refused int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -30,9 +29,8 @@ func (d *device) tally(from uint64) (ok, refused int) {
 	return ok, refused
 }
 
-// Publishes of one endpoint follow each other: none overtakes another, and no
-// more than a bounded number waits.
-func TestPublishesOfAnEndpointFollowEachOther(t *testing.T) {
+// Publishes of one endpoint are applied in order, and the queue of waiting publishes is bounded.
+func TestPublishesOfAnEndpointKeepTheirOrder(t *testing.T) {
 	w := start(t)
 	w.fast(home)
 	d := w.connect(alice, "phone")
@@ -89,9 +87,9 @@ func TestRepeatedAndOvertakenPublishes(t *testing.T) {
 	}
 }
 
-// What the owner has refused is said neither by a renewal nor after the connection was
-// lost: the device shows what it had said before.
-func TestRefusedStateIsNotSaidAgain(t *testing.T) {
+// A state that the owner has refused is not published again by a renewal or a reconnect. The device keeps its earlier
+// state.
+func TestRefusedStateIsNotRepublished(t *testing.T) {
 	for name, had := range map[string]bool{"nothing before": false, "something before": true} {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T, w *world, _ *memoryStore) {

@@ -14,7 +14,7 @@ import (
 	"rollcall/presence"
 )
 
-// stranger is the way to another gateway; it keeps what is sent there.
+// stranger is a link to another gateway that records the messages sent over it.
 type stranger struct {
 	mu    sync.Mutex
 	shown []presence.Availability
@@ -42,8 +42,7 @@ func (w *world) join(g *stranger) {
 	w.Cluster().SetMembers([]topology.Member{self("n1"), {ID: "n2", Incarnation: 1, Addr: "n2:1", Roles: topology.Gateway}})
 }
 
-// A slow client with long notes on its list gets them all: what does not fit
-// into the queue at once is asked for in smaller waves.
+// A slow client gets all states even if their long notes do not fit into its queue together, because the waves shrink.
 func TestLongNotesReachASlowClient(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.fast(home)
@@ -74,9 +73,8 @@ func TestLongNotesReachASlowClient(t *testing.T) {
 	})
 }
 
-// A queue too small for a single state leaves its client without it, and the
-// processor in peace.
-func TestQueueTooSmallForAnything(t *testing.T) {
+// If the queue is too small for a single state, the client gets nothing, but the endpoint does not spin.
+func TestQueueTooSmallForOneStateDoesNotSpin(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.gateway.Limits.QueueBytes = 10
 		d := w.connect(bob, "phone")
@@ -88,7 +86,7 @@ func TestQueueTooSmallForAnything(t *testing.T) {
 	})
 }
 
-// wakeful is a connection that is always heard of.
+// wakeful is a connection that never falls silent.
 type wakeful struct {
 	sink
 	w *world
@@ -125,8 +123,8 @@ func TestConnectedEndpointRenewsItsList(t *testing.T) {
 	}
 }
 
-// Nobody waits for ever for an endpoint of a node that has closed.
-func TestNobodyWaitsForAClosedNode(t *testing.T) {
+// Calls that wait for an endpoint return when its node closes.
+func TestCallsReturnWhenTheNodeCloses(t *testing.T) {
 	w := start(t)
 	d := w.connect(bob, "phone")
 	w.store.stop()
@@ -152,7 +150,7 @@ func TestNobodyWaitsForAClosedNode(t *testing.T) {
 	}
 }
 
-// brittle panics when it is to send.
+// brittle is a connection whose SendBatch panics.
 type brittle struct{ *device }
 
 func (b brittle) SendBatch(uint64, []*Update) { panic("as told") }
@@ -186,8 +184,8 @@ func TestPanicOfAnEndpointEndsItCleanly(t *testing.T) {
 	})
 }
 
-// What waits for an endpoint of a user that it no longer watches is not sent.
-func TestUnwatchDropsWhatWaits(t *testing.T) {
+// Queued updates of a user are dropped when the endpoint stops watching that user.
+func TestUnwatchDropsQueuedUpdates(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.fast(home)
 		d := w.connect(bob, "phone")
@@ -210,9 +208,8 @@ func TestUnwatchDropsWhatWaits(t *testing.T) {
 	})
 }
 
-// A client that claims batches of this session that were never sent gets a new
-// one, with everything.
-func TestResumeThatClaimsTooMuchIsANewSession(t *testing.T) {
+// A client that resumes after a batch that was never sent gets a new session with all states.
+func TestResumeAfterAnUnsentBatchStartsANewSession(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(bob, "phone")
 		d.add(alice)

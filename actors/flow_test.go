@@ -51,8 +51,7 @@ func TestPublishThatChangesNothingVisibleIsSilent(t *testing.T) {
 	}
 }
 
-// While the store holds a commit back nothing of it is seen: no answer, no
-// update, no read.
+// While the store delays a commit, the change is not answered, delivered or readable.
 func TestNothingIsAnnouncedBeforeItIsCommitted(t *testing.T) {
 	w := start(t)
 	d := w.connect(bob, "phone")
@@ -80,8 +79,8 @@ func TestNothingIsAnnouncedBeforeItIsCommitted(t *testing.T) {
 	<-answered
 }
 
-// Whichever commit of a series fails: its publisher hears of it, nobody sees
-// it, and the user goes on from what is stored.
+// Whichever commit of a series fails, its publisher gets an error, no watcher sees it, and the user continues from the
+// stored state.
 func TestFailedCommitIsNeverAnnounced(t *testing.T) {
 	states := []presence.Availability{presence.Busy, presence.Away, presence.Available}
 	for n := 1; n <= 5; n++ {
@@ -138,7 +137,7 @@ func TestFailedCommitIsNeverAnnounced(t *testing.T) {
 }
 
 // Publishes of one user that come while a commit is under way share the next.
-func TestBurstIsOneWrite(t *testing.T) {
+func TestPublishesDuringACommitShareTheNextWrite(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		w.fast(home)
@@ -182,7 +181,7 @@ func TestResumeSendsOnlyWhatIsMissing(t *testing.T) {
 	if !d.welcome().Resumed {
 		t.Error("not resumed")
 	}
-	if _, _, stale := d.count(); stale != 0 { // how many of alice's come depends on when they reach the endpoint
+	if _, _, stale := d.count(); stale != 0 { // the number of alice's updates depends on timing, so check only for stale ones
 		t.Errorf("%d repeats after the resume, want what changed alone", stale)
 	}
 	d.link.Closed()
@@ -218,7 +217,7 @@ func TestListAndStateSurviveARestart(t *testing.T) {
 
 func (d *device) watchingNow() int { return d.watch(WatchChange{}).Watching }
 
-func TestReplaceAndRemove(t *testing.T) {
+func TestWatchListCanBeReplacedAndShortened(t *testing.T) {
 	w := start(t)
 	w.fast(home, foreign)
 	d := w.connect(bob, "phone")
@@ -244,7 +243,7 @@ func TestReplaceAndRemove(t *testing.T) {
 	}
 }
 
-func TestSuperseded(t *testing.T) {
+func TestSecondConnectionSupersedesTheFirst(t *testing.T) {
 	w := start(t)
 	first := w.connect(bob, "phone")
 	second := w.connect(bob, "phone")
@@ -363,7 +362,7 @@ func TestWatchByURL(t *testing.T) {
 
 // An application that picks a client's endpoint id for its session must not
 // take that client's session over.
-func TestAppSessionIsApartFromTheClients(t *testing.T) {
+func TestAppCannotTakeOverAClientsSession(t *testing.T) {
 	w := start(t)
 	d := w.connect(bob, "phone")
 	d.publishSession(1, presence.Busy, presence.ActInACall)

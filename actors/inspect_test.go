@@ -21,7 +21,7 @@ func (w *world) delivered(u presence.UserID, v presence.Version, viewer presence
 	return list[0].Progress
 }
 
-func TestDeliveriesSayWhoLagsAndWhoIsNotTold(t *testing.T) {
+func TestDeliveriesReportLaggingAndExcludedDevices(t *testing.T) {
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, n *network) {
 		w := n.start(1)[0]

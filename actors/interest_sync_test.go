@@ -13,9 +13,8 @@ import (
 	"rollcall/presence"
 )
 
-// Notifications and registrations that were lost without anybody noticing are
-// found by the comparison within a period and a second look.
-func TestLostMessagesAreFound(t *testing.T) {
+// Silently lost notifications and registrations are found by the periodic comparison and its recheck.
+func TestChecksumsRevealLostUpdatesAndRegistrations(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u, other := n.userOn("n2", "pub"), n.userOn("n2", "other")
@@ -43,9 +42,8 @@ func TestLostMessagesAreFound(t *testing.T) {
 	})
 }
 
-// Where much changes something is always under way: that is no reason to register
-// anew.
-func TestWhatIsUnderWayIsNotLost(t *testing.T) {
+// With frequent changes some update is always in flight. That must not cause new registrations.
+func TestUpdatesInFlightCauseNoRepair(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		d := nodes[2].connect(bob, "desk")
@@ -72,9 +70,8 @@ func TestWhatIsUnderWayIsNotLost(t *testing.T) {
 	})
 }
 
-// Nobody stands in for the only owner: one that has too much to do to answer is not
-// asked for everything again.
-func TestSuspicionOfTheOnlyOwnerAsksNothing(t *testing.T) {
+// No other node can replace the only owner, so suspecting it must not make the gateway register everything again.
+func TestSuspectingTheOnlyOwnerCausesNoRegistrations(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		nodes[0].self.Roles = topology.Gateway
@@ -94,9 +91,8 @@ func TestSuspicionOfTheOnlyOwnerAsksNothing(t *testing.T) {
 	})
 }
 
-// While two nodes are cut off from each other, and a third reaches both, a gateway
-// registers by way of the third. What it gave up of the direct way meanwhile, and
-// what waits there until the cut ends, must not undo that.
+// While two nodes are cut off from each other, a gateway registers through a third. Messages that were dropped or
+// delayed on the direct link must not undo that when the cut ends.
 func TestEndOfACutForgetsNoRegistration(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)

@@ -7,9 +7,9 @@ import (
 	"rollcall/presence"
 )
 
-// The plain model of what a person is shown as. It shares no rule with the product.
+// This file is a simple model of a person's presence. It shares no code with the product's rules.
 
-// words are all that can be shown, the strongest first.
+// words lists the states that can be shown, strongest first.
 var words = []string{
 	"DoNotDisturb/Presenting", "DoNotDisturb/Focusing", "DoNotDisturb/DoNotDisturb", "Busy/InAConferenceCall", "Busy/InACall",
 	"Busy/InAMeeting", "Busy/Busy", "BusyIdle/InAMeeting", "Available/Available", "AvailableIdle/Inactive",
@@ -22,18 +22,18 @@ func stronger(a, b string) string {
 	return words[min(slices.Index(words, a), slices.Index(words, b))]
 }
 
-// gadget is a device and what the node can know of it.
+// gadget models a device and the node's knowledge of it.
 type gadget struct {
 	*device
 	kind    presence.Device
-	says    string    // "": nothing, it is signed out
-	used    time.Time // as its client knows
-	told    time.Time // as the node was told
-	known   time.Time // the same, but for what a restart has forgotten
+	says    string    // the published state; "" if signed out
+	used    time.Time // the last activity according to the client
+	told    time.Time // the last activity reported to the node
+	known   time.Time // like told, but without activity that a restart has forgotten
 	until   time.Time // when it counts as gone; zero: it is connected
 	online  bool      // as far as its client knows
 	asleep  bool
-	assumed time.Time // a restart has forgotten when it was used: till then it shows what it did
+	assumed time.Time // after a restart, the device keeps its state until this time
 }
 
 func (g *gadget) shows(t time.Time) string {
@@ -49,7 +49,7 @@ func (g *gadget) shows(t time.Time) string {
 	return "Away/Away"
 }
 
-// span is something that is in force for a while.
+// span is a state that applies for a limited time.
 type span struct {
 	what     string
 	from, to time.Time
@@ -57,10 +57,10 @@ type span struct {
 
 func (s span) on(t time.Time) bool { return !t.Before(s.from) && t.Before(s.to) }
 
-// life is all that is known of the person.
+// life is the model's state for one person.
 type life struct {
 	gadgets            []*gadget
-	chosen, call, plan span // what was chosen by hand, a call, an entry of the calendar
+	chosen, call, plan span // the preferred state, a call and a calendar entry
 
 	stored time.Time // last activity that the node had stored when it was restarted
 	seen   time.Time // last activity that others were shown when the person left, or hid
@@ -77,7 +77,7 @@ func (l *life) leaves() {
 	}
 }
 
-// shown is what others see, and the devices that may be named with it.
+// shown returns the state that others see, and the devices that may be named with it.
 func (l *life) shown(t time.Time) (what string, by []presence.Device) {
 	what = "Offline/Offline"
 	for _, g := range l.gadgets {
@@ -112,7 +112,7 @@ func (l *life) shown(t time.Time) (what string, by []presence.Device) {
 	return what, by
 }
 
-// next is the first moment after t at which time may change what is shown.
+// next returns the first moment after t at which the shown state may change by itself.
 func (l *life) next(t time.Time) time.Time {
 	moments := []time.Time{l.chosen.to, l.call.to, l.plan.from, l.plan.to}
 	for _, g := range l.gadgets {

@@ -20,8 +20,7 @@ const (
 	lifeSlack = 3 * lifeTick // within which a change is shown
 )
 
-// story plays days of one person's life, which follow from a seed, and holds what a
-// watcher is told against the plain model.
+// story plays several days of one person's life from a seed, and compares a watcher's updates with the model.
 type story struct {
 	life
 	t       *testing.T
@@ -35,11 +34,10 @@ type story struct {
 	log     []string
 }
 
-// Days of a person who uses devices in turn, shuts them, loses the line, has meetings
-// and calls, while the node restarts now and then. Each change is announced when it
-// happens, as it is, and once. ROLLCALL_SEED plays one story again, ROLLCALL_STORIES is
-// how many more there are than the fixed one.
-func TestAnyLife(t *testing.T) {
+// A person switches devices, shuts them, loses connections and has meetings and calls, while the node sometimes
+// restarts. Each change must be announced once, correctly and on time. ROLLCALL_SEED replays one story, and
+// ROLLCALL_STORIES adds random ones.
+func TestRandomDaysMatchTheModel(t *testing.T) {
 	norace.Only(t)
 	seeds := []uint64{1}
 	if more, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES")); err == nil {
@@ -94,8 +92,7 @@ func (s *story) live(until time.Time) {
 	}
 }
 
-// settle waits until what has changed since a moment must be shown, with all that
-// changes meanwhile, and compares.
+// settle waits until all changes since at must have been delivered, then compares them with the model.
 func (s *story) settle(at time.Time) {
 	moments := []time.Time{at}
 	for last := at; ; {
@@ -110,8 +107,8 @@ func (s *story) settle(at time.Time) {
 	s.compare(moments)
 }
 
-// compare takes what the watcher was told: each of it must have been so at one of the
-// moments, in their order, and the last must be so now.
+// compare checks the watcher's updates: each must match the model at one of the moments, in order, and the last must
+// match it now.
 func (s *story) compare(moments []time.Time) {
 	s.watcher.mu.Lock()
 	told, arrived := s.watcher.history[s.read:], s.watcher.arrived[s.read:]
@@ -153,7 +150,7 @@ func (s *story) compare(moments []time.Time) {
 	}
 }
 
-// stays tells whether what is shown was right at a moment: then nothing is announced.
+// stays reports whether the shown state was still right at the given time, so that no announcement is due.
 func (s *story) stays(at time.Time) bool {
 	want, by := s.shown(at)
 	return s.what == want && slices.Contains(by, s.by)
@@ -163,7 +160,7 @@ func (s *story) note(format string, args ...any) {
 	s.log = append(s.log, time.Now().Format("Mon 15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// happen lets one thing happen.
+// happen plays one random event.
 func (s *story) happen() {
 	g := s.gadgets[s.r.IntN(len(s.gadgets))]
 	switch n := s.r.IntN(100); {
@@ -221,7 +218,7 @@ func (s *story) say(g *gadget, what string) {
 	}
 }
 
-// publish says what a device shows and when it was used, as the page and the SDK do.
+// publish sends a device's state and last activity, as the web page and the SDK do.
 func (s *story) publish(g *gadget, what string, used time.Time) {
 	g.says, g.used, g.told, g.known, g.assumed, g.until = what, used, used, used, time.Time{}, time.Time{}
 	availability, activity, _ := strings.Cut(what, "/")
@@ -250,7 +247,7 @@ func (s *story) lose(g *gadget) {
 	}
 }
 
-// sleep freezes a device: it says nothing more, and nobody is told.
+// sleep freezes a device without notice.
 func (s *story) sleep(g *gadget) {
 	if g.says != "" && g.online {
 		s.note("%s goes to sleep", g.kind)
@@ -259,8 +256,7 @@ func (s *story) sleep(g *gadget) {
 	}
 }
 
-// comeBack connects a device that was there before. As the SDK does it says its state
-// again where the node may have lost it.
+// comeBack reconnects a device. Like the SDK, it repeats its state if the node may have lost it.
 func (s *story) comeBack(g *gadget) {
 	if g.says == "" || g.online && !g.asleep {
 		return
@@ -325,7 +321,7 @@ func (s *story) restart() {
 	}
 }
 
-// plans change what is in force besides the devices.
+// plans changes the preferred state, the call or the calendar.
 func (s *story) plans() {
 	now := time.Now()
 	long := time.Duration(1+s.r.IntN(90)) * time.Minute

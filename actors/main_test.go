@@ -195,7 +195,7 @@ func (f *faultyStore) count() int {
 	return f.commits
 }
 
-// Shorthands for what users do.
+// Shorthands for publishes.
 
 func put(k presence.Key, v presence.Value, expires time.Time) Publish {
 	var ms int64

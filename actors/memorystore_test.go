@@ -16,7 +16,7 @@ type memoryStore struct {
 	feed    []persistence.Commit
 	loads   int
 	commits int
-	fails   error // with which lists are not read
+	fails   error // if set, reading a list fails with this error
 }
 
 func (m *memoryStore) fail(err error) {

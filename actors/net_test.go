@@ -26,7 +26,7 @@ type network struct {
 	testnet.Net
 	t     *testing.T
 	nodes map[string]*peerNode
-	min   int // nodes that must hold what is acknowledged
+	min   int // the number of copies required for an acknowledgement
 }
 
 type peerNode struct {
@@ -50,7 +50,7 @@ func inNetwork(t *testing.T, f func(t *testing.T, n *network)) {
 	})
 }
 
-// add starts a process; it is told of nobody yet.
+// add starts a node that knows no other member yet.
 func (n *network) add(id string, incarnation uint64, store *storetest.Store) *peerNode {
 	node := uint64(id[1] - '0') // topology.IDOf gives the id again
 	if store == nil {
@@ -90,7 +90,7 @@ func (n *network) addOn(id string, incarnation uint64, disk replication.Disk, no
 	return p
 }
 
-// start is a cluster of so many nodes, n1, n2, ..., that knows itself.
+// start returns a settled cluster of count nodes, named n1, n2 and so on.
 func (n *network) start(count int) []*peerNode {
 	var list []*peerNode
 	var ids []string
@@ -104,7 +104,7 @@ func (n *network) start(count int) []*peerNode {
 	return list
 }
 
-// members tells all who live who is there; leaving ones have a trailing minus.
+// members gives every live node the member list. A trailing minus marks a node as leaving.
 func (n *network) members(ids ...string) {
 	var list []topology.Member
 	for _, id := range ids {
@@ -147,8 +147,7 @@ func (p *peerNode) stop() {
 	p.wheel.Close()
 }
 
-// restart is the next process of a node that was killed, with what it has stored.
-// Its disk takes a while for policies.
+// restart starts a new process on a killed node's disk. Storing a policy there takes the time slow.
 func (n *network) restart(id string, slow time.Duration) *peerNode {
 	old := n.nodes[id]
 	old.stop()
@@ -166,10 +165,10 @@ func (s *slowPolicies) CommitPolicy(p presence.Policy, done func(error)) {
 	s.Store.CommitPolicy(p, func(err error) { time.AfterFunc(s.by, func() { done(err) }) })
 }
 
-// losing sets what is lost from now on.
+// losing drops all later messages for which f returns true.
 func (n *network) losing(f func(from, to string, e *messages.Envelope) bool) { n.Lose(f) }
 
-// userOn is a user that a node owns.
+// userOn returns a user whom the given node owns.
 func (n *network) userOn(id, name string) presence.UserID {
 	for _, p := range n.nodes {
 		if !n.Up(p.id) || len(p.Table().Members) == 0 {

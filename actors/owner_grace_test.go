@@ -11,10 +11,9 @@ import (
 	"rollcall/presence"
 )
 
-// A user's owner dies, which was also the gateway of its device: nobody knows
-// that, and still the device is shown as gone after the grace. One that is
-// connected elsewhere is never shown so.
-func TestOwnerDiesWithTheDevicesOfItsUsers(t *testing.T) {
+// A user's owner dies, and it was also the gateway of the user's device. The device goes offline after the grace
+// period, although no node knows where it was connected. A device connected elsewhere stays online.
+func TestDevicesOfADeadOwnerGoOfflineAfterTheGrace(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		ghost, alive, early := n.userOn("n1", "ghost"), n.userOn("n1", "alive"), n.userOn("n1", "early")
@@ -44,9 +43,8 @@ func TestOwnerDiesWithTheDevicesOfItsUsers(t *testing.T) {
 	})
 }
 
-// Two sides of a partition meet, and what the one has to hand over to the other
-// takes long to come: nobody who was there all the time is shown as offline.
-func TestSlowMeetingDoesNotEndLivingSessions(t *testing.T) {
+// A partition heals and the handover is slow. Users who were connected throughout are never shown as offline.
+func TestSlowHealingOfAPartitionEndsNoLiveSession(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		rest := []topology.Member{nodes[0].self, nodes[1].self}
@@ -91,10 +89,9 @@ func TestSlowMeetingDoesNotEndLivingSessions(t *testing.T) {
 	})
 }
 
-// Two sides of a partition meet, and the one finds the other silent again and
-// again, so that it gives nothing away for a minute: what was said to it comes to
-// the others all the same.
-func TestFlappingMeetingMergesWhatBothWereTold(t *testing.T) {
+// A partition heals, but one side keeps suspecting the other and hands nothing over for a minute. Its writes still
+// reach the other side.
+func TestFlappingAfterAPartitionStillMergesBothSides(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n1", "split")
@@ -125,9 +122,8 @@ func TestFlappingMeetingMergesWhatBothWereTold(t *testing.T) {
 	})
 }
 
-// A node hands its users over and dies before its word has reached those who watch
-// them: it said that they must register anew.
-func TestLastWordOfALeavingNodeIsLost(t *testing.T) {
+// A node hands its users over and dies before their watchers get its request to register again.
+func TestWatchersRecoverIfALeavingNodesReleaseIsLost(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")

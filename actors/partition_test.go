@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// cut parts the last node from the others, who know it; mend ends that.
+// cut separates the last node from the others, and tells both sides. mend undoes it.
 func (n *network) cut(nodes []*peerNode) {
 	last := nodes[len(nodes)-1]
 	n.losing(func(from, to string, _ *messages.Envelope) bool { return from == last.id || to == last.id })
@@ -36,9 +36,8 @@ func (n *network) mend(nodes []*peerNode) {
 	wait(8 * time.Second)
 }
 
-// During a cut somebody takes a block back on one side and blocks again on the other,
-// where it still is in force: who was blocked stays so.
-func TestBlockAfterACutIsWhatWasSaidLast(t *testing.T) {
+// During a partition a user unblocks somebody on one side and later blocks them again on the other. The block stays.
+func TestLastBlockWinsAfterAPartition(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range norace.Cases("n1", "n3") {
@@ -66,9 +65,8 @@ func TestBlockAfterACutIsWhatWasSaidLast(t *testing.T) {
 	})
 }
 
-// A device says something at a gateway that is cut off, leaves it for another one, and
-// says there what it had said before the cut.
-func TestDeviceAfterACutShowsWhatItSaidLast(t *testing.T) {
+// A device publishes at a gateway that is cut off, then moves to another and publishes its earlier state again.
+func TestLastDeviceStateWinsAfterAPartition(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range norace.Cases("n1", "n3") {

@@ -54,7 +54,7 @@ func TestBlockHidesAndUnblockShows(t *testing.T) {
 	}
 }
 
-// What was on its way when somebody hid is not sent again.
+// A state that was in flight when its viewer lost permission is not resent.
 func TestHiddenStateIsNotSentAgain(t *testing.T) {
 	w := start(t)
 	w.fast(home)
@@ -144,8 +144,8 @@ func TestPolicyChangeReachesRunningWatches(t *testing.T) {
 	}
 }
 
-// Whom the policy keeps out cannot tell who has blocked them as well, nor when.
-func TestBlockIsNotToldToWhoIsKeptOut(t *testing.T) {
+// A viewer whom the policy excludes cannot tell whether or when they were also blocked.
+func TestBlockIsHiddenFromAnUntrustedViewer(t *testing.T) {
 	w := start(t)
 	p := presence.DefaultPolicy(home)
 	p.Privacy = true
@@ -164,8 +164,8 @@ func TestBlockIsNotToldToWhoIsKeptOut(t *testing.T) {
 	}
 }
 
-// Who has said nothing yet and blocks somebody has said nothing to third persons.
-func TestBlockIsNotToldToThirdPersons(t *testing.T) {
+// A user who has only blocked somebody, and never published, looks unchanged to everyone else.
+func TestBlockIsHiddenFromOtherViewers(t *testing.T) {
 	dir := t.TempDir()
 	w := startIn(t, dir)
 	w.publish(alice, block(bob, true))
@@ -226,7 +226,7 @@ func TestFadeFollowsThePolicy(t *testing.T) {
 	d.sees(alice, presence.AvailableIdle, presence.ActInactive)
 }
 
-func TestQuotas(t *testing.T) {
+func TestQuotasAreEnforced(t *testing.T) {
 	w := start(t)
 	p := presence.DefaultPolicy(home)
 	p.Quotas.Endpoints, p.Quotas.WatchesPerEndpoint, p.Quotas.Watchers = 2, 3, 2
@@ -278,7 +278,7 @@ func TestQuotas(t *testing.T) {
 	})
 }
 
-func TestBadPublishes(t *testing.T) {
+func TestInvalidPublishesAreRefused(t *testing.T) {
 	w := start(t)
 	for name, m := range map[string]presence.Mutation{
 		"no such session":  {Op: presence.Put, Key: presence.NoteKey, Value: presence.Note{Content: "x"}, MustExist: true},

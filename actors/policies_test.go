@@ -28,7 +28,7 @@ func numbered(n int) (t presence.TenantID) {
 }
 
 // A node that joins learns every policy, however large they are together.
-func TestManyLargePoliciesReachWhoJoins(t *testing.T) {
+func TestJoiningNodeLearnsManyLargePolicies(t *testing.T) {
 	tenants := norace.Size(1000, 150)
 	inNetwork(t, func(t *testing.T, n *network) {
 		store := storetest.New(1, time.Now)
@@ -55,8 +55,7 @@ func TestManyLargePoliciesReachWhoJoins(t *testing.T) {
 	})
 }
 
-// A wall clock that is set back makes policies look older than what watchers
-// have: they follow all the same.
+// After the clock is set back, a new policy's version is below the watchers' versions. They still get the change.
 func TestPolicyFollowsAfterTheClockWasSetBack(t *testing.T) {
 	w := start(t)
 	w.clock.mu.Lock()

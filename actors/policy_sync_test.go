@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// silencing loses what nodes answer about policies.
+// silencing drops the nodes' answers about policies while on is true.
 func (n *network) silencing(on bool) {
 	if !on {
 		n.losing(nil)
@@ -30,10 +30,9 @@ func (p *peerNode) setPrivate(t presence.TenantID) {
 	}
 }
 
-// A node that does not know the tenants' policies takes each for the strictest, at
-// every surface, and is not ready. Inside the tenant nothing is hidden. What it learns
-// later decides again for all who watch.
-func TestUnknownPolicyHides(t *testing.T) {
+// A node that lacks the policies is not ready, and hides users from other tenants. Nothing is hidden within a tenant.
+// Once it has the policies, it decides again for all watchers.
+func TestUsersAreHiddenUntilPoliciesAreKnown(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		first := n.add("n1", 1, nil)
 		n.members("n1")
@@ -88,9 +87,8 @@ func TestUnknownPolicyHides(t *testing.T) {
 	})
 }
 
-// A member that lives and never tells, as one of an older release may where it has
-// more than fits into a message, keeps nobody from being ready for ever. What is
-// not known stays hidden.
+// A live member that never sends its policies, as an older release may if they exceed one message, does not keep others
+// unready forever. Users with an unknown policy stay hidden.
 func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.add("n1", 1, nil)
@@ -111,8 +109,8 @@ func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 	})
 }
 
-// After all nodes were down they start in any order, one of them with a policy that
-// the others have replaced: nobody is shown what the newer one hides.
+// All nodes restart in any order, one of them with an outdated policy. No viewer sees a user whom the newer policy
+// hides.
 func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
 	for _, order := range norace.Cases([]string{"n1", "n2", "n3"}, []string{"n3", "n1", "n2"}, []string{"n3", "n2", "n1"}) {
 		inNetwork(t, func(t *testing.T, n *network) {
@@ -149,7 +147,7 @@ func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
 	}
 }
 
-// hides reads a user for a while as a visitor.
+// hides checks for a while that a user stays hidden from another tenant.
 func (n *network) hides(u presence.UserID, at []string) {
 	n.t.Helper()
 	for range 100 {

@@ -29,9 +29,8 @@ func manyBlocks(u presence.UserID, count int) persistence.Commit {
 	return c
 }
 
-// A list of blocks that is longer than one message, from before there was a limit,
-// is read through every node, moves, and hinders no publish. It can shrink, and
-// does not grow.
+// A block list that predates the limit and exceeds one message can be read through every node, moves, and does not
+// hinder publishes. It can shrink but not grow.
 func TestLongBlockListKeepsWorking(t *testing.T) {
 	norace.Only(t)
 	const count = 25_000

@@ -9,9 +9,9 @@ import (
 	"rollcall/presence"
 )
 
-// Two owners of one user, as under overload, each hear of the other's commit during their own. If both
-// answered that with a newer commit, they would never stop.
-func TestNewerVersionDuringACommit(t *testing.T) {
+// Two owners of one user each receive the other's commit during their own. If both answered with a newer commit, they
+// would never stop.
+func TestTwoOwnersDoNotOutbidEachOtherForever(t *testing.T) {
 	for name, agree := range map[string]bool{"of the same state is taken over": true, "of another state is outbid": false} {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T, w *world, m *memoryStore) {

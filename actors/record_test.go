@@ -17,9 +17,9 @@ import (
 	"rollcall/presence"
 )
 
-// A user that cannot be loaded is tried again, at a pace: neither the processor
-// nor Close must suffer, and a watcher gets its state in the end.
-func TestFailingLoadIsTriedAtAPace(t *testing.T) {
+// A user that fails to load is retried at intervals, without spinning or delaying Close. Its watcher gets the state in
+// the end.
+func TestFailingLoadIsRetriedAtIntervals(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		d := w.connect(bob, "phone")
@@ -45,9 +45,8 @@ func TestFailingLoadIsTriedAtAPace(t *testing.T) {
 	})
 }
 
-// A store that takes nothing, because the disk is nearly full, does not make
-// users whose presence fades spin, and the fade comes when there is room again.
-func TestRefusedFadeIsTriedAtAPace(t *testing.T) {
+// A store that refuses all writes does not make a fading user spin. The fade is announced once the store works again.
+func TestRefusedFadeIsRetriedAtIntervals(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		d := w.connect(bob, "phone")
@@ -102,8 +101,7 @@ func TestFirstPublishIsUnseenBeforeItIsCommitted(t *testing.T) {
 	}
 }
 
-// Who is blocked stays so until the end of the block is stored: neither a read
-// nor a new watch shows more, and nothing if it never is.
+// A block stays in force for reads and new watches until its removal is stored.
 func TestUnblockIsUnseenBeforeItIsCommitted(t *testing.T) {
 	for name, refusal := range map[string]error{"stored": nil, "failed": persistence.ErrStorageLow} {
 		t.Run(name, func(t *testing.T) {
@@ -144,10 +142,8 @@ func TestUnblockIsUnseenBeforeItIsCommitted(t *testing.T) {
 	}
 }
 
-// While a user is read again and so much waits for it that messages are
-// refused, a change of policy still takes effect and what its own store answers
-// still arrives.
-func TestNothingOwedIsLostWhileAUserIsReadAgain(t *testing.T) {
+// While a user is reloading with a full queue, a policy change still takes effect and the store's answers still arrive.
+func TestReloadWithAFullQueueLosesNoPolicyChangeOrStoreAnswer(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		outsider := w.connect(dave, "phone")
@@ -196,9 +192,9 @@ func TestNothingOwedIsLostWhileAUserIsReadAgain(t *testing.T) {
 	})
 }
 
-// More endpoints than fit wait for one publisher to be loaded: all get its
-// state, those whose registration was dropped too.
-func TestCrowdWaitsForOneLoad(t *testing.T) {
+// More endpoints wait for a publisher to load than its queue holds. All get its state, including those whose
+// registration was dropped.
+func TestAllWatchersOfALoadingUserGetItsState(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		const crowd = max(user.MaxWaiting, endpoint.RelaySize) + 50
@@ -232,8 +228,8 @@ func TestCrowdWaitsForOneLoad(t *testing.T) {
 	})
 }
 
-// Who is blocked by the very commit that changes the state is not told of it.
-func TestBlockAndChangeInOneCommit(t *testing.T) {
+// A viewer who is blocked in the same commit that changes the state does not get that state.
+func TestBlockHidesAChangeInTheSameCommit(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.fast(home)
 		var g stranger
@@ -258,7 +254,7 @@ func TestBlockAndChangeInOneCommit(t *testing.T) {
 	})
 }
 
-// The time of a publish that joins a write begun by a timer is not lost.
+// The latency of a publish is recorded even if it joins a commit that a timer started.
 func TestLatencyOfAPublishThatJoinsATimersWrite(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
@@ -320,9 +316,8 @@ func TestRepeatedPublishWaitsForTheCommit(t *testing.T) {
 	})
 }
 
-// A call ended while nobody was in charge of the user. Who asks first is told what is
-// so now, and told once.
-func TestFirstAnswerIsOfNow(t *testing.T) {
+// A call ended while the user had no active actor. The first reader gets the current state, once.
+func TestFirstReadAfterLoadingIsCurrent(t *testing.T) {
 	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		m.stores(t, alice, w.busy())
 		m.stores(t, carol, w.busy())
@@ -344,8 +339,8 @@ func TestFirstAnswerIsOfNow(t *testing.T) {
 	})
 }
 
-// The same where the process was stopped for hours with the user in memory.
-func TestFirstAnswerAfterAStopIsOfNow(t *testing.T) {
+// The first read is also current if the process was stopped for hours with the user in memory.
+func TestFirstReadAfterAStallIsCurrent(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(bob, "phone")
 		d.add(alice)
@@ -361,7 +356,7 @@ func TestFirstAnswerAfterAStopIsOfNow(t *testing.T) {
 	})
 }
 
-// stores makes a user be stored as it was when its owner died.
+// stores puts a publish directly into the store, as a dead owner would have left it.
 func (m *memoryStore) stores(t *testing.T, u presence.UserID, p Publish) {
 	t.Helper()
 	now := time.Now()

@@ -17,10 +17,10 @@ type refusingStore struct {
 	calls     map[string]int
 	holding   map[string]bool
 	held      []func()
-	forgiving int // refusals after which a method is served again: ends a test of a loop
+	forgiving int // the number of refusals after which a method works again, so that a spinning actor cannot hang the test
 }
 
-// refusing puts a store that can refuse before the memory of a world.
+// refusing replaces a world's store with a refusingStore on top of m.
 func refusing(w *world, m *memoryStore) *refusingStore {
 	s := &refusingStore{memoryStore: m, refuse: map[string]error{}, calls: map[string]int{}, holding: map[string]bool{}, forgiving: 2000}
 	w.backing.Store = s

@@ -11,10 +11,9 @@ import (
 	"rollcall/presence"
 )
 
-// An owner that is far behind is not buried under registrations that are made
-// again and again; when it answers, or another has taken its place, they are made
-// soon.
-func TestUnansweredRegistrationsComeLessAndLessOften(t *testing.T) {
+// Unanswered registrations are repeated with growing delays, so a slow owner is not flooded. They are repeated soon
+// once it answers or is replaced.
+func TestUnansweredRegistrationsBackOff(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		u := n.userOn("n2", "pub")
@@ -43,9 +42,8 @@ func TestUnansweredRegistrationsComeLessAndLessOften(t *testing.T) {
 	})
 }
 
-// A list goes to the member that keeps its users in one message, and so does its
-// end.
-func TestAListIsRegisteredAtOnce(t *testing.T) {
+// A watch list is registered, and cancelled, with one message per owner.
+func TestListIsRegisteredWithOneMessagePerOwner(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		var list []presence.UserID
@@ -81,8 +79,8 @@ func TestAListIsRegisteredAtOnce(t *testing.T) {
 	})
 }
 
-// Who is taken off the list before its state has come holds up nobody.
-func TestRemovedBeforeTheAnswerHoldsUpNobody(t *testing.T) {
+// A user who is removed from the list before its state arrives does not delay the others.
+func TestRemovingAnUnansweredWatchDoesNotDelayOthers(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		w.publish(carol, w.busy())

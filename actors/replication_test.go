@@ -21,9 +21,9 @@ func note(text string) Publish {
 	return put(presence.NoteKey, presence.Note{Content: text}, time.Time{})
 }
 
-// What was acknowledged and nobody repeats outlives its owner, and a second one,
-// once the copies of the first are made good.
-func TestAcknowledgedOutlivesItsOwners(t *testing.T) {
+// An acknowledged write that no client repeats survives its owner's death, and a second death after the replicas are
+// repaired.
+func TestAcknowledgedWriteSurvivesTwoOwners(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -58,9 +58,9 @@ func TestAcknowledgedOutlivesItsOwners(t *testing.T) {
 	})
 }
 
-// A gateway that cannot reach the owner does not wait for gossip: another
-// replica stands in, with everything, and hands back what it was told.
-func TestReplicaStandsIn(t *testing.T) {
+// A gateway that cannot reach the owner does not wait for gossip. Another replica serves the user and later hands its
+// changes back.
+func TestReplicaServesWhileTheOwnerIsUnreachable(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -110,9 +110,8 @@ func TestReplicaStandsIn(t *testing.T) {
 	})
 }
 
-// Both sides of a partition take what they are told; afterwards everybody has
-// the sum.
-func TestPartitionMergesWhatBothWereTold(t *testing.T) {
+// Both sides of a partition accept writes, and afterwards every node has them all.
+func TestWritesOnBothSidesOfAPartitionAreMerged(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range norace.Cases("n1", "n3") {
@@ -175,8 +174,7 @@ func TestPolicyOutlivesItsNode(t *testing.T) {
 	})
 }
 
-// Where two nodes must have what is acknowledged, a survivor does not answer for what
-// only it has been sent by those who died.
+// If two copies are required, a lone survivor does not acknowledge data that only it has received.
 func TestSurvivorAcknowledgesNothingAlone(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.min = 2
@@ -197,8 +195,7 @@ func TestSurvivorAcknowledgesNothingAlone(t *testing.T) {
 	})
 }
 
-// The same where the survivor has the user in memory already, and all that it knew
-// was stored.
+// That also holds if the survivor already has the user in memory, with everything stored.
 func TestSurvivorThatStoodInAcknowledgesNothingAlone(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.min = 2
@@ -263,9 +260,8 @@ func wantCode(t *testing.T, err error, code string) {
 	}
 }
 
-// An endpoint whose client has gone to another gateway, and which does not know
-// it, says nothing again when the owner dies: the client has said newer things.
-func TestLeftEndpointSaysNothingAgain(t *testing.T) {
+// An endpoint whose client has moved on unnoticed does not repeat its old state when the owner dies.
+func TestAbandonedEndpointDoesNotRestoreItsOldState(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		n.losing(func(_, _ string, e *messages.Envelope) bool {
@@ -292,9 +288,8 @@ func TestLeftEndpointSaysNothingAgain(t *testing.T) {
 	})
 }
 
-// A user whose owner died and who has no device is as it was, under a version
-// that a fresh read has too.
-func TestOwnerOfAnAbsentUserDies(t *testing.T) {
+// A user without a device is unchanged after its owner dies, and watchers have the version that a fresh read returns.
+func TestUserWithoutADeviceIsUnchangedAfterItsOwnerDies(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "absent")
@@ -315,9 +310,8 @@ func TestOwnerOfAnAbsentUserDies(t *testing.T) {
 	})
 }
 
-// What is under way when a process finds that it was stopped ends as it would
-// have, also when the user cannot be read again at once.
-func TestCommitEndsBehindAFailedRefresh(t *testing.T) {
+// A commit that is in flight during a stall completes normally, even if the user cannot be read again at once.
+func TestCommitCompletesDespiteAFailedRefresh(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		w.publish(alice, w.available())

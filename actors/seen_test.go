@@ -9,9 +9,9 @@ import (
 	"rollcall/presence"
 )
 
-// When somebody was there last is shown after they have gone, survives a restart, and goes
-// away for everybody when they do not want it.
-func TestLastSeenStays(t *testing.T) {
+// A user's last-seen time is shown after they leave, survives a restart, and disappears for everybody when they opt
+// out.
+func TestLastSeenSurvivesARestartAndCanBeHidden(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		watcher := w.connect(alice, "desk")
 		watcher.add(bob)

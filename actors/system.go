@@ -206,7 +206,7 @@ func (s *System) onMembersChanged(c cluster.Change) {
 	}
 }
 
-// onServing handles a member's announcement that it serves shards in place of their owner.
+// onServing handles a member's announcement that it has begun to serve shards without a handoff.
 func (s *System) onServing(_ string, m *messages.Serving, _ func(proto.Message)) {
 	set, err := shard.ParseSet(m.Shards)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"rollcall/tracing"
 )
 
-// signalling is a sink that says when it was given a batch.
+// signalling is a sink that signals each batch on a channel.
 type signalling struct {
 	sink
 	got chan struct{}

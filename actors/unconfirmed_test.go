@@ -11,8 +11,7 @@ import (
 	"rollcall/presence"
 )
 
-// What no second node has confirmed is not acknowledged. It may have been stored
-// all the same: then those who watch are told.
+// A write that no second node has confirmed is not acknowledged. If it was stored anyway, watchers get it.
 func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
@@ -31,7 +30,7 @@ func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 	})
 }
 
-// lateDisk stores each change when it has waited for so long.
+// lateDisk delays every commit.
 type lateDisk struct {
 	*storetest.Store
 	by time.Duration
@@ -41,8 +40,7 @@ func (d *lateDisk) Commit(c persistence.Commit, done func(error)) {
 	time.AfterFunc(d.by, func() { d.Store.Commit(c, done) })
 }
 
-// What the disk takes after its outcome was given up is shown all the same: it is what
-// everybody reads from then on.
+// A write that the disk stores after its timeout is still announced, since every later read returns it.
 func TestUnconfirmedIsShownWhenItIsStoredLate(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		disk := &lateDisk{storetest.New(1, time.Now), time.Millisecond}
@@ -68,8 +66,8 @@ func TestUnconfirmedIsShownWhenItIsStoredLate(t *testing.T) {
 	})
 }
 
-// Who says again what was not confirmed is not told that it is stored before it is.
-func TestUnconfirmedIsNotAcknowledgedWhenSaidAgain(t *testing.T) {
+// Repeating an unconfirmed write is not acknowledged until the write is stored.
+func TestRepeatOfAnUnconfirmedWriteIsNotAcknowledgedEarly(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		u := n.userOn("n1", "pub")

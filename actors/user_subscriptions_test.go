@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// hosted are the subscriptions that a node was given to tell of.
+// hosted records the subscriptions that a node's host was given.
 type hosted struct {
 	mu  sync.Mutex
 	all []HostedSubscription
@@ -43,7 +43,7 @@ func subscriptionTo(id string, targets ...presence.UserID) presence.Element {
 	return presence.Element{Key: presence.SubscriptionKey(id), Expires: time.Now().Add(time.Hour).UnixMilli(), Value: w}
 }
 
-// A subscription is told of by the node that owns its maker, whoever that is.
+// A subscription is hosted by whichever node owns the user who created it.
 func TestSubscriptionFollowsItsOwner(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -107,8 +107,8 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 	})
 }
 
-// The node that takes a subscription over learns what its receiver was told, and waits for
-// a member that does not answer no longer than a call to a receiver takes.
+// A node that takes a subscription over learns the receiver's known states. It waits no longer than ReleaseTime for a
+// silent member.
 func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
@@ -141,8 +141,8 @@ func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 	})
 }
 
-// What a client has from elsewhere is not sent to it once more, what is newer is.
-func TestEndpointGoesOnFromWhatItsClientHas(t *testing.T) {
+// States that a client already has are not sent again, but newer ones are.
+func TestEndpointSkipsVersionsThatItsClientHas(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		for _, p := range nodes {

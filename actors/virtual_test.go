@@ -34,7 +34,7 @@ func ticking(t *testing.T, tick time.Duration, f func(t *testing.T, w *world, m 
 	})
 }
 
-// boot starts the node with what is stored.
+// boot starts the node on the given store.
 func (w *world) boot(m Store) {
 	w.t.Helper()
 	w.reg = prometheus.NewRegistry()
@@ -238,8 +238,8 @@ func TestUserPassivatesAndComesBack(t *testing.T) {
 	})
 }
 
-// A session whose lease has ended stays ended when its user is loaded again;
-// one whose owner died with it gets a lease to come back.
+// An expired session stays ended when its user is loaded again. A session whose owner died gets a lease in which to
+// return.
 func TestOnlyUnendedLeasesGetAGrace(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		d := w.connect(bob, "phone")
@@ -287,7 +287,7 @@ func (m *memoryStore) stored(u presence.UserID) *presence.Record {
 }
 
 // A node that was down while a session ended announces it when it is woken.
-func TestWakeAnnouncesWhatTimeHasChanged(t *testing.T) {
+func TestWakeAnnouncesTimeDrivenChanges(t *testing.T) {
 	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		var r presence.Record
 		at := presence.Stamp{Version: presence.Version(time.Now().UnixMilli() << 16), Node: 1}

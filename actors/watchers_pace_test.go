@@ -9,8 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// Somebody who changes a few times and is then in a call is seen in it at once, each
-// time.
+// A call is announced at once, every time, even right after several other changes.
 func TestEveryCallIsSeenAtOnce(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(bob, "phone")
@@ -27,9 +26,8 @@ func TestEveryCallIsSeenAtOnce(t *testing.T) {
 	})
 }
 
-// A call that went out ahead of its turn took with it what was held back: the turn
-// is left to the next change.
-func TestNothingIsHeldBackForWhatHasGoneOut(t *testing.T) {
+// A call that skips pacing replaces the delayed state, so the next free slot goes to the next change.
+func TestUrgentStateCancelsTheDelayedAnnouncement(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(bob, "phone")
 		d.add(alice)

@@ -34,7 +34,7 @@ func TestWatchersSurviveAPanicOfThePublisher(t *testing.T) {
 	})
 }
 
-// register speaks for an endpoint, as another gateway or a lost message would.
+// register sends a registration in an endpoint's name, as another gateway or a late message would.
 func (w *world) register(publisher, viewer presence.UserID, gateway string, endpoint uint32) {
 	w.t.Helper()
 	err := w.node.Tell(userAddress(publisher), &messages.Register{
@@ -46,16 +46,16 @@ func (w *world) register(publisher, viewer presence.UserID, gateway string, endp
 	synctest.Wait()
 }
 
-// A registration whose end was lost does not hold its publisher in memory for
-// ever: with the next update it is found out.
-func TestLostUnregisterIsFoundOut(t *testing.T) {
+// A registration whose cancellation was lost is removed by the next update, so its publisher does not stay in memory
+// forever.
+func TestStaleRegistrationIsRemovedByTheNextUpdate(t *testing.T) {
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.fast(home)
 		d := w.connect(bob, "phone")
 		synctest.Wait()
 		number := d.number()
 		w.register(alice, bob, "n1#1", number)      // does not watch alice
-		w.register(carol, bob, "n1#1", number+1000) // is no more
+		w.register(carol, bob, "n1#1", number+1000) // the endpoint does not exist
 		other := w.connect(dave, "phone")
 		other.add(carol) // somebody shows carol
 		preferred := func(a presence.Availability, act presence.Activity) Publish {

@@ -28,10 +28,9 @@ next:
 	}
 }
 
-// A node that was down while a user blocked somebody owns the user again, and the
-// one who knows of it does not answer: nobody is shown anything before it is clear
-// who may see it. Who was shown something before keeps it.
-func TestUnknownBlocksHide(t *testing.T) {
+// A node that missed a block owns the user again, and the replica that has the block does not answer. No viewer gets a
+// new state until the blocks are known. Existing watchers keep their last state.
+func TestUserIsHiddenUntilItsBlocksAreKnown(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.ownedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n3"}, []string{"n1", "n2"})

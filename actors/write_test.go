@@ -176,9 +176,9 @@ func (s *failover) bye() {
 	}
 }
 
-// A write that was held up replaces no later one, whether it meets the owner of that one or its
-// successor, and the gateway that still waits for it does not stamp it again.
-func TestStaleWriteUndoesNothing(t *testing.T) {
+// A delayed write replaces no later one, at the same owner or at its successor. The gateway that is still waiting for
+// it does not stamp it again.
+func TestDelayedWriteReplacesNoLaterOne(t *testing.T) {
 	for _, name := range norace.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
 		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
@@ -254,7 +254,7 @@ func TestWritesOfGatewaysWithWrongClocks(t *testing.T) {
 	}
 }
 
-// Of the writers that name the same version, one succeeds, whatever their gateways know.
+// Of several writers that expect the same version, exactly one succeeds, whatever their gateways know.
 func TestOwnerChecksIfMatch(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		for round := range 5 {
@@ -284,7 +284,7 @@ func TestOwnerChecksIfMatch(t *testing.T) {
 	})
 }
 
-func TestStaleRevocationUndoesNothing(t *testing.T) {
+func TestDelayedRevocationReplacesNoLaterOne(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		s.live.revoke(bob, &messages.Revocation{})
 		wait(time.Second)
@@ -326,8 +326,8 @@ func (s *failover) helloOpenedEarlier(at *peerNode) (*device, error) {
 	return d, err
 }
 
-// What is left of an older connection does not end the newer one, nor its session and list.
-func TestOlderConnectionEndsNothing(t *testing.T) {
+// Late messages about an older connection do not end the newer one, its session or its list.
+func TestOlderConnectionDoesNotEndTheNewerOne(t *testing.T) {
 	for name, late := range map[string]func(s *failover){
 		"hello at another gateway": func(s *failover) { s.must(s.helloOpenedEarlier(s.old)) },
 		"hello at the same gateway": func(s *failover) {
@@ -390,7 +390,7 @@ func TestByeThatIsNotStoredFails(t *testing.T) {
 
 // Of two different writes with the same time, as those of one batch, the second is not taken for a
 // repetition of the first.
-func TestWritesWithTheSameTime(t *testing.T) {
+func TestDifferentWritesWithTheSameTimeAreNotTakenForRepeats(t *testing.T) {
 	subscribe := func(ctx context.Context, s *failover) {
 		s.must(s.live.Subscribe(ctx, s.user, subscriptionTo("one", bob)))
 	}
@@ -433,7 +433,7 @@ func TestWritesWithTheSameTime(t *testing.T) {
 	}
 }
 
-// A second erasure with the time of the first is not acknowledged while it leaves what came between.
+// A second erasure with the same time as the first is not acknowledged if it would leave the data written in between.
 func TestErasuresWithTheSameTime(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		ctx := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})
@@ -448,7 +448,7 @@ func TestErasuresWithTheSameTime(t *testing.T) {
 	})
 }
 
-// A dated change of a list keeps its place when it is sent to another gateway than the endpoint's.
+// A list change with a client's timestamp keeps its order when another gateway forwards it.
 func TestDatedWatchAtAnotherGateway(t *testing.T) {
 	inFailover(t, func(s *failover) {
 		held := inbound.NewContext(s.t.Context(), inbound.Request{SentAt: time.Now()})

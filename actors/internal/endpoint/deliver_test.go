@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// Whatever overtakes what, an endpoint ends with the newest update that was for it, and gets none that was not.
+// In any order of updates, an endpoint ends with the newest one addressed to it, and gets none that was not.
 func TestRelayServesEveryEndpoint(t *testing.T) {
 	t.Parallel()
 	const endpoints = 4 * relayPartSize

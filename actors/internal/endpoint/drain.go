@@ -64,9 +64,9 @@ type movedEndpoint struct {
 
 // MoveEndpoints refuses new endpoints and tells all clients, in waves, to connect elsewhere. It returns when no
 // connection is left or ctx ends.
-func (s *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
+func (g *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
 	m := newMoves(d)
-	m.pending = s.endpoints.refuse()
+	m.pending = g.endpoints.refuse()
 	for _, e := range m.pending {
 		e.mailbox.PostOwn(connectionMove{stay: true})
 	}
@@ -76,11 +76,11 @@ func (s *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err er
 		select {
 		case <-wave.C:
 		case <-ctx.Done():
-			return m.stopped(ctx, s.endpoints.connectedCount())
+			return m.stopped(ctx, g.endpoints.connectedCount())
 		}
-		m.moving = s.endpoints.stillMoving(m.moving, time.Now().Add(-arrivalTime))
+		m.moving = g.endpoints.stillMoving(m.moving, time.Now().Add(-arrivalTime))
 		m.wave(m.allowed(ctx))
-		left := s.endpoints.connectedCount()
+		left := g.endpoints.connectedCount()
 		if m.Progress != nil {
 			m.Progress(int(m.moved.Load()), left)
 		}

@@ -33,19 +33,19 @@ var (
 )
 
 // WatchAt changes the watch list of the endpoint with the given address, on any gateway.
-func (s *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
-	if _, remote := s.otherMember(a.Node); !remote {
-		l, err := s.Endpoint(u, a)
+func (g *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Address, c WatchChange) (Answer, error) {
+	if _, remote := g.otherMember(a.Node); !remote {
+		l, err := g.Endpoint(u, a)
 		if err != nil {
 			return Answer{}, err
 		}
 		return l.WatchWait(ctx, c)
 	}
-	w, err := s.Writes.New(inbound.FromContext(ctx))
+	w, err := g.Writes.New(inbound.FromContext(ctx))
 	if err != nil {
 		return Answer{}, err
 	}
-	answer, err := forwardWrite[*messages.EndpointWatched](ctx, s, w, a.Node, func(at *messages.WriteStamp) proto.Message {
+	answer, err := forwardWrite[*messages.EndpointWatched](ctx, g, w, a.Node, func(at *messages.WriteStamp) proto.Message {
 		return &messages.EndpointWatch{
 			User: messages.FromUser(u), Endpoint: a.Endpoint, Write: at,
 			Add: messages.FromUsers(c.Add), Remove: messages.FromUsers(c.Remove), Replace: c.Replace,
@@ -55,10 +55,10 @@ func (s *Gateway) WatchAt(ctx context.Context, u presence.UserID, a trouter.Addr
 }
 
 // AckAt acknowledges batches of the endpoint with the given address, on any gateway.
-func (s *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Address, seq uint64) error {
-	m, remote := s.otherMember(a.Node)
+func (g *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Address, seq uint64) error {
+	m, remote := g.otherMember(a.Node)
 	if !remote {
-		l, err := s.Endpoint(u, a)
+		l, err := g.Endpoint(u, a)
 		if err != nil {
 			return err
 		}
@@ -67,17 +67,17 @@ func (s *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Addres
 	if m.Protocol < env.ForwardProtocol {
 		return errOlderGateway
 	}
-	_, err := forward[*messages.EndpointAcked](ctx, s, a.Node, &messages.EndpointAck{User: messages.FromUser(u), Endpoint: a.Endpoint, Seq: seq})
+	_, err := forward[*messages.EndpointAcked](ctx, g, a.Node, &messages.EndpointAck{User: messages.FromUser(u), Endpoint: a.Endpoint, Seq: seq})
 	return err
 }
 
 // PublishAt publishes through the endpoint that has one of the ids, on any gateway.
-func (s *Gateway) PublishAt(ctx context.Context, u presence.UserID, ids []string, p write.Publish) (write.Snapshot, error) {
-	w, err := s.Writes.New(inbound.FromContext(ctx)) // stamp the write before the search for the endpoint, which takes time
+func (g *Gateway) PublishAt(ctx context.Context, u presence.UserID, ids []string, p write.Publish) (write.Snapshot, error) {
+	w, err := g.Writes.New(inbound.FromContext(ctx)) // stamp the write before the search for the endpoint, which takes time
 	if err != nil {
 		return write.Snapshot{}, err
 	}
-	at, err := s.locate(ctx, &messages.FindEndpoint{User: messages.FromUser(u), Ids: ids})
+	at, err := g.locate(ctx, &messages.FindEndpoint{User: messages.FromUser(u), Ids: ids})
 	if err != nil {
 		return write.Snapshot{}, err
 	}
@@ -87,16 +87,16 @@ func (s *Gateway) PublishAt(ctx context.Context, u presence.UserID, ids []string
 			m.Key = presence.SessionKey(at.Id)
 		}
 	}
-	if at.node == s.Node.ID {
-		l, err := s.EndpointOf(EndpointKey{User: u, ID: at.Id})
+	if at.node == g.Node.ID {
+		l, err := g.EndpointOf(EndpointKey{User: u, ID: at.Id})
 		if err != nil {
 			return write.Snapshot{}, err
 		}
 		return l.publishWait(ctx, w, p)
 	}
 	out := write.Outgoing{Publish: p}
-	out.Trace(ctx, s.Tracer, u)
-	answer, err := forwardWrite[*messages.Published](ctx, s, w, at.node, func(stamp *messages.WriteStamp) proto.Message {
+	out.Trace(ctx, g.Tracer, u)
+	answer, err := forwardWrite[*messages.Published](ctx, g, w, at.node, func(stamp *messages.WriteStamp) proto.Message {
 		wire := out.Message(stamp).(*write.Message).Wire().(*messages.Publish)
 		return &messages.EndpointPublish{User: messages.FromUser(u), Endpoint: at.Endpoint, Publish: wire}
 	})
@@ -115,12 +115,12 @@ type endpointLocation struct {
 
 // locate finds the gateway at which an endpoint is connected, or else was connected last. It asks all
 // gateways, because the user's owner forgets an endpoint that has published nothing.
-func (s *Gateway) locate(ctx context.Context, m *messages.FindEndpoint) (endpointLocation, error) {
-	best := endpointLocation{s.Node.ID, s.find(m)}
+func (g *Gateway) locate(ctx context.Context, m *messages.FindEndpoint) (endpointLocation, error) {
+	best := endpointLocation{g.Node.ID, g.find(m)}
 	if best.Connected {
 		return best, nil
 	}
-	answers, asked, notFound := s.askGateways(m)
+	answers, asked, notFound := g.askGateways(m)
 	for range asked {
 		select {
 		case <-ctx.Done():
@@ -143,17 +143,17 @@ func (s *Gateway) locate(ctx context.Context, m *messages.FindEndpoint) (endpoin
 }
 
 // askGateways sends m to the other gateways. notFound is the error to report if none of them has the endpoint.
-func (s *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLocation, asked int, notFound error) {
-	members := s.Node.Table().Members
+func (g *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLocation, asked int, notFound error) {
+	members := g.Node.Table().Members
 	answers, notFound = make(chan endpointLocation, len(members)), errNotConnected
 	for _, to := range members {
 		switch {
-		case to.ID == s.Node.ID || to.Roles&topology.Gateway == 0:
+		case to.ID == g.Node.ID || to.Roles&topology.Gateway == 0:
 		case to.Protocol < env.ForwardProtocol:
 			notFound = errOlderGateway
 		default:
 			asked++
-			s.Node.AskNode(to.ID, m, findTimeout, func(a any, _ error) {
+			g.Node.AskNode(to.ID, m, findTimeout, func(a any, _ error) {
 				found, _ := a.(*messages.EndpointFound)
 				answers <- endpointLocation{to.ID, found}
 			})
@@ -163,14 +163,14 @@ func (s *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLo
 }
 
 // otherMember returns the member with the given ID, and reports whether it exists and is not this node.
-func (s *Gateway) otherMember(id string) (topology.Member, bool) {
-	m, ok := s.Node.Table().Member(id)
-	return m, ok && id != s.Node.ID
+func (g *Gateway) otherMember(id string) (topology.Member, bool) {
+	m, ok := g.Node.Table().Member(id)
+	return m, ok && id != g.Node.ID
 }
 
 // forward sends a request to another gateway and waits for the answer.
-func forward[A any](ctx context.Context, s *Gateway, node string, m proto.Message) (none A, err error) {
-	got, err := s.Node.RequestNode(ctx, node, m)
+func forward[A any](ctx context.Context, g *Gateway, node string, m proto.Message) (none A, err error) {
+	got, err := g.Node.RequestNode(ctx, node, m)
 	switch answer, ok := got.(A); {
 	case err != nil && ctx.Err() != nil:
 		return none, messages.ErrTimeout
@@ -184,13 +184,13 @@ func forward[A any](ctx context.Context, s *Gateway, node string, m proto.Messag
 }
 
 // forwardWrite is like write.SendStamped for a write that goes through an endpoint on another gateway.
-func forwardWrite[A write.Answer](ctx context.Context, s *Gateway, w order.Write, node string, request func(*messages.WriteStamp) proto.Message) (A, error) {
+func forwardWrite[A write.Answer](ctx context.Context, g *Gateway, w order.Write, node string, request func(*messages.WriteStamp) proto.Message) (A, error) {
 	for {
-		a, err := forward[A](ctx, s, node, request(write.FromStamp(w.Stamp)))
+		a, err := forward[A](ctx, g, node, request(write.FromStamp(w.Stamp)))
 		if err != nil {
 			return a, err
 		}
-		next, again := s.Writes.Restamp(w, a.GetError())
+		next, again := g.Writes.Restamp(w, a.GetError())
 		if !again || ctx.Err() != nil {
 			return a, a.GetError().Err()
 		}
@@ -200,17 +200,17 @@ func forwardWrite[A write.Answer](ctx context.Context, s *Gateway, w order.Write
 
 // onForwarded handles a request that another gateway has forwarded to an endpoint here. Errors are answered with a bare
 // Status.
-func (s *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Message)) {
+func (g *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Message)) {
 	var err error
 	switch m := msg.(type) {
 	case *messages.FindEndpoint:
-		reply(s.find(m))
+		reply(g.find(m))
 	case *messages.EndpointAck:
-		err = s.onEndpointAck(m, reply)
+		err = g.onEndpointAck(m, reply)
 	case *messages.EndpointWatch:
-		err = s.onEndpointWatch(m, reply)
+		err = g.onEndpointWatch(m, reply)
 	case *messages.EndpointPublish:
-		err = s.onEndpointPublish(m, reply)
+		err = g.onEndpointPublish(m, reply)
 	}
 	if err != nil {
 		reply(messages.StatusOf(err))
@@ -218,15 +218,15 @@ func (s *Gateway) onForwarded(_ string, msg proto.Message, reply func(proto.Mess
 }
 
 // find describes the local endpoint that has one of the requested IDs, preferring a connected one.
-func (s *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
+func (g *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
 	best := &messages.EndpointFound{}
 	u, err := messages.ToUser(m.User)
 	if err != nil {
-		s.Metrics.Dropped.Inc()
+		g.Metrics.Dropped.Inc()
 		return best
 	}
 	for _, id := range m.Ids {
-		e := s.endpoints.keyed(EndpointKey{User: u, ID: id})
+		e := g.endpoints.keyed(EndpointKey{User: u, ID: id})
 		if e == nil {
 			continue
 		}
@@ -242,19 +242,19 @@ func (s *Gateway) find(m *messages.FindEndpoint) *messages.EndpointFound {
 }
 
 // owned returns the endpoint whose URL has the given secret, provided that it belongs to the user.
-func (s *Gateway) owned(user *messages.User, secret string) (*endpoint, error) {
+func (g *Gateway) owned(user *messages.User, secret string) (*endpoint, error) {
 	u, err := messages.ToUser(user)
 	if err != nil {
 		return nil, err
 	}
-	if e := s.endpoints.secret(secret); e != nil && e.key.User == u {
+	if e := g.endpoints.secret(secret); e != nil && e.key.User == u {
 		return e, nil
 	}
 	return nil, errNoEndpoint
 }
 
-func (s *Gateway) onEndpointAck(m *messages.EndpointAck, reply func(proto.Message)) error {
-	e, err := s.owned(m.User, m.Endpoint)
+func (g *Gateway) onEndpointAck(m *messages.EndpointAck, reply func(proto.Message)) error {
+	e, err := g.owned(m.User, m.Endpoint)
 	if err != nil {
 		return err
 	}
@@ -275,8 +275,8 @@ func forwardedWrite(m *messages.WriteStamp) order.Write {
 // gateway.
 func neverRestamp() bool { return false }
 
-func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {
-	e, err := s.owned(m.User, m.Endpoint)
+func (g *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {
+	e, err := g.owned(m.User, m.Endpoint)
 	if err != nil {
 		return err
 	}
@@ -284,7 +284,7 @@ func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Me
 		reply(&messages.EndpointWatched{Error: write.Status(a.Err), Watching: uint32(a.Watching), Refused: a.Refused})
 	}}
 	if m.Write == nil { // a gateway of an earlier release sends no stamp
-		w.write, w.waits = s.Writes.Own(), func() bool { return true }
+		w.write, w.waits = g.Writes.Own(), func() bool { return true }
 	}
 	w.Replace = m.Replace
 	if w.Add, err = messages.ToUsers(m.Add); err != nil {
@@ -296,8 +296,8 @@ func (s *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Me
 	return e.mailbox.Post(w)
 }
 
-func (s *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(proto.Message)) error {
-	e, err := s.owned(m.User, m.Endpoint)
+func (g *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(proto.Message)) error {
+	e, err := g.owned(m.User, m.Endpoint)
 	if err != nil {
 		return messages.ErrMoved.With("the endpoint has just ended or moved to another node, send it again")
 	}
@@ -309,7 +309,7 @@ func (s *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(prot
 		return err
 	}
 	p := write.Outgoing{Publish: write.Publish{Device: e.key.ID, Mutations: in.Mutations, Received: time.Unix(0, in.Received)}}
-	p.Span = s.Tracer.Child(m.Publish.Trace, write.SpanPublish, s.Now())
+	p.Span = g.Tracer.Child(m.Publish.Trace, write.SpanPublish, g.Now())
 	done := func(a *messages.Published, err error) {
 		if a == nil {
 			a = &messages.Published{Error: messages.StatusOf(cmp.Or(err, error(messages.ErrInternal)))}
@@ -320,13 +320,13 @@ func (s *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(prot
 }
 
 // onSuperseded handles an owner's notice that an endpoint's client has connected to another gateway.
-func (s *Gateway) onSuperseded(_ string, m *messages.Superseded, _ func(proto.Message)) {
+func (g *Gateway) onSuperseded(_ string, m *messages.Superseded, _ func(proto.Message)) {
 	u, err := messages.ToUser(m.User)
 	if err != nil {
-		s.Metrics.Dropped.Inc()
+		g.Metrics.Dropped.Inc()
 		return
 	}
-	if e := s.endpoints.keyed(EndpointKey{User: u, ID: m.Endpoint}); e != nil {
+	if e := g.endpoints.keyed(EndpointKey{User: u, ID: m.Endpoint}); e != nil {
 		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
 	}
 }

@@ -46,53 +46,53 @@ type Gateway struct {
 
 // NewGateway starts a Gateway and registers its handlers with the node.
 func NewGateway(c Config) *Gateway {
-	s := &Gateway{Config: c}
-	s.endpoints = endpoints{
+	g := &Gateway{Config: c}
+	g.endpoints = endpoints{
 		byKey: map[EndpointKey]*endpoint{}, byURL: map[secret]*endpoint{}, perUser: map[presence.UserID][]*endpoint{},
 		byNumber: numbered{all: map[uint32]*endpoint{}},
 	}
-	s.Deliverer = Deliverer{
-		env: c.Env, endpoints: &s.endpoints.byNumber, watched: &s.watched, pacer: &s.pacer, relays: relays{running: map[*watchedUser]*relay{}},
+	g.Deliverer = Deliverer{
+		env: c.Env, endpoints: &g.endpoints.byNumber, watched: &g.watched, pacer: &g.pacer, relays: relays{running: map[*watchedUser]*relay{}},
 	}
-	s.reregister = reregistration{env: c.Env, endpoints: &s.endpoints, watched: &s.watched}
-	s.watched.init()
-	s.pings.start(c.Env)
-	s.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
-	cluster.Handle(c.Node, s.onSuperseded)
-	cluster.HandleAll(c.Node, s.onForwarded, &messages.FindEndpoint{}, &messages.EndpointAck{}, &messages.EndpointWatch{}, &messages.EndpointPublish{})
-	return s
+	g.reregister = reregistration{env: c.Env, endpoints: &g.endpoints, watched: &g.watched}
+	g.watched.init()
+	g.pings.start(c.Env)
+	g.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
+	cluster.Handle(c.Node, g.onSuperseded)
+	cluster.HandleAll(c.Node, g.onForwarded, &messages.FindEndpoint{}, &messages.EndpointAck{}, &messages.EndpointWatch{}, &messages.EndpointPublish{})
+	return g
 }
 
 // Close refuses new endpoints and tells the existing ones to close their connections. It needs a running node.
-func (s *Gateway) Close() {
-	s.pings.close()
-	s.pacer.close()
-	for _, e := range s.endpoints.refuse() {
+func (g *Gateway) Close() {
+	g.pings.close()
+	g.pacer.close()
+	for _, e := range g.endpoints.refuse() {
 		e.mailbox.PostOwn(connectionMove{})
 	}
 }
 
 // ReleaseWaiters wakes all callers that wait for an endpoint. Call it once, after the node has stopped its actors.
-func (s *Gateway) ReleaseWaiters() {
-	for _, e := range s.endpoints.all() {
+func (g *Gateway) ReleaseWaiters() {
+	for _, e := range g.endpoints.all() {
 		e.done() // creates the channel if there is none
 		close(*e.doneChan.Load())
 	}
 }
 
 // Reregister makes the endpoints register again with the users of the shards.
-func (s *Gateway) Reregister(shards shard.Set) { s.reregister.add(shards) }
+func (g *Gateway) Reregister(shards shard.Set) { g.reregister.add(shards) }
 
 // Reregistering reports whether endpoints are waiting for their turn to register again.
-func (s *Gateway) Reregistering() bool { return s.pacer.busy() }
+func (g *Gateway) Reregistering() bool { return g.pacer.busy() }
 
 // Sums returns the checksums of this gateway's registrations.
-func (s *Gateway) Sums() *interest.Sums { return &s.watched.sums }
+func (g *Gateway) Sums() *interest.Sums { return &g.watched.sums }
 
 // Count returns the numbers of endpoints, of watched users and of watches.
-func (s *Gateway) Count() (endpoints, users, watches int) {
-	users, watches = s.watched.count()
-	return s.endpoints.count(), users, watches
+func (g *Gateway) Count() (endpoints, users, watches int) {
+	users, watches = g.watched.count()
+	return g.endpoints.count(), users, watches
 }
 
 // Attach is a client's hello, already authenticated.
@@ -122,23 +122,23 @@ type Attached struct {
 }
 
 // Attach connects a client to its endpoint, creating the endpoint if necessary.
-func (s *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
+func (g *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 	if a.Opened.IsZero() {
-		a.Opened = s.Writes.ClusterTime()
+		a.Opened = g.Writes.ClusterTime()
 	}
 	inherited := 0
 	if a.CountList {
-		inherited = s.inheritedLength(ctx, a.Key)
+		inherited = g.inheritedLength(ctx, a.Key)
 	}
 	for {
-		e, err := s.open(a.Key)
+		e, err := g.open(a.Key)
 		if err != nil {
 			return nil, err
 		}
 		done := make(chan attachResult, 1)
 		err = e.mailbox.Post(&attach{Attach: a, inherited: inherited, done: done})
 		if errors.Is(err, cluster.ErrClosed) && ctx.Err() == nil {
-			s.endpoints.forget(e) // the endpoint has just ended, so try again with a new one
+			g.endpoints.forget(e) // the endpoint has just ended, so try again with a new one
 			continue
 		}
 		if err != nil {
@@ -156,8 +156,8 @@ func (s *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 }
 
 // Endpoint returns a link to the endpoint of u on this gateway that has the given address.
-func (s *Gateway) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) {
-	if e := s.endpoints.secret(a.Endpoint); e != nil && e.key.User == u && e.address() == a {
+func (g *Gateway) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) {
+	if e := g.endpoints.secret(a.Endpoint); e != nil && e.key.User == u && e.address() == a {
 		return &Link{endpoint: e}, nil
 	}
 	return nil, errNoEndpoint
@@ -166,8 +166,8 @@ func (s *Gateway) Endpoint(u presence.UserID, a trouter.Address) (*Link, error) 
 var errNoEndpoint = messages.ErrBadID.With("no endpoint of this user has that URL, it may have ended")
 
 // EndpointOf returns a link to the endpoint on this gateway that has the given key.
-func (s *Gateway) EndpointOf(k EndpointKey) (*Link, error) {
-	e := s.endpoints.keyed(k)
+func (g *Gateway) EndpointOf(k EndpointKey) (*Link, error) {
+	e := g.endpoints.keyed(k)
 	if e == nil {
 		return nil, errNotConnected
 	}
@@ -178,9 +178,9 @@ var errNotConnected = messages.ErrBadID.With("no endpoint of this user has that 
 
 // Evict ends a disconnected endpoint of u if u is at its quota, and reports whether there is room for another. The
 // newest goes first, so a program that keeps restarting replaces itself and not the user's other devices.
-func (s *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
-	all := s.endpoints.ofUser(u)
-	if len(all) < s.Policies.Of(u.Tenant).Quotas.Endpoints {
+func (g *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
+	all := g.endpoints.ofUser(u)
+	if len(all) < g.Policies.Of(u.Tenant).Quotas.Endpoints {
 		return true
 	}
 	for _, e := range slices.Backward(all) {
@@ -201,8 +201,8 @@ func (s *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
 }
 
 // EndErased ends the disconnected endpoints of an erased user, and marks the others to end with their connections.
-func (s *Gateway) EndErased(ctx context.Context, u presence.UserID) error {
-	all := s.endpoints.ofUser(u)
+func (g *Gateway) EndErased(ctx context.Context, u presence.UserID) error {
+	all := g.endpoints.ofUser(u)
 	for _, e := range all {
 		done := make(chan struct{})
 		e.mailbox.PostOwn(userErased{done})
@@ -217,8 +217,8 @@ func (s *Gateway) EndErased(ctx context.Context, u presence.UserID) error {
 }
 
 // Shed makes every endpoint whose queue holds at least the given number of bytes drop that queue.
-func (s *Gateway) Shed(bytes int) {
-	for _, e := range s.endpoints.all() {
+func (g *Gateway) Shed(bytes int) {
+	for _, e := range g.endpoints.all() {
 		e.mailbox.PostOwn(dropQueue{bytes})
 	}
 }
@@ -247,8 +247,8 @@ type endpoints struct {
 }
 
 // open returns the endpoint with the given key, creating it if necessary.
-func (s *Gateway) open(k EndpointKey) (*endpoint, error) {
-	t := &s.endpoints
+func (g *Gateway) open(k EndpointKey) (*endpoint, error) {
+	t := &g.endpoints
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -257,12 +257,12 @@ func (s *Gateway) open(k EndpointKey) (*endpoint, error) {
 	if e := t.byKey[k]; e != nil {
 		return e, nil
 	}
-	if !k.isSubscription() && len(t.perUser[k.User]) >= s.Policies.Of(k.User.Tenant).Quotas.Endpoints {
+	if !k.isSubscription() && len(t.perUser[k.User]) >= g.Policies.Of(k.User.Tenant).Quotas.Endpoints {
 		return nil, messages.ErrEndpoints
 	}
 	t.last++
-	e := newEndpoint(s, k, t.last)
-	_, err := s.Node.SpawnPlain(func(m *cluster.Mailbox) actor.Actor {
+	e := newEndpoint(g, k, t.last)
+	_, err := g.Node.SpawnPlain(func(m *cluster.Mailbox) actor.Actor {
 		e.start(m)
 		return e
 	})
@@ -276,7 +276,7 @@ func (s *Gateway) open(k EndpointKey) (*endpoint, error) {
 	t.byNumber.mu.Lock()
 	t.byNumber.all[e.number] = e
 	t.byNumber.mu.Unlock()
-	s.Metrics.Endpoints.Inc()
+	g.Metrics.Endpoints.Inc()
 	return e, nil
 }
 

@@ -86,13 +86,13 @@ func (e *endpoint) status() *EndpointStatus {
 }
 
 // EndpointStatuses describes the endpoints for which wanted returns true.
-func (s *Gateway) EndpointStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
-	return inspect(ctx, s.endpoints.matching(wanted), (*endpoint).status)
+func (g *Gateway) EndpointStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
+	return inspect(ctx, g.endpoints.matching(wanted), (*endpoint).status)
 }
 
 // DeviceStatuses is like EndpointStatuses, but also fills in the Watches field.
-func (s *Gateway) DeviceStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
-	return inspect(ctx, s.endpoints.matching(wanted), func(e *endpoint) *EndpointStatus {
+func (g *Gateway) DeviceStatuses(ctx context.Context, wanted func(EndpointKey) bool) ([]EndpointStatus, error) {
+	return inspect(ctx, g.endpoints.matching(wanted), func(e *endpoint) *EndpointStatus {
 		status := e.status()
 		status.Watches = e.watchStatuses()
 		return status
@@ -148,23 +148,23 @@ var overflowed = Progress{Status: Lagging, Why: "its queue overflowed: it gets t
 
 // Deliveries returns the progress of one change of u towards its watchers here, or towards all endpoints of viewer if
 // that is not zero.
-func (s *Gateway) Deliveries(ctx context.Context, u presence.UserID, version presence.Version, viewer presence.UserID) ([]Delivery, error) {
+func (g *Gateway) Deliveries(ctx context.Context, u presence.UserID, version presence.Version, viewer presence.UserID) ([]Delivery, error) {
 	everybody := viewer == presence.UserID{}
-	c := &trackedChange{user: u, version: version, watched: s.watched.find(u)}
+	c := &trackedChange{user: u, version: version, watched: g.watched.find(u)}
 	if c.watched == nil && everybody {
 		return nil, nil
 	}
-	if m, ok := s.Node.Table().Member(s.Node.Towards(u.Shard())); ok && m.ID != s.Node.ID && m.Protocol < cluster.SurveyProtocol {
+	if m, ok := g.Node.Table().Member(g.Node.Towards(u.Shard())); ok && m.ID != g.Node.ID && m.Protocol < cluster.SurveyProtocol {
 		return nil, messages.ErrOldMember.With("the user's node, " + m.ID + ", is of an older release")
 	}
 	var err error
-	if c.owner, err = env.Ask[*messages.Watchers](ctx, s.Env, cluster.User(u), &messages.ListWatchers{Gateway: s.Node.Name}); err != nil {
+	if c.owner, err = env.Ask[*messages.Watchers](ctx, g.Env, cluster.User(u), &messages.ListWatchers{Gateway: g.Node.Name}); err != nil {
 		return nil, err
 	}
 	if len(c.owner.Views) != len(c.owner.Endpoints) {
 		return nil, messages.ErrInternal
 	}
-	list := s.endpoints.matching(func(k EndpointKey) bool { return everybody || k.User == viewer })
+	list := g.endpoints.matching(func(k EndpointKey) bool { return everybody || k.User == viewer })
 	return inspect(ctx, list, func(e *endpoint) *Delivery {
 		p := Progress{Status: Untold, Why: "it does not watch the user"}
 		if i, ok := e.watches.find(c.watched); ok {
@@ -173,7 +173,7 @@ func (s *Gateway) Deliveries(ctx context.Context, u presence.UserID, version pre
 			return nil
 		}
 		if p.Status == Lagging && version != 0 {
-			p.Lag = max(s.Now().Sub(c.made()), 0)
+			p.Lag = max(g.Now().Sub(c.made()), 0)
 		}
 		return &Delivery{e.key, e.client.device, p}
 	})

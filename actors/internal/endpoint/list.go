@@ -219,14 +219,14 @@ const InheritTimeout = 250 * time.Millisecond
 // inheritedLength returns the length of the stored list that a new endpoint is about to take over. It returns 0 if the
 // endpoint already exists, if the gateway is busy with logins, or if the owner does not answer in time. Errors are
 // ignored, because the endpoint reads the list again.
-func (s *Gateway) inheritedLength(ctx context.Context, k EndpointKey) int {
-	if s.endpoints.keyed(k) != nil || !s.Admission.Lists.EnterIfQuiet() {
+func (g *Gateway) inheritedLength(ctx context.Context, k EndpointKey) int {
+	if g.endpoints.keyed(k) != nil || !g.Admission.Lists.EnterIfQuiet() {
 		return 0
 	}
 	got := make(chan *messages.Subscribed, 1)
-	s.Node.Ask(cluster.User(k.User), &messages.Subscribe{Endpoint: k.ID}, env.RequestTimeout, func(a any, _ error) {
-		if next := s.Admission.Lists.Leave(); next != nil {
-			s.Node.Go(next)
+	g.Node.Ask(cluster.User(k.User), &messages.Subscribe{Endpoint: k.ID}, env.RequestTimeout, func(a any, _ error) {
+		if next := g.Admission.Lists.Leave(); next != nil {
+			g.Node.Go(next)
 		}
 		list, _ := a.(*messages.Subscribed)
 		got <- list

@@ -203,14 +203,14 @@ func (p *watchedUsers) find(id presence.UserID) *watchedUser {
 }
 
 // EachWatched calls visit for each watched user, with its number of watchers and of updates since the previous call.
-func (s *Gateway) EachWatched(visit func(u presence.UserID, watchers, sent int)) {
+func (g *Gateway) EachWatched(visit func(u presence.UserID, watchers, sent int)) {
 	type count struct {
 		of             *watchedUser
 		watchers, sent int
 	}
 	var counts []count
-	for i := range s.watched.shards {
-		part := &s.watched.shards[i]
+	for i := range g.watched.shards {
+		part := &g.watched.shards[i]
 		counts = counts[:0]
 		part.mu.Lock()
 		for _, x := range part.all {

@@ -22,7 +22,7 @@ func TestOnlyEqualSnapshotsAreShared(t *testing.T) {
 	}
 }
 
-func TestSnapshotOfAUserWhoIsWatchedAnew(t *testing.T) {
+func TestSnapshotIgnoresAReleasedHandle(t *testing.T) {
 	var users watchedUsers
 	users.init()
 	was := users.acquire(alice)
@@ -36,8 +36,7 @@ func TestSnapshotOfAUserWhoIsWatchedAnew(t *testing.T) {
 	}
 }
 
-// The numbers of users that nobody shows any more are used again, so that they
-// do not run out; those in use are never given twice.
+// The numbers of released users are reused, and no two watched users share one.
 func TestPublisherNumbersAreUsedAgain(t *testing.T) {
 	var p watchedUsers
 	p.init()

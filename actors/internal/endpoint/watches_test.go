@@ -6,7 +6,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestWatchKeepsItsVersionBesideItsMark(t *testing.T) {
+func TestWatchEntryKeepsVersionAndFlagsApart(t *testing.T) {
 	for _, v := range []presence.Version{0, 1<<32 - 1, 1 << 32, 1<<62 - 1} {
 		plain, registered := watchEntry{}, watchEntry{high: registeredBit}
 		plain.setVersion(v)
@@ -17,7 +17,7 @@ func TestWatchKeepsItsVersionBesideItsMark(t *testing.T) {
 	}
 }
 
-func TestSearchOfWatches(t *testing.T) {
+func TestSearchFindsTheInsertionPoint(t *testing.T) {
 	var ws endpointWatches
 	for n := range uint32(150) {
 		for number := range 2*n + 2 {

@@ -65,18 +65,18 @@ type Env struct {
 }
 
 // IsMember reports whether the process with the given name is a current member of the cluster.
-func (s *Env) IsMember(name string) bool {
-	if name == s.Node.Name {
+func (e *Env) IsMember(name string) bool {
+	if name == e.Node.Name {
 		return true
 	}
-	m, ok := s.Node.Table().Member(topology.NodeOf(name))
+	m, ok := e.Node.Table().Member(topology.NodeOf(name))
 	return ok && m.Name() == name
 }
 
 // HasMemberBefore reports whether another member speaks an older protocol than version.
-func (s *Env) HasMemberBefore(version uint32) bool {
-	return slices.ContainsFunc(s.Node.Table().Members, func(m topology.Member) bool {
-		return m.Protocol < version && m.ID != s.Node.ID
+func (e *Env) HasMemberBefore(version uint32) bool {
+	return slices.ContainsFunc(e.Node.Table().Members, func(m topology.Member) bool {
+		return m.Protocol < version && m.ID != e.Node.ID
 	})
 }
 
@@ -84,12 +84,12 @@ func (s *Env) HasMemberBefore(version uint32) bool {
 const retries = 3
 
 // Ask sends a request that is safe to repeat and waits for its answer.
-func Ask[A any](ctx context.Context, s *Env, to cluster.Address, msg any) (A, error) {
+func Ask[A any](ctx context.Context, e *Env, to cluster.Address, msg any) (A, error) {
 	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
 	var none A
 	for try := 1; ; try++ {
-		a, err := s.Node.Request(ctx, to, msg)
+		a, err := e.Node.Request(ctx, to, msg)
 		if errors.Is(err, cluster.ErrMoved) && try < retries {
 			continue
 		}

@@ -25,10 +25,10 @@ type Client struct {
 }
 
 // Publish sends a stamped publish and waits until it is stored.
-func (s *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, p write.Publish) (write.Snapshot, error) {
+func (c *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, p write.Publish) (write.Snapshot, error) {
 	out := write.Outgoing{Publish: p}
-	out.Trace(ctx, s.Env.Tracer, u)
-	a, err := write.SendStamped[*messages.Published](ctx, s.Writes, &w, cluster.User(u), out.Message)
+	out.Trace(ctx, c.Env.Tracer, u)
+	a, err := write.SendStamped[*messages.Published](ctx, c.Writes, &w, cluster.User(u), out.Message)
 	write.EndSpan(out.Span, a, err)
 	if err != nil {
 		return write.Snapshot{}, err
@@ -37,8 +37,8 @@ func (s *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, 
 }
 
 // Read returns the presence of u as viewer may see it.
-func (s *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Snapshot, error) {
-	a, err := env.Ask[*messages.Presence](ctx, s.Env, cluster.User(u), &messages.Read{Viewer: messages.FromUser(viewer)})
+func (c *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Snapshot, error) {
+	a, err := env.Ask[*messages.Presence](ctx, c.Env, cluster.User(u), &messages.Read{Viewer: messages.FromUser(viewer)})
 	if err == nil {
 		err = a.Error.Err()
 	}
@@ -49,7 +49,7 @@ func (s *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Sna
 }
 
 // ReadMany reads users concurrently. It returns an error only if no owner answers.
-func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
+func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
 	out := make([]write.Snapshot, len(users))
@@ -60,7 +60,7 @@ func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 	for i, u := range users {
 		out[i].User = u
 		wg.Add(1)
-		s.Env.Node.Ask(cluster.User(u), msg, time.Until(deadline), func(a any, err error) {
+		c.Env.Node.Ask(cluster.User(u), msg, time.Until(deadline), func(a any, err error) {
 			defer wg.Done()
 			p, ok := a.(*messages.Presence)
 			if err != nil || !ok {
@@ -80,24 +80,24 @@ func (s *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 }
 
 // Blocks returns the users whom u has blocked.
-func (s *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
-	all, err := s.blocks(ctx, u)
+func (c *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
+	all, err := c.blocks(ctx, u)
 	return slices.DeleteFunc(all, hidesLastSeen), err
 }
 
 // ShowsLastSeen reports whether u lets others see when u was last online.
-func (s *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {
-	all, err := s.blocks(ctx, u)
+func (c *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {
+	all, err := c.blocks(ctx, u)
 	return !slices.ContainsFunc(all, hidesLastSeen), err
 }
 
 func hidesLastSeen(u presence.UserID) bool { return presence.BlockKey(u) == presence.LastSeenKey }
 
-func (s *Client) blocks(ctx context.Context, u presence.UserID) (all []presence.UserID, err error) {
+func (c *Client) blocks(ctx context.Context, u presence.UserID) (all []presence.UserID, err error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
 	for m := (&messages.ListBlocks{Pages: true}); ; {
-		a, err := env.Ask[*messages.Blocks](ctx, s.Env, cluster.User(u), m)
+		a, err := env.Ask[*messages.Blocks](ctx, c.Env, cluster.User(u), m)
 		if err == nil {
 			err = a.Error.Err()
 		}
@@ -123,26 +123,26 @@ type Erasure struct {
 }
 
 // Erase clears a user's record, then its history, then its watch lists and subscriptions.
-func (s *Client) Erase(ctx context.Context, u presence.UserID) (Erasure, error) {
-	if owner, ok := s.Env.Node.Table().Owner(u.Shard()); ok && !s.Histories.SupportedBy(owner) {
+func (c *Client) Erase(ctx context.Context, u presence.UserID) (Erasure, error) {
+	if owner, ok := c.Env.Node.Table().Owner(u.Shard()); ok && !c.Histories.SupportedBy(owner) {
 		return Erasure{}, messages.ErrOldMember.With("the user's node is of a release that cannot erase: upgrade all nodes first")
 	}
-	w, err := s.Writes.New(inbound.FromContext(ctx))
+	w, err := c.Writes.New(inbound.FromContext(ctx))
 	if err != nil {
 		return Erasure{}, err
 	}
-	a, err := write.SendStamped[*messages.Published](ctx, s.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+	a, err := write.SendStamped[*messages.Published](ctx, c.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
 		return &messages.Erase{Write: at}
 	})
 	if err != nil {
 		return Erasure{}, err
 	}
-	lists, silent, err := s.Histories.Erase(u, presence.Version(a.Stamp))
+	lists, silent, err := c.Histories.Erase(u, presence.Version(a.Stamp))
 	if err != nil {
 		return Erasure{}, err
 	}
 	for _, key := range lists {
-		if err := s.EraseList(ctx, w.Next(), u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
+		if err := c.EraseList(ctx, w.Next(), u, presence.Key(key)); err != nil && !errors.Is(err, messages.ErrNotSubscribed) {
 			return Erasure{}, err
 		}
 	}
@@ -150,8 +150,8 @@ func (s *Client) Erase(ctx context.Context, u presence.UserID) (Erasure, error) 
 }
 
 // EraseList ends the stored watch list or subscription of u that has the given key.
-func (s *Client) EraseList(ctx context.Context, w order.Write, u presence.UserID, key presence.Key) error {
-	_, err := write.SendStamped[write.Answer](ctx, s.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
+func (c *Client) EraseList(ctx context.Context, w order.Write, u presence.UserID, key presence.Key) error {
+	_, err := write.SendStamped[write.Answer](ctx, c.Writes, &w, cluster.User(u), func(at *messages.WriteStamp) any {
 		if id, ok := key.SubscriptionID(); ok {
 			return &messages.RenewSubscription{Id: id, End: true, Write: at}
 		}

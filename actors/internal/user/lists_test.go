@@ -11,7 +11,7 @@ import (
 	"rollcall/presence"
 )
 
-func TestListChangesAreThoseOfASet(t *testing.T) {
+func TestListChangesMatchASetModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	some := func() (users []presence.UserID) {
 		for range random.IntN(10) {
