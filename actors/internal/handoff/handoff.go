@@ -123,13 +123,10 @@ var errHandoffPanicked = errors.New("actors: handing a user over has panicked")
 func (h Mover) move(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
 	err = errHandoffPanicked
 	defer h.Env.Panics.One("a user who is handed over")
-	return h.send(ctx, u, known)
-}
-
-func (h Mover) send(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
 	for _, p := range split(known) {
-		if answer, err = h.sendPart(ctx, u, p); err != nil {
-			return nil, err
+		var failed error // err must stay set in case a later part panics
+		if answer, failed = h.sendPart(ctx, u, p); failed != nil {
+			return nil, failed
 		}
 	}
 	return answer, nil

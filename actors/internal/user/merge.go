@@ -6,7 +6,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"rollcall/actors/internal/handoff"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -151,36 +150,6 @@ func (u *user) onOthersAnswered(m othersAnswered) {
 	w.blocksUnknown = false
 	u.refreshed(m.user, u.owner.Now())
 	w.releaseAll()
-}
-
-// tryHandoff completes a requested handoff if no read, commit or list request is in progress.
-func (u *user) tryHandoff() {
-	if u.handoff != nil && u.record.pending == nil && u.loading != nil && u.loading.failed {
-		u.leave(nil) // the user cannot be loaded; replication still moves the stored record
-		return
-	}
-	if u.handoff == nil || u.loading != nil || u.record.pending != nil || u.lists != nil {
-		return
-	}
-	a := &messages.Adopt{
-		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
-		Registrations: u.watchers.registrations(),
-	}
-	for _, e := range u.record.Elements() {
-		a.Elements = append(a.Elements, messages.FromElement(e))
-	}
-	for _, h := range u.devices.connected {
-		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Attached: h.attachedAt})
-	}
-	u.leave(a)
-}
-
-// leave sends the final state and stops the actor.
-func (u *user) leave(a *messages.Adopt) {
-	u.stopTimers()
-	u.handoff <- handoff.State{Known: a, Release: u.watchers.detach()}
-	u.handoff = nil
-	u.mailbox.Leave(nil)
 }
 
 // onAdopt merges the final state from the user's previous owner, and answers once the changes are stored. After a clean

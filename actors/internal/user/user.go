@@ -381,6 +381,36 @@ func (u *user) onIdle() {
 	}
 }
 
+// tryHandoff completes a requested handoff if no read, commit or list request is in progress.
+func (u *user) tryHandoff() {
+	if u.handoff != nil && u.record.pending == nil && u.loading != nil && u.loading.failed {
+		u.leave(nil) // the user cannot be loaded; replication still moves the stored record
+		return
+	}
+	if u.handoff == nil || u.loading != nil || u.record.pending != nil || u.lists != nil {
+		return
+	}
+	a := &messages.Adopt{
+		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
+		Registrations: u.watchers.registrations(),
+	}
+	for _, e := range u.record.Elements() {
+		a.Elements = append(a.Elements, messages.FromElement(e))
+	}
+	for _, h := range u.devices.connected {
+		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Attached: h.attachedAt})
+	}
+	u.leave(a)
+}
+
+// leave sends the final state and stops the actor.
+func (u *user) leave(a *messages.Adopt) {
+	u.stopTimers()
+	u.handoff <- handoff.State{Known: a, Release: u.watchers.detach()}
+	u.handoff = nil
+	u.mailbox.Leave(nil)
+}
+
 func (u *user) stopTimers() {
 	u.owner.Wheel.Stop(&u.timer)
 	if u.watchers.pace != nil {

@@ -398,8 +398,9 @@ func (g *gateways) deliver(name string, u *update, to []uint32) {
 
 // pacing limits the rate of announcements for a user who changes very often.
 type pacing struct {
-	paceTimer
-	tokens  paceBucket
+	mailbox *cluster.Mailbox
+	timer   wheel.Timer
+	tokens  limit.Bucket
 	waiting bool
 	urgent  bool  // an urgent state has skipped the limit, and no regular announcement has followed it yet
 	cause   cause // the cause of the oldest delayed change
@@ -419,10 +420,11 @@ func (w *watchers) announce(c cause) {
 		return
 	}
 	if w.pace == nil {
-		w.pace = newPacing(w.mailbox)
+		w.pace = &pacing{mailbox: w.mailbox}
+		w.pace.timer.Target = w.pace
 	}
 	p := w.pace
-	ok, wait := p.tokens.take(w.record.env.Now(), every)
+	ok, wait := p.take(w.record.env.Now(), every)
 	ahead := !ok && !p.urgent && urgent(w.record.state)
 	if ok || ahead {
 		p.urgent = ahead
@@ -449,7 +451,7 @@ func (w *watchers) onPaceTick() {
 	if !p.waiting {
 		return // a newer state has been sent since the timer was set
 	}
-	if ok, wait := p.tokens.take(w.record.env.Now(), w.interval()); !ok {
+	if ok, wait := p.take(w.record.env.Now(), w.interval()); !ok {
 		w.record.env.Wheel.Schedule(&p.timer, w.record.env.Now().Add(wait))
 		return
 	}
@@ -480,27 +482,13 @@ func urgent(s presence.State) bool {
 // that a minute of constant changes at a 2 s interval yields at most 32 announcements.
 const PaceBurst = 3
 
-type paceBucket struct{ bucket limit.Bucket }
-
-func (b *paceBucket) take(now time.Time, every time.Duration) (bool, time.Duration) {
+func (p *pacing) take(now time.Time, every time.Duration) (bool, time.Duration) {
 	slower := max(every+every/10, time.Millisecond)
-	return b.bucket.Take(now, limit.Rate{Count: 1, Per: slower, Burst: PaceBurst})
-}
-
-// paceTimer posts a paceTick when the next announcement may go out.
-type paceTimer struct {
-	mailbox *cluster.Mailbox
-	timer   wheel.Timer
-}
-
-func newPacing(m *cluster.Mailbox) *pacing {
-	p := &pacing{paceTimer: paceTimer{mailbox: m}}
-	p.timer.Target = &p.paceTimer
-	return p
+	return p.tokens.Take(now, limit.Rate{Count: 1, Per: slower, Burst: PaceBurst})
 }
 
 // Fire implements wheel.Target.
-func (p *paceTimer) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
+func (p *pacing) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
 
 // After a node fails, every endpoint has registrations to repeat, but only those with users who change
 // are urgent. A new owner therefore alerts all gateways to a user's first change. They repeat that
