@@ -3,6 +3,7 @@ package repo_test
 import (
 	"go/ast"
 	"slices"
+	"strings"
 	"testing"
 
 	"rollcall/internal/norace"
@@ -92,7 +93,7 @@ func (s source) starts(f *ast.FuncDecl) (found []start) {
 			add(n, n.Call.Fun)
 		case *ast.CallExpr:
 			sel, ok := n.Fun.(*ast.SelectorExpr)
-			if ok && (sel.Sel.Name == "Go" && lastName(sel.X) != "node" && lastName(sel.X) != "actors" || sel.Sel.Name == "AfterFunc") {
+			if ok && (sel.Sel.Name == "Go" && !strings.EqualFold(lastName(sel.X), "node") && lastName(sel.X) != "actors" || sel.Sel.Name == "AfterFunc") {
 				add(n, n.Args[len(n.Args)-1])
 			}
 		}
