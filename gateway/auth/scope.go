@@ -17,13 +17,15 @@ const (
 	SourcesWriteAll                        // Presence.Sources.ReadWrite.All: write users' calendars, calls and locations; application
 	ChangesRead                            // Presence.Changes.Read.All: read the tenant's change feed; application
 	PolicyWrite                            // Presence.Policy.ReadWrite.All: read and write the tenant's policy; application
+	DirectoryRead                          // Directory.Read.All: read the tenant's people and groups; delegated or application
+	DirectoryWrite                         // Directory.ReadWrite.All: change the tenant's people and groups through SCIM; application
 )
 
 // Consent to a delegated permission applies to every user of the tenant, so no administrative permission can be
 // delegated.
 const (
-	delegatedScopes   = PresenceRead | PresenceReadAll | PresenceReadWrite
-	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite
+	delegatedScopes   = PresenceRead | PresenceReadAll | PresenceReadWrite | DirectoryRead
+	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite | DirectoryRead | DirectoryWrite
 )
 
 var scopeNames = [...]string{
@@ -34,6 +36,8 @@ var scopeNames = [...]string{
 	"Presence.Sources.ReadWrite.All",
 	"Presence.Changes.Read.All",
 	"Presence.Policy.ReadWrite.All",
+	"Directory.Read.All",
+	"Directory.ReadWrite.All",
 }
 
 // Has reports whether s contains every permission in want.
