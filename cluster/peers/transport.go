@@ -21,10 +21,11 @@ import (
 
 // Protocol is the version of the envelopes that this node writes, which all
 // members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes,
-// 6 forwards requests for endpoints and tickets, 7 accepts links and heeds slow disks. It reads those from Oldest up
-// and skips what newer ones add. Raising Oldest shuts the releases before out of the cluster.
+// 6 forwards requests for endpoints and tickets, 7 accepts links and heeds slow disks, 8 keeps the directory
+// and API keys. It reads those from Oldest up and skips what newer ones add.
+// Raising Oldest shuts the releases before out of the cluster.
 const (
-	Protocol = 7
+	Protocol = 8
 	Oldest   = 2
 )
 
