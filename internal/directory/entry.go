@@ -1,0 +1,155 @@
+package directory
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// The parts of an entry's data. Those that sorting reads come first, so that they share a cache line.
+const (
+	partWords = iota
+	partMRI
+	partDisplayName
+	partGivenName
+	partFamilyName
+	partMail
+	partAddresses // separated by spaces
+	partUserName
+	partTitle
+	partDepartment
+	partPhone
+	partTimeZone
+	partOffice
+	partSourceID
+	partExternalID
+	partExtra
+	partCount
+)
+
+// entry is an immutable Person, packed into one string to save memory.
+type entry struct {
+	data     string
+	bounds   [partCount + 1]uint16
+	nameSize uint16
+	source   Source
+	inactive bool
+}
+
+func (e *entry) part(i int) string { return e.data[e.bounds[i]:e.bounds[i+1]] }
+
+func (e *entry) mri() string { return e.part(partMRI) }
+
+func (e *entry) sortName() string { return e.data[:e.nameSize] }
+
+func (e *entry) active() bool { return e != nil && !e.inactive }
+
+func (e *entry) addresses() []string {
+	if list := e.part(partAddresses); list != "" {
+		return strings.Split(list, " ")
+	}
+	return nil
+}
+
+// before orders entries by name, and then by id.
+func (e *entry) before(o *entry) bool {
+	if c := strings.Compare(e.sortName(), o.sortName()); c != 0 {
+		return c < 0
+	}
+	return e.mri() < o.mri()
+}
+
+// pack returns nil if the parts are too long, which those of a valid Person never are.
+func pack(parts *[partCount]string, nameSize int) *entry {
+	e := &entry{data: strings.Join(parts[:], ""), nameSize: uint16(nameSize)}
+	if len(e.data) > math.MaxUint16 {
+		return nil
+	}
+	for i, part := range parts {
+		e.bounds[i+1] = e.bounds[i] + uint16(len(part))
+	}
+	return e
+}
+
+// decodeEntry returns nil if value is not a person.
+func decodeEntry(mri string, value []byte) *entry {
+	var m messages.DirectoryPerson
+	if m.UnmarshalVT(value) != nil {
+		return nil
+	}
+	name := Person{
+		User: presence.UserID{MRI: mri}, DisplayName: m.DisplayName, GivenName: m.GivenName, FamilyName: m.FamilyName, UserName: m.UserName, Mail: m.Mail,
+	}.Name()
+	words, nameSize := searchText(name, m.GivenName, m.FamilyName, m.Mail, m.UserName, m.Title, m.Department, m.Office)
+	e := pack(&[partCount]string{
+		words, mri, m.DisplayName, m.GivenName, m.FamilyName, m.Mail, strings.Join(m.Addresses, " "), m.UserName,
+		m.Title, m.Department, m.Phone, m.TimeZone, m.Office, m.SourceId, m.ExternalId, string(m.Extra),
+	}, nameSize)
+	if e != nil {
+		e.source, e.inactive = Source(m.Source), m.Inactive
+	}
+	return e
+}
+
+func encodePerson(p *Person) []byte {
+	value, _ := (&messages.DirectoryPerson{ // encoding into a new buffer cannot fail
+		Source: uint32(p.Source), SourceId: p.SourceID, ExternalId: p.ExternalID, Extra: []byte(p.Extra), Inactive: p.Inactive,
+		DisplayName: p.DisplayName, GivenName: p.GivenName, FamilyName: p.FamilyName, Mail: p.Mail, Addresses: p.Addresses,
+		UserName: p.UserName, Title: p.Title, Department: p.Department, Phone: p.Phone, TimeZone: p.TimeZone, Office: p.Office,
+	}).MarshalVT()
+	return value
+}
+
+func (e *entry) person(t presence.TenantID, photo uint64) Person {
+	p := Person{
+		User:        presence.UserID{Tenant: t, MRI: e.mri()},
+		DisplayName: e.part(partDisplayName), GivenName: e.part(partGivenName), FamilyName: e.part(partFamilyName),
+		Mail: e.part(partMail), Addresses: e.addresses(), UserName: e.part(partUserName),
+		Title: e.part(partTitle), Department: e.part(partDepartment), Phone: e.part(partPhone),
+		TimeZone: e.part(partTimeZone), Office: e.part(partOffice), Inactive: e.inactive,
+		Source: e.source, SourceID: e.part(partSourceID), ExternalID: e.part(partExternalID), Extra: e.part(partExtra),
+	}
+	if photo != 0 {
+		p.Photo = fmt.Sprintf("%016x", photo)
+	}
+	return p
+}
+
+// groupEntry is an immutable Group, without its members.
+type groupEntry struct {
+	Group
+	id       guid
+	words    string
+	sortName string
+}
+
+func (g *groupEntry) before(o *groupEntry) bool {
+	if g.sortName != o.sortName {
+		return g.sortName < o.sortName
+	}
+	return g.ID < o.ID
+}
+
+// decodeGroup returns nil if value is not a group.
+func decodeGroup(id guid, value []byte) *groupEntry {
+	var m messages.DirectoryGroup
+	if m.UnmarshalVT(value) != nil {
+		return nil
+	}
+	words, nameSize := searchText(m.Name, m.Mail)
+	return &groupEntry{id: id, words: words, sortName: words[:nameSize], Group: Group{
+		ID: id.String(), Name: m.Name, Description: m.Description, Mail: m.Mail,
+		Source: Source(m.Source), SourceID: m.SourceId, ExternalID: m.ExternalId, Extra: string(m.Extra),
+	}}
+}
+
+func encodeGroup(g *Group) []byte {
+	value, _ := (&messages.DirectoryGroup{ // encoding into a new buffer cannot fail
+		Source: uint32(g.Source), SourceId: g.SourceID, ExternalId: g.ExternalID, Extra: []byte(g.Extra),
+		Name: g.Name, Description: g.Description, Mail: g.Mail,
+	}).MarshalVT()
+	return value
+}

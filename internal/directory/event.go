@@ -1,0 +1,99 @@
+package directory
+
+import (
+	"maps"
+	"slices"
+
+	"rollcall/presence"
+)
+
+// Membership says that a user is an active member of a group.
+type Membership struct {
+	Group string
+	User  presence.UserID
+}
+
+// Event describes what a change has altered for readers.
+type Event struct {
+	Before, After *Snapshot
+	People        []presence.UserID // whose entry or photo was added, changed or deleted
+	Groups        []string          // the ids of groups that were added, changed or deleted
+	Joined, Left  []Membership      // all changes of Snapshot.IsMember, whatever their cause
+}
+
+// Deactivated returns the people who are inactive now and were not before.
+func (e Event) Deactivated() (users []presence.UserID) {
+	for _, u := range e.People {
+		if e.After.Deactivated(u) && !e.Before.Deactivated(u) {
+			users = append(users, u)
+		}
+	}
+	return users
+}
+
+// Compare returns the Event for a change from before to after, which differ by the given records.
+func Compare(before, after *Snapshot, records []Record) Event {
+	e := Event{Before: before.Visible(), After: after.Visible()}
+	users, groups := map[string]bool{}, map[guid]bool{}
+	for i := range records {
+		if r := &records[i]; r.kind == kindGroup {
+			groups[r.group] = true
+		} else if r.mri != "" {
+			users[r.mri] = true
+		}
+	}
+	if before.enabled != after.enabled {
+		for _, s := range []*Snapshot{e.Before, e.After} {
+			s.users.Scan(func(u user) bool { users[u.mri] = true; return true })
+			s.teams.Scan(func(t team) bool { groups[t.id] = true; return true })
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(groups), compareGUIDs) {
+		e.compareGroup(id, users)
+	}
+	for _, mri := range slices.Sorted(maps.Keys(users)) {
+		e.compareUser(after.id(mri))
+	}
+	return e
+}
+
+// compareGroup adds the members of a group that has appeared or disappeared to users.
+func (e *Event) compareGroup(id guid, users map[string]bool) {
+	was, existed := e.Before.team(id)
+	is, exists := e.After.team(id)
+	if was.group != is.group {
+		e.Groups = append(e.Groups, id.String())
+	}
+	if existed == exists {
+		return
+	}
+	if existed {
+		is = was
+	}
+	is.members.Scan(func(m *entry) bool { users[m.mri()] = true; return true })
+}
+
+func (e *Event) compareUser(id presence.UserID) {
+	was, is := e.Before.user(id), e.After.user(id)
+	if was.shown() != is.shown() || is.shown() != nil && was.photo != is.photo {
+		e.People = append(e.People, id)
+	}
+	e.Left = appendMissing(e.Left, id, e.Before, &was, e.After, &is)
+	e.Joined = appendMissing(e.Joined, id, e.After, &is, e.Before, &was)
+}
+
+// appendMissing appends the memberships that a user has in snapshot s, but not in other.
+func appendMissing(list []Membership, id presence.UserID, s *Snapshot, u *user, other *Snapshot, there *user) []Membership {
+	if !u.shown().active() {
+		return list
+	}
+	for _, g := range s.groupsOf(*u) {
+		if there.shown().active() && there.in(g.id) {
+			if _, exists := other.team(g.id); exists {
+				continue
+			}
+		}
+		list = append(list, Membership{g.ID, id})
+	}
+	return list
+}

@@ -1,0 +1,173 @@
+package directory
+
+import (
+	"hash/maphash"
+	"iter"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// Field names an indexed field.
+type Field uint8
+
+// The indexed fields. Ids must match exactly; the other fields match in any letter case.
+const (
+	FieldMail     Field = iota // of people: Mail or one of Addresses
+	FieldUserName              // of people
+	FieldName                  // of groups
+	FieldSourceID
+	FieldExternalID
+)
+
+// key is the value of an indexed field.
+type key struct {
+	field Field
+	value string
+}
+
+func newKey(f Field, value string) key {
+	if f != FieldSourceID && f != FieldExternalID {
+		value = strings.ToLower(strings.TrimSpace(value))
+	}
+	return key{f, value}
+}
+
+var keySeed = maphash.MakeSeed()
+
+func (k key) hash() uint64 { return maphash.String(keySeed, k.value) + uint64(k.field) }
+
+// indexed is an entry that can be found by its keys.
+type indexed interface {
+	comparable
+	keys() []key // those with an empty value are ignored
+}
+
+func (e *entry) keys() []key {
+	keys := []key{
+		newKey(FieldMail, e.part(partMail)), newKey(FieldUserName, e.part(partUserName)),
+		newKey(FieldSourceID, e.part(partSourceID)), newKey(FieldExternalID, e.part(partExternalID)),
+	}
+	for _, a := range e.addresses() {
+		keys = append(keys, newKey(FieldMail, a))
+	}
+	return keys
+}
+
+func (g *groupEntry) keys() []key {
+	return []key{newKey(FieldName, g.Name), newKey(FieldSourceID, g.SourceID), newKey(FieldExternalID, g.ExternalID)}
+}
+
+// keyed is an item of an index. It holds only the key's hash, to save memory.
+type keyed[E indexed] struct {
+	hash  uint64
+	entry E // zero in the pivot of a lookup
+}
+
+func newKeyTree[E indexed](id func(E) string) *btree.BTreeG[keyed[E]] {
+	var none E
+	return newTree(func(a, b keyed[E]) bool {
+		if a.hash != b.hash {
+			return a.hash < b.hash
+		}
+		return b.entry != none && (a.entry == none || id(a.entry) < id(b.entry))
+	})
+}
+
+// reindex replaces the keys of old by those of next. Either may be zero.
+func reindex[E indexed](tree *btree.BTreeG[keyed[E]], old, next E) {
+	var none E
+	each := func(e E, do func(keyed[E]) (keyed[E], bool)) {
+		if e == none {
+			return
+		}
+		for _, k := range e.keys() {
+			if k.value != "" {
+				do(keyed[E]{k.hash(), e})
+			}
+		}
+	}
+	each(old, tree.Delete)
+	each(next, tree.Set)
+}
+
+// lookup yields the entries that have a key, sorted by id.
+func lookup[E indexed](tree *btree.BTreeG[keyed[E]], k key) iter.Seq[E] {
+	return func(yield func(E) bool) {
+		hash := k.hash()
+		tree.Ascend(keyed[E]{hash: hash}, func(item keyed[E]) bool {
+			if item.hash != hash {
+				return false
+			}
+			for _, have := range item.entry.keys() {
+				if have == k {
+					return yield(item.entry)
+				}
+			}
+			return true
+		})
+	}
+}
+
+// Find returns all people with the given value in a field, including inactive ones.
+func (s *Snapshot) Find(f Field, value string) (people []Person) {
+	for e := range lookup(s.keys, newKey(f, value)) {
+		people = append(people, s.person(e))
+	}
+	return people
+}
+
+// FindGroups returns all groups with the given value in a field.
+func (s *Snapshot) FindGroups(f Field, value string) (groups []Group) {
+	for g := range lookup(s.groupKeys, newKey(f, value)) {
+		groups = append(groups, s.group(g))
+	}
+	return groups
+}
+
+// ByMail returns the person whom an address names. If several have it, an active person wins, then a listed one,
+// and then the one whose main address it is. If that leaves several, the address names nobody.
+func (s *Snapshot) ByMail(address string) (Person, bool) { return s.best(newKey(FieldMail, address)) }
+
+// ByUserName is like ByMail, for a user name.
+func (s *Snapshot) ByUserName(name string) (Person, bool) { return s.best(newKey(FieldUserName, name)) }
+
+func (s *Snapshot) best(k key) (Person, bool) {
+	var winner *entry
+	top := -1
+	for e := range lookup(s.keys, k) {
+		rank := 0
+		for _, better := range []bool{!e.inactive, e.source.Listed(), k == newKey(FieldMail, e.part(partMail))} {
+			if rank *= 2; better {
+				rank++
+			}
+		}
+		if rank > top {
+			winner, top = e, rank
+		} else if rank == top {
+			winner = nil
+		}
+	}
+	if winner == nil {
+		return Person{}, false
+	}
+	return s.person(winner), true
+}
+
+// BySourceID returns the person whom a source knows by id.
+func (s *Snapshot) BySourceID(source Source, id string) (Person, bool) {
+	if e := s.holder(newKey(FieldSourceID, id), source, ""); e != nil {
+		return s.person(e), true
+	}
+	return Person{}, false
+}
+
+// holder returns an entry of the source that has the key and is not that of the given user, or nil.
+func (s *Snapshot) holder(k key, source Source, exceptMRI string) *entry {
+	for e := range lookup(s.keys, k) {
+		if e.source == source && e.mri() != exceptMRI {
+			return e
+		}
+	}
+	return nil
+}

@@ -1,0 +1,188 @@
+package directory
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"strings"
+)
+
+// Builder derives a snapshot from another one, which it does not change.
+type Builder struct {
+	next  Snapshot
+	teams map[guid]*team // the teams that have changed; their trees belong to the builder
+	old   user           // the user to whom the last record belonged, as stored in next
+	user  user           // the same user with the records applied
+}
+
+// Builder returns a Builder that starts from s.
+func (s *Snapshot) Builder() *Builder {
+	b := &Builder{next: *s, teams: map[guid]*team{}}
+	n := &b.next
+	n.users, n.names, n.keys = fork(s.users), fork(s.names), fork(s.keys)
+	n.teams, n.groupNames, n.groupKeys = fork(s.teams), fork(s.groupNames), fork(s.groupKeys)
+	return b
+}
+
+// Merge returns s with the records applied.
+func (s *Snapshot) Merge(records []Record) *Snapshot {
+	if len(records) == 0 {
+		return s
+	}
+	b := s.Builder()
+	for i := range records {
+		b.Add(&records[i])
+	}
+	return b.Snapshot()
+}
+
+// Add applies a record and keeps no reference to it. A value that cannot be decoded counts as a deletion.
+// Add is fastest if the records of one user are adjacent.
+func (b *Builder) Add(r *Record) {
+	switch r.kind {
+	case kindSwitch:
+		b.next.enabled = bytes.Equal(r.Value, yes)
+	case kindGroup:
+		b.setGroup(r)
+	default:
+		if r.mri != b.user.mri {
+			b.storeUser()
+			b.old = b.next.user(b.next.id(r.mri))
+			b.user = b.old
+			b.user.mri, b.user.groups = r.mri, slices.Clone(b.old.groups)
+		}
+		b.user.apply(r)
+	}
+}
+
+// Snapshot returns the result. The Builder must not be used afterwards.
+func (b *Builder) Snapshot() *Snapshot {
+	b.storeUser()
+	for _, t := range b.teams {
+		if t.group == nil && t.members.Len() == 0 {
+			b.next.teams.Delete(*t)
+		} else {
+			b.next.teams.Set(*t)
+		}
+	}
+	s := b.next
+	s.counts.Groups = s.groupNames.Len()
+	return &s
+}
+
+func (u *user) apply(r *Record) {
+	var e *entry
+	if len(r.Value) > 0 && (r.kind == kindListed || r.kind == kindClaimed) {
+		e = decodeEntry(r.mri, r.Value)
+	}
+	switch r.kind {
+	case kindListed:
+		u.listed = e
+	case kindClaimed:
+		u.claimed = e
+	case kindPhoto:
+		if u.photo = 0; len(r.Value) == 8 {
+			u.photo = binary.BigEndian.Uint64(r.Value)
+		}
+	case kindMember:
+		i, found := slices.BinarySearchFunc(u.groups, r.group, compareGUIDs)
+		if member := len(r.Value) > 0; member && !found {
+			u.groups = slices.Insert(u.groups, i, r.group)
+		} else if !member && found {
+			u.groups = slices.Delete(u.groups, i, i+1)
+		}
+	}
+}
+
+// storeUser brings all indexes up to date with b.user.
+func (b *Builder) storeUser() {
+	old, u := &b.old, &b.user
+	was, is := old.shown(), u.shown()
+	if was != is {
+		b.replaceEntry(was, is)
+	}
+	for _, id := range old.groups {
+		if was != nil && (was != is || !u.in(id)) {
+			b.team(id).remove(was)
+		}
+	}
+	for _, id := range u.groups {
+		if is != nil && (was != is || !old.in(id)) {
+			b.team(id).add(is)
+		}
+	}
+	b.next.counts.Memberships += len(u.groups) - len(old.groups)
+	u.groups = slices.Clone(u.groups) // drops the spare capacity
+	switch {
+	case is != nil:
+		u.mri = is.mri() // shares the entry's memory
+		b.next.users.Set(*u)
+	case len(u.groups) > 0 || u.photo != 0:
+		u.mri = strings.Clone(u.mri)
+		b.next.users.Set(*u)
+	default:
+		b.next.users.Delete(*u)
+	}
+}
+
+func (b *Builder) replaceEntry(was, is *entry) {
+	s := &b.next
+	count := func(e *entry, n int) {
+		if e.inactive {
+			s.counts.Inactive += n
+		} else {
+			s.counts.People += n
+		}
+	}
+	if was != nil {
+		s.names.Delete(named{entry: was})
+		count(was, -1)
+	}
+	if is != nil {
+		s.names.Set(named{is, signatureOf(is.part(partWords)), is.source, is.inactive})
+		count(is, 1)
+	}
+	reindex(s.keys, was, is)
+}
+
+// team returns a team that the builder may change.
+func (b *Builder) team(id guid) *team {
+	if t := b.teams[id]; t != nil {
+		return t
+	}
+	t, found := b.next.teams.Get(team{id: id})
+	if found {
+		t.members = fork(t.members)
+	} else {
+		t = team{id: id, members: newTree((*entry).before)}
+	}
+	b.teams[id] = &t
+	return &t
+}
+
+func (t *team) add(e *entry) {
+	if t.members.Set(e); e.active() {
+		t.active++
+	}
+}
+
+func (t *team) remove(e *entry) {
+	if t.members.Delete(e); e.active() {
+		t.active--
+	}
+}
+
+func (b *Builder) setGroup(r *Record) {
+	t := b.team(r.group)
+	was := t.group
+	if was != nil {
+		b.next.groupNames.Delete(was)
+	}
+	if t.group = nil; len(r.Value) > 0 {
+		t.group = decodeGroup(r.group, r.Value)
+	}
+	if t.group != nil {
+		b.next.groupNames.Set(t.group)
+	}
+	reindex(b.next.groupKeys, was, t.group)
+}

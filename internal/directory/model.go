@@ -1,0 +1,131 @@
+package directory
+
+import (
+	"cmp"
+	"encoding/hex"
+	"strings"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// The limits of one tenant.
+const (
+	MaxPeople      = 250_000
+	MaxGroups      = 20_000
+	MaxMemberships = 2_500_000
+)
+
+// The limits of one entry.
+const (
+	MaxGroupsOfPerson = 1000
+	MaxAddresses      = 32
+	MaxText           = 256                       // characters of a name or another field
+	MaxDescription    = 1024                      // characters
+	MaxExtra          = 8 << 10                   // bytes
+	MaxPhoto          = messages.MaxRowAttachment // bytes
+)
+
+// Source says where an entry came from. Its values are stored.
+type Source uint8
+
+// The sources. All but Claims are listed sources, whose entries win over those from claims.
+const (
+	Claims Source = iota + 1
+	CSV
+	SCIM
+	LDAP
+)
+
+var sourceNames = map[Source]string{Claims: "claims", CSV: "csv", SCIM: "scim", LDAP: "ldap"}
+
+func (s Source) String() string { return cmp.Or(sourceNames[s], "unknown") }
+
+// Listed reports whether the source is a list that an administrator maintains.
+func (s Source) Listed() bool { return s > Claims }
+
+// Person is the entry of one user. Only User and Source are required.
+type Person struct {
+	User        presence.UserID
+	DisplayName string
+	GivenName   string
+	FamilyName  string
+	Mail        string
+	Addresses   []string // further mail addresses
+	UserName    string
+	Title       string
+	Department  string
+	Phone       string
+	TimeZone    string // an IANA name or an offset
+	Office      string
+	Inactive    bool
+
+	Source     Source
+	SourceID   string // the source's own key, which outlives a change of User
+	ExternalID string // the key in the system that feeds the source
+	Extra      string // opaque bytes of the source
+
+	Photo string // the photo's entity tag, or empty; a Change ignores it
+}
+
+// Name returns the text by which p is shown and sorted. It is never empty.
+func (p Person) Name() string {
+	if p.DisplayName != "" {
+		return p.DisplayName
+	}
+	id, _ := p.User.GUID()
+	return cmp.Or(strings.TrimSpace(p.GivenName+" "+p.FamilyName), p.UserName, p.Mail, id)
+}
+
+// Group is a named set of people. ID, Name and Source are required.
+type Group struct {
+	ID          string // a GUID in lower case
+	Name        string
+	Description string
+	Mail        string
+
+	Source     Source
+	SourceID   string
+	ExternalID string
+	Extra      string
+
+	Members int // the number of active members; a Change ignores it
+}
+
+// GroupID returns the id for a group that a source knows by key: the key if it is a GUID, or else one derived from it.
+func GroupID(t presence.TenantID, s Source, key string) string {
+	if id, ok := presence.GUIDText(key); ok {
+		return id
+	}
+	return guid(presence.NameGUID(t, "group\x00"+s.String()+"\x00"+key)).String()
+}
+
+// guid is a group's id in binary form.
+type guid [16]byte
+
+func (g guid) String() string { return presence.TenantID(g).String() }
+
+func compareGUIDs(a, b guid) int { return strings.Compare(string(a[:]), string(b[:])) }
+
+// parseGUID accepts the form that String returns, in any letter case.
+func parseGUID(s string) (g guid, ok bool) {
+	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+		return g, false
+	}
+	var digits [32]byte
+	copy(digits[:], s[:8])
+	copy(digits[8:], s[9:13])
+	copy(digits[12:], s[14:18])
+	copy(digits[16:], s[19:23])
+	copy(digits[20:], s[24:])
+	_, err := hex.Decode(g[:], digits[:])
+	return g, err == nil
+}
+
+// Counts is the size of a directory.
+type Counts struct {
+	People      int // active ones
+	Inactive    int
+	Groups      int
+	Memberships int
+}

@@ -1,0 +1,175 @@
+package directory
+
+import (
+	"fmt"
+
+	"rollcall/presence"
+)
+
+// Change is a set of writes that take effect together or not at all, in the order of the fields.
+// Whatever equals the stored state is not written.
+type Change struct {
+	DeletePeople []presence.UserID // with their memberships and photos; unknown ones are ignored
+	DeleteGroups []string          // with their memberships; unknown ones are ignored
+	// People replaces whole entries. An entry from claims is ignored if the user has a listed one. If its Source
+	// knows an entry's SourceID under another user, that entry moves here with its memberships and its photo.
+	People  []Person
+	Groups  []Group
+	Members []Members
+	Photos  []Photo
+}
+
+// Members changes the members of one group. A user in both lists is removed.
+type Members struct {
+	Group       string
+	Replace     bool // remove all members who are not in Add
+	Add, Remove []presence.UserID
+}
+
+// Photo sets a person's photo, or removes it if Data is empty.
+type Photo struct {
+	User presence.UserID
+	Data []byte
+}
+
+// Summary counts the effects of a Change.
+type Summary struct {
+	Added, Updated, Unchanged, Deleted        int // people
+	GroupsAdded, GroupsUpdated, GroupsDeleted int
+	Joined, Left                              int // memberships changed by Change.Members
+	Photos                                    int
+}
+
+// Plan is a validated Change.
+type Plan struct {
+	Summary Summary
+	Records []Record  // what must be stored, with distinct keys
+	Result  *Snapshot // the directory with Records applied
+
+	// The photos that Records refer to, by the MRI of their owner.
+	Photos      map[string][]byte
+	MovedPhotos map[string]string // the MRI under which the photo is stored so far
+}
+
+// planner plans a change in steps. Each step sees the result of those before it in Result.
+type planner struct {
+	Plan
+	pending []Record // the records of the current step
+	cleaner cleaner
+}
+
+func (p *planner) write(r Record) { p.pending = append(p.pending, r) }
+
+func (p *planner) endStep() {
+	records := latest(p.pending)
+	p.Result, p.Records, p.pending = p.Result.Merge(records), append(p.Records, records...), nil
+}
+
+func (p *planner) finish() *Plan {
+	p.endStep()
+	p.Records = latest(p.Records)
+	return &p.Plan
+}
+
+// Plan validates c and computes its effect. The error is ErrOff, an *Error, or wraps ErrLimit.
+func (s *Snapshot) Plan(c Change) (*Plan, error) {
+	if !s.enabled {
+		return nil, ErrOff
+	}
+	size := Counts{People: len(c.People), Groups: len(c.Groups)}
+	for _, m := range c.Members {
+		size.Memberships += len(m.Add)
+	}
+	if err := checkLimits(Counts{}, size); err != nil {
+		return nil, err
+	}
+	p := &planner{Plan: Plan{Result: s, Photos: map[string][]byte{}, MovedPhotos: map[string]string{}}}
+	for _, step := range []func(*Change) error{p.deletePeople, p.deleteGroups, p.putPeople, p.putGroups, p.setMembers, p.setPhotos} {
+		if err := step(&c); err != nil {
+			return nil, err
+		}
+		p.endStep()
+		if err := checkLimits(s.counts, p.Result.counts); err != nil {
+			return nil, err
+		}
+	}
+	return p.finish(), nil
+}
+
+// checkLimits refuses growth beyond a limit. Concurrent writes at several nodes can exceed one, and such a
+// directory must still accept other changes.
+func checkLimits(before, after Counts) error {
+	for _, l := range []struct {
+		noun                 string
+		before, after, limit int
+	}{
+		{"people", before.People + before.Inactive, after.People + after.Inactive, MaxPeople},
+		{"groups", before.Groups, after.Groups, MaxGroups},
+		{"memberships", before.Memberships, after.Memberships, MaxMemberships},
+	} {
+		if l.after > max(l.limit, l.before) {
+			return fmt.Errorf("%w: it would have %d %s, and a tenant can have %d", ErrLimit, l.after, l.noun, l.limit)
+		}
+	}
+	return nil
+}
+
+// Apply returns s with c applied.
+func (s *Snapshot) Apply(c Change) (*Snapshot, error) {
+	p, err := s.Plan(c)
+	if err != nil {
+		return nil, err
+	}
+	return p.Result, nil
+}
+
+// PlanSwitch turns the directory on or off. Unless it is on before and after, all entries are deleted.
+func (s *Snapshot) PlanSwitch(on bool) *Plan {
+	p := &planner{Plan: Plan{Result: s}}
+	if !on || !s.enabled {
+		p.deleteAll()
+	}
+	r := Record{kind: kindSwitch, Value: no}
+	if on {
+		r.Value = yes
+	}
+	p.write(r)
+	return p.finish()
+}
+
+// PlanErase deletes every record of a user, whether or not the directory is on.
+func (s *Snapshot) PlanErase(id presence.UserID) *Plan {
+	p := &planner{Plan: Plan{Result: s}}
+	p.deleteUser(s.user(id))
+	return p.finish()
+}
+
+// Orphans returns deletions for the records that no reader can see: memberships and photos without their person or
+// group, claims of listed people, and all records of a directory that is off. Concurrent writes leave them behind.
+func (s *Snapshot) Orphans() []Record {
+	p := &planner{Plan: Plan{Result: s}}
+	if !s.enabled {
+		p.deleteAll()
+		return p.pending
+	}
+	s.users.Scan(func(u user) bool {
+		if u.shown() == nil {
+			p.deleteUser(u)
+		} else if u.listed != nil && u.claimed != nil {
+			p.write(Record{mri: u.mri, kind: kindClaimed})
+		}
+		return true
+	})
+	s.teams.Scan(func(t team) bool {
+		if t.group == nil {
+			p.deleteTeam(t)
+		}
+		return true
+	})
+	return p.pending
+}
+
+func (p *planner) deleteAll() {
+	p.Result.users.Scan(func(u user) bool { p.deleteUser(u); return true })
+	p.Result.groupNames.Scan(func(g *groupEntry) bool { p.write(Record{kind: kindGroup, group: g.id}); return true })
+}

@@ -1,0 +1,168 @@
+package directory
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+func (p *planner) deletePeople(c *Change) error {
+	seen := map[string]bool{}
+	for _, id := range c.DeletePeople {
+		if u := p.Result.user(id); u.shown() != nil && !seen[u.mri] {
+			seen[u.mri] = true
+			p.deleteUser(u)
+			p.Summary.Deleted++
+		}
+	}
+	return nil
+}
+
+func (p *planner) deleteUser(u user) {
+	if u.listed != nil {
+		p.write(Record{mri: u.mri, kind: kindListed})
+	}
+	if u.claimed != nil {
+		p.write(Record{mri: u.mri, kind: kindClaimed})
+	}
+	if u.photo != 0 {
+		p.write(PhotoRecord(u.mri))
+	}
+	for _, g := range u.groups {
+		p.write(Record{mri: u.mri, kind: kindMember, group: g})
+	}
+}
+
+func (p *planner) putPeople(c *Change) error {
+	before := p.Result
+	rows := make(map[string]bool, len(c.People))
+	for i := range c.People {
+		id := c.People[i].User
+		if id.Valid() && id.Tenant != before.tenant {
+			return refuse(ErrInvalid, "user", "belongs to another tenant").at("people", i)
+		}
+		if rows[id.MRI] {
+			return refuse(ErrConflict, "user", "%s is in the list twice", id.MRI).at("people", i)
+		}
+		rows[id.MRI] = id.Valid()
+	}
+	var written []int
+	for i, person := range c.People {
+		if p.cleaner.person(&person); p.cleaner.err != nil {
+			return p.cleaner.err.at("people", i)
+		}
+		changed, err := p.putPerson(&person, rows)
+		if err != nil {
+			return err.at("people", i)
+		}
+		if changed {
+			written = append(written, i)
+		}
+	}
+	p.endStep()
+	for n := len(written) - 1; n >= 0; n-- { // backwards, to name the later of two rows
+		id := c.People[written[n]].User
+		was, is := before.user(id), p.Result.user(id)
+		if err := p.checkUnique(was.shown(), is.shown()); err != nil {
+			return err.at("people", written[n])
+		}
+	}
+	return nil
+}
+
+// putPerson writes a clean entry unless it is stored already. rows has the MRIs of all entries in the change.
+func (p *planner) putPerson(person *Person, rows map[string]bool) (changed bool, err *Error) {
+	s := p.Result
+	u := s.user(person.User)
+	r := Record{mri: person.User.MRI, kind: kindClaimed, Value: encodePerson(person)}
+	if person.Source.Listed() {
+		r.kind = kindListed
+	}
+	if old := u.shown(); old != nil {
+		stored := old.person(s.tenant, 0)
+		if u.listed != nil && r.kind == kindClaimed || bytes.Equal(encodePerson(&stored), r.Value) {
+			p.Summary.Unchanged++
+			return false, nil
+		}
+	}
+	former := s.holder(newKey(FieldSourceID, person.SourceID), person.Source, r.mri)
+	switch {
+	case former != nil && !rows[former.mri()]:
+		if u.shown() != nil && u.shown().source == person.Source {
+			return false, refuse(ErrConflict, "user", "%s has another entry from this source", r.mri)
+		}
+		p.move(s.user(s.id(former.mri())), r.mri)
+		p.Summary.Updated++
+	case u.shown() != nil:
+		p.Summary.Updated++
+	default:
+		p.Summary.Added++
+	}
+	if r.kind == kindListed && u.claimed != nil {
+		p.write(Record{mri: r.mri, kind: kindClaimed})
+	}
+	p.write(r)
+	return true, nil
+}
+
+// move gives a user's memberships and photo to another user, and deletes the first.
+func (p *planner) move(from user, toMRI string) {
+	p.deleteUser(from)
+	for _, g := range from.groups {
+		p.write(Record{mri: toMRI, kind: kindMember, group: g, Value: yes})
+	}
+	if from.photo != 0 {
+		p.write(Record{mri: toMRI, kind: kindPhoto, Value: binary.BigEndian.AppendUint64(nil, from.photo)})
+		p.MovedPhotos[toMRI] = from.mri
+	}
+}
+
+// checkUnique refuses an entry that takes a key from another entry of its source. It ignores keys that the entry had
+// before, because concurrent writes at several nodes can leave duplicates.
+func (p *planner) checkUnique(was, is *entry) *Error {
+	for _, f := range []struct {
+		name  string
+		field Field
+		part  int
+	}{{"sourceId", FieldSourceID, partSourceID}, {"userName", FieldUserName, partUserName}} {
+		k := newKey(f.field, is.part(f.part))
+		kept := was != nil && was.source == is.source && newKey(f.field, was.part(f.part)) == k
+		if kept || f.field == FieldUserName && !is.source.Listed() {
+			continue
+		}
+		if other := p.Result.holder(k, is.source, is.mri()); other != nil {
+			return refuse(ErrConflict, f.name, "%q belongs to %s too", is.part(f.part), other.mri())
+		}
+	}
+	return nil
+}
+
+func (p *planner) setPhotos(c *Change) error {
+	seen := map[string]bool{}
+	for i, photo := range c.Photos {
+		u := p.Result.user(photo.User)
+		if u.shown() == nil {
+			return refuse(ErrNotFound, "user", "is not in the directory").at("photos", i)
+		}
+		if seen[u.mri] {
+			return refuse(ErrConflict, "user", "%s is in the list twice", u.mri).at("photos", i)
+		}
+		seen[u.mri] = true
+		r, hash := PhotoRecord(u.mri), uint64(0)
+		if len(photo.Data) > 0 {
+			if _, err := photoType(photo.Data); err != nil {
+				return err.at("photos", i)
+			}
+			sum := sha256.Sum256(photo.Data)
+			hash = binary.BigEndian.Uint64(sum[:]) | 1 // 0 means no photo
+			r.Value = binary.BigEndian.AppendUint64(nil, hash)
+		}
+		if hash != u.photo {
+			p.write(r)
+			p.Photos[u.mri] = photo.Data
+			delete(p.MovedPhotos, u.mri)
+			p.Summary.Photos++
+		}
+	}
+	return nil
+}

@@ -1,0 +1,223 @@
+package directory
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"rollcall/presence"
+)
+
+// Snapshot is a tenant's directory at one moment. It is immutable and safe for concurrent use.
+type Snapshot struct {
+	tenant  presence.TenantID
+	enabled bool
+	counts  Counts
+
+	users      *btree.BTreeG[user]
+	names      *btree.BTreeG[named]
+	keys       *btree.BTreeG[keyed[*entry]]
+	teams      *btree.BTreeG[team]
+	groupNames *btree.BTreeG[*groupEntry]
+	groupKeys  *btree.BTreeG[keyed[*groupEntry]]
+}
+
+// user holds all records of one user. Any of them may be missing.
+type user struct {
+	mri             string
+	listed, claimed *entry
+	groups          []guid // sorted
+	photo           uint64 // a hash of the photo, or 0
+}
+
+// shown returns the entry that readers see, or nil.
+func (u *user) shown() *entry {
+	if u.listed != nil {
+		return u.listed
+	}
+	return u.claimed
+}
+
+func (u *user) in(group guid) bool {
+	_, ok := slices.BinarySearchFunc(u.groups, group, compareGUIDs)
+	return ok
+}
+
+// named is an entry in the list of all people. It repeats the values that searches filter by.
+type named struct {
+	entry    *entry
+	bits     signature
+	source   Source
+	inactive bool
+}
+
+// team is a group with its members. group is nil if only memberships have arrived.
+type team struct {
+	id      guid
+	group   *groupEntry
+	members *btree.BTreeG[*entry]
+	active  int
+}
+
+func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+}
+
+// fork returns a tree that shares its nodes with t until it changes them. Copy writes to its receiver, which
+// readers may be using, so it is called on a shallow copy.
+func fork[T any](t *btree.BTreeG[T]) *btree.BTreeG[T] {
+	shallow := *t
+	return shallow.Copy()
+}
+
+var empty = Snapshot{
+	users:      newTree(func(a, b user) bool { return a.mri < b.mri }),
+	names:      newTree(func(a, b named) bool { return a.entry.before(b.entry) }),
+	keys:       newKeyTree((*entry).mri),
+	teams:      newTree(func(a, b team) bool { return compareGUIDs(a.id, b.id) < 0 }),
+	groupNames: newTree((*groupEntry).before),
+	groupKeys:  newKeyTree(func(g *groupEntry) string { return g.ID }),
+}
+
+// New returns an empty directory.
+func New(t presence.TenantID, enabled bool) *Snapshot {
+	s := empty
+	s.tenant, s.enabled = t, enabled
+	return &s
+}
+
+// Visible returns s, or an empty snapshot if the directory is off. One that is off can hold entries that another
+// node wrote before it learned of the switch.
+func (s *Snapshot) Visible() *Snapshot {
+	if s.enabled {
+		return s
+	}
+	return New(s.tenant, false)
+}
+
+// Tenant returns the tenant whose directory s is.
+func (s *Snapshot) Tenant() presence.TenantID { return s.tenant }
+
+// Enabled reports whether the directory is on.
+func (s *Snapshot) Enabled() bool { return s.enabled }
+
+// Counts returns the size of the directory.
+func (s *Snapshot) Counts() Counts { return s.counts }
+
+func (s *Snapshot) id(mri string) presence.UserID { return presence.UserID{Tenant: s.tenant, MRI: mri} }
+
+// user returns the zero value for a user who is unknown or of another tenant.
+func (s *Snapshot) user(id presence.UserID) (u user) {
+	if id.Tenant == s.tenant {
+		u, _ = s.users.Get(user{mri: id.MRI})
+	}
+	return u
+}
+
+func (s *Snapshot) person(e *entry) Person { return e.person(s.tenant, s.user(s.id(e.mri())).photo) }
+
+// Person returns a user's entry, even if it is inactive.
+func (s *Snapshot) Person(id presence.UserID) (Person, bool) {
+	u := s.user(id)
+	if u.shown() == nil {
+		return Person{}, false
+	}
+	return u.shown().person(s.tenant, u.photo), true
+}
+
+// Active reports whether the user has an entry that is active.
+func (s *Snapshot) Active(id presence.UserID) bool {
+	u := s.user(id)
+	return u.shown().active()
+}
+
+// Deactivated reports whether the user has an entry that is inactive.
+func (s *Snapshot) Deactivated(id presence.UserID) bool {
+	if s.counts.Inactive == 0 {
+		return false
+	}
+	u := s.user(id)
+	return u.shown() != nil && u.shown().inactive
+}
+
+// team reports false unless the group exists.
+func (s *Snapshot) team(id guid) (team, bool) {
+	t, _ := s.teams.Get(team{id: id})
+	return t, t.group != nil
+}
+
+func (s *Snapshot) teamByText(id string) (team, bool) {
+	if g, ok := parseGUID(id); ok {
+		return s.team(g)
+	}
+	return team{}, false
+}
+
+func (s *Snapshot) group(g *groupEntry) Group {
+	t, _ := s.team(g.id)
+	group := g.Group
+	group.Members = t.active
+	return group
+}
+
+// Group returns the group with the given id, in any letter case.
+func (s *Snapshot) Group(id string) (Group, bool) {
+	t, ok := s.teamByText(id)
+	if !ok {
+		return Group{}, false
+	}
+	return s.group(t.group), true
+}
+
+// Members yields the active members of a group, sorted by name.
+func (s *Snapshot) Members(group string) iter.Seq[presence.UserID] {
+	return func(yield func(presence.UserID) bool) {
+		if t, ok := s.teamByText(group); ok {
+			t.members.Scan(func(e *entry) bool { return e.inactive || yield(s.id(e.mri())) })
+		}
+	}
+}
+
+// IsMember reports whether the user is an active member of the group.
+func (s *Snapshot) IsMember(group string, id presence.UserID) bool {
+	t, ok := s.teamByText(group)
+	u := s.user(id)
+	return ok && u.shown().active() && u.in(t.id)
+}
+
+// groupsOf returns the existing groups of a person, sorted by id.
+func (s *Snapshot) groupsOf(u user) (groups []*groupEntry) {
+	if u.shown() == nil {
+		return nil
+	}
+	for _, id := range u.groups {
+		if t, ok := s.team(id); ok {
+			groups = append(groups, t.group)
+		}
+	}
+	return groups
+}
+
+// GroupIDsOf returns the ids of a person's groups in ascending order, even if the person is inactive.
+func (s *Snapshot) GroupIDsOf(id presence.UserID) (ids []string) {
+	for _, g := range s.groupsOf(s.user(id)) {
+		ids = append(ids, g.ID)
+	}
+	return ids
+}
+
+// GroupsOf returns a person's groups sorted by name, even if the person is inactive.
+func (s *Snapshot) GroupsOf(id presence.UserID) (groups []Group) {
+	entries := s.groupsOf(s.user(id))
+	slices.SortFunc(entries, func(a, b *groupEntry) int {
+		if a.before(b) {
+			return -1
+		}
+		return 1
+	})
+	for _, g := range entries {
+		groups = append(groups, s.group(g))
+	}
+	return groups
+}

@@ -1,0 +1,152 @@
+package directory
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"rollcall/shard"
+)
+
+// plainLetters replaces the letters that people type without their mark, but that Unicode does not decompose.
+var plainLetters = strings.NewReplacer(
+	"ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th", "ħ", "h", "ı", "i", "ς", "σ", "’", "'", "ʼ", "'",
+)
+
+// accents are the marks that searches ignore. The marks of other scripts, such as Devanagari's vowels, are letters.
+var accents = &unicode.RangeTable{R16: []unicode.Range16{
+	{Lo: 0x00ad, Hi: 0x00ad, Stride: 1}, // soft hyphen
+	{Lo: 0x0300, Hi: 0x036f, Stride: 1}, // Latin, Greek and Cyrillic
+	{Lo: 0x0591, Hi: 0x05bd, Stride: 1}, // Hebrew
+	{Lo: 0x05c1, Hi: 0x05c2, Stride: 1},
+	{Lo: 0x064b, Hi: 0x065f, Stride: 1}, // Arabic
+}}
+
+// Fold returns text in lower case and without accents.
+func Fold(text string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(text)
+	}
+	text = strings.Map(func(r rune) rune {
+		if unicode.Is(accents, r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, norm.NFKD.String(text))
+	return norm.NFC.String(plainLetters.Replace(text))
+}
+
+// unspaced are the scripts that put no space between the parts of a name. Each of their characters is a word.
+var unspaced = []*unicode.RangeTable{unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul, unicode.Thai, unicode.Lao, unicode.Khmer}
+
+// split appends the words of folded text to list.
+func split(list []string, text string) []string {
+	start := 0
+	cut := func(end, next int) {
+		if end > start {
+			list = append(list, text[start:end])
+		}
+		start = next
+	}
+	for i, r := range text {
+		switch {
+		case !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r):
+			_, size := utf8.DecodeRuneInString(text[i:])
+			cut(i, i+size)
+		case r >= utf8.RuneSelf && unicode.In(r, unspaced...):
+			end := i + utf8.RuneLen(r)
+			cut(i, i)
+			cut(end, end)
+		}
+	}
+	cut(len(text), len(text))
+	return list
+}
+
+// maxWords bounds the searchable text of an entry, in bytes. Folding can make a text many times longer.
+const maxWords = 4 << 10
+
+// searchText returns the words of a name and of other fields, each after a space. The first nameSize bytes are the
+// words of the name, by which entries are sorted.
+func searchText(name string, others ...string) (text string, nameSize int) {
+	var b strings.Builder
+	name = Fold(name)
+	words := split(make([]string, 0, 32), name)
+	named := len(words)
+	words = split(words, strings.ReplaceAll(name, "'", "")) // "obrien" finds O'Brien
+	for _, field := range others {
+		words = split(words, Fold(field))
+	}
+	for i, w := range words {
+		if b.Len()+len(w) < maxWords && (i < named || !slices.Contains(words[:i], w)) {
+			b.WriteByte(' ')
+			b.WriteString(w)
+		}
+		if i < named {
+			nameSize = b.Len()
+		}
+	}
+	return b.String(), nameSize
+}
+
+// signature is a Bloom filter of all prefixes of the words in a text. It lets a search skip nearly every entry
+// that does not match without reading the entry.
+type signature [4]uint64
+
+// signatureOf takes words that each follow a space.
+func signatureOf(words string) (s signature) {
+	var hash uint64
+	for i := range len(words) {
+		if words[i] == ' ' {
+			hash = 0
+			continue
+		}
+		hash = shard.SplitMix(hash + uint64(words[i]))
+		s[hash>>6&3] |= 1 << (hash & 63)
+	}
+	return s
+}
+
+// pattern is a parsed search text. The zero value matches everything.
+type pattern struct {
+	prefixes []string // each begins with a space
+	bits     signature
+}
+
+// maxPrefixes is the number of different words in a search.
+const maxPrefixes = 32
+
+func parsePattern(text string) (p pattern, err error) {
+	if len(text) > utf8.UTFMax*MaxText {
+		return p, refuse(ErrInvalid, "search", "has more than %d characters", MaxText)
+	}
+	words := split(nil, Fold(text))
+	if text = strings.TrimSpace(text); len(words) == 0 && text != "" {
+		words = []string{text} // only punctuation, which no word contains
+	}
+	slices.Sort(words)
+	if words = slices.Compact(words); len(words) > maxPrefixes {
+		return p, refuse(ErrInvalid, "search", "has more than %d words", maxPrefixes)
+	}
+	for _, w := range words {
+		p.prefixes = append(p.prefixes, " "+w)
+	}
+	p.bits = signatureOf(strings.Join(p.prefixes, ""))
+	return p, nil
+}
+
+func (p *pattern) mayMatch(s *signature) bool {
+	return p.bits[0]&^s[0]|p.bits[1]&^s[1]|p.bits[2]&^s[2]|p.bits[3]&^s[3] == 0
+}
+
+func (p *pattern) matches(words string) bool {
+	for _, prefix := range p.prefixes {
+		if !strings.Contains(words, prefix) {
+			return false
+		}
+	}
+	return true
+}
