@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
@@ -17,10 +18,20 @@ import (
 var files embed.FS
 
 // policy is the page's Content-Security-Policy. It allows only the page's own files and connections to its own node.
-// Trusted Types without any policy prevent scripts from turning strings into markup. data: images are allowed for the
-// tab's icon, which must change even without a connection.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+// Trusted Types prevent scripts from turning strings into markup; the one allowed policy names the service worker's
+// script. data: images are for the tab's icon, which must change even without a connection, and blob: images for
+// photos, which are fetched with a token.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; connect-src 'self'; " +
+	"manifest-src 'self'; worker-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types worker"
+
+// atRoot maps the files that are not served below /assets/ to their paths. A service worker controls only the pages
+// below its own folder.
+var atRoot = map[string]string{
+	"assets/index.html":           "/",
+	"assets/sw.js":                "/sw.js",
+	"assets/manifest.webmanifest": "/manifest.webmanifest",
+}
 
 // asset is an embedded file, ready to be served. Its etag depends only on the content, so browser caches survive a
 // restart of the node.
@@ -68,6 +79,9 @@ var kinds = map[string]string{
 	".js":   "text/javascript; charset=utf-8",
 	".json": "application/json",
 	".svg":  "image/svg+xml",
+	".png":  "image/png",
+
+	".webmanifest": "application/manifest+json",
 }
 
 // load returns the embedded files, keyed by URL path.
@@ -83,11 +97,7 @@ func load() map[string]asset {
 		}
 		sum := sha256.Sum256(body)
 		a := asset{body: body, kind: kindOf(name), etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`}
-		if name == "assets/index.html" {
-			assets["/"] = a
-			return nil
-		}
-		assets["/"+name] = a
+		assets[cmp.Or(atRoot[name], "/"+name)] = a
 		return nil
 	})
 	if err != nil {

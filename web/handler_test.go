@@ -68,8 +68,8 @@ func checkPolicy(t *testing.T, path, policy string) {
 			t.Errorf("%s: the policy lacks %q: %s", path, want, policy)
 		}
 	}
-	for _, never := range []string{"unsafe", "*", "http:", "https:", "data:"} {
-		if strings.Contains(strings.Replace(policy, "img-src 'self' data:;", "", 1), never) {
+	for _, never := range []string{"unsafe", "*", "http:", "https:", "data:", "blob:"} {
+		if strings.Contains(strings.Replace(policy, "img-src 'self' data: blob:;", "", 1), never) {
 			t.Errorf("%s: the policy has %q: %s", path, never, policy)
 		}
 	}
