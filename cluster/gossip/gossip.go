@@ -20,6 +20,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/pause"
 	"rollcall/panics"
 )
 
@@ -353,21 +354,128 @@ func (g *Gossip) streamed(name string) {
 
 func (g *Gossip) touch() { wake(g.dirty) }
 
-// pause returns false if the node is closed first.
-func (g *Gossip) pause(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-g.ctx.Done():
-		return false
-	}
-}
-
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
+
+// Status is what a node says about the members.
+type Status struct {
+	Addr     string // of its own gossip
+	Members  []Peer // by id, with those that are gone and not forgotten
+	Seeds    []string
+	Joined   bool
+	LastJoin string // why the last search for members reached nobody; empty if it reached one
+	Expect   int
+	Health   int // 0 is well; up to 7 if this node is late with its own work
+}
+
+// Status of the members, as this node sees them.
+func (g *Gossip) Status() Status {
+	return Status{
+		Addr: g.Addr(), Members: g.roster.known(), Seeds: slices.Clone(g.config.Join), Joined: g.joined.Load(),
+		LastJoin: g.joinError(), Expect: g.config.Expect, Health: g.health(),
+	}
+}
+
+// Ready says why this node should get no traffic, or nil.
+func (g *Gossip) Ready() error {
+	visible := g.count(Alive) + g.count(Suspect)
+	switch {
+	case g.exclusion() != nil:
+		return g.exclusion()
+	case g.leaving.Load():
+		return errors.New("gossip: this node leaves the cluster")
+	case !g.joined.Load() && len(g.seeds) == 0:
+		return errors.New("gossip: joining: the node looks for the members that it has met before")
+	case !g.joined.Load():
+		return fmt.Errorf("gossip: joining: no seed of %q was reached yet; a first node is started without seeds: %s",
+			g.config.Join, g.joinError())
+	case visible < g.config.Expect:
+		return fmt.Errorf("gossip: this node sees %d members and expects %d, so the others must start without waiting for it "+
+			"(Kubernetes: podManagementPolicy Parallel): %s", visible, g.config.Expect, g.joinError())
+	}
+	if newer, ok := g.roster.successor(); ok {
+		return fmt.Errorf("gossip: a newer process of this node's store is a member at %s: stop this one", newer.Addr)
+	}
+	return nil
+}
+
+func (g *Gossip) joinError() string {
+	if text := g.lastJoin.Load(); text != nil {
+		return *text
+	}
+	return ""
+}
+
+func (g *Gossip) count(s State) (n int) {
+	for _, p := range g.roster.known() {
+		if p.State == s {
+			n++
+		}
+	}
+	return n
+}
+
+// alone says whether no other member is live.
+func (g *Gossip) alone() bool {
+	list, _ := g.roster.members()
+	return len(list) < 2
+}
+
+func (g *Gossip) health() int { return g.list.GetHealthScore() }
+
+// tuning is what only tests change.
+type tuning struct {
+	probe      time.Duration // one member is probed in each
+	timeout    time.Duration // of a direct probe
+	spread     time.Duration // between rounds of gossip
+	debounce   time.Duration // from a change to Changed
+	rereadKeys time.Duration
+	firstJoin  time.Duration // pause after the first failure to join; it doubles
+	lastJoin   time.Duration // and this is its bound
+	rejoin     time.Duration // between searches for those out of sight
+	lookup     resolver
+	seed       uint64 // of the dice; 0: a new one
+}
+
+// With these a killed member is known as dead everywhere within 3 s, at 3 and at
+// 16 members, mostly in 2 s: a probe fails after 0.25 s, and the suspicion lasts
+// 0.75 s, or 0.9 s of 16, if one more member finds the same, and else twice as
+// long. The nacks of indirect probes come after twice the timeout: they must
+// come before the probe ends, or the prober takes itself for ill. Gossip is quick
+// so that a suspect hears of it and refutes it in time, and each member repeats
+// news in two rounds: after one, somebody in nine is left out one time in twenty,
+// until the next full exchange.
+var tuned = tuning{
+	probe: 250 * time.Millisecond, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
+	debounce: 100 * time.Millisecond, rereadKeys: 2 * time.Second,
+	firstJoin: 250 * time.Millisecond, lastJoin: 5 * time.Second, rejoin: 10 * time.Second,
+	lookup: lookup,
+}
+
+const (
+	suspicionMult    = 3 // as many probes; with 3 members one of the two others has to agree
+	suspicionMaxMult = 2 // how much longer a suspicion lasts in which nobody agrees
+	spreadTo         = 4 // members in each round
+	repeats          = 8 // of news by each member; 10 members and more repeat it twice as often
+	streamTimeout    = 3 * time.Second
+	fullExchange     = 10 * time.Second // between exchanges of all that two members know
+)
+
+func (t *tuning) memberlist(at netip.AddrPort) *memberlist.Config {
+	c := memberlist.DefaultLANConfig()
+	c.BindAddr, c.BindPort = at.Addr().String(), int(at.Port())
+	c.AdvertisePort = c.BindPort
+	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = t.probe, t.timeout, t.spread
+	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
+	c.GossipNodes, c.RetransmitMult = spreadTo, repeats
+	c.PushPullInterval, c.TCPTimeout = fullExchange, streamTimeout
+	c.EnableCompression = false // what is sent is small
+	return c
+}
+
+// pause sleeps for d. It reports false if the Gossip is closed first.
+func (g *Gossip) pause(d time.Duration) bool { return pause.For(g.ctx, d) == nil }

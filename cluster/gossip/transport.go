@@ -1,12 +1,14 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -223,4 +225,65 @@ func hostOf(addr string) string {
 		return h
 	}
 	return strings.TrimSpace(addr)
+}
+
+// addresses resolves where the port is opened and, if that is another address, where others reach it.
+func (g *Gossip) addresses() (bind, advertise netip.AddrPort, err error) {
+	c, encrypted := &g.config, g.keys != nil
+	if c.Advertise != "" {
+		if advertise, err = bindTo(c.Advertise, encrypted, g.tuning.lookup); err != nil {
+			return bind, advertise, err
+		}
+		if every, err := netip.ParseAddrPort(c.Bind); err == nil && every.Addr().IsUnspecified() && encrypted {
+			return every, advertise, nil
+		}
+	}
+	bind, err = bindTo(c.Bind, encrypted, g.tuning.lookup)
+	return bind, advertise, err
+}
+
+// FinalAdvertiseAddr is part of memberlist.Transport.
+func (t *limitedTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+	if t.advertise.IsValid() {
+		return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
+	}
+	return t.Transport.FinalAdvertiseAddr(ip, port)
+}
+
+// withPort gives an address without a port the one that was opened.
+func withPort(at netip.AddrPort, opened int) netip.AddrPort {
+	return netip.AddrPortFrom(at.Addr(), cmp.Or(at.Port(), uint16(opened)))
+}
+
+// bindTo checks the address of the gossip port and finds the IP behind a name.
+func bindTo(bind string, encrypted bool, lookup resolver) (netip.AddrPort, error) {
+	var none netip.AddrPort
+	name, port, err := net.SplitHostPort(bind)
+	if err != nil {
+		return none, fmt.Errorf("gossip: the address %q is not host:port: %w", bind, err)
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return none, fmt.Errorf("gossip: the port in %q must be from 0 to 65535; 0 takes a free one", bind)
+	}
+	if name == "" {
+		return none, fmt.Errorf("gossip: %q is no address that others can reach: give the one of the cluster's network", bind)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), streamTimeout)
+	defer cancel()
+	ips, err := lookup.ips(ctx, name)
+	if err != nil || len(ips) == 0 {
+		return none, fmt.Errorf("gossip: find the address %q: %w", bind, err)
+	}
+	ip := ips[0].Unmap()
+	switch {
+	case ip.Zone() != "": // memberlist would listen at every address instead
+		return none, fmt.Errorf("gossip: %q names a zone, %%%s: give an address without one", bind, ip.Zone())
+	case !unicast(ip):
+		return none, fmt.Errorf("gossip: %q is no address that others can reach: give the one of the cluster's network", bind)
+	case !encrypted && !ip.IsLoopback():
+		return none, fmt.Errorf(
+			"gossip: %q is not a loopback address: a key file is required (give the directory of secrets that holds gossip.keys)", bind)
+	}
+	return netip.AddrPortFrom(ip, uint16(number)), nil
 }

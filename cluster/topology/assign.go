@@ -2,6 +2,7 @@ package topology
 
 import (
 	"math/bits"
+	"slices"
 
 	"rollcall/shard"
 )
@@ -128,4 +129,77 @@ func (t *Table) spans(set []int32, place int32) bool {
 		}
 	}
 	return false
+}
+
+// slowDiskProtocol is the first version of the protocol between nodes that knows Member.SlowDisk.
+const slowDiskProtocol = 7
+
+// heedsSlowDisks reports whether SlowDisk has an effect. Beside a member that does not know the
+// field it has none, because all members must compute the same table.
+func heedsSlowDisks(members []Member) bool {
+	return !slices.ContainsFunc(members, func(m Member) bool { return m.Protocol < slowDiskProtocol })
+}
+
+// demoteSlowDisks moves the members with a slow disk to the end of each replica set. The sets keep
+// their members, so no copy moves and every shard has an owner however many disks are slow.
+func (t *Table) demoteSlowDisks() {
+	if !heedsSlowDisks(t.Members) || !slices.ContainsFunc(t.Members, func(m Member) bool { return m.SlowDisk }) {
+		return
+	}
+	for s := range t.sets {
+		set := t.sets[s][:t.holds]
+		t.shards[set[0]]--
+		slices.SortStableFunc(set, func(a, b int32) int { return int(bit(t.Members[a].SlowDisk)) - int(bit(t.Members[b].SlowDisk)) })
+		t.shards[set[0]]++
+	}
+}
+
+// These hashes are part of the protocol between nodes: if one of them changes,
+// nodes with the old and the new one assign shards differently.
+
+// digest is a 64-bit FNV-1a hash in the making.
+type digest uint64
+
+const emptyDigest digest = 0xcbf29ce484222325
+
+func (d digest) byte(b byte) digest { return (d ^ digest(b)) * 0x100000001b3 }
+
+func (d digest) number(n uint64) digest {
+	for range 8 {
+		d = d.byte(byte(n))
+		n >>= 8
+	}
+	return d
+}
+
+// text adds the length as well, so that neighbouring fields cannot be taken for
+// one another.
+func (d digest) text(s string) digest {
+	d = d.number(uint64(len(s)))
+	for i := range len(s) {
+		d = d.byte(s[i])
+	}
+	return d
+}
+
+// hash covers every field of every member. A field that a later version adds
+// must leave the hash as it is while it has its zero value.
+func hash(members []Member) uint64 {
+	d, heeded := emptyDigest, heedsSlowDisks(members)
+	for i := range members {
+		m := &members[i]
+		d = d.text(m.ID).number(m.Incarnation).text(m.Addr).text(m.Zone)
+		d = d.number(uint64(m.Roles)).number(bit(m.Leaving)).number(uint64(m.Protocol)).text(m.URL)
+		if m.SlowDisk && heeded {
+			d = d.byte(1)
+		}
+	}
+	return shard.Mix(uint64(d))
+}
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
 }

@@ -13,10 +13,14 @@
 package local
 
 import (
+	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"runtime/debug"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +29,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/panics"
+	"rollcall/presence"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -114,4 +119,268 @@ func messageName(msg any) string {
 		return ""
 	}
 	return reflect.TypeOf(msg).String()
+}
+
+// ErrAddress is returned for a string that names no actor.
+var ErrAddress = errors.New("cluster: not an actor address")
+
+// ErrNotServed is returned by Deliver for a shard that Config.Accepts rejects.
+var ErrNotServed = errors.New("cluster: the shard is not served here")
+
+// Kind is the kind of a virtual actor. Its number is part of the directory's
+// key only and may change between versions; its name travels between nodes.
+type Kind uint8
+
+// The kinds of virtual actors.
+const (
+	UserKind Kind = iota + 1
+	TenantKind
+)
+
+var kindNames = map[Kind]string{UserKind: "user", TenantKind: "tenant"}
+
+// Address names a virtual actor. It is the same on every node; where the actor
+// lives follows from the shard table alone. A tenant's address has no MRI.
+type Address struct {
+	Kind Kind
+	ID   presence.UserID
+}
+
+// User is the address of the actor that owns u's presence.
+func User(u presence.UserID) Address { return Address{UserKind, u} }
+
+// Tenant is the address of the actor that owns t's policy.
+func Tenant(t presence.TenantID) Address {
+	return Address{TenantKind, presence.UserID{Tenant: t}}
+}
+
+// Shard is the shard whose owner hosts the actor.
+func (a Address) Shard() uint16 { return a.ID.Shard() }
+
+// String is the form between nodes and in PIDs: user/<tenant>/<mri> or
+// tenant/<tenant>.
+func (a Address) String() string {
+	if a.Kind == TenantKind {
+		return "tenant/" + a.ID.Tenant.String()
+	}
+	return kindNames[a.Kind] + "/" + a.ID.String()
+}
+
+// ParseAddress reads what String wrote. It returns ErrAddress for anything
+// else.
+func ParseAddress(s string) (Address, error) {
+	kind, rest, _ := strings.Cut(s, "/")
+	switch kind {
+	case "tenant":
+		t, err := presence.ParseTenant(rest)
+		if err != nil {
+			return Address{}, fmt.Errorf("%w: %q", ErrAddress, s)
+		}
+		return Tenant(t), nil
+	case "user":
+		if !strings.Contains(rest, "/") {
+			break
+		}
+		u, err := presence.ParseTarget(rest, presence.TenantID{})
+		if err != nil {
+			return Address{}, fmt.Errorf("%w: %q", ErrAddress, s)
+		}
+		return User(u), nil
+	}
+	return Address{}, fmt.Errorf("%w: %q", ErrAddress, s)
+}
+
+// Idle asks a virtual actor to passivate if it can: nothing was sent to it for
+// at least one sweep. It does so by calling its mailbox's CloseIfEmpty.
+type Idle struct{}
+
+// Spawn makes the actor of one activation. The mailbox is its way to end
+// itself and to get messages that belong to this activation alone.
+type Spawn func(a Address, m *Mailbox) actor.Actor
+
+const (
+	slots      = 256
+	sweepEvery = 60 * time.Second // every activation is looked at once in this time
+)
+
+// directory holds this node's activations of virtual actors.
+type directory struct {
+	runtime *Runtime
+	slots   [slots]slot
+	gen     atomic.Uint64
+	hand    int
+	sweep   wheel.Timer
+}
+
+// slot is one lock's share of the directory. Its props spawn with the address
+// that the holder of the lock has put into next.
+type slot struct {
+	mu        sync.Mutex
+	mailboxes map[Address]*Mailbox
+	next      *Mailbox
+	props     *actor.Props
+}
+
+func newDirectory(r *Runtime) *directory {
+	d := &directory{runtime: r}
+	for i := range d.slots {
+		s := &d.slots[i]
+		s.mailboxes = map[Address]*Mailbox{}
+		s.props = actor.PropsFromProducer(
+			func() actor.Actor { return r.config.Spawn[s.next.addr.Kind](s.next.addr, s.next) },
+			actor.WithMailbox(func() actor.Mailbox { return s.next }))
+	}
+	d.sweep.Target = d
+	r.config.Wheel.Schedule(&d.sweep, r.config.Now().Add(sweepEvery/slots))
+	return d
+}
+
+func (d *directory) slot(number uint16) *slot { return &d.slots[shard.Mix(uint64(number))%slots] }
+
+// Deliver posts to the actor's activation and makes one if there is none. The
+// state of the shard is looked at under the slot's lock, so no activation can
+// come to be in a shard that has been given away.
+func (r *Runtime) Deliver(a Address, shard uint16, msg any, handoff bool) error {
+	s := r.dir.slot(shard)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !r.config.Accepts(shard, handoff) {
+		return ErrNotServed
+	}
+	m := s.mailboxes[a]
+	if m == nil {
+		var err error
+		if m, err = r.dir.activate(s, a); err != nil {
+			return err
+		}
+	}
+	return m.Post(msg)
+}
+
+// PostActive is false if the actor is not active here.
+func (r *Runtime) PostActive(a Address, msg any) bool {
+	s := r.dir.slot(a.Shard())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.mailboxes[a]
+	if m != nil {
+		m.PostOwn(msg)
+	}
+	return m != nil
+}
+
+// activate is called with the slot's lock held, so no sender can reach the
+// actor before its mailbox has started.
+func (d *directory) activate(s *slot, a Address) (*Mailbox, error) {
+	n := d.gen.Add(1)
+	m := d.runtime.newMailbox(n)
+	m.addr, m.slot = a, s
+	s.next = m
+	if _, err := d.runtime.config.System.Root.SpawnNamed(s.props, "v"+strconv.FormatUint(n, 36)); err != nil {
+		return nil, err
+	}
+	s.mailboxes[a] = m
+	d.runtime.config.Metrics.Activations.Inc()
+	return m, nil
+}
+
+// replace ends an activation and gives what others sent it, rest first, to a new
+// one: in one step, so that nothing sent later overtakes it.
+func (d *directory) replace(m *Mailbox, rest []any) {
+	s := m.slot
+	s.mu.Lock()
+	waiting := slices.DeleteFunc(slices.Concat(rest, m.closeHeld()), isOwn)
+	if shard := m.addr.Shard(); !d.runtime.config.Accepts(shard, false) && !d.runtime.config.Accepts(shard, true) {
+		s.mu.Unlock()
+		for _, msg := range waiting { // the shard has been given away
+			d.runtime.config.Resend(m.addr, msg)
+		}
+		return
+	}
+	defer s.mu.Unlock()
+	if len(waiting) == 0 {
+		return
+	}
+	next, err := d.activate(s, m.addr)
+	if err != nil {
+		d.runtime.config.Metrics.Dropped.Add(float64(len(waiting)))
+		return
+	}
+	next.mu.Lock()
+	defer next.mu.Unlock()
+	for _, msg := range waiting {
+		next.push(msg)
+	}
+}
+
+// Release takes the deliverable state from a shard and lists what is active in
+// it.
+func (r *Runtime) Release(shard uint16, stopAccepting func()) (active []*Mailbox) {
+	s := r.dir.slot(shard)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stopAccepting()
+	for a, m := range s.mailboxes {
+		if a.Shard() == shard {
+			active = append(active, m)
+		}
+	}
+	return active
+}
+
+// HasActive reports whether a shard has activations here.
+func (r *Runtime) HasActive(shard uint16) bool {
+	s := r.dir.slot(shard)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for a := range s.mailboxes {
+		if a.Shard() == shard {
+			return true
+		}
+	}
+	return false
+}
+
+// Each calls f for every activation of a kind, a slot at a time, outside the
+// slot's lock.
+func (r *Runtime) Each(kind Kind, f func(*Mailbox)) {
+	for i := range r.dir.slots {
+		for _, m := range r.dir.slots[i].list() {
+			if m.addr.Kind == kind {
+				f(m)
+			}
+		}
+	}
+}
+
+func (s *slot) list() []*Mailbox {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := make([]*Mailbox, 0, len(s.mailboxes))
+	for _, m := range s.mailboxes {
+		list = append(list, m)
+	}
+	return list
+}
+
+// Fire sweeps one slot.
+func (d *directory) Fire(_ *wheel.Timer, now time.Time) {
+	d.runtime.config.Wheel.Schedule(&d.sweep, now.Add(sweepEvery/slots))
+	hand := d.hand
+	d.hand = (hand + 1) % slots
+	for _, m := range d.slots[hand].list() {
+		m.sweep()
+	}
+}
+
+// Count returns the number of activations.
+func (r *Runtime) Count() int {
+	n := 0
+	for i := range r.dir.slots {
+		s := &r.dir.slots[i]
+		s.mu.Lock()
+		n += len(s.mailboxes)
+		s.mu.Unlock()
+	}
+	return n
 }
