@@ -64,9 +64,8 @@ func (n *testNode) suspicions() []string {
 	return slices.Clone(n.suspected)
 }
 
-// After the death of a node its users are served by the next in the replica set
-// at once, long before gossip knows.
-func TestFailoverFromTheDead(t *testing.T) {
+// When a node dies, the next member of each replica set serves its users at once, long before gossip notices.
+func TestReplicaServesTheUsersOfADeadNode(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := three(w)
 		go func() {
@@ -93,9 +92,8 @@ func TestFailoverFromTheDead(t *testing.T) {
 	})
 }
 
-// A node that stands still is passed by within a second; when it goes on it gets
-// its shards back, with all that was done meanwhile.
-func TestFailoverFromTheStopped(t *testing.T) {
+// A paused node is bypassed within a second. When it resumes, it gets its shards back with all changes made meanwhile.
+func TestReplicaServesTheUsersOfAPausedNode(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := three(w)
 		w.part("a", "c", true)
@@ -123,9 +121,8 @@ func TestFailoverFromTheStopped(t *testing.T) {
 	})
 }
 
-// What was on its way to a node that stood still, and has been answered by
-// another, is not done when it arrives: it could undo what came after it. What is
-// still wanted is.
+// A request that was stuck on its way to a paused node, and was answered by another node, is not handled when it
+// arrives, since it could undo later writes. Requests that are still waiting are handled.
 func TestStuckMessagesAreNotHandledTwice(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := three(w)
@@ -156,9 +153,9 @@ func TestStuckMessagesAreNotHandledTwice(t *testing.T) {
 	})
 }
 
-// An only owner that is behind gets everything once: nobody else can have answered,
-// and to be asked again would only keep it busy.
-func TestTheOnlyOwnerIsWaitedFor(t *testing.T) {
+// A slow owner without replicas handles each request once. No other node can have answered, so asking the senders would
+// only add load.
+func TestLateRequestsToASoleOwnerAreHandled(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b := w.add("a", 1), w.add("b", 1)
 		a.self.Roles = topology.Gateway
@@ -181,8 +178,7 @@ func TestTheOnlyOwnerIsWaitedFor(t *testing.T) {
 	})
 }
 
-// Between two nodes that are cut off from each other a third answers.
-func TestBridge(t *testing.T) {
+func TestThirdNodeRelaysBetweenDisconnectedNodes(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := three(w)
 		w.part("a", "c", true)
@@ -206,8 +202,7 @@ func TestBridge(t *testing.T) {
 	})
 }
 
-// A cut of one direction is one of both.
-func TestOneWayCut(t *testing.T) {
+func TestOneWayCutIsTreatedLikeAFullCut(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, c := three(w)
 		w.mu.Lock()
@@ -226,7 +221,7 @@ func TestOneWayCut(t *testing.T) {
 	})
 }
 
-// A holder that dies, before or in the middle of a handover, is not waited for.
+// The holder may die before or during the handoff.
 func TestHolderThatDiesIsNotAwaited(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, _ := three(w)
@@ -257,9 +252,8 @@ func TestHolderThatDiesIsNotAwaited(t *testing.T) {
 	})
 }
 
-// A node that is asked to serve as a backup, and is none of the replica set or does not
-// suspect the owner, does not.
-func TestLiesAboutTheOwner(t *testing.T) {
+// A node does not serve as a backup if it is outside the replica set or does not suspect the owner itself.
+func TestUnfoundedFailoverRequestIsNotServed(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		var ids []string
 		for _, id := range []string{"a", "b", "c", "d"} {
@@ -309,7 +303,7 @@ func TestLiesAboutTheOwner(t *testing.T) {
 	})
 }
 
-func TestPostActive(t *testing.T) {
+func TestPostActiveReachesOnlyActiveActors(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	u := User(userN(1))
 	if n.PostActive(u, &messages.ListBlocks{}) {

@@ -67,7 +67,7 @@ func strange() []*messages.Envelope {
 	}
 }
 
-// Whatever a member sends, nothing panics, and the node still answers.
+// No envelope makes the node panic or stop answering.
 func FuzzEnvelope(f *testing.F) {
 	for _, e := range strange() {
 		b, err := proto.Marshal(e)

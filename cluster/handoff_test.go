@@ -24,7 +24,7 @@ func userOf(t *testing.T, fits func(u presence.UserID) bool) presence.UserID {
 	return presence.UserID{}
 }
 
-// A member with leftovers of a shard does not end the handover by another.
+// A member that has only leftover users of a shard cannot end another member's handoff.
 func TestOnlyTheHolderEndsAHandover(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _ := w.add("a", 1), w.add("b", 1)
@@ -45,9 +45,8 @@ func TestOnlyTheHolderEndsAHandover(t *testing.T) {
 	})
 }
 
-// The death of the one who was to hand a shard over is announced: who watches
-// its users has to register again.
-func TestTakeoverFromTheDeadIsAnnounced(t *testing.T) {
+// If a shard's holder dies before the handoff, the new owner announces the shard, so that watchers register again.
+func TestTakeoverFromADeadHolderIsAnnounced(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.members("a", "a")
@@ -65,9 +64,8 @@ func TestTakeoverFromTheDeadIsAnnounced(t *testing.T) {
 	})
 }
 
-// What is handed over fails at once when the shard comes back, and is not sent
-// to the one that hands it over.
-func TestHandOverToOneself(t *testing.T) {
+// If the shard returns to its sender, a handoff message fails at once instead of being delivered to the sender itself.
+func TestHandOverFailsWhenTheShardReturns(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	got := make(chan error, 1)
 	n.HandOver(User(userN(1)), &messages.Adopt{}, 10*time.Second, func(_ any, err error) { got <- err })
@@ -81,9 +79,9 @@ func TestHandOverToOneself(t *testing.T) {
 	}
 }
 
-// An answer finds a caller that the answering node hears of a little later: the
-// question may have come by way of a third.
-func TestAnswersWaitForTheirCaller(t *testing.T) {
+// A reply reaches a caller that the replying node learns of a little later. The request may have come through a third
+// node.
+func TestReplyWaitsUntilItsCallerIsKnown(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, c := w.add("a", 1), w.add("c", 1)
 		w.members("a", "a")
@@ -103,9 +101,8 @@ func TestAnswersWaitForTheirCaller(t *testing.T) {
 	})
 }
 
-// A call that waited in a mailbox whose actor has moved is sent again when its
-// new owner dies.
-func TestCallsThatMoveAreStillWatched(t *testing.T) {
+// A call that was waiting in the mailbox of an actor that moved is resent when the new owner dies.
+func TestMovedCallIsResentWhenTheNewOwnerDies(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b := w.add("a", 1), w.add("b", 1)
 		w.members("a", "a")
@@ -134,8 +131,8 @@ func TestCallsThatMoveAreStillWatched(t *testing.T) {
 	})
 }
 
-// A new owner relays a call to the old one, which takes it and dies. The caller
-// has asked the new owner, who lives: so that one must see to it.
+// A new owner relays a call to the old owner, which accepts it and dies. The caller only knows the new owner, so the
+// new owner must retry.
 func TestRelayedCallOutlivesTheOldOwner(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, c := three(w)
@@ -160,7 +157,7 @@ func TestRelayedCallOutlivesTheOldOwner(t *testing.T) {
 	})
 }
 
-// An owner that does not answer does not hold up what is handed to others.
+// An owner that does not answer does not delay handoffs to other members.
 func TestHungOwnerDelaysNobodyElse(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
@@ -196,8 +193,8 @@ func (w *network) blockedHandover() (a, b *testNode, u presence.UserID) {
 	return a, b, u
 }
 
-// What its caller has given up is not handled any more, wherever it waited.
-func TestDeadlinesTravel(t *testing.T) {
+// A request whose caller has given up is not handled, wherever it was waiting.
+func TestExpiredRequestIsNotHandledByAnotherNode(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, u := w.blockedHandover()
 		if _, err := a.read(u, 200*time.Millisecond); err == nil {
@@ -215,7 +212,7 @@ func TestDeadlinesTravel(t *testing.T) {
 	})
 }
 
-// A kept call is in the table of calls too, where any suspicion reads it. The race detector is the judge.
+// A kept call is also in the table of calls, which every new suspicion reads. The race detector does the checking.
 func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, u := w.blockedHandover()
@@ -235,8 +232,8 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 	})
 }
 
-// The users of a shard go to the member that owns it when they are sent. The member that was told of the
-// handoff first may not know yet that it has lost the shard, and must not serve the shard without them.
+// A shard's users go to the member that owns it when they are sent. The member that received HandoffBegin may not know
+// yet that it has lost the shard, and must not serve it without those users.
 func TestHandoverToAFormerOwnerIsNotEnded(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := w.add("a", 1), w.add("b", 1), w.add("c", 1)

@@ -6,9 +6,8 @@ import (
 	"rollcall/shard"
 )
 
-// inventory lists the shards that this node has and does not own. Members exchange their
-// inventories under each new table: a new owner cannot know from its tables who has a
-// shard, since the last owner may never have taken it over.
+// inventory lists the shards that this node holds but does not own. Members exchange inventories after every table
+// change, because the tables do not show who holds a shard: its previous owner may never have received it.
 func (s *shards) inventory() *messages.Holdings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -17,8 +16,7 @@ func (s *shards) inventory() *messages.Holdings {
 	return &messages.Holdings{Shards: mine.Bytes(), Table: s.table.Load().Hash()}
 }
 
-// onInventory takes the inventory of another member. It is false when that member has
-// another table.
+// onInventory records another member's inventory. It reports false if that member has a different table.
 func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	theirs, err := shard.ParseSet(m.Shards)
 	s.mu.Lock()
@@ -38,15 +36,14 @@ func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	return true
 }
 
-// resolve looks again at the shards that wait, by the inventories that are known; called
-// with mu held. It returns the shards that are served from now on without a handoff, and
-// kept messages that can go on to the member that serves their shard.
+// resolve re-evaluates the waiting shards against the known inventories. It returns the shards that are now served
+// without a handoff, and the kept messages that can be relayed to a shard's holder. s.mu must be held.
 func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	held, all := s.heldByOthers(t)
 	for shard, holder := range s.holders {
 		inventory := s.inventories[holder]
 		if s.suspects.has(topology.NodeOf(holder)) {
-			holder = "" // nobody waits for a suspect
+			holder = "" // do not wait for a suspected member
 			s.awaitInventories(shard)
 		}
 		switch {
@@ -54,7 +51,7 @@ func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 			s.serve(shard)
 			opened.Add(shard)
 		case holder != "" && (inventory == nil || inventory.Has(shard)):
-			// it is the right one
+			// Keep waiting for the same holder.
 		case held.Has(shard):
 			kept = append(kept, s.forget(shard)...)
 			s.await(shard, stateWaiting, s.otherHolder(shard))
@@ -65,8 +62,8 @@ func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	return opened, kept
 }
 
-// heldByOthers are the shards in anybody's inventory, and whether all inventories are
-// known. Suspects do not count.
+// heldByOthers returns the union of the other members' inventories, and whether all of them have arrived. It ignores
+// suspected members.
 func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	all = true
 	for i := range t.Members {
@@ -84,8 +81,8 @@ func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	return set, all
 }
 
-// HeldElsewhere reports whether another member may have a part of a shard that this node
-// serves: it is in an inventory, or one is missing. Suspects do not count.
+// HeldElsewhere reports whether another member may still hold users of a shard that this node serves: its inventory
+// lists the shard or has not arrived. It ignores suspected members.
 func (n *Node) HeldElsewhere(shard uint16) bool {
 	s := &n.shards
 	s.mu.Lock()
@@ -94,8 +91,7 @@ func (n *Node) HeldElsewhere(shard uint16) bool {
 	return !all || held.Has(shard)
 }
 
-// otherHolder is a member whose inventory has a shard, empty if there is none. Suspects do
-// not count.
+// otherHolder returns the name of an unsuspected member whose inventory lists the shard, or "".
 func (s *shards) otherHolder(shard uint16) (name string) {
 	for n, c := range s.inventories {
 		if c.Has(shard) && (name == "" || n < name) && !s.suspects.has(topology.NodeOf(n)) {
@@ -105,40 +101,45 @@ func (s *shards) otherHolder(shard uint16) (name string) {
 	return name
 }
 
-// onHandoffBegin answers 1 when this node keeps the shard's messages from now on, 2 when
-// it serves the shard and merges what is handed over, and 0 when it does not know yet
-// that it owns the shard, or lacks the sender's inventory.
+// Values of HandoffState.State in the reply to HandoffBegin.
+const (
+	handoffNotReady = iota // the receiver does not know yet that it owns the shard, or lacks the sender's inventory
+	handoffKeeping         // the receiver keeps the shard's messages until HandoffEnd
+	handoffMerging         // the receiver does not wait for this sender, and merges its users as they arrive
+)
+
+// onHandoffBegin handles a member's request to start handing over a shard, and returns the state for the reply.
 func (s *shards) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
 	if m.Shard >= shard.Count {
-		return 0
+		return handoffNotReady
 	}
 	shard := uint16(m.Shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	peer, ok := s.table.Load().Member(from)
 	if !ok {
-		return 0
+		return handoffNotReady
 	}
 	name := peer.Name()
 	switch s.of(shard) {
 	case stateServing:
-		return 2
+		return handoffMerging
 	case stateWaiting, stateImporting:
 		switch holder, inventory := s.holders[shard], s.inventories[name]; {
 		case holder == name || holder == "" || inventory != nil && inventory.Has(shard) && s.of(shard) == stateWaiting:
 			s.await(shard, stateImporting, name)
-			return 1
+			return handoffKeeping
 		case inventory == nil:
-			return 0
+			return handoffNotReady
 		case inventory.Has(shard):
-			return 1
+			return handoffKeeping
 		}
-		return 2 // a left part: the holder hands over by itself
+		return handoffMerging // the sender has only leftover users; the real holder does its own handoff
 	}
-	return 0
+	return handoffNotReady
 }
 
-// onHandoffEnd serves a shard once nobody else has a part of it.
+// onHandoffEnd starts to serve a shard that was handed over, unless another member still holds a part of it.
 func (s *shards) onHandoffEnd(from string, m *messages.HandoffEnd) {
 	if m.Shard < shard.Count {
 		for _, p := range s.handedOver(uint16(m.Shard), from) {
@@ -147,8 +148,8 @@ func (s *shards) onHandoffEnd(from string, m *messages.HandoffEnd) {
 	}
 }
 
-// handedOver notes the end of a handoff. It returns the kept messages where another member
-// has the shard as well, and serves it.
+// handedOver records the end of a handoff. If yet another member holds the shard, it returns the kept messages so that
+// they can be relayed to that member.
 func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,8 +174,9 @@ func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	return kept
 }
 
-// stopServing begins the handoff of a shard and returns its activations.
-func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, stood, ok bool) {
+// stopServing begins the handoff of a shard and returns its activations, its previous state, and whether it was served
+// as a backup. ok is false if the shard need no longer go to owner.
+func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, backup, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was = s.of(shard)
@@ -185,8 +187,8 @@ func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was
 	return s.export(shard), was, s.backups.Has(shard), true
 }
 
-// release gives up a shard whose users were handed over, and reports false if its owner has
-// changed. It precedes HandoffEnd, so that an inventory taken after that message omits the shard.
+// release gives up a shard whose users were handed over. It reports false if the shard's owner has changed. Call it
+// before sending HandoffEnd, so that no inventory sent after that message lists the shard.
 func (s *shards) release(shard uint16, owner string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,84 +48,80 @@ var ErrAddress = local.ErrAddress
 
 // Errors of Tell, Ask and Post. They carry the codes that clients see.
 var (
-	ErrOverloaded = messages.ErrOverloaded // the mailbox, or the way to the owner, is full
-	ErrMoved      = messages.ErrMoved      // no owner took it for about two seconds
-	ErrTimeout    = messages.ErrTimeout    // outcome unknown
-	ErrClosed     = messages.ErrClosing    // the node shuts down, or the actor has ended
+	ErrOverloaded = messages.ErrOverloaded // the mailbox, or the queue for the owner, is full
+	ErrMoved      = messages.ErrMoved      // no owner accepted the message for about two seconds
+	ErrTimeout    = messages.ErrTimeout    // no reply came in time; the message may or may not have been handled
+	ErrClosed     = messages.ErrClosing    // the node is shutting down, or the actor has ended
 	ErrNoRoute    = messages.ErrMoved.With("the shard has no owner yet, send it again")
 )
 
-// Config of a Node. Self.ID, Log, Wheel, Now and Registerer are required.
+// Config configures a Node. Self.ID, Log, Wheel, Now and Registerer are required.
 type Config struct {
 	Self       topology.Member
-	Joining    bool // serves nothing before it is told who is there
+	Joining    bool // if true, the node serves no shard until the first call of SetMembers
 	Log        *slog.Logger
 	Wheel      *wheel.Wheel
 	Now        func() time.Time
 	Registerer prometheus.Registerer
 	Spawn      map[Kind]Spawn
-	Fatal      func(error) // ends the process in order; nil: a panic does it
-	Replicas   Replication // nil: nobody else stores users
+	Fatal      func(error) // shuts the process down after an unrecoverable error; if nil, the node panics
+	Replicas   Replication // nil if no other node stores users
 	Hooks
 }
 
-// Replication hears what concerns the copies of users on other nodes; package
-// replication has the real one. No method may block.
+// Replication is notified of the events that affect the copies of users on other nodes. Package replication implements
+// it. Its methods must not block.
 type Replication interface {
-	// SetTable takes every new table before shards change hands by it.
+	// SetTable receives every new shard table before any shard moves because of it.
 	SetTable(*topology.Table)
-	// Suspect says, in order for each member, that it is suspected, or answers again. A
-	// member that is held down and fails again is not suspected anew.
+	// Suspect is called when a member becomes suspected and when it answers again, in that order for each member. It is
+	// not called again for a member that fails while it is held down.
 	Suspect(member string, suspected bool)
-	// MarkOutOfSync says that another member has served these shards, and may have stored
-	// what this one does not know.
+	// MarkOutOfSync is called when another member has served these shards and may have stored newer data.
 	MarkOutOfSync(shards ...uint16)
 }
 
-// Hooks are what a node asks of the actors it hosts. None but Handoff may block,
-// and any may be nil.
+// Hooks are a node's callbacks into the actors that it hosts. Any of them may be nil. Only Handoff and PaceHandoff may
+// block.
 type Hooks struct {
-	// Notify takes other nodes' states for this gateway's endpoints.
+	// Notify receives the presence states that other nodes send to this gateway's endpoints.
 	Notify func(*messages.Notify)
 	// Control receives the messages to this node itself that have no handler (see Handle).
 	// reply may be called once, from any goroutine. It is nil if the sender expects no answer.
 	Control func(from string, msg proto.Message, reply func(proto.Message))
-	// Changed is told of every new table, one at a time.
+	// Changed is called for every new shard table, never concurrently.
 	Changed func(Change)
-	// Reregister names shards whose users may not know this gateway's endpoints any
-	// more: messages to their owner were lost, or another node serves them now.
+	// Reregister is called with the shards whose users may have lost the registrations of this gateway's endpoints,
+	// because messages to their owner were lost or another node serves them now.
 	Reregister func(shards shard.Set)
-	// Handoff hands what the given activations of a shard know to its new owner. It
-	// blocks until all is there or the context ends, and returns the number of
-	// users handed over.
+	// Handoff sends the state of a shard's activations to the shard's new owner and returns the number of users sent.
+	// It blocks until the owner has all of them or ctx ends.
 	Handoff func(ctx context.Context, shard uint16, active []*Mailbox) (int, error)
-	// PaceHandoff blocks until the handoff of a shard with activations may begin, or the
-	// context ends. A node that leaves does not call it.
+	// PaceHandoff blocks until the handoff of a shard with activations may begin, or the context ends. It is not called
+	// while the node is leaving the cluster.
 	PaceHandoff func(context.Context) error
 }
 
-// Change is what another list of members means for this node.
+// Change describes the effects of a new member list.
 type Change struct {
 	Table *topology.Table
-	Lost  shard.Set // shards whose new owner was handed nothing
-	Gone  []string  // names of members that are no more
-	New   []string  // ids of members that were not there before
+	Lost  shard.Set // shards whose previous owner is gone and could not hand them over
+	Gone  []string  // names of the member processes that have ended
+	New   []string  // ids of the members that have joined or restarted
 }
 
-// Links carries messages to other nodes without waiting for them; *peers.Peers
-// is the real one. A message queued for a member that goes away comes back by
-// Undelivered.
+// Links sends messages to other nodes without blocking. *peers.Peers implements it. Messages that are still queued for
+// a member when it goes away are returned through Node.Undelivered.
 type Links interface {
 	Send(to string, r *messages.Routed) error
 	Return(to string, r *messages.Routed) error
 	Notify(to string, n *messages.Notify) error
 }
 
-// Node is this process as a member: its actor system, its activations and its
-// way to everybody else's.
+// Node is this process as a member of the cluster. It hosts actors and routes messages to the actors of other members.
 type Node struct {
-	ID     string // lasting
-	Name   string // of this process
+	ID     string // the member id, which survives restarts
+	Name   string // the name of this process: the id and the incarnation
 	System *actor.ActorSystem
 	Wheel  *wheel.Wheel
 	Now    func() time.Time
@@ -133,9 +129,9 @@ type Node struct {
 	log        *slog.Logger
 	hooks      Hooks
 	handlers   handlers
-	replicas   Replication // nil: there are none
+	replicas   Replication // nil if no other node stores users
 	warnings   *ratelog.Log
-	assigned   atomic.Int64 // unix ms: when the table's members were
+	assigned   atomic.Int64 // when the member list last changed, in Unix milliseconds
 	links      atomic.Pointer[Links]
 	shards     shards
 	rebalancer rebalancer
@@ -149,13 +145,13 @@ type Node struct {
 	closed     atomic.Bool
 }
 
-// NewNode starts the run queues and registers the virtual address space. Unless
-// it is joining, the node owns every shard until SetMembers says otherwise.
+// NewNode starts a node's run queues and registers its PID resolver with protoactor. Unless c.Joining is set, the node
+// owns every shard until SetMembers adds other members.
 func NewNode(c Config) *Node {
-	quiet := slog.New(slog.DiscardHandler) // protoactor logs whole messages
+	quiet := slog.New(slog.DiscardHandler) // protoactor would log the contents of messages
 	system := actor.NewActorSystem(
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }),
-		// Dead letters, which nobody logs, start a goroutine that would outlive the node by a second.
+		// With the default interval, a dead letter starts a goroutine that outlives the node by a second.
 		actor.WithDeadLetterThrottleInterval(time.Millisecond))
 	n := &Node{
 		ID: c.Self.ID, Name: c.Self.Name(), Wheel: c.Wheel, Now: c.Now, log: c.Log, hooks: c.Hooks, replicas: c.Replicas,
@@ -185,23 +181,22 @@ func NewNode(c Config) *Node {
 	return n
 }
 
-// Connect gives the node its way to the others. From then on it hands over what
-// it does not own.
+// Connect gives the node its links to the other members, and starts handing over the shards that it does not own.
 func (n *Node) Connect(l Links) {
 	n.links.Store(&l)
 	n.rebalancer.begin()
 }
 
-// Header is the epoch and the hash of the current shard table, for envelopes.
+// Header returns the epoch and the hash of the current shard table. Every envelope carries them.
 func (n *Node) Header() (epoch, table uint64) {
 	t := n.Table()
 	return t.Epoch, t.Hash()
 }
 
-// AssignedAt is when shards were last assigned to other members than before.
+// AssignedAt returns when the member list last changed and the shards were reassigned.
 func (n *Node) AssignedAt() time.Time { return time.UnixMilli(n.assigned.Load()) }
 
-// Owned are the shards that a member owns.
+// Owned returns the shards that a member owns.
 func (n *Node) Owned(id string) (set shard.Set) {
 	t := n.Table()
 	for i := range uint16(shard.Count) {
@@ -212,18 +207,17 @@ func (n *Node) Owned(id string) (set shard.Set) {
 	return set
 }
 
-// Each posts msg to every activation of a kind on this node, however full its
-// mailbox is. One that begins during the call may miss it.
+// Each posts msg to every activation of a kind on this node, even if its mailbox is full. An actor that is activated
+// during the call may miss it.
 func (n *Node) Each(kind Kind, msg any) {
 	n.actors.Each(kind, func(m *Mailbox) { m.PostOwn(msg) })
 }
 
-// PostActive posts msg to the activation of an actor on this node, however full
-// its mailbox is. It is false if there is none.
+// PostActive posts msg to an actor if it is active on this node, even if its mailbox is full. It reports whether the
+// actor was active.
 func (n *Node) PostActive(a Address, msg any) bool { return n.actors.PostActive(a, msg) }
 
-// SpawnPlain starts an actor that lives on this node only and is reached by its
-// mailbox, not by an address.
+// SpawnPlain starts an actor that lives only on this node. It has no Address and is reached through its mailbox.
 func (n *Node) SpawnPlain(make func(*Mailbox) actor.Actor) (*Mailbox, error) {
 	if n.closed.Load() {
 		return nil, ErrClosed
@@ -242,8 +236,7 @@ func (n *Node) GoAfterFlushes(f func()) { n.actors.GoAfterFlushes(f) }
 // Waiting returns the number of this node's requests that wait for a reply.
 func (n *Node) Waiting() (waiting int) { return n.calls.Len() }
 
-// Close lets the actors finish what is queued and waits for the run queues.
-// Later messages are refused with ErrClosed.
+// Close waits until the actors have handled their queued messages. Later messages are refused with ErrClosed.
 func (n *Node) Close() {
 	if n.closed.Swap(true) {
 		return
@@ -256,9 +249,8 @@ func (n *Node) Close() {
 	n.System.Shutdown()
 }
 
-// SetMembers makes a list of live members, this node among them and sorted by
-// id, the one that shards are assigned by. It is called by one goroutine. A
-// list without this node is ignored: it would make the node forget itself.
+// SetMembers reassigns the shards among the given live members, which must be sorted by id. A list that lacks this node
+// is ignored. SetMembers must not be called concurrently.
 func (n *Node) SetMembers(list []topology.Member) {
 	old := n.Table()
 	if !slices.ContainsFunc(list, func(m topology.Member) bool { return m.ID == n.ID }) {
@@ -302,7 +294,7 @@ func (n *Node) SetMembers(list []topology.Member) {
 	n.rebalancer.wake()
 }
 
-// Status is what a node says about its part in the cluster.
+// Status describes a node's shards and handoffs.
 type Status struct {
 	Table       *topology.Table
 	Served      int
@@ -310,19 +302,18 @@ type Status struct {
 	Importing   int
 	Holding     int
 	Exporting   int
-	Backups     int       // of those held: the owner is suspected
+	Backups     int       // held shards that are served because their owner is suspected
 	Suspected   []string  // ids of members that do not answer
-	Delivering  shard.Set // served and held
+	Delivering  shard.Set // shards whose messages are handled on this node
 	UnderWay    int       // shards being handed over now
 	Done        int       // shards handed over since the start
 	Users       int       // users handed over since the start
 	Conflicts   int
 	Activations int
-	Settled     bool // no shard waits or is to be handed over
+	Settled     bool // true if no shard is waiting for a handoff in either direction
 }
 
-// Status is taken without stopping anything: its parts may be of slightly
-// different moments.
+// Status returns the node's status. It is not an atomic snapshot: the fields may be from slightly different moments.
 func (n *Node) Status() Status {
 	c := n.shards.count()
 	s := Status{

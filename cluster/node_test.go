@@ -51,7 +51,7 @@ func ask(t *testing.T, n *Node, u presence.UserID) *messages.Presence {
 	return a.(*messages.Presence)
 }
 
-func TestRequest(t *testing.T) {
+func TestRequestReturnsTheReplyOrAnError(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	u := userN(1)
 	if a := ask(t, n, u); a.Error.Code != "a" || a.User.Mri != u.MRI {
@@ -102,8 +102,8 @@ func TestClosedNodeRefuses(t *testing.T) {
 	}
 }
 
-// Garbage and unknown types from a peer are counted and skipped.
-func TestMessagesThatAreNotKnownAreSkipped(t *testing.T) {
+// Invalid messages and unknown types from a peer are counted and skipped.
+func TestUnknownMessagesAreSkipped(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	n.Receive("b", &messages.Envelope{Routed: []*messages.Routed{
 		{Actor: User(userN(1)).String(), Type: "rollcall.v9.FromTheFuture"},
@@ -119,7 +119,6 @@ func TestMessagesThatAreNotKnownAreSkipped(t *testing.T) {
 	}
 }
 
-// A virtual PID reaches its actor from anywhere in protoactor.
 func TestVirtualPIDs(t *testing.T) {
 	n := startNode(t, "a", echoes("a"))
 	u := userN(4)
@@ -180,8 +179,7 @@ func BenchmarkRequest(b *testing.B) {
 	})
 }
 
-// A call that waits when the node closes, one that comes while it closes, and
-// one after: each gets exactly one answer.
+// This covers calls made before, during and after Close.
 func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
 	for range 5 {
 		w := wheel.New(time.Millisecond, 256)

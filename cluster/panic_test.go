@@ -15,9 +15,8 @@ import (
 	"rollcall/wheel"
 )
 
-// A message that makes a node panic is refused at once. What came with it, and what
-// comes after it, is handled.
-func TestPanicOfOneMessageIsItsOwn(t *testing.T) {
+// A message that causes a panic is refused at once. The rest of its envelope and later messages are handled.
+func TestPanicInAHandlerRefusesOnlyThatMessage(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b := w.add("a", 1), w.add("b", 1)
 		w.members("a b", "a", "b")
@@ -47,9 +46,8 @@ func TestPanicOfOneMessageIsItsOwn(t *testing.T) {
 	})
 }
 
-// Work without a mailbox, and the end of a call that nobody has answered, end
-// nothing but themselves.
-func TestPanicOfWorkIsItsOwn(t *testing.T) {
+// A panic in a job, or in the callback of a call that timed out, is counted and ends nothing else.
+func TestPanicInAJobEndsOnlyThatJob(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.members("a", "a")
@@ -71,9 +69,9 @@ type odd struct{ *messages.EndpointWatch }
 
 func (odd) MarshalVT() ([]byte, error) { panic("as told") }
 
-// Who sends a message may hold a lock, or bring what others wait for: neither its form
-// nor what becomes of its answer is the sender's trouble.
-func TestPanicOfOneCallIsItsOwn(t *testing.T) {
+// A panic while encoding a message, or in a call's callback, must not reach the sender, which may hold a lock or have
+// other calls to finish.
+func TestPanicInACallEndsOnlyThatCall(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.add("b", 1)
@@ -104,8 +102,8 @@ func TestPanicOfOneCallIsItsOwn(t *testing.T) {
 	})
 }
 
-// What is half done and concerns every user ends the node.
-func TestPanicOfTheHandoverEndsTheNode(t *testing.T) {
+// A half-finished round of handoffs affects every user, so the node cannot continue.
+func TestPanicInTheRebalancerEndsTheNode(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		ended := make(chan error, 1)
 		n := NewNode(Config{

@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	handoffWorkers = 32                     // shards handed over side by side
-	busyWorkers    = 4                      // of them, for shards with activations
-	askTime        = 2 * time.Second        // for an answer of the new owner
-	agreementTime  = 2 * time.Second        // for all members to have this node's table
-	handoffTime    = time.Minute            // for one shard
-	retryAfter     = 200 * time.Millisecond // after a round that left something to do
-	roundEvery     = 30 * time.Second       // without any change
+	handoffWorkers = 32                     // shards that are handed over concurrently
+	busyWorkers    = 4                      // how many of those shards may have activations
+	askTime        = 2 * time.Second        // timeout of a request to the new owner
+	agreementTime  = 2 * time.Second        // longest wait for all members to have this node's table
+	handoffTime    = time.Minute            // timeout of one shard's handoff
+	retryAfter     = 200 * time.Millisecond // delay after a round that left work undone
+	roundEvery     = 30 * time.Second       // interval between rounds while nothing changes
 )
 
 var errNotReady = errors.New("cluster: the new owner does not know yet that the shard is its own")
 
-// rebalancer hands the shards that this node has and does not own to their owners: one
-// goroutine decides, a few carry out.
+// rebalancer hands the shards that this node holds but does not own to their owners. One goroutine plans each round,
+// and workers do the handoffs.
 type rebalancer struct {
 	node      *Node
 	kick      chan struct{}
 	stop      context.CancelFunc
 	once      sync.Once
 	wg        sync.WaitGroup
-	informed  map[string]uint64 // by member id: the newest generation whose inventory it knows
-	disagreed time.Time         // since when some member has had another table; zero: none has
-	busy      chan struct{}     // has an element for each shard with activations that is handed over
+	informed  map[string]uint64 // by member id: the newest generation for which the member has this node's inventory
+	disagreed time.Time         // when members began to disagree about the table; zero while they agree
+	busy      chan struct{}     // semaphore that limits the concurrent handoffs of shards with activations
 	doing     atomic.Int64
 	done      atomic.Int64
 	users     atomic.Int64
@@ -60,7 +60,7 @@ func (r *rebalancer) begin() {
 func (r *rebalancer) wake() {
 	select {
 	case r.kick <- struct{}{}:
-	default: // it is awake
+	default: // a wake-up is already pending
 	}
 }
 
@@ -90,8 +90,8 @@ func (r *rebalancer) run(ctx context.Context) {
 	}
 }
 
-// round exchanges inventories and hands shards over, a few at a time, those first whose
-// handoff has begun. It is false when something is left to do.
+// round exchanges inventories and then hands shards over, starting with those whose handoff has already begun. It
+// reports false if work remains.
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()
@@ -100,7 +100,7 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	if !r.mayHandOver(informed, began) {
 		return false
 	}
-	var failed sync.Map // owners that do not answer, in this round
+	var failed sync.Map // ids of the owners that failed to answer in this round
 	var left atomic.Bool
 	work := make(chan uint16)
 	var wg sync.WaitGroup
@@ -111,7 +111,7 @@ func (r *rebalancer) round(ctx context.Context) bool {
 			for shard := range work {
 				owner, _ := t.Owner(shard)
 				if r.node.suspects.has(owner.ID) {
-					continue // a round begins when it answers again
+					continue // a new round starts when the owner answers again
 				}
 				if _, dead := failed.Load(owner.ID); dead {
 					left.Store(true)
@@ -136,10 +136,10 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	return informed && !left.Load()
 }
 
-// mayHandOver reports whether shards may move: all members have this node's table, or have
-// failed to agree for agreementTime. A member with an older table may take itself for a shard's
-// owner. It would not see the shard move, and would serve it without its users once this node
-// has left. The wait costs little, because the owner needs every member's inventory anyway.
+// mayHandOver reports whether shards may move: all members have this node's table, or have disagreed for agreementTime.
+// A member with an older table may believe that it owns a shard. It would miss the handoff, and would serve the shard
+// without its users once this node has left. Waiting costs little, because the real owner needs every member's
+// inventory anyway.
 func (r *rebalancer) mayHandOver(agreed bool, roundBegan time.Time) bool {
 	if agreed {
 		r.disagreed = time.Time{}
@@ -151,7 +151,7 @@ func (r *rebalancer) mayHandOver(agreed bool, roundBegan time.Time) bool {
 	return r.node.Now().Sub(r.disagreed) >= agreementTime
 }
 
-// pending are the shards that this node has to hand over to members that answer.
+// pending returns the shards that this node must hand over, except those whose owner is suspected.
 func (r *rebalancer) pending(t *topology.Table) []uint16 {
 	s := &r.node.shards
 	s.mu.Lock()
@@ -168,8 +168,8 @@ func (r *rebalancer) pending(t *topology.Table) []uint16 {
 	return list
 }
 
-// exchangeInventories exchanges inventories with all members that may own shards, but for
-// suspects. It is false when one of them lacks this node's.
+// exchangeInventories exchanges inventories with every unsuspected member that may own shards. It reports whether all
+// of them now have this node's inventory.
 func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table, generation uint64) bool {
 	if self, _ := t.Member(r.node.ID); self.Roles&topology.Presence == 0 {
 		return true
@@ -183,8 +183,7 @@ func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table,
 			continue
 		}
 		asked++
-		// The answer is taken where it arrives: the member's next message must not
-		// overtake it.
+		// Record the reply in the callback, so that the member's next message cannot overtake it.
 		r.node.AskNode(to.ID, mine, askTime, func(theirs any, err error) {
 			h, ok := theirs.(*messages.Holdings)
 			if ok && err == nil && r.node.shards.onInventory(to.ID, h) {
@@ -207,25 +206,24 @@ func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table,
 	return all
 }
 
-// ask asks another node for its part in a handoff.
+// ask sends a handoff request to another node and waits up to askTime for the reply.
 func (r *rebalancer) ask(ctx context.Context, to string, msg proto.Message) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	return r.node.RequestNode(ctx, to, msg)
 }
 
-// errPanicked is the error of a shard whose handover has panicked; the next round tries it
-// again.
+// errPanicked is returned for a handoff that panicked. The next round retries the shard.
 var errPanicked = errors.New("cluster: handing a shard over has panicked")
 
 func (r *rebalancer) tryHandOver(ctx context.Context, t *topology.Table, shard uint16, to string) (err error) {
 	err = errPanicked
-	defer r.node.panics.One("a shard that is handed over")
+	defer r.node.panics.One("the handover of a shard")
 	return r.handOver(ctx, t, shard, to)
 }
 
-// handOver gives one shard to its owner. From the first step on this node handles no
-// message for it; the owner keeps them until the last step.
+// handOver moves one shard to its owner. Once the owner has accepted HandoffBegin, this node stops handling the shard's
+// messages, and the owner keeps them until it receives HandoffEnd.
 func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint16, to string) error {
 	n := r.node
 	r.doing.Add(1)
@@ -244,17 +242,17 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 		return err
 	}
 	state, ok := begun.(*messages.HandoffState)
-	if !ok || state.State == 0 {
+	if !ok || state.State == handoffNotReady {
 		return errNotReady
 	}
-	active, was, stood, ok := n.shards.stopServing(shard, to)
+	active, was, backup, ok := n.shards.stopServing(shard, to)
 	if !ok {
-		return nil // it has come back, or goes to another
+		return nil // the shard's owner has changed in the meantime
 	}
-	if state.State == 2 && was == stateHolding && len(active) > 0 && !stood {
+	if state.State == handoffMerging && was == stateHolding && len(active) > 0 && !backup {
 		r.conflicts.Add(int64(len(active)))
 		n.metrics.conflicts.Add(float64(len(active)))
-		n.log.Info("a shard was served twice, this node gives it up", "shard", shard, "owner", to, "active", len(active))
+		n.log.Info("two nodes served the same shard; handing it to its owner", "shard", shard, "owner", to, "active", len(active))
 	}
 	if n.hooks.Handoff != nil {
 		ctx, cancel := context.WithTimeout(ctx, handoffTime)
@@ -267,8 +265,8 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 		}
 	}
 	if !n.shards.release(shard, to) {
-		// Users may have gone to the new owner, so the former one must not begin to serve.
-		// The new table has started another round, which ends the handoff.
+		// The owner changed during the handoff, and users may have gone to the newer owner. Do not send HandoffEnd, or
+		// the former owner would start serving. The next round finishes the handoff.
 		return nil
 	}
 	_, err = r.ask(ctx, to, &messages.HandoffEnd{Shard: uint32(shard), Epoch: t.Epoch})
@@ -276,15 +274,15 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	return err
 }
 
-// announceServing tells all members, this node too, which shards it serves without a
-// handoff: endpoints register there again.
+// announceServing tells all members, including this node, that it now serves the given shards without a handoff. The
+// gateways then register their endpoints with those shards' users again.
 func (n *Node) announceServing(opened shard.Set) {
 	if opened.Len() == 0 {
 		return
 	}
 	for _, to := range n.Table().Members {
 		if n.TellNode(to.ID, &messages.Serving{Shards: opened.Bytes()}) != nil {
-			n.metrics.dropped.Inc() // its digest finds it
+			n.metrics.dropped.Inc() // the gateway's periodic digest check finds the missing registrations
 		}
 	}
 }

@@ -125,8 +125,7 @@ func TestJoinAndLeaveMoveUsersWithoutAGap(t *testing.T) {
 	})
 }
 
-// A node leaves within its grace also where a round trip takes long: shards that
-// nobody uses do not wait for each other.
+// A node leaves within its grace period even with slow round trips, because empty shards are handed over concurrently.
 func TestEmptyShardsMoveAtOnce(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		w.add("a", 1)
@@ -143,8 +142,7 @@ func TestEmptyShardsMoveAtOnce(t *testing.T) {
 	})
 }
 
-// What is asked of a node that dies is answered by the next owner as soon as
-// the death is known.
+// A request to a node that dies is answered by the next owner as soon as the death is known.
 func TestCallsToADeadOwnerGoToTheNext(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		w.deaf = true
@@ -179,8 +177,7 @@ func TestCallsToADeadOwnerGoToTheNext(t *testing.T) {
 	})
 }
 
-// Both sides of a partition serve everything; when it heals nothing is lost and
-// each user is served once.
+// Both sides of a partition serve all users. After it heals nothing is lost, and one node serves each user.
 func TestPartitionHeals(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		for _, id := range []string{"a", "b", "c"} {
@@ -218,9 +215,8 @@ func TestPartitionHeals(t *testing.T) {
 	})
 }
 
-// An old owner that hangs does not hold up the new one for ever, and what it has
-// is merged when it wakes up.
-func TestHandoffThatHangs(t *testing.T) {
+// A hung old owner does not block the new one forever, and its users are merged when it resumes.
+func TestHungHandoffTimesOutAndIsMergedLater(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.members("a", "a")
@@ -256,8 +252,8 @@ func TestHandoffThatHangs(t *testing.T) {
 	})
 }
 
-// A sender with an old table is not served by the wrong owner, and gets there.
-func TestStaleSender(t *testing.T) {
+// A request from a sender with an old table is not served by the wrong node, and reaches the right one.
+func TestSenderWithAnOldTableReachesTheOwner(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		for _, id := range []string{"a", "b", "c"} {
 			w.add(id, 1)
@@ -276,8 +272,7 @@ func TestStaleSender(t *testing.T) {
 	})
 }
 
-// Who never finds an owner is told so.
-func TestNoOwnerEverTakesIt(t *testing.T) {
+func TestRequestFailsIfNoOwnerAcceptsIt(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b := w.add("a", 1), w.add("b", 1)
 		w.members("a", "a-", "b")

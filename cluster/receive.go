@@ -14,9 +14,9 @@ import (
 // ingress handles the messages that arrive from other nodes.
 type ingress struct{ node *Node }
 
-// Receive takes an envelope of a member. It runs in the goroutine that reads
-// the peer's stream and never blocks it. A message for a shard that is not served here
-// goes back to the sender, which has, or will have, the newer table.
+// Receive handles an envelope from a member. It runs in the goroutine that reads the member's connection and does not
+// block. A message for a shard that is not served here is returned to its sender, which has or will soon have the newer
+// table.
 func (n *Node) Receive(from string, e *messages.Envelope) {
 	n.shards.learnEpoch(e.Epoch, e.Table)
 	for _, r := range e.Routed {
@@ -41,24 +41,23 @@ func (in *ingress) notify(m *messages.Notify) {
 	in.node.hooks.Notify(m)
 }
 
-// StampedWrites is the first version of the protocol between nodes in which every write carries its
-// stamp. A late message of such a member is harmless, so only those of older members are checked.
+// StampedWrites is the first protocol version in which every write carries a stamp that orders it. Late messages from
+// such members are harmless, so only those from older members are checked for lateness.
 const StampedWrites = 5
 
-// lateAfter is below the time after which a sender suspects this node, in ms.
+// lateAfter is the delay, in milliseconds, from which a message counts as late. It is shorter than the time after which
+// a sender suspects this node and resends the message elsewhere.
 const lateAfter = 250
 
-// mayBeAnswered reports whether a late message may have been answered by another member,
-// and would undo what was done since. It is not asked for a second time: a slow network
-// would send everything to and fro. Where no other member has the shard nobody can have
-// answered, and asking would burden an owner that is behind.
+// mayBeAnswered reports whether another member may already have answered a late request, so that handling it now could
+// undo newer writes. It is false for a request that the sender has already confirmed, or a slow network would bounce it
+// back and forth. It is also false if shards have no replicas: then no other member can have answered.
 func (in *ingress) mayBeAnswered(r *messages.Routed) bool {
 	return r.ReplyNode != "" && r.Actor != nodeActor && r.Actor != "" && !r.Handoff && !r.Wanted &&
 		in.node.Table().Copies() > 1
 }
 
-// askIfWanted asks the sender of a late message whether it is still wanted. If it is, it is
-// sent again.
+// askIfWanted returns a late request to its sender, which sends it again if the call is still waiting.
 func (in *ingress) askIfWanted(from string, r *messages.Routed) {
 	in.node.metrics.late.Inc()
 	r.Owner = ""
@@ -68,8 +67,7 @@ func (in *ingress) askIfWanted(from string, r *messages.Routed) {
 	}
 }
 
-// receive handles one message. If that panics the message is refused, and the others of
-// its envelope are handled.
+// receive handles one message. After a panic it refuses that message, and the rest of the envelope is still handled.
 func (in *ingress) receive(from string, r *messages.Routed) {
 	handled := false
 	defer func() {
@@ -108,8 +106,8 @@ func (in *ingress) handle(from string, r *messages.Routed) {
 	}
 }
 
-// take delivers a message for a shard that this node serves, keeps or relays
-// it, and returns it otherwise.
+// take delivers, keeps or relays a message for an actor, depending on the state of the actor's shard. If none of these
+// applies, it returns the message to its sender.
 func (in *ingress) take(p *packet, r *messages.Routed) error {
 	n := in.node
 	shard := p.to.Shard()
@@ -144,7 +142,7 @@ func (in *ingress) take(p *packet, r *messages.Routed) error {
 	}
 	var refusal *messages.Error
 	if errors.As(err, &refusal) {
-		return nil // it was understood
+		return nil // a valid message that was refused is not counted as unknown
 	}
 	return err
 }
@@ -161,8 +159,8 @@ func (in *ingress) sendBack(p *packet, r *messages.Routed) {
 	}
 }
 
-// returned sends a message again that another node has not taken: at once to the owner
-// by that node's table, if it is the newer one, and after a moment otherwise.
+// returned resends a message that another node has sent back. If that node has a newer table, the message goes at once
+// to the owner that it names. Otherwise it is retried after a short delay.
 func (in *ingress) returned(from string, r *messages.Routed, epoch uint64) {
 	n := in.node
 	defer n.panics.One(r.Type)
@@ -171,12 +169,12 @@ func (in *ingress) returned(from string, r *messages.Routed, epoch uint64) {
 		n.metrics.dropped.Inc()
 		return
 	}
-	if r.Owner != "" { // it was not only late
+	if r.Owner != "" { // Owner is empty if the message came back only because it was late
 		n.shards.refused(p.to.Shard(), from)
 	}
 	if r.ReplyNode == n.Name {
 		if p = n.calls.takeBack(r.ReplyId, from); p == nil {
-			return // the call has ended, or its message was sent elsewhere
+			return // the call has ended, or its request was already sent elsewhere
 		}
 		p.hops = r.Hops
 	}
@@ -192,8 +190,8 @@ func (in *ingress) returned(from string, r *messages.Routed, epoch uint64) {
 	n.retryLater(p)
 }
 
-// Undelivered takes back messages that were queued for a member that has gone. Those of
-// this node's own calls are sent again by SetMembers.
+// Undelivered retries the messages that were still queued for a member when it went away. It skips the requests of this
+// node's own calls, which SetMembers resends.
 func (n *Node) Undelivered(_ string, queued []*messages.Routed) {
 	for _, r := range queued {
 		if p, err := fromWire("", r, n.Now); err == nil && r.Actor != "" && r.Actor != nodeActor && r.ReplyNode != n.Name {
@@ -204,7 +202,7 @@ func (n *Node) Undelivered(_ string, queued []*messages.Routed) {
 	}
 }
 
-// control handles a message to this node itself.
+// control handles a message that is addressed to the node itself rather than to an actor.
 func (in *ingress) control(p *packet) {
 	n := in.node
 	if err := p.decode(); err != nil {
@@ -224,7 +222,7 @@ func (in *ingress) control(p *packet) {
 	switch m := msg.(type) {
 	case *messages.HandoffBegin:
 		state := n.shards.onHandoffBegin(p.from, m)
-		if state != 0 && n.replicas != nil {
+		if state != handoffNotReady && n.replicas != nil {
 			n.replicas.MarkOutOfSync(uint16(m.Shard))
 		}
 		answer = &messages.HandoffState{State: state}
@@ -234,7 +232,7 @@ func (in *ingress) control(p *packet) {
 	case *messages.Holdings:
 		answer = &messages.HandoffState{}
 		if n.shards.onInventory(p.from, m) {
-			answer = n.shards.inventory() // so that both members have the other's, whichever got the new table first
+			answer = n.shards.inventory() // one exchange informs both members, whichever got the new table first
 		}
 	default:
 		if n.handlers.dispatch(p.from, msg, reply) {
@@ -251,16 +249,14 @@ func (in *ingress) control(p *packet) {
 	}
 }
 
-// skip counts a message that this node does not understand: it is invalid, or of a newer
-// node.
+// skip counts and logs a message that is invalid, or of a type that only newer nodes know.
 func (in *ingress) skip(from, name string, err error) {
 	in.node.metrics.unknown.Inc()
 	in.node.log.Warn("skipped a message from another node", "from", from, "type", ratelog.Truncate(name), "err", err)
 }
 
-// takeAsBackup takes a message whose sender suspects the owner of the shard. A node that
-// does not suspect the owner asks it in the sender's place: each change of the serving
-// node costs the watchers a registration.
+// takeAsBackup handles a message whose sender suspects the shard's owner. If this node can still reach the owner, it
+// relays the message there, because every change of the serving node makes all watchers register again.
 func (in *ingress) takeAsBackup(p *packet) error {
 	n := in.node
 	shard, t := p.to.Shard(), n.Table()
@@ -274,7 +270,7 @@ func (in *ingress) takeAsBackup(p *packet) error {
 	return n.route(p)
 }
 
-// relay asks a member in the place of a sender that suspects it.
+// relay forwards a message to a member that the message's sender suspects.
 func (in *ingress) relay(p *packet, t *topology.Table, to topology.Member) error {
 	in.node.metrics.relayed.Inc()
 	if p.sender == nil {

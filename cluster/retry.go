@@ -10,14 +10,13 @@ import (
 	"rollcall/wheel"
 )
 
-// maxHops bounds how often a message is sent on or sent again; the waits in
-// between add up to about two seconds.
+// maxHops limits how often a message is relayed or retried. The delays in between add up to about two seconds.
 const maxHops = 12
 
-// maxResends bounds the messages that wait for their next try.
+// maxResends limits the number of messages that wait for a retry.
 const maxResends = 100_000
 
-// fail tells the caller that there will be no answer.
+// fail sends err to the caller that waits for p's reply. If there is no such caller, it counts p as dropped.
 func (n *Node) fail(p *packet, err error) {
 	if p.caller != "" && errors.Is(err, messages.ErrTooLarge) && n.route(&packet{msg: messages.StatusOf(err), caller: p.caller, call: p.call}) == nil {
 		return
@@ -29,8 +28,7 @@ func (n *Node) fail(p *packet, err error) {
 	n.calls.SendUserMessage(p.sender, messages.StatusOf(err))
 }
 
-// retryLater tries again after a few milliseconds: members learn of changes one after
-// another.
+// retryLater routes p again after a short, growing delay, since members do not all learn of a change at the same time.
 func (n *Node) retryLater(p *packet) {
 	p.hops++
 	if p.hops > maxHops || n.resends.Add(1) > maxResends {
@@ -48,14 +46,13 @@ func (n *Node) retryLater(p *packet) {
 	n.Wheel.Schedule(&r.timer, now.Add(wheel.Jitter(wait, uint64(now.UnixNano())^uint64(p.hops))))
 }
 
-// resend is a packet that waits for its next try.
+// resend is a packet that waits for a retry.
 type resend struct {
 	node   *Node
 	packet *packet
 	timer  wheel.Timer
 }
 
-// Fire is called by the wheel.
 func (r *resend) Fire(*wheel.Timer, time.Time) {
 	defer r.node.panics.One(r.packet.name)
 	r.node.resends.Add(-1)
@@ -68,7 +65,7 @@ func (r *resend) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// ownCall returns the id of the call that waits for p's reply, if that call was made on this node.
+// ownCall returns the id of the call that waits for p's reply, and whether that call was made on this node.
 func (c *calls) ownCall(p *packet) (id uint64, own bool, err error) {
 	if p.sender == nil || p.sender.Address != callSpace {
 		return 0, false, nil
@@ -138,7 +135,7 @@ func (c *calls) reroute(member string) {
 func (n *Node) reroute(to Address, envelope any) {
 	_, msg, sender := actor.UnwrapEnvelope(envelope)
 	p := &packet{to: to, msg: msg, sender: sender}
-	_, p.handoff = msg.(*messages.Adopt) // if it were relayed, it could come back to its sender
+	_, p.handoff = msg.(*messages.Adopt) // an Adopt that is relayed like other messages could return to its sender
 	if !n.calls.follow(p) {
 		return
 	}
@@ -147,8 +144,8 @@ func (n *Node) reroute(to Address, envelope any) {
 	}
 }
 
-// proxy makes another node's call one of this node, which asks again elsewhere when
-// the member that gets it dies or is suspected.
+// proxy repeats another node's request as a call of this node and passes the reply back. This node then resends the
+// request if the member that received it dies or becomes suspected.
 func (c *calls) proxy(p *packet) {
 	n := c.node
 	left := futureTimeout
@@ -165,14 +162,14 @@ func (c *calls) proxy(p *packet) {
 	})
 }
 
-// takeBack takes a packet back from the member that it was sent to. Of several callers
-// one succeeds, and goes on with the packet.
+// takeBack reclaims a packet that was sent to a member. Of concurrent callers only one gets true, and that caller is
+// then responsible for the packet.
 func (p *packet) takeBack() bool {
 	at := p.sentTo.Load()
 	return at != nil && p.sentTo.CompareAndSwap(at, nil)
 }
 
-// takeBackFrom is takeBack for a packet that was sent to the given member last.
+// takeBackFrom is like takeBack, but fails unless the packet was last sent to the given member.
 func (p *packet) takeBackFrom(member string) bool {
 	at := p.sentTo.Load()
 	return at != nil && *at == member && p.sentTo.CompareAndSwap(at, nil)

@@ -18,14 +18,13 @@ import (
 	"rollcall/presence"
 )
 
-// PIDs with one of these addresses live on every node: the first space is that
-// of virtual actors, the second that of calls waiting for an answer.
+// Address parts of the PIDs that are valid on every node: one for virtual actors, one for calls that await a reply.
 const (
 	virtualSpace = "v"
 	callSpace    = "c"
 )
 
-// PageBytes is how much of a list goes into one message to another node.
+// PageBytes is the size limit for the part of a long list that is sent to another node in one message.
 const PageBytes = 1 << 20
 
 // User returns the address of the actor that owns u's presence.
@@ -41,11 +40,10 @@ func ParseAddress(s string) (Address, error) { return local.ParseAddress(s) }
 // refused with the index of each mailbox that is nil or has not accepted the message.
 func PostAll(boxes []*Mailbox, msg any, refused func(i int)) { local.PostAll(boxes, msg, refused) }
 
-// Tell sends a message to a virtual actor wherever it lives. Between nodes it
-// must be a message of package messages; one that is under way to a node that
-// dies is lost.
+// Tell sends a message to a virtual actor on any node. To cross to another node, msg must be a type of package
+// messages. It is lost if that node dies while the message is in transit.
 func (n *Node) Tell(a Address, msg any) error {
-	// A login tells each contact, and an actor of this node needs no packet.
+	// Fast path for a local actor, without allocating a packet. A login sends one message to each contact.
 	if shard := a.Shard(); !n.closed.Load() && n.shards.takes(shard, false) {
 		if err := n.actors.Deliver(a, shard, msg, false); !errors.Is(err, local.ErrNotServed) {
 			return err
@@ -54,28 +52,27 @@ func (n *Node) Tell(a Address, msg any) error {
 	return n.route(&packet{to: a, msg: msg})
 }
 
-// Ask sends a message and calls done once: with the answer, with the refusal
-// that the actor or the way to it gave, or with ErrTimeout. done runs in the
-// answering actor's turn or on the timing wheel: it must not block. When the
-// owner dies before it answers the message goes to the next one, so an actor
-// may get it twice, and after later messages: a write must carry a stamp (package order).
+// Ask sends a request to a virtual actor and calls done exactly once, with the reply, a refusal or ErrTimeout. done
+// runs in the replying actor's turn or on the timing wheel, and must not block.
+//
+// If the owner dies before it replies, the request is resent to the next owner. An actor may therefore receive it
+// twice, or after later messages, so a write must carry a stamp (see package order).
 func (n *Node) Ask(a Address, msg any, timeout time.Duration, done func(any, error)) {
 	n.calls.ask(&packet{to: a, msg: msg}, timeout, done)
 }
 
-// AskNode is Ask for a member itself. It is not sent to another when that one
-// dies.
+// AskNode is like Ask, but addresses the member itself. The request is not resent if that member dies.
 func (n *Node) AskNode(id string, msg proto.Message, timeout time.Duration, done func(any, error)) {
 	n.calls.ask(&packet{node: id, msg: msg}, timeout, done)
 }
 
-// TellNode sends a message to a member itself.
+// TellNode sends a message to a member itself rather than to one of its actors.
 func (n *Node) TellNode(id string, msg proto.Message) error {
 	return n.route(&packet{node: id, msg: msg})
 }
 
-// Towards is the member to which a message for a shard goes now. One message for many
-// users may go there, to be handed to each of them there.
+// Towards returns the id of the member to which messages for a shard are currently sent. Callers use it to combine the
+// messages for many users into one message per member.
 func (n *Node) Towards(shard uint16) string {
 	if st := n.shards.of(shard); st == stateAbsent || st == stateExporting {
 		if to, _, ok := n.suspects.first(n.Table(), shard); ok {
@@ -85,45 +82,44 @@ func (n *Node) Towards(shard uint16) string {
 	return n.ID
 }
 
-// HandOver is Ask for a message that is part of a handoff: it goes to the new
-// owner of the shard, which takes it before it serves the shard.
+// HandOver is like Ask for a message that is part of a handoff. The message goes to the shard's new owner, which
+// accepts it even though it does not serve the shard yet.
 func (n *Node) HandOver(a Address, msg any, timeout time.Duration, done func(any, error)) {
 	n.calls.ask(&packet{to: a, msg: msg, handoff: true}, timeout, done)
 }
 
-// Request is Ask for a goroutine that may wait: an HTTP handler, a tool. The
-// caller's deadline bounds the wait.
+// Request is like Ask, but blocks until the reply arrives or ctx ends. It must not be called in an actor's turn.
 func (n *Node) Request(ctx context.Context, a Address, msg any) (any, error) {
 	return n.calls.request(ctx, &packet{to: a, msg: msg})
 }
 
-// RequestNode is AskNode for a goroutine that may wait.
+// RequestNode is like AskNode, but blocks until the reply arrives or ctx ends.
 func (n *Node) RequestNode(ctx context.Context, id string, msg proto.Message) (any, error) {
 	return n.calls.request(ctx, &packet{node: id, msg: msg})
 }
 
-// packet is a message with its way: to a virtual actor, to a node itself, or back to a
-// caller. One goroutine at a time handles it. Others find it in the table of calls and read
-// to, node, handoff and deadline, so these never change once it is there.
+// packet is a message and its destination: a virtual actor, a node itself, or the caller that awaits a reply. One
+// goroutine at a time handles a packet. Other goroutines may read to, node, handoff and deadline through the table of
+// calls, so these fields must not change once the packet is in that table.
 type packet struct {
 	to       Address
-	node     string // a member's id: the message is for the node itself
-	caller   string // the name of a process: the message is the answer to its call
+	node     string // if set, the id of the member that the message is addressed to
+	caller   string // if set, the message is a reply to a call of the process with this name
 	call     uint64
-	msg      any        // nil until it is decoded
-	sender   *actor.PID // nil: no answer is wanted
-	name     string     // of the encoded message, empty until it is encoded
+	msg      any        // nil until body is decoded
+	sender   *actor.PID // nil if no reply is expected
+	name     string     // the protobuf type name of body; empty until msg is encoded
 	body     []byte
-	from     string // the member that sent it here, empty for this one
+	from     string // the id of the member that sent the packet here; empty if it began on this node
 	hops     uint32
-	deadline time.Time              // when the caller gives up; zero: not known
-	wanted   bool                   // its sender was asked and still wants it: it is taken however late it is
-	failover bool                   // sent past the owner, which its sender suspects
-	handoff  bool                   // part of a handoff: taken while the shard is not served yet
-	sentTo   atomic.Pointer[string] // the member that has it; nil: this node has
+	deadline time.Time              // when the caller gives up; zero if unknown
+	wanted   bool                   // the sender has confirmed this late request, so it is accepted however late it is
+	failover bool                   // sent to a replica because the sender suspects the owner
+	handoff  bool                   // part of a handoff, so it is accepted before the shard is served
+	sentTo   atomic.Pointer[string] // the id of the member that it was last sent to; nil while this node has it
 }
 
-// envelope is the message as a mailbox takes it.
+// envelope returns the message in the form that a mailbox expects: wrapped with its sender, if it has one.
 func (p *packet) envelope() any {
 	if p.sender == nil {
 		return p.msg
@@ -220,8 +216,8 @@ func (c *calls) answered(id uint64, msg any) {
 	c.Finish(id, msg, nil)
 }
 
-// route brings a packet one step further: into a mailbox of this node, to the messages
-// that are kept until a handoff ends, or to another node. After an error it is nowhere.
+// route moves a packet one step: into a local mailbox, into the queue of a shard that is being handed over, or to
+// another node. If it returns an error, the packet was neither delivered nor queued.
 func (n *Node) route(p *packet) error {
 	if n.closed.Load() {
 		return ErrClosed
@@ -233,7 +229,7 @@ func (n *Node) route(p *packet) error {
 		return n.routeToCaller(p)
 	}
 	shard := p.to.Shard()
-	for range 3 { // the state may change under our hands
+	for range 3 { // retry, because the shard's state may change concurrently
 		if err := n.routeHere(p, shard); !errors.Is(err, local.ErrNotServed) {
 			return err
 		}
@@ -244,7 +240,7 @@ func (n *Node) route(p *packet) error {
 	return n.routeToOwner(p, shard)
 }
 
-// routeHere returns local.ErrNotServed where this node has nothing to do with the shard.
+// routeHere handles a packet whose shard this node serves or is taking over. Otherwise it returns local.ErrNotServed.
 func (n *Node) routeHere(p *packet, shard uint16) error {
 	if p.handoff {
 		return local.ErrNotServed
@@ -258,7 +254,7 @@ func (n *Node) routeHere(p *packet, shard uint16) error {
 		}
 	case stateWaiting:
 		if holder := n.shards.holder(shard, p.from); holder != "" {
-			if n.suspects.has(holder) { // its shards are about to be served elsewhere
+			if n.suspects.has(holder) { // this node is about to stop waiting for that holder
 				n.retryLater(p)
 				return nil
 			}
@@ -273,8 +269,8 @@ func (n *Node) routeHere(p *packet, shard uint16) error {
 	return local.ErrNotServed
 }
 
-// routeToOwner sends a packet to the owner of its shard, or to the first replica where the
-// owner is suspected. A part of a handoff goes to the owner only.
+// routeToOwner sends a packet to its shard's owner, or to the first unsuspected replica if the owner is suspected. A
+// handoff message goes only to the owner.
 func (n *Node) routeToOwner(p *packet, shard uint16) error {
 	t := n.Table()
 	to, owner, ok := n.suspects.first(t, shard)
@@ -287,14 +283,14 @@ func (n *Node) routeToOwner(p *packet, shard uint16) error {
 		p.failover = !owner
 		return n.forwardOrReroute(to.ID, p)
 	case ok && p.handoff:
-		return ErrMoved // the shard has come back to the one that hands it over
+		return ErrMoved // this node owns the shard again, so there is nobody to hand it to
 	}
 	n.retryLater(p)
 	return nil
 }
 
-// forwardOrReroute is forward for a packet that goes elsewhere if the member was suspected
-// in the meantime: calls.reroute may have missed it.
+// forwardOrReroute forwards a packet, and routes it again if the member became suspected during the send. calls.reroute
+// may have run too early to see the packet.
 func (n *Node) forwardOrReroute(to string, p *packet) error {
 	suspected := n.suspects.has(to)
 	call := p.sender != nil && !p.handoff
@@ -307,8 +303,7 @@ func (n *Node) forwardOrReroute(to string, p *packet) error {
 	return nil
 }
 
-// deliver gives the packet to its actor's mailbox on this node; with handoff also while
-// the shard is not served yet.
+// deliver posts a packet to its actor on this node. With handoff set, it does so even before the shard is served.
 func (n *Node) deliver(p *packet, handoff bool) error {
 	if p.msg == nil {
 		if err := n.withoutPanic(p.decode); err != nil {
@@ -318,11 +313,11 @@ func (n *Node) deliver(p *packet, handoff bool) error {
 	return n.actors.Deliver(p.to, p.to.Shard(), p.envelope(), handoff)
 }
 
-// withoutPanic encodes or decodes a message. A panic refuses that message alone: its sender
-// may hold a lock, or have others to send.
+// withoutPanic runs an encoding or decoding step and turns a panic into ErrInternal. Only that message should fail: its
+// sender may hold a lock or have more messages to send.
 func (n *Node) withoutPanic(do func() error) (err error) {
 	err = messages.ErrInternal
-	defer n.panics.One("the form of a message")
+	defer n.panics.One("the encoding of a message")
 	return do()
 }
 
@@ -341,7 +336,7 @@ func (n *Node) forward(to string, p *packet) error {
 	p.sentTo.Store(&to)
 	err = (*links).Send(to, r)
 	switch {
-	case err == nil, !p.takeBack(): // it is on its way, or another goroutine goes on with it
+	case err == nil, !p.takeBack(): // it was sent, or another goroutine has taken the packet over
 		return nil
 	case errors.Is(err, ErrOverloaded):
 		return err
@@ -353,7 +348,7 @@ func (n *Node) forward(to string, p *packet) error {
 	if p.node != "" {
 		return ErrMoved
 	}
-	n.retryLater(p) // it is no peer yet, or no more
+	n.retryLater(p) // the member is not a peer yet, or no longer
 	return nil
 }
 
@@ -376,9 +371,8 @@ func (n *Node) routeToNode(p *packet) error {
 	return nil
 }
 
-// Notify sends a state to endpoints of another gateway process. It is dropped,
-// and found again by the gateway's own check, where that process is no longer a
-// member.
+// Notify sends a presence state to endpoints on another gateway process. If that process is no longer a member, the
+// state is dropped; a gateway that is still running notices the gap in its periodic check.
 func (n *Node) Notify(gateway string, m *messages.Notify) {
 	links := n.links.Load()
 	to, ok := n.Table().Member(topology.NodeOf(gateway))
@@ -387,8 +381,8 @@ func (n *Node) Notify(gateway string, m *messages.Notify) {
 	}
 }
 
-// resolve gives protoactor the process behind a PID of the two spaces that
-// live on every node. It must be registered before remote's own resolver.
+// resolve returns the protoactor process for a PID in virtualSpace or callSpace. It must be registered before the
+// resolver of protoactor's remote.
 func (n *Node) resolve(pid *actor.PID) (actor.Process, bool) {
 	switch pid.Address {
 	case virtualSpace:
@@ -399,11 +393,10 @@ func (n *Node) resolve(pid *actor.PID) (actor.Process, bool) {
 	return nil, false
 }
 
-// virtual is the process behind the PID of any virtual actor.
+// virtual is the protoactor process behind the PID of every virtual actor.
 type virtual Node
 
-// futureTimeout bounds a request that came by a PID of protoactor: its own
-// deadline is not known here.
+// futureTimeout is the timeout of a request whose own deadline is unknown, such as one sent to a protoactor PID.
 const futureTimeout = 10 * time.Second
 
 func (v *virtual) SendUserMessage(pid *actor.PID, envelope any) {

@@ -14,37 +14,35 @@ import (
 	"rollcall/wheel"
 )
 
-// shardState says what this node does with messages for a shard.
+// shardState determines what this node does with the messages for a shard.
 type shardState uint32
 
 const (
-	stateAbsent    shardState = iota // not the owner: returns them
-	stateServing                     // the owner: handles them
-	stateWaiting                     // the owner; another member still serves the shard: relays them
-	stateImporting                   // the owner; another member hands the shard over: keeps them
-	stateHolding                     // not the owner, which is not ready or suspected: handles them
-	stateExporting                   // not the owner, hands the shard over: returns them
+	stateAbsent    shardState = iota // not the owner: messages are sent back
+	stateServing                     // the owner: messages are handled
+	stateWaiting                     // the owner, but another member still serves the shard: messages are relayed to it
+	stateImporting                   // the owner, while the shard is handed to this node: messages are kept
+	stateHolding                     // not the owner, but the owner is not ready or is suspected: messages are handled
+	stateExporting                   // not the owner, and handing the shard over: messages are sent back
 	shardStates
 )
 
-// maxKept bounds the messages kept for shards that are being handed over.
+// maxKept limits the total number of messages that are kept for shards in stateImporting.
 const maxKept = 100_000
 
 const (
-	// importTime is how long a handoff of one shard may show no progress. After it the
-	// new owner serves without the rest, which is merged when it arrives.
+	// importTime is how long a shard's handoff may make no progress. After that, the new owner serves the shard and
+	// merges the remaining users when they arrive.
 	importTime = 3 * time.Second
-	// silenceTime is the same for a holder that has not begun any handoff.
+	// silenceTime is how long the new owner waits for a holder that makes no progress on any handoff.
 	silenceTime = 10 * time.Second
-	// inventoryTime is how long a shard waits for the last inventories when no member is
-	// known to have a part of it.
+	// inventoryTime is how long a shard with no known holder waits for the missing inventories.
 	inventoryTime = time.Second
 	watchTime     = 250 * time.Millisecond
 )
 
-// shards is the state of every shard at this node. A state is written with the
-// lock of mu held, and that of the shard's directory slot where a deliverable
-// state ends; mu comes first.
+// shards holds the shard table and this node's state for every shard. A state changes only with mu held. A change that
+// stops deliveries also takes the lock of the shard's directory slot, after mu.
 type shards struct {
 	self     string // this node's id
 	now      func() time.Time
@@ -61,22 +59,22 @@ type shards struct {
 	state        [shard.Count]atomic.Uint32
 
 	mu          sync.Mutex
-	holders     map[uint16]string     // waiting, importing: the name of the member that has the shard, if known
-	deadlines   map[uint16]time.Time  // when the shard is served without the rest
-	progressed  map[string]time.Time  // the last progress of a holder, by name
-	inventories map[string]*shard.Set // by name: shards that a member has under this table and does not own
-	waiting     map[uint16][]*packet  // kept until the handoff of their shard ends
-	kept        int                   // packets in waiting
+	holders     map[uint16]string     // for waiting and importing shards: the name of the member that holds it, or ""
+	deadlines   map[uint16]time.Time  // when to stop waiting for a shard's handoff and serve it anyway
+	progressed  map[string]time.Time  // by holder name: when its handoffs last made progress
+	inventories map[string]*shard.Set // by member name: the shards that it holds but does not own, under the current table
+	waiting     map[uint16][]*packet  // messages that are kept until their shard's handoff ends
+	kept        int                   // total number of packets in waiting
 	timer       wheel.Timer
 	armed       bool
 
-	inState [shardStates]shard.Set // state as sets, so that a status need not visit every shard
-	backups shard.Set              // held because their owner is suspected
+	inState [shardStates]shard.Set // the shards in each state, so that Status need not scan all of them
+	backups shard.Set              // shards that are served here because their owner is suspected
 
-	generation atomic.Uint64 // rises with every new list of members; written with mu held
+	generation atomic.Uint64 // counts the member lists; incremented with mu held
 }
 
-// router sends the messages that shards has kept, and its announcements. Node implements it.
+// router is the part of Node that shards uses to pass on kept messages and to announce shards.
 type router interface {
 	deliver(p *packet, handoff bool) error
 	retryLater(*packet)
@@ -95,12 +93,12 @@ func (s *shards) start() {
 	}
 }
 
-// Table is the current shard table. It never changes once read.
+// Table returns the current shard table. The returned table is immutable.
 func (n *Node) Table() *topology.Table { return n.shards.table.Load() }
 
 func (s *shards) of(shard uint16) shardState { return shardState(s.state[shard].Load()) }
 
-// set is called with mu held.
+// set changes a shard's state. s.mu must be held.
 func (s *shards) set(shard uint16, to shardState) {
 	was := s.state[shard].Swap(uint32(to))
 	s.inState[was].Remove(shard)
@@ -112,7 +110,7 @@ func (s *shards) export(shard uint16) []*Mailbox {
 	return s.actors.Release(shard, func() { s.set(shard, stateExporting) })
 }
 
-// takes reports whether an actor of the shard may get a message here.
+// takes reports whether the shard's actors on this node may receive a message, or with handoff set, a handoff message.
 func (s *shards) takes(shard uint16, handoff bool) bool {
 	switch s.of(shard) {
 	case stateServing:
@@ -125,8 +123,8 @@ func (s *shards) takes(shard uint16, handoff bool) bool {
 	return false
 }
 
-// holder is the member that still serves a shard of this node, empty when there is none.
-// A message that comes from the holder itself says that it has ceased to serve.
+// holder returns the id of the member that still serves a shard that this node owns, or "". If the message being routed
+// came from that member, it has stopped serving: the shard then moves to stateImporting and holder returns "".
 func (s *shards) holder(shard uint16, from string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,15 +139,15 @@ func (s *shards) holder(shard uint16, from string) string {
 	return id
 }
 
-// refused notes that a member does not handle messages for a shard. If this node waits
-// for the member to hand the shard over, messages are kept from now on.
+// refused records that a member has sent back a message for a shard. If that member is the shard's holder, it has
+// stopped serving, so this node keeps the shard's messages from now on.
 func (s *shards) refused(shard uint16, by string) {
 	if s.of(shard) == stateWaiting {
 		s.holder(shard, by)
 	}
 }
 
-// keep holds a message back until the handoff of its shard is over.
+// keep queues a message until its shard's handoff ends. It reports false if the shard is not being imported.
 func (s *shards) keep(p *packet) (kept bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +163,7 @@ func (s *shards) keep(p *packet) (kept bool, err error) {
 	return true, nil
 }
 
-// await makes a shard wait for the member that has it; called with mu held.
+// await makes a shard wait for a handoff from holder. s.mu must be held.
 func (s *shards) await(shard uint16, state shardState, holder string) {
 	s.set(shard, state)
 	now := s.now()
@@ -176,14 +174,14 @@ func (s *shards) await(shard uint16, state shardState, holder string) {
 	}
 }
 
-// awaitInventories keeps the messages for a shard until every member has said whether it
-// has a part of it; called with mu held.
+// awaitInventories keeps a shard's messages until every member has reported whether it holds the shard. s.mu must be
+// held.
 func (s *shards) awaitInventories(shard uint16) {
 	s.await(shard, stateImporting, "")
 	s.deadlines[shard] = s.now().Add(inventoryTime)
 }
 
-// forget ends a wait and returns the messages that were kept; called with mu held.
+// forget stops waiting for a shard and returns its kept messages. s.mu must be held.
 func (s *shards) forget(shard uint16) []*packet {
 	kept := s.waiting[shard]
 	s.kept -= len(kept)
@@ -193,8 +191,8 @@ func (s *shards) forget(shard uint16) []*packet {
 	return kept
 }
 
-// serve makes this node serve a shard of its own; called with mu held. Kept messages are
-// delivered first: as part of the handoff they pass before all that is sent later.
+// serve starts to serve a shard that this node owns. It delivers the kept messages first, so that newer messages cannot
+// overtake them. s.mu must be held.
 func (s *shards) serve(shard uint16) {
 	state := s.of(shard)
 	if state == stateWaiting {
@@ -206,7 +204,7 @@ func (s *shards) serve(shard uint16) {
 			err = s.router.deliver(p, true)
 		}
 		if err != nil {
-			s.actors.Go(func() { s.router.fail(p, err) }) // outside the lock
+			s.actors.Go(func() { s.router.fail(p, err) }) // fail must run without s.mu
 		}
 	}
 	s.set(shard, stateServing)
@@ -214,11 +212,11 @@ func (s *shards) serve(shard uint16) {
 
 // Fire serves the shards that have waited too long for their holder.
 func (s *shards) Fire(_ *wheel.Timer, now time.Time) {
-	defer s.panics.All("who serves which users")
+	defer s.panics.All("the timeouts of handoffs")
 	late := s.late(now)
 	if late.Len() > 0 {
 		s.metrics.timeouts.Add(float64(late.Len()))
-		s.log.Warn("the old owner of shards did not hand them over in time, they are served without",
+		s.log.Warn("shards were not handed over in time; serving them without waiting",
 			"shards", late.Len())
 		s.router.announceServing(late)
 	}
@@ -245,7 +243,7 @@ func (s *shards) late(now time.Time) (late shard.Set) {
 	return late
 }
 
-// progress notes that the holder of a shard is handing it over.
+// progress extends the deadlines for a shard and its holder, because a handoff message has arrived.
 func (s *shards) progress(shard uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -255,7 +253,7 @@ func (s *shards) progress(shard uint16) {
 	}
 }
 
-// count is how many shards are in each state.
+// count returns the number of shards in each state.
 func (s *shards) count() (n [shardStates]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,14 +263,13 @@ func (s *shards) count() (n [shardStates]int) {
 	return n
 }
 
-// countBackups is how many shards are held because their owner is suspected.
 func (s *shards) countBackups() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.backups.Len()
 }
 
-// delivering are the shards whose messages are handled here.
+// delivering returns the shards whose messages are handled on this node.
 func (s *shards) delivering() shard.Set {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -281,8 +278,8 @@ func (s *shards) delivering() shard.Set {
 	return set
 }
 
-// learnEpoch raises the epoch of this node's table to that of others with the same table,
-// so that the next table gets a higher one everywhere.
+// learnEpoch adopts a higher epoch from a member that has the same table, so that the next table gets a higher epoch
+// than any member has used.
 func (s *shards) learnEpoch(epoch, hash uint64) {
 	for {
 		heard := s.highestEpoch.Load()
@@ -293,7 +290,7 @@ func (s *shards) learnEpoch(epoch, hash uint64) {
 	if t := s.table.Load(); epoch <= t.Epoch || hash != t.Hash() {
 		return
 	}
-	s.mu.Lock() // no new table comes in between
+	s.mu.Lock() // keeps assign from storing a new table between the check and the store
 	defer s.mu.Unlock()
 	if t := s.table.Load(); epoch > t.Epoch && hash == t.Hash() {
 		newer := *t
@@ -302,8 +299,8 @@ func (s *shards) learnEpoch(epoch, hash uint64) {
 	}
 }
 
-// assign gives every shard its state under a new table and returns those whose
-// last owner is gone, whoever owns them now.
+// assign installs a new table and updates every shard's state. It returns the shards whose previous owner is gone,
+// whichever member owns them now.
 func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
 	before := s.before(old, t)
 	var kept []*packet
@@ -334,8 +331,8 @@ func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
 	return lost
 }
 
-// before is the table of the members that shards are taken over from: for a node that
-// joins, the table of the others. If all of them are leaving, they still serve the shards.
+// before returns the table that names each shard's previous owner. For a node that is joining, that is the table of the
+// other members. If all of those are leaving, they still count as the previous owners.
 func (s *shards) before(old, t *topology.Table) *topology.Table {
 	if len(old.Members) > 0 {
 		return old
@@ -349,39 +346,38 @@ func (s *shards) before(old, t *topology.Table) *topology.Table {
 	return topology.NewTable(0, others)
 }
 
-// gain makes this node the owner of a shard. The last owner is was; there says whether it
-// is alive. Called with the lock of the shards held.
-func (s *shards) gain(shard uint16, was topology.Member, there bool, t *topology.Table) {
+// gain updates the state of a shard that this node owns under the new table t. s.mu must be held.
+func (s *shards) gain(shard uint16, previous topology.Member, alive bool, t *topology.Table) {
 	s.backups.Remove(shard)
 	switch s.of(shard) {
 	case stateHolding:
 		s.set(shard, stateServing)
-	case stateExporting: // the member with the other part hands it back
+	case stateExporting: // the member that has received a part of the shard will hand it back
 		s.awaitInventories(shard)
 	case stateWaiting, stateImporting:
 		name := s.holders[shard]
 		if holder, ok := t.Member(topology.NodeOf(name)); name != "" && (!ok || holder.Name() != name) {
-			s.awaitInventories(shard) // another member may have the shard
+			s.awaitInventories(shard) // the holder is gone, but another member may hold the shard
 		}
 	case stateAbsent:
 		switch {
-		case !there || was.ID == s.self:
+		case !alive || previous.ID == s.self:
 			s.set(shard, stateServing)
-		case s.suspects.has(was.ID):
+		case s.suspects.has(previous.ID):
 			s.awaitInventories(shard) // another member may serve the shard as a backup
 		default:
-			s.await(shard, stateWaiting, was.Name())
+			s.await(shard, stateWaiting, previous.Name())
 		}
 	}
 }
 
-// lose makes another member the owner of a shard, and returns kept messages, which must go
-// there. Called with the lock of the shards held.
+// lose updates the state of a shard that another member owns under the new table. It returns the shard's kept messages,
+// which must be routed again. s.mu must be held.
 func (s *shards) lose(shard uint16) []*packet {
 	switch s.of(shard) {
 	case stateServing:
 		s.set(shard, stateHolding)
-	case stateWaiting, stateImporting: // a part of the shard may be here
+	case stateWaiting, stateImporting: // some of the shard's users may already have arrived here
 		was, kept := s.of(shard), s.forget(shard)
 		if len(s.export(shard)) == 0 && was == stateWaiting {
 			s.set(shard, stateAbsent)
@@ -391,15 +387,15 @@ func (s *shards) lose(shard uint16) []*packet {
 	return nil
 }
 
-// serveAsBackup makes this node serve a shard because it suspects the owner and all
-// members before itself in the replica set. It is false where it does not.
+// serveAsBackup starts to serve a shard if the owner, and every member before this node in the replica set, is
+// suspected. It reports whether this node is the shard's backup.
 func (s *shards) serveAsBackup(shard uint16) bool {
 	if to, owner, ok := s.suspects.first(s.table.Load(), shard); !ok || owner || to.ID != s.self {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	to, owner, _ := s.suspects.first(s.table.Load(), shard) // no new table comes in between
+	to, owner, _ := s.suspects.first(s.table.Load(), shard) // check again: the table cannot change while s.mu is held
 	if owner || to.ID != s.self {
 		return false
 	}
@@ -411,8 +407,8 @@ func (s *shards) serveAsBackup(shard uint16) bool {
 	return true
 }
 
-// giveUpOn ends the wait for the part that a suspect has of this node's shards. They are
-// served without it; the part is merged when it arrives.
+// giveUpOn stops waiting for handoffs from a suspected member. Its shards are served without its users, which are
+// merged if they arrive later.
 func (s *shards) giveUpOn(id string) {
 	s.mu.Lock()
 	for shard, holder := range s.holders {

@@ -11,9 +11,8 @@ import (
 	"rollcall/messages"
 )
 
-// What no other node would read fails at once, question or answer, and is not
-// sent again and again.
-func TestTooLargeFailsAtOnce(t *testing.T) {
+// A request or reply that is too large for another node fails at once and is not retried.
+func TestOversizedMessageFailsAtOnce(t *testing.T) {
 	large := strings.Repeat("x", maxMessage)
 	for name, m := range map[string]proto.Message{
 		"a question": &messages.EndpointWatch{Add: []*messages.UserRun{{Mri: large}}},

@@ -71,14 +71,13 @@ func stories(t *testing.T, calm bool, events int) {
 	}
 }
 
-// Nodes that join and leave, two at once and before the last has settled: every
-// shard is served by one node all the time, and nothing is forgotten.
-func TestAnyJoinsAndLeaves(t *testing.T) { stories(t, true, 12) }
+// Nodes join and leave, also two at once and before the last change has settled. One node serves each shard at all
+// times, and nothing is lost.
+func TestRandomJoinsAndLeavesLoseNothing(t *testing.T) { stories(t, true, 12) }
 
-// Nodes that are killed, come back, are taken for dead falsely, stand still, are
-// cut off from others in one or both directions, join and leave: in the end everybody agrees and nothing that was
-// acknowledged is missing.
-func TestAnyFaults(t *testing.T) { stories(t, false, 25) }
+// Nodes are killed, restarted, falsely declared dead, paused and cut off in one or both directions, and they join and
+// leave. In the end all agree, and no acknowledged write is missing.
+func TestRandomFaultsLoseNothing(t *testing.T) { stories(t, false, 25) }
 
 func (s *story) run(events int) {
 	for _, id := range []string{"a", "b", "c"} {

@@ -12,37 +12,37 @@ import (
 	"rollcall/wheel"
 )
 
-// A flapping member must answer for a while before it is used again, so that its shards do not go
-// to and fro. That time grows whenever the member is used again and then goes on flapping.
+// A flapping member is held down: it must answer for some time before it is used again, so that its shards do not move
+// back and forth. That time grows whenever the member is used again and keeps flapping.
 const (
 	minHoldDown    = 5 * time.Second
 	maxHoldDown    = time.Minute
 	holdDownGrowth = 4
 )
 
-// outageTime is the shortest silence that counts as an outage and not as a flap. A member's shards
-// do not move during an outage, so the member is used again as soon as it answers.
+// outageTime is the shortest silence that counts as an outage rather than a flap. After an outage the member is not
+// held down, but used again as soon as it answers.
 const outageTime = 10 * time.Second
 
-// suspects are the members that this node does not use, because they do not answer or
-// are held down. Messages for their shards go to the next member of the replica set.
+// suspects tracks the members that this node avoids, because they do not answer or are held down after flapping.
+// Messages for their shards go to the next member of the replica set.
 type suspects struct {
 	node *Node
-	set  atomic.Pointer[map[string]bool] // by id; never nil; not changed once it is stored
+	set  atomic.Pointer[map[string]bool] // the ids of the suspected members; never nil, and replaced rather than modified
 
-	mu      sync.Mutex // held while others are told, so that they hear it in order
+	mu      sync.Mutex // also held during the callbacks, so that they see each member's changes in order
 	members map[string]*suspect
 }
 
-// suspect is a member that has failed to answer, and may answer again.
+// suspect is the failure history of a member that has stopped answering at least once.
 type suspect struct {
 	all      *suspects
 	id       string
-	silent   bool      // it does not answer; false: it is held down, or is used again
-	failedAt time.Time // when it fell silent
+	silent   bool      // true while the member does not answer; false during a hold-down and after it
+	failedAt time.Time // when the member last stopped answering
 	history  flapping.History
 	holdDown wheel.Timer
-	holdTime time.Duration // of the present or last hold-down; 0: the member does not flap
+	holdTime time.Duration // length of the current or last hold-down; 0 if the member does not flap
 }
 
 func (s *suspects) start(n *Node) {
@@ -52,17 +52,16 @@ func (s *suspects) start(n *Node) {
 
 func (s *suspects) has(id string) bool { return (*s.set.Load())[id] }
 
-// Suspected reports whether a member is suspected: what it has to say to users of this
-// node may go to others.
+// Suspected reports whether this node avoids a member, because it does not answer or is held down after flapping.
 func (n *Node) Suspected(id string) bool { return n.suspects.has(id) }
 
-// SuspectsOnly reports whether no member but this one is suspected.
+// SuspectsOnly reports whether no member other than id is suspected.
 func (n *Node) SuspectsOnly(id string) bool {
 	set := *n.suspects.set.Load()
 	return len(set) == 0 || len(set) == 1 && set[id]
 }
 
-// Flaps reports whether the connection to a member comes and goes, or begins to.
+// Flaps reports whether the connection to a member fails repeatedly, or shows the first signs of doing so.
 func (n *Node) Flaps(id string) bool {
 	n.suspects.mu.Lock()
 	defer n.suspects.mu.Unlock()
@@ -70,8 +69,8 @@ func (n *Node) Flaps(id string) bool {
 	return m != nil && (m.history.Flaps(n.Now()) || m.history.Relapsed(n.Now()))
 }
 
-// first is the first member of a shard's replica set that is not suspected, and the
-// owner where all are. It is false if nobody owns shards.
+// first returns the first unsuspected member of a shard's replica set, or the owner if all are suspected. owner reports
+// whether that member is the owner. ok is false if the table has no owners.
 func (s *suspects) first(t *topology.Table, shard uint16) (to topology.Member, owner bool, ok bool) {
 	o, ok := t.Owner(shard)
 	if set := *s.set.Load(); len(set) > 0 && set[o.ID] {
@@ -82,15 +81,14 @@ func (s *suspects) first(t *topology.Table, shard uint16) (to topology.Member, o
 	return o, true, ok
 }
 
-// bypasses reports whether a shard's messages go to another than the given suspect. They
-// do not where no other member has the shard.
+// bypasses reports whether a shard's messages avoid the suspected member id. They cannot if no other replica is usable.
 func (s *suspects) bypasses(t *topology.Table, shard uint16, id string) bool {
 	to, _, _ := s.first(t, shard)
 	return to.ID != id
 }
 
-// Suspect says that a member does not answer, or answers again. The calls are in order
-// for each member. The last one for a member that has left is false.
+// Suspect records that a member has stopped answering, or answers again. Calls for one member must be made in order,
+// and the last call for a member that has left must pass false.
 func (n *Node) Suspect(id string, suspected bool) {
 	s := &n.suspects
 	s.mu.Lock()
@@ -106,7 +104,7 @@ func (n *Node) Suspect(id string, suspected bool) {
 	}
 	m.silent = suspected
 	if n.replicas != nil && !suspected {
-		n.replicas.Suspect(id, false) // at once: the data of a member that is held down is of use
+		n.replicas.Suspect(id, false) // do not wait for the hold-down: the member's copies are useful right away
 	}
 	now := n.Now()
 	if !suspected && now.Sub(m.failedAt) >= outageTime {
@@ -143,8 +141,8 @@ func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// endHoldDowns uses every member that answers. A node that leaves has no time to wait,
-// and its shards do not come back to it.
+// endHoldDowns ends all hold-downs. A node that is leaving has no time to wait for them, and its shards cannot move
+// back to it anyway.
 func (s *suspects) endHoldDowns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +172,7 @@ func (s *suspects) forget(ids map[string]bool) {
 	}
 }
 
-// add sends what is for a member's shards to others from now on. Called with mu held.
+// add marks a member as suspected and redirects its shards' messages to other replicas. s.mu must be held.
 func (s *suspects) add(id string) {
 	if s.has(id) {
 		return
@@ -184,7 +182,7 @@ func (s *suspects) add(id string) {
 	set[id] = true
 	s.set.Store(&set)
 	n.metrics.suspicions.Inc()
-	if n.Table().Shards(id) > 0 { // one that leaves has none that others could serve
+	if n.Table().Shards(id) > 0 { // a leaving member owns no shards, so no warning is needed
 		n.log.Warn("a member does not answer, others stand in for it", "member", id)
 	}
 	n.shards.giveUpOn(id)
@@ -195,7 +193,7 @@ func (s *suspects) add(id string) {
 	n.calls.reroute(id)
 }
 
-// remove uses a member again. Called with mu held.
+// remove stops suspecting a member. s.mu must be held.
 func (s *suspects) remove(id string) {
 	if !s.has(id) {
 		return
@@ -208,7 +206,7 @@ func (s *suspects) remove(id string) {
 	n.rebalancer.wake()
 }
 
-// bypassed are the shards of a suspect that others serve.
+// bypassed returns the shards of a suspected member that other replicas now serve.
 func (s *suspects) bypassed(id string) (set shard.Set) {
 	owned := s.node.Owned(id)
 	for shard := range owned.All() {
@@ -219,9 +217,9 @@ func (s *suspects) bypassed(id string) (set shard.Set) {
 	return set
 }
 
-// Lost says that messages to or from a member were lost: what this gateway has registered
-// there is registered again. The member is not told to forget the rest: that could arrive
-// long after registrations that went by way of a third member.
+// Lost is called when messages to or from a member were lost. This gateway then repeats its registrations with the
+// member's shards. It does not ask the member to forget the old ones: that request could arrive after newer
+// registrations that were relayed by a third member.
 func (n *Node) Lost(member string) { n.reregister(n.Owned(member)) }
 
 func (n *Node) reregister(shards shard.Set) {

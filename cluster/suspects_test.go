@@ -30,7 +30,6 @@ func (n *testNode) changes(within time.Duration) (most int) {
 	return most
 }
 
-// A connection that fails all the time does not move shards all the time.
 func TestFlappingMemberMovesFewShards(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, _ := three(w)
@@ -71,8 +70,7 @@ func (w *network) flap(a, b string, times int) {
 	}
 }
 
-// A node that leaves uses a flapping member again at once: it has no time to wait, and
-// its shards do not come back to it.
+// A leaving node uses a flapping member again at once: it has no time to wait, and its shards cannot move back.
 func TestLeavingNodeEndsHoldDowns(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
@@ -95,8 +93,7 @@ func TestLeavingNodeEndsHoldDowns(t *testing.T) {
 	})
 }
 
-// Replication hears at once that a member answers, also where that is held down. It goes
-// on asking such a member when that fails again.
+// Replication is told at once when a held-down member answers, and keeps using that member when it fails again.
 func TestReplicationUsesAMemberThatIsHeldDown(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
@@ -117,7 +114,7 @@ func TestReplicationUsesAMemberThatIsHeldDown(t *testing.T) {
 	})
 }
 
-// The third failure holds a member down only if it was short.
+// A third failure causes a hold-down only if it was short.
 func TestOutageIsNoFlap(t *testing.T) {
 	for silent, held := range map[time.Duration]bool{outageTime - time.Second: true, outageTime: false} {
 		inNetwork(t, func(t *testing.T, w *network) {

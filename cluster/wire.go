@@ -14,7 +14,7 @@ import (
 	"rollcall/messages"
 )
 
-// encodable is a message of package messages.
+// encodable is implemented by the generated types of package messages.
 type encodable interface {
 	proto.Message
 	MarshalVT() ([]byte, error)
@@ -54,7 +54,7 @@ func (p *packet) encode() error {
 	}
 	m, ok := msg.(encodable)
 	if !ok {
-		return fmt.Errorf("cluster: %T cannot leave its node", p.msg)
+		return fmt.Errorf("cluster: %T cannot be sent to another node", p.msg)
 	}
 	body, err := m.MarshalVT()
 	if err != nil {
@@ -64,11 +64,11 @@ func (p *packet) encode() error {
 	return nil
 }
 
-// expired reports whether nobody waits for the answer any more.
+// expired reports whether the caller's deadline has passed.
 func (p *packet) expired(now time.Time) bool { return !p.deadline.IsZero() && !now.Before(p.deadline) }
 
-// toWire is the packet as nodes send it. Each call makes a new message: an outbox may
-// still have the last.
+// toWire converts the packet to the form that is sent between nodes. It allocates a new Routed on every call, because
+// an outbox may still hold the previous one.
 func (p *packet) toWire(now time.Time) (*messages.Routed, error) {
 	if p.expired(now) {
 		return nil, ErrTimeout
@@ -98,11 +98,10 @@ func (p *packet) toWire(now time.Time) (*messages.Routed, error) {
 	return r, nil
 }
 
-// nodeActor is the name of a node among actors.
+// nodeActor is the value of Routed.Actor for a message that is addressed to the node itself.
 const nodeActor = "node"
 
-// fromWire reads a packet of another node. Its message is decoded by the node that takes
-// it.
+// fromWire converts a message from another node to a packet. The body stays encoded until the packet is delivered.
 func fromWire(from string, r *messages.Routed, now func() time.Time) (*packet, error) {
 	p := &packet{name: r.Type, body: r.Body, from: from, hops: r.Hops, handoff: r.Handoff, failover: r.StandIn, wanted: r.Wanted}
 	if r.LeftMs != 0 {

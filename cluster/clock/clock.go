@@ -1,22 +1,16 @@
-// Package clock gives a node a time that its own wrong clock does not spoil.
-//
-// It owns the decision whether a jump of the machine's clock is followed, and
-// the knowledge of the other nodes' clocks, which is the ground for it:
+// Package clock gives a node a time that is not spoiled when its machine's clock goes wrong, and detects pauses of the
+// process. It tracks the other nodes' clocks and uses them to decide whether to follow a jump of the machine's clock:
 //
 //	machine's clock --> Clock.Now --> stamps, leases, timers
 //	                      ^
 //	other nodes' ---------+  Heard, with every envelope
 //
-// A jump is one against the monotonic clock. It is followed unless more of the
-// other nodes' clocks agree with the time that goes on as before than with the
-// new one. So a clock that is set wrong, or runs too fast, does no harm, one that
-// is set right, or a machine that was suspended, is followed, and a node alone
-// follows always. A time that was wrong from the start cannot be mended so: Off
-// finds it, by the majority of the others, and the node has to keep out of their
-// way.
+// A jump is a change of the wall clock relative to the monotonic clock. It is followed unless more of the other nodes
+// agree with the time from before the jump. So a clock that is set wrong or runs too fast does no harm, while a
+// corrected clock or a resumed machine is followed. A node that is alone follows every jump. A clock that was wrong
+// from the start cannot be corrected in this way: Off detects it, and the node must then stay out of the cluster.
 //
-// Times of Now have the machine's monotonic reading, so that differences are
-// right, whatever is followed.
+// The results of Now keep the machine's monotonic reading, so differences between them are always right.
 package clock
 
 import (
@@ -28,58 +22,58 @@ import (
 )
 
 const (
-	// step is how far the machine's clock may move at once without it being a jump.
+	// step is the largest sudden change of the machine's clock that does not count as a jump.
 	step = 500 * time.Millisecond
-	// judgeEvery bounds the age of a judgement: a clock that runs too fast is found
-	// by then.
+	// judgeEvery is the longest interval between calls of judge. It limits how long a fast clock goes unnoticed.
 	judgeEvery = time.Second
-	// near is how far apart clocks may be that agree: less than what nodes refuse.
+	// near is the largest difference at which two clocks still agree. It is below the skew at which nodes refuse each
+	// other.
 	near = 4500 * time.Millisecond
 	// rememberTime is how long a peer's clock is remembered.
 	rememberTime = 10 * time.Minute
 	maxPeers     = 1024
-	// maxUnix and maxOffset bound what a peer may say, in ms.
+	// maxUnix and maxOffset limit the time and the offset that a peer may report, in milliseconds.
 	maxUnix, maxOffset = 1 << 48, 1 << 40
 )
 
-// Clock is a node's time. All methods may be called from any goroutine.
+// Clock is a node's source of time. It is safe for concurrent use.
 type Clock struct {
 	read      func() time.Time
 	log       *slog.Logger
 	reference atomic.Pointer[reference] // never nil
-	lead      atomic.Pointer[lead]      // nil: no other clock has been ahead
+	lead      atomic.Pointer[lead]      // nil until another node's clock has been ahead
 
 	mu    sync.Mutex
 	peers map[string]peerClock
 }
 
-// reference is the last judgement.
+// reference is the result of the last call of judge.
 type reference struct {
-	at      time.Time     // Now, then
-	offset  time.Duration // how far the machine's clock was ahead of it
-	holding bool          // it is not followed
+	at      time.Time     // the value of Now at that moment
+	offset  time.Duration // how far the machine's clock was ahead of at
+	holding bool          // true if Now ignores the machine's wall clock
 }
 
-// peerClock is what another node's clocks showed.
+// peerClock is the last time that another node has reported.
 type peerClock struct {
-	at     time.Time // by this machine's monotonic clock
-	time   time.Time // its Now
+	at     time.Time // when the report arrived, by this machine's monotonic clock
+	time   time.Time // the value of the other node's Now
 	offset time.Duration
 }
 
-// New reads the machine's clock by read.
+// New returns a Clock that calls read to get the machine's time.
 func New(read func() time.Time, log *slog.Logger) *Clock {
 	c := &Clock{read: read, log: log, peers: map[string]peerClock{}}
 	c.reference.Store(&reference{at: read()})
 	return c
 }
 
-// Now is the time.
+// Now returns the machine's time, or the time without the machine's jumps if the other nodes disagree with those.
 func (c *Clock) Now() time.Time {
 	now := c.read()
 	a := c.reference.Load()
 	passed := now.Sub(a.at)
-	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // as withoutJumps has it, with less arithmetic
+	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // the same offset as in withoutJumps, computed more cheaply
 	switch {
 	case abs(offset-a.offset) > step || passed >= judgeEvery:
 		return c.judge()
@@ -89,18 +83,16 @@ func (c *Clock) Now() time.Time {
 	return now
 }
 
-// Offset is how far the machine's clock is ahead of Now while it is not followed,
-// as last judged.
+// Offset returns how far the machine's clock is ahead of Now. It is 0 while Now follows the machine's clock.
 func (c *Clock) Offset() time.Duration { return c.reference.Load().offset }
 
-// withoutJumps is the time without jumps since the judgement, and how far the machine's
-// clock is ahead of it.
+// withoutJumps returns r.at advanced by the monotonic clock, and how far the machine's wall clock is ahead of that.
 func (r *reference) withoutJumps(now time.Time) (monotonic time.Time, offset time.Duration) {
 	monotonic = r.at.Add(now.Sub(r.at))
 	return monotonic, now.Round(0).Sub(monotonic.Round(0))
 }
 
-// judge decides anew.
+// judge decides whether Now follows the machine's clock, and returns the resulting time.
 func (c *Clock) judge() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,12 +113,12 @@ func (c *Clock) judge() time.Time {
 	return next.at
 }
 
-// holds says whether the other machines' clocks speak for the time that goes on
-// as before: more of them agree with it, or none agrees with either and it is the
-// nearer one. Called with mu held.
+// holds reports whether the other nodes' clocks support the time without jumps (monotonic) over the machine's time
+// (now). They do if more of them agree with it, or if none agrees with either and it is closer to their median. c.mu
+// must be held.
 func (c *Clock) holds(now, monotonic time.Time) bool {
 	with, against := 0, 0
-	var off []time.Duration // by which monotonic is ahead
+	var off []time.Duration // how far monotonic is ahead of each peer's clock
 	for id, s := range c.peers {
 		since := now.Sub(s.at)
 		if since > rememberTime {
@@ -151,9 +143,8 @@ func (c *Clock) holds(now, monotonic time.Time) bool {
 	return abs(ahead) < abs(ahead+now.Round(0).Sub(monotonic.Round(0)))
 }
 
-// Heard notes what another node's clock shows now: its Now, as unix ms, and how
-// many ms its machine's clock is ahead of that. It reports whether nothing was known
-// of that clock before.
+// Heard records another node's time. unix is that node's Now in Unix milliseconds, and offset is its Offset in
+// milliseconds. Heard reports whether this is the first known reading of that node's clock.
 func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 	now := c.read()
 	c.mu.Lock()
@@ -165,13 +156,13 @@ func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 	c.peers[peer] = peerClock{at: now, time: time.UnixMilli(unix), offset: time.Duration(offset) * time.Millisecond}
 	shown := time.UnixMilli(unix)
 	if earlier := before.time.Add(now.Sub(before.at)); known && earlier.Before(shown) {
-		shown = earlier // one reading alone may be wrong
+		shown = earlier // use the earlier of two readings, since a single one may be wrong
 	}
 	c.follow(shown, now)
 	return !known
 }
 
-// Forget drops the clocks of nodes that are not kept.
+// Forget drops the clocks of the nodes for which keep returns false.
 func (c *Clock) Forget(keep func(peer string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +173,7 @@ func (c *Clock) Forget(keep func(peer string) bool) {
 	}
 }
 
-// Knows says whether a node's clock was heard of.
+// Knows reports whether a reading of a node's clock is on record.
 func (c *Clock) Knows(peer string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -190,10 +181,9 @@ func (c *Clock) Knows(peer string) bool {
 	return ok
 }
 
-// Off is how far Now is ahead of the other nodes' when that is more than most and
-// more of them agree on another time than on this one; else 0. A node that serves
-// has a say of its own, one that is new to them has not. Those for whom counts is
-// false are not asked.
+// Off returns how far Now is ahead of the other nodes, if more of them agree on another time than on this node's;
+// otherwise it returns 0. Clocks agree if they differ by no more than most. If serves is true, this node has a vote of
+// its own. Nodes for which counts returns false have none.
 func (c *Clock) Off(most time.Duration, serves bool, counts func(peer string) bool) time.Duration {
 	now := c.Now()
 	c.mu.Lock()
@@ -233,13 +223,13 @@ func (c *Clock) Off(most time.Duration, serves bool, counts func(peer string) bo
 
 func abs(d time.Duration) time.Duration { return max(d, -d) }
 
-// leadDecay is the inverse of the rate at which Latest falls back to Now when no clock is ahead any
-// more: 5 ms a second. It is slow, so that nodes which notice this at different times still agree.
+// leadDecay makes Latest fall back towards Now by 1/200 of the elapsed time (5 ms a second) once no clock is ahead. The
+// decay is slow so that nodes that notice this at different times still agree.
 const leadDecay = 200
 
 // lead is the last reading of another node's clock that was ahead of Latest.
 type lead struct {
-	at   time.Time // by this machine's monotonic clock
+	at   time.Time // when the reading arrived, by this machine's monotonic clock
 	time time.Time
 }
 
@@ -259,8 +249,8 @@ func (c *Clock) Latest(now time.Time) time.Time {
 	return now.Add(ahead)
 }
 
-// follow raises Latest to the time that another node's clock shows. read is a reading of this
-// machine's clock. It is called with mu held.
+// follow raises Latest to shown, the time of another node's clock. read is the machine's current time. c.mu must be
+// held.
 func (c *Clock) follow(shown, read time.Time) {
 	now := read
 	if r := c.reference.Load(); r.holding {

@@ -63,7 +63,7 @@ func (m *machine) wants(t *testing.T, ahead time.Duration) {
 	}
 }
 
-func TestTestSetsTheWallClockAlone(t *testing.T) {
+func TestFakeMachineMovesOnlyTheWallClock(t *testing.T) {
 	m := newMachine()
 	before := m.read()
 	m.ahead, m.passed = time.Hour, time.Second
@@ -122,7 +122,7 @@ func TestFastClockIsHeldBack(t *testing.T) {
 	}
 }
 
-func TestOffByTheMajority(t *testing.T) {
+func TestOffComparesWithTheMajorityOfClocks(t *testing.T) {
 	const most = 5 * time.Second
 	for _, c := range []struct {
 		mine    time.Duration
@@ -150,7 +150,7 @@ func TestOffByTheMajority(t *testing.T) {
 	}
 }
 
-func TestGarbageAndForgottenClocks(t *testing.T) {
+func TestInvalidAndStaleReadingsAreDropped(t *testing.T) {
 	m := newMachine()
 	for _, unix := range []int64{0, -1, maxUnix, 1 << 62, -1 << 63} {
 		m.Heard("x", unix, 0)

@@ -37,8 +37,8 @@ func TestLatestIgnoresOneWrongReading(t *testing.T) {
 	m.wantLead(t, "after two readings", time.Second)
 }
 
-// The lead over a slow clock does not add to that clock when it is set right.
-func TestLatestAfterTheOwnClockIsSet(t *testing.T) {
+// When a slow clock is corrected, the other clocks' earlier lead is not added on top.
+func TestLatestDoesNotOvershootAfterTheClockIsCorrected(t *testing.T) {
 	m := newMachine()
 	m.ahead = -3 * time.Second
 	m.Now()

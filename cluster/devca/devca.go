@@ -1,6 +1,6 @@
-// Package devca makes the secrets of a cluster for those who have no authority
-// of their own: a certificate authority, a certificate per node, and the key of
-// the gossip. Its files are what a node reads with its directory of secrets.
+// Package devca generates a cluster's secrets for operators who have no certificate authority: an authority, a
+// certificate for each node, and the gossip key. It writes them in the layout that a node expects in its directory of
+// secrets.
 package devca
 
 import (
@@ -25,24 +25,22 @@ import (
 	"rollcall/saved"
 )
 
-// Identity is the URI by which a certificate says that its holder is a node of
-// a cluster.
+// Identity returns the URI that marks a certificate's holder as a node of the given cluster.
 func Identity(cluster string) string {
 	return (&url.URL{Scheme: "rollcall", Host: cluster, Path: "/node"}).String()
 }
 
-// Request says what Write is to make.
+// Request describes the secrets that Write creates.
 type Request struct {
 	Dir     string
 	Cluster string
 	Nodes   []Node
 	Now     time.Time
-	Valid   time.Duration // of the nodes' certificates; the authority's are valid for ten years
+	Valid   time.Duration // lifetime of the node certificates; the authority is valid for ten years
 }
 
-// Node is a node to make a certificate for. Its name is that of its directory
-// below Request.Dir. Hosts are names and addresses for those who check them;
-// nodes do not.
+// Node is a node that gets a certificate. Name is its subdirectory of Request.Dir. Hosts are DNS names and IP addresses
+// to include in the certificate; the nodes themselves do not check them.
 type Node struct {
 	Name  string
 	Hosts []string
@@ -50,15 +48,13 @@ type Node struct {
 
 const (
 	authorityTime = 10 * 365 * 24 * time.Hour
-	slack         = time.Hour // for clocks that are behind
+	slack         = time.Hour // certificates are backdated by this much, for clocks that are behind
 	keyBytes      = 32
 )
 
-// Write makes the authority (ca.pem, ca-key.pem) and the gossip's key
-// (gossip.keys) in the directory unless they are there, and in a directory for
-// each node ca.pem, node.pem, node-key.pem and gossip.keys. A node's
-// certificate is made anew; its directory is all that the node needs. Keys are
-// readable by their owner only.
+// Write creates the authority (ca.pem, ca-key.pem) and the gossip key (gossip.keys) in r.Dir, unless they exist. For
+// each node it then writes a subdirectory with all that the node needs: ca.pem, gossip.keys, and a new node.pem and
+// node-key.pem. Keys are readable only by their owner.
 func Write(r Request) error {
 	if err := r.validate(); err != nil {
 		return err
@@ -89,7 +85,7 @@ func (r *Request) validate() error {
 	case len(r.Nodes) == 0:
 		return errors.New("devca: name at least one node")
 	case r.Valid <= 0 || r.Now.IsZero():
-		return errors.New("devca: the time and how long certificates are valid are required")
+		return errors.New("devca: the current time and the certificates' lifetime are required")
 	}
 	seen := map[string]bool{}
 	for _, n := range r.Nodes {
@@ -104,7 +100,7 @@ func (r *Request) validate() error {
 	return nil
 }
 
-// authority reads the authority in the directory or makes one.
+// authority loads the certificate authority from r.Dir, or creates it if there is none.
 func (r *Request) authority() (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	certPath, keyPath := filepath.Join(r.Dir, "ca.pem"), filepath.Join(r.Dir, "ca-key.pem")
 	certPEM, err := os.ReadFile(certPath)
@@ -167,7 +163,7 @@ func (r *Request) makeAuthority(certPath, keyPath string) (*x509.Certificate, *e
 	return made, key, err
 }
 
-// gossipKeys reads the gossip's keys or makes one.
+// gossipKeys returns the contents of gossip.keys, and creates the file with one key if it is missing.
 func (r *Request) gossipKeys() ([]byte, error) {
 	path := filepath.Join(r.Dir, "gossip.keys")
 	keys, err := os.ReadFile(path)
@@ -248,7 +244,7 @@ func writePEM(path, kind string, der []byte, mode fs.FileMode) error {
 	return write(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 }
 
-// write replaces a file as a whole.
+// write replaces a file atomically.
 func write(path string, b []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {

@@ -31,7 +31,7 @@ func certificate(t *testing.T, path ...string) *x509.Certificate {
 	return c
 }
 
-func TestWrite(t *testing.T) {
+func TestWriteCreatesTheSecretsOfEachNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "secrets")
 	now := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	r := Request{
@@ -83,7 +83,7 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-func TestWriteRefuses(t *testing.T) {
+func TestWriteRefusesInvalidInput(t *testing.T) {
 	good := func() Request {
 		return Request{Dir: t.TempDir(), Cluster: "c", Now: time.Now(), Valid: time.Hour, Nodes: []Node{{Name: "a"}}}
 	}

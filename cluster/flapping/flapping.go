@@ -1,25 +1,23 @@
-// Package flapping tells a member whose connection comes and goes from one that failed
-// once.
+// Package flapping distinguishes a member whose connection fails repeatedly from one that has failed once.
 package flapping
 
 import "time"
 
 const (
-	// Times is how many failures within Window make a member flap.
+	// Times is the number of failures within Window at which a member counts as flapping.
 	Times  = 3
 	Window = 3 * time.Minute
 )
 
-// History has the newest failures of one member, the oldest first. The zero History is
-// that of a member that never failed.
+// History holds the times of one member's latest failures, oldest first. The zero value has no failures.
 type History struct{ failures []time.Time }
 
-// Fail notes a failure.
+// Fail records a failure.
 func (h *History) Fail(now time.Time) {
 	h.failures = append(h.failures[max(0, len(h.failures)-Times+1):], now)
 }
 
-// Flaps reports whether the member has failed Times within the Window before now.
+// Flaps reports whether the member has failed at least Times times in the Window before now.
 func (h *History) Flaps(now time.Time) bool {
 	return len(h.failures) == Times && now.Before(h.failures[0].Add(Window))
 }
@@ -33,5 +31,5 @@ func (h *History) Relapsed(now time.Time) bool {
 	return n >= 2 && now.Before(h.failures[n-2].Add(relapseTime))
 }
 
-// Empty reports whether no failure was noted.
+// Empty reports whether no failure was recorded.
 func (h *History) Empty() bool { return len(h.failures) == 0 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestHistory(t *testing.T) {
+func TestThreeFailuresInTheWindowAreFlapping(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	var h History
 	if !h.Empty() || h.Flaps(start) {
@@ -29,7 +29,7 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-func TestRelapse(t *testing.T) {
+func TestTwoQuickFailuresAreARelapse(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	var h History
 	if h.Fail(start); h.Relapsed(start) {

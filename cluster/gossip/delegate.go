@@ -16,17 +16,17 @@ import (
 )
 
 var (
-	errVersion = errors.New("its version of memberlist cannot be spoken with")
-	errAddress = errors.New("no member can be reached there")
-	errName    = errors.New("its name is not that of its description")
+	errVersion = errors.New("its memberlist version is incompatible")
+	errAddress = errors.New("its address is not a usable unicast address")
+	errName    = errors.New("its name does not match its description")
 	errPanic   = errors.New("its description made this node panic")
 )
 
-// delegate is what memberlist calls, mostly under its locks: nothing here calls
-// memberlist or waits, and no panic passes, since memberlist would keep the locks.
+// delegate implements memberlist's callbacks. Most of them run under memberlist's locks, so they must not block or call
+// memberlist. They must also recover from panics, which would leave those locks held.
 type delegate struct{ g *Gossip }
 
-// NotifyAlive is part of memberlist.AliveDelegate: an error refuses a member.
+// NotifyAlive refuses a member by returning an error.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	_, err := d.admit(n)
 	if err != nil {
@@ -39,9 +39,8 @@ func (d delegate) refuse(n *memberlist.Node, err error) {
 	d.g.refuse(n.Addr.String(), reasonOf(err), fmt.Sprintf("member %q: %v", ratelog.Truncate(n.Name), err))
 }
 
-// NotifyMerge is part of memberlist.MergeDelegate. A list with some members that
-// are refused is taken for the others; one without any other is no cluster to
-// join. All members are looked at, because any of them may exclude this node.
+// NotifyMerge decides whether to merge another node's member list. It refuses the list if all its live members are
+// refused. It checks every member, because any of them may force this node out of the cluster (see checkMode).
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var refused error
 	var last *memberlist.Node
@@ -58,7 +57,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := d.g.exclusion(); err != nil || taken {
 		return err
 	}
-	if errors.Is(refused, errDevelopment) { // NotifyAlive is not called for a list that is refused
+	if errors.Is(refused, errDevelopment) { // count it here: memberlist does not call NotifyAlive for a refused list
 		d.refuse(last, refused)
 	}
 	return refused
@@ -73,7 +72,7 @@ func (d delegate) admit(n *memberlist.Node) (m topology.Member, err error) {
 		return topology.Member{}, errAddress
 	case n.PMin == 0 || n.PMin > n.PCur || n.PCur > n.PMax || n.PCur != memberlist.ProtocolVersion2Compatible,
 		n.DMin != 0, n.DCur != 0:
-		return topology.Member{}, errVersion // taken in, it would stop all merges
+		return topology.Member{}, errVersion // admitting this member would make all later merges fail
 	}
 	if m, ok = d.g.roster.same(n.Name, n.Meta); !ok {
 		if m, err = decode(d.g.config.Cluster, n.Meta); err != nil {
@@ -105,22 +104,19 @@ func reasonOf(err error) string {
 	return reasonMeta
 }
 
-// NotifyConflict is part of memberlist.ConflictDelegate.
 func (d delegate) NotifyConflict(_, other *memberlist.Node) {
 	d.g.refuse(other.Addr.String(), reasonConflict,
 		fmt.Sprintf("%q is the name of a member at another address", ratelog.Truncate(other.Name)))
 }
 
-// NotifyJoin is part of memberlist.EventDelegate.
 func (d delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
 
-// NotifyUpdate is part of memberlist.EventDelegate.
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	defer d.g.panics.All("the list of members")
 	if n.Name == d.g.name {
 		return
 	}
-	m, err := decode(d.g.config.Cluster, n.Meta) // as NotifyAlive did
+	m, err := decode(d.g.config.Cluster, n.Meta) // cannot fail: NotifyAlive has accepted the same description
 	if err != nil {
 		return
 	}
@@ -129,7 +125,6 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	d.g.touch()
 }
 
-// NotifyLeave is part of memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) {
 	defer d.g.panics.All("the list of members")
 	if was, ok := d.g.roster.lost(n.Name); ok {
@@ -139,14 +134,12 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// NotifyPingComplete is part of memberlist.PingDelegate.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
 	defer d.g.panics.All("the list of members")
 	d.g.roster.answered(n.Name, true)
 	d.g.roster.noteSyncTime(n.Name, payload)
 }
 
-// AckPayload is part of memberlist.PingDelegate.
 func (d delegate) AckPayload() []byte {
 	if d.g.config.SyncTime == nil {
 		return nil
@@ -154,10 +147,9 @@ func (d delegate) AckPayload() []byte {
 	return encodeSyncTime(d.g.config.SyncTime())
 }
 
-// NodeMeta is part of memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte { return d.g.roster.description() }
 
-// NotifyMsg is part of memberlist.Delegate. Messages of unknown kinds are of newer members.
+// NotifyMsg handles a message from a member. It ignores unknown kinds, which come from newer releases.
 func (d delegate) NotifyMsg(b []byte) {
 	defer d.g.panics.One("the message of a member")
 	if ids, ok := strings.CutPrefix(string(b), forgetMessage); ok {
@@ -165,13 +157,11 @@ func (d delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// GetBroadcasts is part of memberlist.Delegate: there are none.
+// GetBroadcasts and the two methods below complete memberlist.Delegate. This package gossips no state of its own.
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState is part of memberlist.Delegate: there is none.
 func (delegate) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState is part of memberlist.Delegate: there is none.
 func (delegate) MergeRemoteState([]byte, bool) {}
 
 var (
@@ -179,8 +169,8 @@ var (
 	errProduction  = errors.New("a node in development mode gives tokens to everybody, so it must not be in a cluster with nodes that have an issuer")
 )
 
-// checkMode refuses a member of the other mode. A node in development mode also excludes itself from
-// the cluster, because it could otherwise read real users through the members that tell no mode.
+// checkMode refuses a member whose mode conflicts with this node's. A node in development mode also excludes itself
+// from the cluster, because it could otherwise read real users through members that announce no mode.
 func (g *Gossip) checkMode(other topology.Member) error {
 	switch own := g.config.Self.Mode; {
 	case own == topology.Production && other.Mode == topology.Development:
@@ -193,7 +183,7 @@ func (g *Gossip) checkMode(other topology.Member) error {
 	return g.exclusion()
 }
 
-// exclusion is the reason why this node must not be in the cluster, or nil.
+// exclusion returns the reason why this node must not be in the cluster, or nil.
 func (g *Gossip) exclusion() error {
 	if err := g.excluded.Load(); err != nil {
 		return *err
@@ -201,7 +191,7 @@ func (g *Gossip) exclusion() error {
 	return nil
 }
 
-// end has the process ended.
+// end shuts the process down through Config.Fatal, or panics if that is nil.
 func (g *Gossip) end(err error) {
 	if g.config.Fatal == nil {
 		panic(err)

@@ -24,44 +24,44 @@ import (
 	"rollcall/panics"
 )
 
-// Config of Start. Only Self, Cluster, Bind, Log, Registerer, Now and Changed are needed.
+// Config configures Start. Self, Cluster, Bind, Log, Registerer, Now and Changed are required.
 type Config struct {
-	Self       topology.Member // with the address of its data port
-	Name       string          // of this member, for operators
-	Version    string          // of its program
+	Self       topology.Member // this member, including the address of its data port
+	Name       string          // this member's name, shown to operators
+	Version    string          // the version of this member's program, shown to operators
 	Cluster    string
-	Bind       string           // host:port, UDP and TCP; port 0 is a free one
-	Advertise  string           // host:port at which others reach Bind, which may then be every address; port 0 is that of Bind
-	Keys       string           // file of base64 keys of 32 bytes, the one to use first; without it on loopback addresses only
-	Join       []string         // host:port, dns:name:port, or file:path with one of these on each line
-	Met        []netip.AddrPort // members of before: they are looked for as well, and a node without seeds that finds none is the first
-	MetFile    string           // where they are written down for the next start; empty: nowhere
-	Expect     int              // members that Ready wants to see
+	Bind       string           // host:port to listen on, for UDP and TCP; port 0 picks a free port
+	Advertise  string           // host:port at which others reach Bind, which may then be a wildcard; port 0 means Bind's port
+	Keys       string           // path of the file of base64 keys, primary key first; optional only on loopback addresses
+	Join       []string         // the seeds: host:port, dns:name:port, or file:path with one seed on each line
+	Met        []netip.AddrPort // members from the last run, also searched for; a node without seeds that finds none starts alone
+	MetFile    string           // file in which the members' addresses are saved for the next start; may be empty
+	Expect     int              // number of live members that Ready requires
 	Log        *slog.Logger
 	Registerer prometheus.Registerer
 	Now        func() time.Time
-	// Changed gets every new list of live members, sorted by id, this one among
-	// them. One goroutine calls it, and waits for it.
+	// Changed receives every new list of live members, sorted by id and including this one. It is never called
+	// concurrently.
 	Changed   func([]topology.Member)
-	Fatal     func(error)          // ends the process in order; nil: a panic does it
-	Transport memberlist.Transport // nil: UDP and TCP at Bind; it is shut down by Close
-	SyncTime  func() time.Duration // of this member's disk, for the others' SyncTimes; must not wait
-	// Answers reports whether a member still answers on its data port. It must not wait.
+	Fatal     func(error)          // shuts the process down after an unrecoverable error; if nil, Gossip panics
+	Transport memberlist.Transport // if nil, UDP and TCP at Bind are used; Close shuts it down
+	SyncTime  func() time.Duration // returns the sync latency of this member's disk, for the others' SyncTimes; must not block
+	// Answers reports whether a member still answers on its data port. It must not block.
 	Answers func(id string) bool
 }
 
-// Gossip is this node's place among the members.
+// Gossip is this node's membership in the cluster and its view of the other members.
 type Gossip struct {
 	config   Config
 	tuning   tuning
-	name     string // memberlist's for this process
+	name     string // this process's name in memberlist
 	started  time.Time
 	addr     netip.AddrPort
 	seeds    []seed
-	met      []netip.AddrPort // members of before; of seek only, as written
-	written  bool             // they are in the file
+	met      []netip.AddrPort // addresses of the members met so far; only the seek goroutine changes it
+	written  bool             // met has been saved to Config.MetFile
 	keys     *keys            // nil without encryption
-	dice     *rand.Rand       // of seek only
+	dice     *rand.Rand       // used only by the seek goroutine
 	roster   roster
 	warnings *ratelog.Log
 	panics   *panics.Log
@@ -69,11 +69,11 @@ type Gossip struct {
 	list     *memberlist.Memberlist
 
 	joined      atomic.Bool
-	forgot      atomic.Bool            // an operator has dropped a member
-	lastJoin    atomic.Pointer[string] // why a search for members failed last
-	excluded    atomic.Pointer[error]  // see exclusion
-	dirty       chan struct{}          // the list may have changed
-	redescribed chan struct{}          // this member's own description has changed
+	forgot      atomic.Bool            // an operator has made this node forget a member
+	lastJoin    atomic.Pointer[string] // the error of the last search for members; nil after a success
+	excluded    atomic.Pointer[error]  // why this node must leave the cluster; nil if it need not
+	dirty       chan struct{}          // signals that the member list may have changed
+	redescribed chan struct{}          // signals that this member's own description has changed
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -82,11 +82,10 @@ type Gossip struct {
 	ending   sync.Mutex // held by Leave and Close
 	leaving  atomic.Bool
 	closed   bool
-	announce chan struct{} // has a place for one: memberlist's UpdateNode is not for two at a time
+	announce chan struct{} // semaphore that prevents concurrent calls of memberlist's UpdateNode
 }
 
-// Start opens the port and returns; the search for the seeds goes on in the
-// background until one is reached.
+// Start opens the gossip port and returns. The search for the seeds continues in the background until one is reached.
 func Start(c Config) (*Gossip, error) { return start(c, tuned) }
 
 func start(c Config, t tuning) (*Gossip, error) {
@@ -191,25 +190,24 @@ func (g *Gossip) open(at, advertise netip.AddrPort) error {
 	return nil
 }
 
-// Addr is the host:port at which other members reach this one's gossip.
+// Addr returns the host:port at which other members reach this node's gossip port.
 func (g *Gossip) Addr() string {
 	return net.JoinHostPort(g.addr.Addr().String(), strconv.Itoa(int(g.addr.Port())))
 }
 
-// Update changes this member's own description and gossips it. The id and the
-// incarnation stay. An invalid description is logged and dropped.
+// Update changes this member's own description and gossips it. Changes to the id and the incarnation are ignored. An
+// invalid description is logged and discarded.
 func (g *Gossip) Update(f func(*topology.Member)) {
 	if err := g.roster.update(f); err != nil {
-		g.config.Log.Error("this member cannot be described so", "error", err)
+		g.config.Log.Error("ignored an invalid change to this member's description", "error", err)
 		return
 	}
 	g.touch()
 	wake(g.redescribed)
 }
 
-// Leave tells the others that this member goes, and returns when one of them
-// was told, or after the timeout with an error. It stays able to answer them
-// until Close, which should follow. Later calls do nothing.
+// Leave announces that this member is leaving. It returns when at least one other member has been told, or with an
+// error after the timeout. The node keeps answering probes until Close, which should follow. Later calls do nothing.
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.ending.Lock()
 	defer g.ending.Unlock()
@@ -227,13 +225,13 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	}
 	g.roster.leave()
 	if !g.alone() {
-		g.pause(min(5*g.tuning.spread, timeout/6)) // it is told a few times: datagrams get lost
+		g.pause(min(5*g.tuning.spread, timeout/6)) // allow time for repeats of the announcement, since datagrams can be lost
 	}
 	return nil
 }
 
-// Close ends everything without telling the others: Leave does that. It waits
-// for the goroutines. Later calls do nothing.
+// Close closes the port and waits for the goroutines. It does not tell the other members; call Leave first for that.
+// Later calls do nothing.
 func (g *Gossip) Close() error {
 	g.stop()
 	g.ending.Lock()
@@ -248,12 +246,11 @@ func (g *Gossip) Close() error {
 	return err
 }
 
-// publish calls Changed when the list has changed, soon after and once for what
-// comes together.
+// publish calls Config.Changed when the member list has changed. It combines changes that come in quick succession.
 func (g *Gossip) publish() {
 	defer g.panics.All("the list of members")
 	var last []topology.Member
-	var held <-chan time.Time // a holdTime ends; nil: there is none
+	var held <-chan time.Time // fires when a dead member that is still listed must be checked again; nil if there is none
 	for {
 		select {
 		case <-g.ctx.Done():
@@ -289,7 +286,7 @@ func (g *Gossip) publish() {
 	}
 }
 
-// tell gossips this member's own description when it has changed.
+// tell gossips this member's own description whenever it changes.
 func (g *Gossip) tell() {
 	defer g.panics.All("the description of this member")
 	for {
@@ -299,7 +296,7 @@ func (g *Gossip) tell() {
 		case <-g.redescribed:
 		}
 		for !g.leaving.Load() && g.advertise(time.Second) != nil {
-			// Nobody was told, or a refutation came between and memberlist dropped the update.
+			// Retry: no member was reached, or memberlist dropped the update because of a concurrent refutation.
 			if !g.pause(g.tuning.debounce) {
 				return
 			}
@@ -319,7 +316,7 @@ func (g *Gossip) rereadKeys() {
 	for g.pause(g.tuning.rereadKeys) {
 		err := g.keys.reload(g.config.Now())
 		if err != nil && err.Error() != last {
-			g.config.Log.Error("the keys stay as they were", "error", err)
+			g.config.Log.Error("reloading the gossip keys failed; keeping the previous keys", "error", err)
 		}
 		last = ""
 		if err != nil {
@@ -334,7 +331,7 @@ func (g *Gossip) rereadKeys() {
 
 func (g *Gossip) refuse(from, reason, why string) {
 	g.metrics.refusals.WithLabelValues(reason).Inc()
-	g.warnings.Warn(from, "refused what came to the gossip port", "reason", reason, "why", ratelog.Truncate(why))
+	g.warnings.Warn(from, "refused a message on the gossip port", "reason", reason, "why", ratelog.Truncate(why))
 }
 
 func (g *Gossip) suspected(name string) {
@@ -344,11 +341,11 @@ func (g *Gossip) suspected(name string) {
 	}
 }
 
-// streamed takes a probe that only TCP has answered.
+// streamed records a probe that a member answered over TCP but not over UDP.
 func (g *Gossip) streamed(name string) {
 	g.metrics.streamed.Inc()
 	if at, ok := g.roster.streamed(name); ok {
-		g.config.Log.Warn("gossip reaches a member by TCP only, so news takes seconds: open UDP, both ways", "member", topology.NodeOf(name), "gossip", at)
+		g.config.Log.Warn("gossip reaches a member by TCP only, so changes spread slowly: allow UDP in both directions", "member", topology.NodeOf(name), "gossip", at)
 	}
 }
 
@@ -361,18 +358,18 @@ func wake(c chan struct{}) {
 	}
 }
 
-// Status is what a node says about the members.
+// Status is a node's view of the cluster's membership.
 type Status struct {
-	Addr     string // of its own gossip
-	Members  []Peer // by id, with those that are gone and not forgotten
+	Addr     string // host:port of this node's gossip port
+	Members  []Peer // sorted by id; includes members that are gone but not yet forgotten
 	Seeds    []string
 	Joined   bool
-	LastJoin string // why the last search for members reached nobody; empty if it reached one
+	LastJoin string // the error of the last search for members; empty if it succeeded
 	Expect   int
-	Health   int // 0 is well; up to 7 if this node is late with its own work
+	Health   int // memberlist's health score: 0 is healthy, up to 7 if this node is slow to handle probes
 }
 
-// Status of the members, as this node sees them.
+// Status returns this node's view of the members.
 func (g *Gossip) Status() Status {
 	return Status{
 		Addr: g.Addr(), Members: g.roster.known(), Seeds: slices.Clone(g.config.Join), Joined: g.joined.Load(),
@@ -380,7 +377,7 @@ func (g *Gossip) Status() Status {
 	}
 }
 
-// Ready says why this node should get no traffic, or nil.
+// Ready returns the reason why this node should get no traffic, or nil if it is ready.
 func (g *Gossip) Ready() error {
 	visible := g.count(Alive) + g.count(Suspect)
 	switch {
@@ -389,7 +386,7 @@ func (g *Gossip) Ready() error {
 	case g.leaving.Load():
 		return errors.New("gossip: this node leaves the cluster")
 	case !g.joined.Load() && len(g.seeds) == 0:
-		return errors.New("gossip: joining: the node looks for the members that it has met before")
+		return errors.New("gossip: joining: searching for the members of the last run")
 	case !g.joined.Load():
 		return fmt.Errorf("gossip: joining: no seed of %q was reached yet; a first node is started without seeds: %s",
 			g.config.Join, g.joinError())
@@ -419,7 +416,7 @@ func (g *Gossip) count(s State) (n int) {
 	return n
 }
 
-// alone says whether no other member is live.
+// alone reports whether this node is the only member in the list.
 func (g *Gossip) alone() bool {
 	list, _ := g.roster.members()
 	return len(list) < 2
@@ -427,27 +424,27 @@ func (g *Gossip) alone() bool {
 
 func (g *Gossip) health() int { return g.list.GetHealthScore() }
 
-// tuning is what only tests change.
+// tuning holds the timing parameters. Only tests change them.
 type tuning struct {
-	probe      time.Duration // one member is probed in each
-	timeout    time.Duration // of a direct probe
-	spread     time.Duration // between rounds of gossip
-	debounce   time.Duration // from a change to Changed
+	probe      time.Duration // interval between probes, each of one member
+	timeout    time.Duration // timeout of a direct probe
+	spread     time.Duration // interval between gossip rounds
+	debounce   time.Duration // delay between a change and the call of Config.Changed
 	rereadKeys time.Duration
-	firstJoin  time.Duration // pause after the first failure to join; it doubles
-	lastJoin   time.Duration // and this is its bound
-	rejoin     time.Duration // between searches for those out of sight
+	firstJoin  time.Duration // delay after the first failed join; it doubles with each failure
+	lastJoin   time.Duration // upper limit of that delay, and the timeout for resolving the seeds
+	rejoin     time.Duration // interval between searches for missing members
 	lookup     resolver
-	seed       uint64 // of the dice; 0: a new one
+	seed       uint64 // seed of the random numbers; 0 picks a random seed
 }
 
-// With these a killed member is known as dead everywhere within 3 s, at 3 and at
-// 16 members, mostly in 2 s: a probe fails after 0.25 s, and the suspicion lasts
-// 0.75 s, or 0.9 s of 16, if one more member finds the same, and else twice as
-// long. The nacks of indirect probes come after twice the timeout: they must
-// come before the probe ends, or the prober takes itself for ill. Gossip is quick
-// so that a suspect hears of it and refutes it in time, and each member repeats
-// news in two rounds: after one, somebody in nine is left out one time in twenty,
+// With these values all members know that a killed member is dead within 3 s, usually 2 s, in clusters of 3 and of 16.
+// A probe fails after 0.25 s. The suspicion then lasts 0.75 s (0.9 s with 16 members) if another member confirms it,
+// and twice as long if not.
+//
+// The nacks of indirect probes arrive after twice the timeout. That must be less than the probe interval, or the prober
+// considers itself unhealthy. Gossip rounds are frequent, so that a suspected member can refute the suspicion in time.
+// Each member repeats news for two rounds: with one round, one of nine members misses the news one time in twenty,
 // until the next full exchange.
 var tuned = tuning{
 	probe: 250 * time.Millisecond, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
@@ -457,12 +454,12 @@ var tuned = tuning{
 }
 
 const (
-	suspicionMult    = 3 // as many probes; with 3 members one of the two others has to agree
-	suspicionMaxMult = 2 // how much longer a suspicion lasts in which nobody agrees
-	spreadTo         = 4 // members in each round
-	repeats          = 8 // of news by each member; 10 members and more repeat it twice as often
+	suspicionMult    = 3 // length of a suspicion in probe intervals; with 3 members one other member must confirm it
+	suspicionMaxMult = 2 // factor by which an unconfirmed suspicion lasts longer
+	spreadTo         = 4 // number of members that each gossip round is sent to
+	repeats          = 8 // how often each member repeats news; doubled with 10 or more members
 	streamTimeout    = 3 * time.Second
-	fullExchange     = 10 * time.Second // between exchanges of all that two members know
+	fullExchange     = 10 * time.Second // interval between exchanges of the complete state with another member
 )
 
 func (t *tuning) memberlist(at netip.AddrPort) *memberlist.Config {
@@ -473,7 +470,7 @@ func (t *tuning) memberlist(at netip.AddrPort) *memberlist.Config {
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
 	c.GossipNodes, c.RetransmitMult = spreadTo, repeats
 	c.PushPullInterval, c.TCPTimeout = fullExchange, streamTimeout
-	c.EnableCompression = false // what is sent is small
+	c.EnableCompression = false // the messages are too small to benefit
 	return c
 }
 

@@ -18,16 +18,15 @@ import (
 )
 
 const (
-	sought     = 16               // addresses that one search tries, seeds and missing members each
-	searchers  = 4                // at a time
-	startTime  = 10 * time.Second // in which seeds that were started together with this node may be missing
-	heartbeat  = time.Second      // how often seek looks at the clock
-	stoppedFor = 2 * time.Second  // a heartbeat that much late means that the process, or the machine, stood still
+	sought     = 16               // one search tries at most this many seeds, and as many missing members
+	searchers  = 4                // number of addresses that are contacted concurrently
+	startTime  = 10 * time.Second // unreachable seeds cause no warning for this long, since they may be starting too
+	heartbeat  = time.Second      // longest sleep of the seek loop
+	stoppedFor = 2 * time.Second  // a heartbeat that is later than this means that the process was paused
 )
 
-// seek joins the seeds until one is reached, and again while members are out of
-// sight. After a standstill it asks even if all seem well: the others may have
-// taken this node for dead meanwhile.
+// seek contacts the seeds until one is reached, and again whenever members are missing. After a pause of this process
+// it searches even if no member is missing, because the others may have declared this node dead.
 func (g *Gossip) seek() {
 	defer g.panics.All("the search for members")
 	failures := 0
@@ -42,7 +41,7 @@ func (g *Gossip) seek() {
 				failures = g.search(paused, failures)
 				g.goAlone(begun)
 			} else {
-				g.lastJoin.Store(nil) // the others have found this node
+				g.lastJoin.Store(nil) // no search is needed, so clear the last error
 			}
 			now = g.config.Now()
 			next = now.Add(g.delay(failures))
@@ -55,7 +54,7 @@ func (g *Gossip) seek() {
 	}
 }
 
-// delay is the time to the next search.
+// delay returns the time until the next search, with jitter.
 func (g *Gossip) delay(failures int) time.Duration {
 	d := g.tuning.rejoin
 	if !g.joined.Load() {
@@ -65,15 +64,15 @@ func (g *Gossip) delay(failures int) time.Duration {
 	return d - d/10 + time.Duration(g.dice.Int64N(int64(d/5)))
 }
 
-// incomplete says whether members are out of sight.
+// incomplete reports whether any known or expected member is missing.
 func (g *Gossip) incomplete() bool {
 	return len(g.roster.missing()) > 0 || g.count(Alive)+g.count(Suspect) < g.config.Expect ||
-		len(g.seeds)+len(g.met) > 0 && g.alone() || g.strayed()
+		len(g.seeds)+len(g.met) > 0 && g.alone() || g.hasUnknownSeed()
 }
 
-// strayed says whether an address among the seeds is no member's: a first node that has
-// lost its data would serve alone there.
-func (g *Gossip) strayed() bool {
+// hasUnknownSeed reports whether a seed's IP address belongs to no live member. It may be a node that has lost its data
+// and runs as its own cluster.
+func (g *Gossip) hasUnknownSeed() bool {
 	known := map[string]bool{g.Addr(): true}
 	for _, p := range g.roster.known() {
 		known[p.Gossip] = known[p.Gossip] || p.live()
@@ -84,8 +83,7 @@ func (g *Gossip) strayed() bool {
 	})
 }
 
-// search tries to reach seeds and missing members, and returns how many searches
-// in a row have reached nobody.
+// search contacts seeds and missing members. It returns the number of consecutive searches that have reached nobody.
 func (g *Gossip) search(paused bool, failures int) int {
 	ctx, cancel := context.WithTimeout(g.ctx, g.tuning.lastJoin)
 	defer cancel()
@@ -96,7 +94,7 @@ func (g *Gossip) search(paused bool, failures int) int {
 	switch {
 	case g.ctx.Err() != nil:
 		return failures
-	case reached > 0, err == nil && len(addrs) == 0: // the only seed is this node itself
+	case reached > 0, err == nil && len(addrs) == 0: // with no addresses and no error, the only seed is this node itself
 		g.lastJoin.Store(nil)
 		if reached == 0 && g.config.Expect == 0 && !g.joined.Load() {
 			g.config.Log.Warn("the only seed is this node itself, so it serves alone: set --expect 2 to wait for another, or 1 if that is meant")
@@ -123,7 +121,8 @@ func (g *Gossip) search(paused bool, failures int) int {
 	return failures + 1
 }
 
-// targets are the seeds and the missing members, some of each if there are many.
+// targets returns the addresses to contact: the seeds and the dead members, or a random sample if there are many. After
+// a pause it includes the live members.
 func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, error) {
 	addrs, err := g.tuning.lookup.resolve(ctx, g.seeds)
 	addrs = some(g.dice, addrs)
@@ -154,8 +153,8 @@ func some(dice *rand.Rand, addrs []netip.AddrPort) []netip.AddrPort {
 	return addrs[:min(len(addrs), sought)]
 }
 
-// contact exchanges all that is known with each address, and returns how many
-// answered and what was wrong with the last one that did not.
+// contact exchanges the complete membership state with each address. It returns the number that answered, and the error
+// of the last one that did not.
 func (g *Gossip) contact(addrs []netip.AddrPort) (reached int, err error) {
 	var mu sync.Mutex
 	var working sync.WaitGroup
@@ -186,7 +185,7 @@ func (g *Gossip) contact(addrs []netip.AddrPort) (reached int, err error) {
 	return reached, err
 }
 
-// advice says what memberlist's error of a join most likely means.
+// advice adds the most likely cause to an error from memberlist's Join.
 func advice(err error) string {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	switch {
@@ -198,12 +197,11 @@ func advice(err error) string {
 	return text
 }
 
-// aloneAfter is how long a node without seeds looks for the members that it has met
-// before, until it goes on without them.
+// aloneAfter is how long a node without seeds searches for the members of its last run before it starts alone.
 const aloneAfter = 3 * time.Second
 
-// Met reads the addresses that a file of members names. One that is missing or cannot be
-// read names nobody: it only saves the operator from naming them.
+// Met returns the addresses saved in a Config.MetFile. A missing or unreadable file gives no addresses and no error,
+// since the file only spares the operator from listing seeds.
 func Met(file string) (addrs []netip.AddrPort) {
 	seeds, _ := readSeeds(file)
 	for _, s := range seeds {
@@ -214,8 +212,8 @@ func Met(file string) (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// remember writes down where the other members are, without those that have left, when
-// that has changed. Until anybody is met the file stays.
+// remember saves the other members' addresses to Config.MetFile when they have changed, omitting members that have
+// left. The file from the last run is kept until another member has been met.
 func (g *Gossip) remember() {
 	peers := g.roster.known()
 	if g.config.MetFile == "" || len(peers) < 2 && !g.forgot.Load() || g.leaving.Load() {
@@ -240,16 +238,16 @@ func (g *Gossip) remember() {
 		err = os.Rename(half, g.config.MetFile)
 	}
 	if err != nil {
-		g.warnings.Warn("members", "the addresses of the other members could not be written down", "error", err)
+		g.warnings.Warn("members", "could not save the addresses of the other members", "error", err)
 		return
 	}
 	g.met, g.written = met, true
 }
 
-// goAlone ends the search of a node without seeds that has found nobody.
+// goAlone lets a node without seeds start alone if it has found no member within aloneAfter.
 func (g *Gossip) goAlone(since time.Time) {
 	if len(g.seeds) == 0 && !g.joined.Load() && g.config.Now().Sub(since) >= aloneAfter && !g.joined.Swap(true) {
-		g.config.Log.Warn("none of the members of before answers: this node serves without them and goes on looking", "members", g.met)
+		g.config.Log.Warn("no member of the last run answers; serving without them and continuing to search", "members", g.met)
 		g.touch()
 	}
 }

@@ -22,20 +22,19 @@ const (
 	keyBytes     = 32
 	maxKeys      = 16
 	maxKeyFile   = 16 << 10
-	keyUseAfter  = 6 * time.Second  // a new key is accepted at once, and used when the others have read it too
-	keyDropAfter = 12 * time.Second // a key that is gone from the file may still be in use elsewhere
+	keyUseAfter  = 6 * time.Second  // a new key decrypts at once, but encrypts only after the other nodes have had time to load it
+	keyDropAfter = 12 * time.Second // a key removed from the file still decrypts for this long, as other nodes may still use it
 )
 
-// keys keeps memberlist's keyring like the key file. One goroutine uses it.
+// keys keeps memberlist's keyring in sync with the key file. It is not safe for concurrent use.
 type keys struct {
 	path string
 	ring *memberlist.Keyring
-	file [][]byte             // the keys of the last file that was good
-	came map[string]time.Time // into the ring, after the start
-	gone map[string]time.Time // from the file
+	file [][]byte             // the keys of the last valid version of the file
+	came map[string]time.Time // when each key was added to the ring; no entry for the keys present at the start
+	gone map[string]time.Time // when each key was first found missing from the file
 }
 
-// openKeys reads the key file for the first time.
 func openKeys(path string) (*keys, error) {
 	list, err := readKeys(path)
 	if err != nil {
@@ -48,13 +47,13 @@ func openKeys(path string) (*keys, error) {
 	return &keys{path: path, ring: ring, file: list, came: map[string]time.Time{}, gone: map[string]time.Time{}}, nil
 }
 
-// CheckKeys says why a node could not start with a key file.
+// CheckKeys returns the error that would keep a node from starting with the given key file, or nil.
 func CheckKeys(path string) error {
 	_, err := readKeys(path)
 	return err
 }
 
-// fingerprints are those of Profile.Keys: the first four bytes of each key's SHA-256.
+// fingerprints returns the value of Profile.Keys: the first four bytes of each key's SHA-256, primary key first.
 func (k *keys) fingerprints() string {
 	var list []string
 	for _, key := range k.ring.GetKeys() {
@@ -65,7 +64,7 @@ func (k *keys) fingerprints() string {
 	return strings.Join(list, ",")
 }
 
-// reload brings the ring nearer to the file. After an error the keys stay.
+// reload reads the key file and moves the keyring towards it. If the file is invalid, its last valid version applies.
 func (k *keys) reload(now time.Time) error {
 	list, err := readKeys(k.path)
 	if err == nil {
@@ -74,9 +73,8 @@ func (k *keys) reload(now time.Time) error {
 	return errors.Join(err, k.settle(now))
 }
 
-// settle accepts new keys at once, makes the file's first key the primary one
-// when the other nodes have had time to read it, and drops what is gone from the
-// file when nobody can use it any more.
+// settle adds new keys to the ring at once, makes the file's first key the primary key after keyUseAfter, and drops
+// keys that have been missing from the file for keyDropAfter.
 func (k *keys) settle(now time.Time) error {
 	var errs []error
 	for _, key := range k.file {
@@ -104,9 +102,8 @@ func (k *keys) settle(now time.Time) error {
 	return errors.Join(append(errs, k.drop(drop))...)
 }
 
-// drop removes keys. memberlist's RemoveKey writes into the list that its
-// receiving side may be reading, unless the key is the last one: so the others
-// are moved to the front first, the primary one at the end.
+// drop removes keys from the ring. Unless a key is the last in the ring, memberlist's RemoveKey modifies a slice that
+// its receiver may be reading. So drop first moves the remaining keys to the front, ending with the primary key.
 func (k *keys) drop(list [][]byte) error {
 	if len(list) == 0 {
 		return nil
@@ -147,8 +144,8 @@ func readKeys(path string) ([][]byte, error) {
 	return list, nil
 }
 
-// parseKeys reads base64 keys of 32 bytes, one a line. Empty lines and those
-// that begin with # are comments. It never repeats a key in an error.
+// parseKeys parses base64 keys of 32 bytes, one on each line. It skips empty lines and lines that begin with #. Its
+// errors never contain a key.
 func parseKeys(b []byte) (list [][]byte, err error) {
 	if len(b) > maxKeyFile {
 		return nil, fmt.Errorf("is larger than %d bytes", maxKeyFile)

@@ -12,7 +12,7 @@ import (
 	"rollcall/cluster/devca"
 )
 
-func TestKeyFiles(t *testing.T) {
+func TestKeyFilesAreParsedAndValidated(t *testing.T) {
 	a, b := newKey(t), newKey(t)
 	for name, c := range map[string]struct {
 		text string
@@ -51,7 +51,7 @@ func manyKeys(t *testing.T, n int) string {
 	return text.String()
 }
 
-func TestKeysOfADevelopmentCA(t *testing.T) {
+func TestKeyFileFromDevcaIsAccepted(t *testing.T) {
 	dir := t.TempDir()
 	err := devca.Write(devca.Request{
 		Dir: dir, Cluster: "test", Nodes: []devca.Node{{Name: "a"}}, Now: time.Now(), Valid: time.Hour,

@@ -11,16 +11,16 @@ import (
 	"rollcall/panics"
 )
 
-// Reasons of refusal, the values of a label of rollcall_gossip_refused_total.
+// Values of the reason label of rollcall_gossip_refused_total.
 const (
-	reasonCluster  = "cluster"  // another cluster's name
+	reasonCluster  = "cluster"  // the message names another cluster
 	reasonKey      = "key"      // not encrypted, or with a key that is not in the file
-	reasonGarbage  = "garbage"  // no message of memberlist
-	reasonMeta     = "meta"     // a member whose description is out of bounds
-	reasonProtocol = "protocol" // a member, or a message, of a version that is not known here
-	reasonAddress  = "address"  // a member where none can be
-	reasonConflict = "conflict" // two processes say that they are the same one
-	reasonMode     = "mode"     // a member in development mode and one with an issuer
+	reasonGarbage  = "garbage"  // not a valid memberlist message
+	reasonMeta     = "meta"     // a member's description is invalid or too long
+	reasonProtocol = "protocol" // a member or message has an unknown protocol version
+	reasonAddress  = "address"  // a member's address is not a usable unicast address
+	reasonConflict = "conflict" // two processes claim the same name
+	reasonMode     = "mode"     // one member is in development mode and the other has an issuer
 	reasonStreams  = "streams"  // too many connections
 	reasonFull     = "full"     // too many messages or members
 )
@@ -30,10 +30,10 @@ var reasons = []string{
 	reasonMode, reasonStreams, reasonFull,
 }
 
-// lines tells what memberlist says in its log only: it has no other way to tell
-// of what it refused. The first one that fits counts.
+// lines maps parts of memberlist's log lines to refusal reasons, because memberlist reports refusals only in its log.
+// The first match applies.
 var lines = []struct{ part, reason string }{
-	{"ignoring alive message for", ""}, // admit has counted it, or the next lines do
+	{"ignoring alive message for", ""}, // not counted here: NotifyAlive or another log line reports the same refusal
 	{"unacceptable label", reasonCluster},
 	{"Decrypt packet failed", reasonKey},
 	{"no installed keys could decrypt", reasonKey},
@@ -59,22 +59,21 @@ var lines = []struct{ part, reason string }{
 	{"UDP packet too short", reasonGarbage},
 }
 
-// logs is where memberlist writes its log to. Its own lines are for debugging;
-// what they tell of refusals and suspicions is counted. It may be called under
-// memberlist's locks and calls nothing of it.
+// logs is the writer for memberlist's log. It logs the lines at debug level, and counts the refusals and suspicions in
+// them. It may be called under memberlist's locks, so it must not call memberlist.
 type logs struct {
 	log       *slog.Logger
 	refuse    func(from, reason, why string)
 	suspected func(name string)
-	streamed  func(name string) // it answers by TCP only
+	streamed  func(name string) // called for a member that answered a probe only over TCP
 	refuted   func()
 	panics    *panics.Log
-	transport atomic.Pointer[limitedTransport] // nil at first
+	transport atomic.Pointer[limitedTransport] // nil until the port is open
 }
 
 func (l *logs) logger() *log.Logger { return log.New(l, "", 0) }
 
-// Write takes one line.
+// Write handles one log line.
 func (l *logs) Write(b []byte) (int, error) {
 	defer l.panics.One("a line of memberlist")
 	line := strings.TrimSuffix(string(b), "\n")
@@ -100,7 +99,8 @@ func (l *logs) Write(b []byte) (int, error) {
 	for _, k := range lines {
 		if strings.Contains(text, k.part) {
 			from := source(text)
-			// A peer that hangs up, or is too late to say anything, is reported as of another cluster.
+			// Skip a connection that closed or timed out without sending anything. memberlist reports it as belonging
+			// to another cluster.
 			d := l.transport.Load()
 			if k.reason != "" && (d == nil || !d.silent(from)) {
 				l.refuse(hostOf(from), k.reason, text)
@@ -111,7 +111,7 @@ func (l *logs) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// source is the address that memberlist names at the end of a line.
+// source returns the remote address at the end of a memberlist log line.
 func source(text string) string {
 	i := strings.LastIndex(text, "from=")
 	if i < 0 {

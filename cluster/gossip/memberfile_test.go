@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// A first node, which has no seeds, finds the others again after it has left in order.
-// Where they are gone it is the first again, and soon.
-func TestFirstMemberComesBack(t *testing.T) {
+// A node without seeds finds the other members again after a clean restart. If they are gone, it soon starts alone.
+func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "members")
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.MetFile = file })
 	if first.Ready() != nil {
@@ -57,8 +56,8 @@ func TestFirstMemberComesBack(t *testing.T) {
 	}
 }
 
-// One that has lost its data too is found by those who joined it.
-func TestFirstMemberIsFoundWhereItWas(t *testing.T) {
+// A node without seeds that has also lost its data is found by the members that use it as their seed.
+func TestWipedSeedIsFoundByTheOtherMembers(t *testing.T) {
 	first := startReal(t, 0, nil)
 	join := func(c *Config, u *tuning) { c.Join, u.rejoin = []string{first.Addr()}, time.Second }
 	second, third := startReal(t, 1, join), startReal(t, 2, join)

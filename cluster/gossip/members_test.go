@@ -45,7 +45,7 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-func TestAloneWithoutSeeds(t *testing.T) {
+func TestNodeWithoutSeedsStartsAlone(t *testing.T) {
 	r := startReal(t, 0, nil)
 	together(t, r)
 	if err := r.Ready(); err != nil {
@@ -57,7 +57,7 @@ func TestAloneWithoutSeeds(t *testing.T) {
 		t.Errorf("it became another: %+v", m)
 	}
 	r.Update(func(m *topology.Member) { m.Addr = "" })
-	if r.log.count("cannot be described so") != 1 || r.last()[0].Addr == "" {
+	if r.log.count("ignored an invalid change") != 1 || r.last()[0].Addr == "" {
 		t.Error("a member without an address was taken")
 	}
 	if err := r.Leave(time.Second); err != nil {
@@ -71,7 +71,7 @@ func TestAloneWithoutSeeds(t *testing.T) {
 	}
 }
 
-func TestAFileWithoutSeedsMakesNoCluster(t *testing.T) {
+func TestEmptySeedFileDoesNotStartACluster(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "seeds")
 	if err := os.WriteFile(file, []byte("# not filled yet\n"), 0o600); err != nil {
@@ -91,7 +91,7 @@ func TestAFileWithoutSeedsMakesNoCluster(t *testing.T) {
 	}
 }
 
-func TestSeedsThatNeverAnswer(t *testing.T) {
+func TestNodeIsNotReadyWhileNoSeedAnswers(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "seeds")
 	r := startReal(t, 1, func(c *Config, u *tuning) {
@@ -122,7 +122,7 @@ func TestSeedsThatNeverAnswer(t *testing.T) {
 	}
 }
 
-func TestAFailedJoinIsForgottenWhenOthersCome(t *testing.T) {
+func TestJoinErrorIsClearedWhenOthersJoin(t *testing.T) {
 	t.Parallel()
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Join = []string{"file:" + filepath.Join(t.TempDir(), "none")} })
 	eventually(t, "a reason", func() bool { return first.Status().LastJoin != "" })
@@ -130,7 +130,7 @@ func TestAFailedJoinIsForgottenWhenOthersCome(t *testing.T) {
 	eventually(t, "no failure is shown", func() bool { return first.Status().LastJoin == "" })
 }
 
-func TestOwnAddressAsSeed(t *testing.T) {
+func TestNodeThatIsItsOnlySeedStartsAlone(t *testing.T) {
 	first := startReal(t, 0, nil)
 	bind := first.Addr()
 	first.abrupt(t)
@@ -141,7 +141,7 @@ func TestOwnAddressAsSeed(t *testing.T) {
 	}
 }
 
-func TestExpect(t *testing.T) {
+func TestReadyWaitsForTheExpectedMembers(t *testing.T) {
 	t.Parallel()
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Expect = 2 })
 	together(t, first)
@@ -160,8 +160,8 @@ func TestExpect(t *testing.T) {
 	}
 }
 
-// TestTwoProcessesOfAStore shows that the newer one wins, at any address.
-func TestTwoProcessesOfAStore(t *testing.T) {
+// The two processes may be at any addresses.
+func TestNewerProcessOfAStoreWins(t *testing.T) {
 	t.Parallel()
 	all := realCluster(t, 2, nil)
 	older := startReal(t, 2, func(c *Config, _ *tuning) { c.Join = []string{all[0].Addr()} })
@@ -221,7 +221,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 		keyFile(t, f, fresh)
 	}
 	keyFile(t, files[0], "garbage")
-	eventually(t, "a bad file is told", func() bool { return all[0].log.count("the keys stay") > 0 })
+	eventually(t, "a bad file is told", func() bool { return all[0].log.count("keeping the previous keys") > 0 })
 	keyFile(t, files[0], fresh)
 	everywhere("the new key is accepted", func(keys [][]byte) bool {
 		return slices.ContainsFunc(keys, func(k []byte) bool { return newKeyText(k) == fresh })
@@ -234,7 +234,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	if n := lists(); n != before {
 		t.Errorf("%d new lists while the keys changed", n-before)
 	}
-	if n := all[0].log.count("the keys stay"); n != 1 {
+	if n := all[0].log.count("keeping the previous keys"); n != 1 {
 		t.Errorf("the bad file was told %d times, want once", n)
 	}
 	var refusals float64
@@ -252,9 +252,8 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	})
 }
 
-// TestStoppedProcess stops a member's process until the others take it for dead,
-// and lets it go on.
-func TestStoppedProcess(t *testing.T) {
+// The test pauses a member's process until the others declare it dead, and then resumes it.
+func TestPausedProcessRejoinsAfterBeingDeclaredDead(t *testing.T) {
 	t.Parallel()
 	all := startProcesses(t, 3)
 	stopped := all[1].cmd.Process
@@ -270,7 +269,7 @@ func TestStoppedProcess(t *testing.T) {
 	t.Logf("a member that was stopped is seen by all %v after it goes on", last.Sub(began).Round(10*time.Millisecond))
 }
 
-func TestRosterForgets(t *testing.T) {
+func TestRosterForgetsDepartedMembers(t *testing.T) {
 	now := time.Now()
 	r := &roster{
 		cluster: "test", now: func() time.Time { return now }, peers: map[string]*record{},

@@ -16,10 +16,9 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// A member's description is a byte for the format and then fields: a tag, the
-// length as a varint, the bytes. Tags rise; those above the last known one are
-// skipped, so newer members may add some. With every field at its bound it has
-// 455 bytes of the 512 that memberlist allows, before those of the Profile.
+// A member's description is a format byte followed by fields. Each field is a tag, a varint length and the value. Tags
+// are in ascending order, and unknown ones are skipped, so newer releases may add fields. Without the Profile, the
+// longest description takes 455 of the 512 bytes that memberlist allows.
 const (
 	metaFormat = 1
 
@@ -53,10 +52,10 @@ const (
 var (
 	errMeta     = errors.New("its description cannot be read")
 	errCluster  = errors.New("it belongs to another cluster")
-	errProtocol = errors.New("it speaks no version of the protocol between nodes that is known here")
+	errProtocol = errors.New("its protocol version is not supported")
 )
 
-// encode describes a member of the cluster.
+// encode validates a member and returns its description.
 func encode(cluster string, m topology.Member) ([]byte, error) {
 	if err := errors.Join(validCluster(cluster), validMember(m)); err != nil {
 		return nil, err
@@ -114,8 +113,7 @@ func appendNumber(b []byte, tag byte, n uint64) []byte {
 	return appendText(b, tag, string(binary.AppendUvarint(nil, n)))
 }
 
-// decode reads what encode wrote. The error is errMeta, errCluster or
-// errProtocol with the reason.
+// decode parses a member's description. An error wraps errMeta, errCluster or errProtocol.
 func decode(cluster string, b []byte) (m topology.Member, err error) {
 	var named string
 	if err := eachField(b, func(tag byte, value []byte) error { return setField(&m, &named, tag, value) }); err != nil {
@@ -163,7 +161,7 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 	case tagIncarnation, tagRoles, tagFlags, tagProtocol:
 		n := 0
 		if number, n = binary.Uvarint(value); n != len(value) || n <= 0 {
-			return fmt.Errorf("%w: field %d is no number", errMeta, tag)
+			return fmt.Errorf("%w: field %d is not a number", errMeta, tag)
 		}
 	}
 	switch tag {
@@ -178,7 +176,7 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 	case tagZone:
 		m.Zone = string(value)
 	case tagRoles:
-		m.Roles = topology.Role(number) & knownRoles // others are of newer members
+		m.Roles = topology.Role(number) & knownRoles // ignore roles that only newer releases know
 	case tagFlags:
 		m.Leaving, m.SlowDisk, m.Mode = number&flagLeaving != 0, number&flagSlowDisk != 0, modeOf(number)
 	case tagProtocol:
@@ -192,8 +190,7 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 	return nil
 }
 
-// validMember says whether a member can be described: its own node says it of
-// what it sends, and others of what they get.
+// validMember checks a member's fields. Both encode and decode apply it.
 func validMember(m topology.Member) error {
 	switch {
 	case !plain(m.ID, maxID) || m.ID == "":
@@ -239,7 +236,7 @@ func validURL(s string) error {
 	}
 	u, err := url.Parse(s)
 	if err != nil || len(s) > maxURL || u.Host == "" || u.User != nil || !printable(s) {
-		return fmt.Errorf("gossip: %q is no URL of at most %d bytes for clients", ratelog.Truncate(s), maxURL)
+		return fmt.Errorf("gossip: %q is not a valid client URL of at most %d bytes", ratelog.Truncate(s), maxURL)
 	}
 	switch u.Scheme {
 	case "http", "https", "ws", "wss":
@@ -275,22 +272,21 @@ func plain(s string, most int) bool {
 	return true
 }
 
-// MaxName bounds a member's name, as DNS bounds a label.
+// MaxName is the maximum length of a member's name, the same as that of a DNS label.
 const MaxName = 63
 
-// Profile is what a member tells about itself for operators; no decision depends on it. Members
-// of earlier releases have none.
+// Profile is information about a member that is only shown to operators. It is empty for members of earlier releases.
 type Profile struct {
 	Name    string // need not be unique
-	Version string // of its program
-	Keys    string // fingerprints of its gossip keys with commas between them; the first key encrypts
+	Version string // the version of the member's program
+	Keys    string // comma-separated fingerprints of the member's gossip keys, primary key first
 }
 
 // ValidName reports whether a member can have this name.
 func ValidName(name string) bool { return name != "" && plain(name, MaxName) }
 
-// appendTo adds to a description the fields that it has room for: a member with the longest
-// addresses still takes part.
+// appendTo appends the profile to a member's description. It omits fields that do not fit, so that a member with very
+// long addresses can still join.
 func (p Profile) appendTo(meta []byte) []byte {
 	for i, value := range []string{p.Name, p.Version, p.Keys} {
 		if longer := appendText(meta, tagName+byte(i), value); len(longer) <= memberlist.MetaMaxSize {
@@ -300,9 +296,9 @@ func (p Profile) appendTo(meta []byte) []byte {
 	return meta
 }
 
-// profileOf leaves out a field that could not be shown.
+// profileOf returns the profile in a member's description. It omits fields that are not printable ASCII.
 func profileOf(meta []byte) (p Profile) {
-	_ = eachField(meta, func(tag byte, value []byte) error { // decode has refused a broken one
+	_ = eachField(meta, func(tag byte, value []byte) error { // cannot fail: decode has accepted the description
 		switch text := string(value); {
 		case !printable(text):
 		case tag == tagName:
@@ -317,7 +313,7 @@ func profileOf(meta []byte) (p Profile) {
 	return p
 }
 
-// NameOf is the name of the member with this id, data address or gossip address, or "".
+// NameOf returns the Profile.Name of the member with the given id, data address or gossip address, or "".
 func (g *Gossip) NameOf(member string) string {
 	r := &g.roster
 	r.mu.Lock()
@@ -334,7 +330,7 @@ func (g *Gossip) NameOf(member string) string {
 	return newest.Profile.Name
 }
 
-// setKeys reports whether the fingerprints are new. The next update puts them into the description.
+// setKeys stores this member's key fingerprints and reports whether they changed. The next update gossips them.
 func (r *roster) setKeys(fingerprints string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

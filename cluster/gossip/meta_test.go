@@ -12,7 +12,7 @@ import (
 	"rollcall/cluster/topology"
 )
 
-func TestDescriptionsComeBack(t *testing.T) {
+func TestDescriptionsRoundTrip(t *testing.T) {
 	largest := topology.Member{
 		ID: strings.Repeat("i", maxID), Incarnation: math.MaxUint64, Addr: strings.Repeat("h", maxAddr-6) + ":65535",
 		Zone: strings.Repeat("z", maxZone), Roles: knownRoles, Leaving: true, Protocol: 1 << 31,
@@ -39,7 +39,7 @@ func TestDescriptionsComeBack(t *testing.T) {
 	}
 }
 
-func TestBadMembersAreNotDescribed(t *testing.T) {
+func TestEncodeRefusesInvalidMembers(t *testing.T) {
 	for name, spoil := range map[string]func(*topology.Member){
 		"no id":                   func(m *topology.Member) { m.ID = "" },
 		"long id":                 func(m *topology.Member) { m.ID = strings.Repeat("i", maxID+1) },
@@ -76,7 +76,7 @@ func TestBadMembersAreNotDescribed(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRefusesInvalidDescriptions(t *testing.T) {
 	good, err := encode("test", testMember(1, 1))
 	if err != nil {
 		t.Fatal(err)

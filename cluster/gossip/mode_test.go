@@ -58,7 +58,7 @@ func TestANodeWithAnIssuerDoesNotJoinADevelopmentNode(t *testing.T) {
 	}
 }
 
-func TestMembersOfOneModeWorkWithThoseThatTellNone(t *testing.T) {
+func TestMembersWithoutAModeCanJoinEitherMode(t *testing.T) {
 	for _, mode := range []topology.Mode{topology.Development, topology.Production} {
 		first, _ := startInMode(t, 0, mode)
 		second, _ := startInMode(t, 1, mode, first)

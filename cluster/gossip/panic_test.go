@@ -13,9 +13,8 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// A description that makes a node panic is refused; a node that does not know who the
-// members are ends.
-func TestWhatAPanicCostsAMember(t *testing.T) {
+// A description that causes a panic is refused. A panic while the member list is updated ends the node.
+func TestPanicRefusesTheMemberOrEndsTheNode(t *testing.T) {
 	ended := make(chan error, 1)
 	g, err := start(Config{
 		Self: testMember(1, 1), Cluster: "test", Bind: "127.0.0.1:0", Log: slog.New(slog.NewTextHandler(io.Discard, nil)),

@@ -146,9 +146,8 @@ func startProcesses(t testing.TB, members int) (all []*process) {
 	return all
 }
 
-// TestKilledProcess kills members' processes and reports how long they are
-// thought to live.
-func TestKilledProcess(t *testing.T) {
+// The test kills member processes and reports how long the others take to notice.
+func TestKilledProcessIsDeclaredDead(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{3, many} {
 		all := startProcesses(t, members)

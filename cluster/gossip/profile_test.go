@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-func TestAProfileNeverCostsTheMembership(t *testing.T) {
+func TestOversizedProfileDoesNotPreventJoining(t *testing.T) {
 	m := testMember(1, 1)
 	meta, err := encode("test", m)
 	if err != nil {

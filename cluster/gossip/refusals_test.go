@@ -118,7 +118,7 @@ func TestGarbageIsRefused(t *testing.T) {
 				sendTo(t, c.network, all[0].Addr(), c.bytes)
 			}
 			eventually(t, "counted as "+c.reason, func() bool { return refused(t, all[0], c.reason) >= times })
-			if n := all[0].log.count("refused what came"); n != 1 {
+			if n := all[0].log.count("refused a message"); n != 1 {
 				t.Errorf("logged %d times, want once", n)
 			}
 			third := startReal(t, 2, func(c *Config, _ *tuning) { c.Join = []string{all[0].Addr()} })
@@ -166,8 +166,8 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	together(t, all...)
 }
 
-// TestRogueMember joins by the library itself with a description of its own.
-func TestRogueMember(t *testing.T) {
+// The member joins through memberlist directly, with a hand-made description.
+func TestMemberWithAnInvalidDescriptionIsRefused(t *testing.T) {
 	all := realCluster(t, 2, nil)
 	rogue := startRogue(t, "127.0.2.50")
 	if _, err := rogue.Join([]string{all[0].Addr()}); err != nil {

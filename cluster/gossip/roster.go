@@ -18,79 +18,76 @@ import (
 )
 
 const (
-	maxMembers = 1024           // remembered, of which the dead and the left give way
-	forgetDead = 24 * time.Hour // a member out of sight for longer is no longer sought
+	maxMembers = 1024           // size limit of the roster; members that are dead or have left are evicted first
+	forgetDead = 24 * time.Hour // a member that has been dead for longer is no longer searched for
 	forgetLeft = 10 * time.Minute
 
-	// holdTime is how long a flapping member stays in the list after it was taken for dead,
-	// so that shards are not copied each time a connection breaks for a moment. The next
-	// search for it comes after 11 s at most.
+	// holdTime is how long a flapping member stays in the list after it is declared dead, so that shards are not copied
+	// every time its connection breaks briefly. It covers the next search, which comes within 11 s.
 	holdTime = 15 * time.Second
-	// A dead member that still answers on its data port stays in the list for doubtTime at most.
-	// It is asked again after askEvery.
+	// A member that is declared dead but still answers on its data port stays in the list for up to doubtTime. It is
+	// checked again every askEvery.
 	doubtTime = time.Minute
 	askEvery  = 50 * time.Millisecond
 )
 
 var errFull = errors.New("there are too many members")
 
-// State is what this node thinks of a member.
+// State is this node's view of whether a member is alive.
 type State string
 
-// The states. A suspect does not answer this node's probes and is still a
-// member.
+// The states. A Suspect does not answer this node's probes, but is still a member.
 const (
 	Alive   State = "alive"
 	Suspect State = "suspect"
 	Dead    State = "dead"
-	Left    State = "left" // it had said that it would leave
+	Left    State = "left" // gone after announcing that it would leave
 )
 
 // Peer is a member as this node knows it.
 type Peer struct {
 	topology.Member
 	Profile Profile
-	Gossip  string    // host:port of its gossip
-	State   State     // of this node itself: alive, or left
-	Since   time.Time // it is in this state
+	Gossip  string    // host:port of the member's gossip port
+	State   State     // for this node itself, always Alive or Left
+	Since   time.Time // when the member entered this state
 }
 
 func (p *Peer) live() bool { return p.State == Alive || p.State == Suspect }
 
-// roster is what is known of the members, by the names of their processes. Its
-// methods are called under memberlist's locks and call nothing of it.
+// roster holds the known members, keyed by process name. Its methods may be called under memberlist's locks, so they
+// must not call memberlist.
 type roster struct {
 	cluster string
 	now     func() time.Time
-	answers func(id string) bool // may be nil; called without mu
+	answers func(id string) bool // Config.Answers; may be nil, and is called without mu held
 
 	mu    sync.Mutex
 	self  Peer
-	meta  []byte // of self
+	meta  []byte // the encoded description of self
 	peers map[string]*record
 }
 
 type record struct {
 	Peer
-	meta          []byte // that was read last
+	meta          []byte // the member's last encoded description
 	history       flapping.History
-	flappingUntil time.Time // dead before that moment it is held in the list
+	flappingUntil time.Time // if the member dies before this time, it stays in the list for holdTime
 
-	streamed int // probes in a row that only TCP has answered
+	streamed int // consecutive probes that the member answered only over TCP
 
 	syncTime   time.Duration
 	syncTimeAt time.Time
 }
 
-// fail notes that a member was suspected. One that flaps does so for another
-// flapping.Window.
+// fail records that a member was suspected. If it flaps, it counts as flapping for another flapping.Window.
 func (p *record) fail(now time.Time) {
 	if p.history.Fail(now); p.history.Flaps(now) {
 		p.flappingUntil = now.Add(flapping.Window)
 	}
 }
 
-// heldFor is for how long a dead member stays in the list.
+// heldFor returns how much longer a dead, flapping member stays in the list.
 func (p *record) heldFor(now time.Time) time.Duration {
 	if p.State != Dead || !p.Since.Before(p.flappingUntil) {
 		return 0
@@ -98,7 +95,7 @@ func (p *record) heldFor(now time.Time) time.Duration {
 	return max(holdTime-now.Sub(p.Since), 0)
 }
 
-// update changes this member's own description, unless the outcome is no member.
+// update applies f to this member's own description. If the result is invalid, it changes nothing and returns an error.
 func (r *roster) update(f func(*topology.Member)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,7 +110,6 @@ func (r *roster) update(f func(*topology.Member)) error {
 	return nil
 }
 
-// leave notes that this member has left.
 func (r *roster) leave() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,7 +122,7 @@ func (r *roster) description() []byte {
 	return r.meta
 }
 
-// room says whether a member may be added, and makes room if it can.
+// room makes room for a new member, evicting the one that has been gone longest. It fails if all members are alive.
 func (r *roster) room(name string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,7 +146,7 @@ func (r *roster) room(name string) error {
 	return nil
 }
 
-// seen notes that a member is alive, or describes itself anew.
+// seen records that a member is alive, along with its current description.
 func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -169,7 +165,7 @@ func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 	r.forget()
 }
 
-// same returns what was read before, if a member describes itself as before.
+// same returns the already decoded member if its description is unchanged.
 func (r *roster) same(name string, meta []byte) (topology.Member, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,7 +176,7 @@ func (r *roster) same(name string, meta []byte) (topology.Member, bool) {
 	return p.Member, true
 }
 
-// lost notes that a member is no more, and says what it was.
+// lost marks a live member as Dead, or as Left if it was leaving, and returns it. ok is false if it was not live.
 func (r *roster) lost(name string) (was Peer, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,7 +193,7 @@ func (r *roster) lost(name string) (was Peer, ok bool) {
 	return was, true
 }
 
-// answered notes whether a member answers probes. It says whether that is new.
+// answered records whether a member has answered a probe, and reports whether that changed its state.
 func (r *roster) answered(name string, well bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -218,11 +214,11 @@ func (r *roster) answered(name string, well bool) bool {
 	return true
 }
 
-// streamedTimes in a row are no datagrams lost by chance.
+// streamedTimes is the number of consecutive TCP-only probes that cannot be explained by random packet loss.
 const streamedTimes = 5
 
-// streamed notes that only TCP has reached a member. Once for each process it says
-// where that is, when no datagram comes through.
+// streamed records a probe that only TCP answered. tell is true once for each process, when it is clear that UDP is
+// blocked; gossip is then the member's address.
 func (r *roster) streamed(name string) (gossip string, tell bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,8 +230,7 @@ func (r *roster) streamed(name string) (gossip string, tell bool) {
 	return p.Gossip, p.streamed == streamedTimes
 }
 
-// forget drops what is of no more use: processes that are gone and have a
-// successor, and those that have been gone for long.
+// forget drops the processes that are gone and have been replaced by a newer one, or have been gone for a long time.
 func (r *roster) forget() {
 	now := r.now()
 	newest := map[string]uint64{r.self.ID: r.self.Incarnation}
@@ -252,9 +247,8 @@ func (r *roster) forget() {
 	}
 }
 
-// members are the live ones and those with a holdTime, sorted by id: of several
-// processes of a member the newest. This one is always itself. The list may be
-// another one after a while, if that is not zero.
+// members returns the list for Config.Changed, sorted by id: this node, the live members, and the dead ones that are
+// held or still answer. If after is not zero, the list must be computed again after that time.
 func (r *roster) members() (list []topology.Member, after time.Duration) {
 	self := r.own().ID
 	for _, p := range r.known() {
@@ -272,8 +266,8 @@ func (r *roster) members() (list []topology.Member, after time.Duration) {
 	return list, after
 }
 
-// contradicts reports whether this node can disprove a member's death. A death may be the word of
-// one node that was cut off or starved, and the member's denial takes a while to arrive.
+// contradicts reports whether a member that was declared dead still answers this node. The report may come from a
+// single node that was cut off or starved of CPU, and the member's refutation takes a while to arrive.
 func (r *roster) contradicts(p *Peer) bool {
 	return p.State == Dead && r.answers != nil && r.now().Sub(p.Since) < doubtTime && r.answers(p.ID)
 }
@@ -287,15 +281,13 @@ func (r *roster) heldFor(name string) time.Duration {
 	return 0
 }
 
-// own is this member.
 func (r *roster) own() topology.Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.self.Member
 }
 
-// known are all members, sorted by id, each once: the newest process that is
-// alive, or else the newest one that was.
+// known returns all members, sorted by id. For each id it picks the newest live process, or else the newest one.
 func (r *roster) known() []Peer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -316,12 +308,12 @@ func (r *roster) known() []Peer {
 	return list
 }
 
-// missing are the members that are dead and have not left.
+// missing returns the members that have died without leaving.
 func (r *roster) missing() []Peer {
 	return slices.DeleteFunc(r.known(), func(p Peer) bool { return p.State != Dead })
 }
 
-// successor is a newer live process of this member.
+// successor returns a live process that has this member's id and a higher incarnation, if there is one.
 func (r *roster) successor() (Peer, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -333,19 +325,19 @@ func (r *roster) successor() (Peer, bool) {
 	return Peer{}, false
 }
 
-// The answer to a probe carries the time that the member's disk takes for a sync, in microseconds
-// as a varint. Earlier releases send nothing and ignore it. Bytes after the number are skipped.
+// The answer to a probe carries the sync latency of the member's disk, in microseconds as a varint. Earlier releases
+// send no payload and ignore this one. Bytes after the number are skipped.
 
-// syncTimeAge is how long a member's sync time counts.
+// syncTimeAge is how long a member's reported sync latency stays valid.
 const syncTimeAge = 1500 * time.Millisecond
 
 func encodeSyncTime(d time.Duration) []byte {
 	return binary.AppendUvarint(nil, uint64(d.Microseconds()))
 }
 
-// noteSyncTime reads the payload of a member's answer.
+// noteSyncTime stores the sync latency from a member's answer to a probe.
 func (r *roster) noteSyncTime(name string, payload []byte) {
-	micros, _ := binary.Uvarint(payload) // 0 if there is none
+	micros, _ := binary.Uvarint(payload) // 0 if the payload is empty
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.peers[name]; p != nil {
@@ -354,8 +346,7 @@ func (r *roster) noteSyncTime(name string, payload []byte) {
 	}
 }
 
-// SyncTimes returns the current Config.SyncTime of some other members that own shards: of those
-// that were probed last, about six at most.
+// SyncTimes returns the Config.SyncTime of the recently probed members that own shards, about six at most.
 func (g *Gossip) SyncTimes() (times []time.Duration) {
 	r := &g.roster
 	r.mu.Lock()
@@ -369,19 +360,18 @@ func (g *Gossip) SyncTimes() (times []time.Duration) {
 	return times
 }
 
-// Why Forget refuses.
+// Errors of Forget.
 var (
 	ErrUnknownMember = errors.New("this node knows no member of that name or id: ask one that lists it")
 	ErrLiveMember    = errors.New("that member is alive: drain or stop it first")
 )
 
-// forgetMessage begins the only message between members; ids follow, with spaces between them.
+// forgetMessage is the prefix of the only message that members send each other here. Space-separated member ids follow.
 // Earlier releases ignore it.
 const forgetMessage = "forget "
 
-// Forget drops the members of this name or id that are gone, here and at every live member: they are
-// no longer listed, counted as missing or sought. One that starts again joins as any other does.
-// untold are the live members that were not reached.
+// Forget makes this node and all live members drop the departed members with the given name or id. They are no longer
+// listed, counted as missing or searched for, but can join again. untold lists the live members that were not reached.
 func (g *Gossip) Forget(member string) (forgotten, untold []Peer, err error) {
 	err = ErrUnknownMember
 	var ids []string
@@ -405,11 +395,11 @@ func (g *Gossip) Forget(member string) (forgotten, untold []Peer, err error) {
 	return forgotten, g.send(others, forgetMessage+strings.Join(ids, " ")), nil
 }
 
-// drop never removes a member that this node sees alive.
+// drop forgets the members with the given ids, except those that this node sees alive.
 func (g *Gossip) drop(ids []string) {
 	for _, p := range g.roster.known() {
 		if !p.live() && slices.Contains(ids, p.ID) {
-			g.config.Log.Info("a member is forgotten, as an operator has asked", "member", p.ID)
+			g.config.Log.Info("forgot a member at an operator's request", "member", p.ID)
 			g.roster.drop(p.ID)
 			g.forgot.Store(true)
 			g.touch()
@@ -423,7 +413,7 @@ func (r *roster) drop(id string) {
 	maps.DeleteFunc(r.peers, func(_ string, p *record) bool { return p.ID == id && !p.live() })
 }
 
-// send gives each member a message over TCP.
+// send sends a message to each member over TCP, and returns the members that were not reached.
 func (g *Gossip) send(to []Peer, message string) (failed []Peer) {
 	reached := make([]bool, len(to))
 	var sending sync.WaitGroup

@@ -20,15 +20,14 @@ const (
 	maxSeedFile = 64 << 10
 )
 
-// seed is a place where members can be found: a host and a port, or a file of
-// such.
+// seed is a place to look for members: a host and a port, or a file that lists more seeds.
 type seed struct {
-	host string // an address or a name, of which every address counts
+	host string // an IP address, or a name whose addresses are all tried
 	port uint16
 	file string
 }
 
-// parseSeed reads host:port, dns:name:port or file:path.
+// parseSeed parses host:port, dns:name:port or file:path.
 func parseSeed(s string) (seed, error) {
 	if path, ok := strings.CutPrefix(s, "file:"); ok {
 		if path == "" {
@@ -50,15 +49,15 @@ func parseSeed(s string) (seed, error) {
 	return seed{}, fmt.Errorf("gossip: the seed %q names no host that can be reached", ratelog.Truncate(s))
 }
 
-// resolver turns a name into addresses.
+// resolver looks up the IP addresses of a host name.
 type resolver func(ctx context.Context, name string) ([]netip.Addr, error)
 
 func lookup(ctx context.Context, name string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 }
 
-// resolve finds the addresses behind seeds. The result counts even if there
-// is an error.
+// resolve returns the addresses of the seeds. If some seeds fail, it returns the others' addresses along with the
+// error.
 func (r resolver) resolve(ctx context.Context, seeds []seed) (addrs []netip.AddrPort, err error) {
 	var errs []error
 	for _, s := range seeds {
@@ -90,7 +89,8 @@ func (r resolver) ips(ctx context.Context, host string) ([]netip.Addr, error) {
 	return r(ctx, host)
 }
 
-// ReadSeeds returns the seeds of a file as host:port. The result counts even if there is an error.
+// ReadSeeds returns the seeds in a file as host:port. If some lines are invalid, it returns the rest along with the
+// error.
 func ReadSeeds(path string) (addresses []string, err error) {
 	list, err := readSeeds(path)
 	for _, s := range list {
@@ -99,9 +99,8 @@ func ReadSeeds(path string) (addresses []string, err error) {
 	return addresses, err
 }
 
-// readSeeds reads a file with a seed on each line; # begins a comment. Lines
-// that are no seeds are told by the error and the others count. A file without
-// a seed is an error too: a node must not take it for a cluster without members.
+// readSeeds reads a file with one seed on each line; # begins a comment. It returns the valid seeds even if there is an
+// error. A file without seeds is an error too, so that a node does not conclude that the cluster has no members.
 func readSeeds(path string) (list []seed, err error) {
 	f, err := os.Open(path)
 	if err != nil {

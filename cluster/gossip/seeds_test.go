@@ -20,7 +20,7 @@ func fakeNames(_ context.Context, name string) ([]netip.Addr, error) {
 	return nil, errors.New("no such host")
 }
 
-func TestSeeds(t *testing.T) {
+func TestSeedsAreParsedAndResolved(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "seeds")
 	text := "\ufeff10.0.0.6:1\r\n# ours\n10.0.0.7:1\n\ndns:nodes.test:2 # by name\ngarbage\nfile:/etc/passwd\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -81,7 +81,7 @@ func TestSeedFilesAreBounded(t *testing.T) {
 	}
 }
 
-func TestBind(t *testing.T) {
+func TestBindAddressIsValidated(t *testing.T) {
 	for _, c := range []struct {
 		bind      string
 		encrypted bool
@@ -108,7 +108,7 @@ func TestBind(t *testing.T) {
 	}
 }
 
-func TestSomeSeedsOfMany(t *testing.T) {
+func TestSearchSamplesALongSeedList(t *testing.T) {
 	var addrs []netip.AddrPort
 	for i := range 100 {
 		addrs = append(addrs, netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1))

@@ -12,9 +12,8 @@ import (
 
 const many = 16
 
-// News reach everybody by gossip alone, without waiting for a full exchange. With
-// memberlist's usual number of repeats one in twenty of these starts leaves
-// somebody out.
+// News reaches every member by gossip alone, without a full exchange. With memberlist's default number of repeats, one
+// in twenty of these starts leaves a member out.
 func TestSimulatedStart(t *testing.T) {
 	var seeds []uint64
 	for i := range uint64(norace.Size(40, 4)) {
@@ -150,9 +149,9 @@ func TestSimulatedFalseDeath(t *testing.T) {
 	})
 }
 
-// A member whose connection comes and goes is taken for dead each time: the shards
-// must not follow each time. Without a holdTime it leaves each list 8 times on
-// average; with it less than once, for a search has to fall into a break.
+// A flapping member is declared dead again and again, but the shards must not move each time. Without holdTime it drops
+// out of each list 8 times on average. With it, less than once, because that takes a search that coincides with a
+// break.
 func TestSimulatedFlapping(t *testing.T) {
 	seeds := seedsOf([]uint64{1, 2, 3, 4, 5, 6, 7, 8}[:norace.Size(8, 3)]...)
 	left := 0
@@ -194,9 +193,8 @@ func (n *node) losses() (count int) {
 	return count
 }
 
-// Where datagrams are blocked and TCP is open everybody is still found, and the log
-// names each member once.
-func TestBlockedDatagramsAreTold(t *testing.T) {
+// If UDP is blocked and TCP is open, all members are still found, and the log names each of them once.
+func TestBlockedUDPIsLogged(t *testing.T) {
 	const told = "by TCP only"
 	simulate(t, seedsOf(1), 3, func(w *world) {
 		time.Sleep(10 * time.Second)

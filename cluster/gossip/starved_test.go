@@ -11,7 +11,7 @@ import (
 
 const spinVariable = "ROLLCALL_GOSSIP_SPIN"
 
-var starveFlag = flag.Duration("gossip.starve", 2*time.Second, "how long TestStarved takes the processor away")
+var starveFlag = flag.Duration("gossip.starve", 2*time.Second, "how long TestStarvedMembersComeBack takes the processor away")
 
 func spin() {
 	for range runtime.NumCPU() {
@@ -43,9 +43,9 @@ func starve(t testing.TB) {
 	}
 }
 
-// TestStarved reports how many live members are taken for dead when there are
-// two busy loops for each core, and shows that they come back.
-func TestStarved(t *testing.T) {
+// With two busy loops for each core, the test reports how many live members are declared dead and checks that they
+// return.
+func TestStarvedMembersComeBack(t *testing.T) {
 	for _, members := range []int{3, many} {
 		all := startProcesses(t, members)
 		var late time.Duration

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestSyncTimesAreOfMembersThatAnswer(t *testing.T) {
+func TestSyncTimesIncludeOnlyMembersThatAnswer(t *testing.T) {
 	simulate(t, seedsOf(1), 3, func(w *world) {
 		w.until(5*time.Second, ids(0, 3)...)
 		time.Sleep(time.Second)

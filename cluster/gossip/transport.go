@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	maxStreams     = 128     // open at once, from everywhere
-	maxHostStreams = 16      // open at once, from one address
-	maxStreamBytes = 4 << 20 // read from one stream; a thousand members are below 1 MiB
+	maxStreams     = 128     // limit of open TCP connections
+	maxHostStreams = 16      // limit of open TCP connections from one host
+	maxStreamBytes = 4 << 20 // limit of bytes read from one connection; a thousand members take less than 1 MiB
 )
 
 var (
@@ -30,14 +30,14 @@ var (
 	errTooLong         = fmt.Errorf("gossip: the other side sent more than %d bytes", maxStreamBytes)
 )
 
-// limitedTransport bounds what memberlist reads, which allows anyone 20 MiB on any number of
-// streams, and ends its streams when it is shut down.
+// limitedTransport limits the number and size of the TCP streams that memberlist reads, and closes them on shutdown. By
+// itself, memberlist lets anyone send 20 MiB on any number of streams.
 type limitedTransport struct {
 	memberlist.Transport
 	refuse    func(from, reason, why string)
 	panics    *panics.Log
-	from      netip.Addr     // of outgoing streams; zero for transports of tests
-	advertise netip.AddrPort // zero: the address of the port
+	from      netip.Addr     // local address of outgoing streams; zero for a transport from Config
+	advertise netip.AddrPort // the address to announce; if zero, the listening address is used
 	streams   chan net.Conn
 	ctx       context.Context
 	stop      context.CancelFunc
@@ -45,18 +45,18 @@ type limitedTransport struct {
 
 	mu    sync.Mutex
 	open  map[*stream]struct{}
-	hosts map[string]int // streams that came in
+	hosts map[string]int // by remote host: the number of open incoming streams
 }
 
 type stream struct {
 	net.Conn
 	transport *limitedTransport
-	host      string      // it came from; empty for our own
+	host      string      // the remote host of an incoming stream; empty for an outgoing one
 	left      int64       // bytes that may still be read
 	active    atomic.Bool // at least one byte has arrived
 }
 
-// limitTransport owns the transport from here on.
+// limitTransport wraps t and takes ownership of it.
 func limitTransport(t memberlist.Transport, from netip.Addr, refuse func(from, reason, why string), p *panics.Log) *limitedTransport {
 	d := &limitedTransport{
 		Transport: t, from: from, refuse: refuse, panics: p, streams: make(chan net.Conn),
@@ -67,7 +67,7 @@ func limitTransport(t memberlist.Transport, from netip.Addr, refuse func(from, r
 	return d
 }
 
-// openPort listens on UDP and TCP. With port 0 it takes one that is free for both.
+// openPort listens on UDP and TCP. For port 0 it picks a port that is free for both.
 func openPort(at netip.AddrPort, logs *logs) (*memberlist.NetTransport, error) {
 	c := &memberlist.NetTransportConfig{
 		BindAddrs: []string{at.Addr().String()}, BindPort: int(at.Port()), Logger: logs.logger(),
@@ -126,10 +126,8 @@ func (t *limitedTransport) admit(c net.Conn, from string) (s *stream, why string
 	return s, ""
 }
 
-// StreamCh is part of memberlist.Transport.
 func (t *limitedTransport) StreamCh() <-chan net.Conn { return t.streams }
 
-// DialTimeout is part of memberlist.Transport.
 func (t *limitedTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	c, err := t.dial(addr, timeout)
 	if err != nil {
@@ -151,9 +149,9 @@ func (t *limitedTransport) dial(addr string, timeout time.Duration) (net.Conn, e
 	return dialer.DialContext(t.ctx, "tcp", addr)
 }
 
-// Shutdown is part of memberlist.Transport: it closes the port and every stream.
+// Shutdown closes the port and every stream.
 func (t *limitedTransport) Shutdown() error {
-	err := t.Transport.Shutdown() // the pump must go on until it has ended
+	err := t.Transport.Shutdown() // before t.stop: the inner transport needs accept to keep receiving until it has ended
 	t.stop()
 	t.accepting.Wait()
 	t.mu.Lock()
@@ -168,7 +166,7 @@ func (t *limitedTransport) Shutdown() error {
 	return err
 }
 
-// Read is part of net.Conn. One goroutine reads a stream.
+// Read fails once maxStreamBytes have been read. It is not safe for concurrent use.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.left <= 0 {
 		return 0, errTooLong
@@ -181,7 +179,6 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Close is part of net.Conn.
 func (s *stream) Close() error {
 	s.transport.mu.Lock()
 	if _, ok := s.transport.open[s]; ok {
@@ -200,7 +197,7 @@ func (s *stream) Close() error {
 	return err
 }
 
-// silent says whether a stream that came from an address has said nothing.
+// silent reports whether the incoming stream from addr has sent no data.
 func (t *limitedTransport) silent(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -212,7 +209,7 @@ func (t *limitedTransport) silent(addr string) bool {
 	return false
 }
 
-// host is the part of an address that stays the same from stream to stream.
+// host returns an address without its port, which changes with every connection.
 func host(a net.Addr) string {
 	if a == nil {
 		return "unknown"
@@ -227,7 +224,7 @@ func hostOf(addr string) string {
 	return strings.TrimSpace(addr)
 }
 
-// addresses resolves where the port is opened and, if that is another address, where others reach it.
+// addresses resolves the address to listen on and, if one is configured, the address to advertise.
 func (g *Gossip) addresses() (bind, advertise netip.AddrPort, err error) {
 	c, encrypted := &g.config, g.keys != nil
 	if c.Advertise != "" {
@@ -242,7 +239,6 @@ func (g *Gossip) addresses() (bind, advertise netip.AddrPort, err error) {
 	return bind, advertise, err
 }
 
-// FinalAdvertiseAddr is part of memberlist.Transport.
 func (t *limitedTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	if t.advertise.IsValid() {
 		return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
@@ -250,12 +246,12 @@ func (t *limitedTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int,
 	return t.Transport.FinalAdvertiseAddr(ip, port)
 }
 
-// withPort gives an address without a port the one that was opened.
+// withPort replaces a port of 0 in at with the port that was opened.
 func withPort(at netip.AddrPort, opened int) netip.AddrPort {
 	return netip.AddrPortFrom(at.Addr(), cmp.Or(at.Port(), uint16(opened)))
 }
 
-// bindTo checks the address of the gossip port and finds the IP behind a name.
+// bindTo validates an address for the gossip port and resolves its host name.
 func bindTo(bind string, encrypted bool, lookup resolver) (netip.AddrPort, error) {
 	var none netip.AddrPort
 	name, port, err := net.SplitHostPort(bind)
@@ -277,7 +273,7 @@ func bindTo(bind string, encrypted bool, lookup resolver) (netip.AddrPort, error
 	}
 	ip := ips[0].Unmap()
 	switch {
-	case ip.Zone() != "": // memberlist would listen at every address instead
+	case ip.Zone() != "": // memberlist would ignore an address with a zone and listen on all interfaces
 		return none, fmt.Errorf("gossip: %q names a zone, %%%s: give an address without one", bind, ip.Zone())
 	case !unicast(ip):
 		return none, fmt.Errorf("gossip: %q is no address that others can reach: give the one of the cluster's network", bind)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAnswersAsksAnIdlePeer(t *testing.T) {
+func TestAnswersProbesAnIdlePeer(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		if !a.Peers.Answers("b", 0) || a.Peers.Answers("stranger", time.Hour) {
 			t.Error("want an answer of the member alone")

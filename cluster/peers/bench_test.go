@@ -6,12 +6,9 @@ import (
 	"time"
 )
 
-// BenchmarkNodeToNode sends states from one process to another, one of 120 bytes
-// for each gateway and publish, and reports the CPU of either, up to the call of
-// Receive and a count for each endpoint: the decoded states in order. It also
-// reports what the same states cost that are handed to a queue of their own
-// process, and how many times more the way between nodes costs. ROLLCALL_PROFILE
-// names the beginning of two profiles to write.
+// BenchmarkNodeToNode sends presence states of 120 bytes from one process to another, and reports the CPU time of both
+// up to the call of Receive. For comparison it reports the cost of passing the same states through a queue within one
+// process. ROLLCALL_PROFILE is the path prefix for two CPU profiles.
 func BenchmarkNodeToNode(b *testing.B) {
 	b.Run("plain", func(b *testing.B) { benchmarkNodes(b, false, 50) })
 	b.Run("tls", func(b *testing.B) { benchmarkNodes(b, true, 50) })

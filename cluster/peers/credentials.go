@@ -22,12 +22,10 @@ import (
 	"rollcall/saved"
 )
 
-// Credentials are the certificates of a node: the authority that the cluster
-// trusts (ca.pem, one or more), this node's certificate (node.pem, with
-// intermediates if there are any) and its key (node-key.pem). Both ends of a
-// connection must show a certificate of the authority that names the cluster as
-// devca.Identity does; host names and addresses in it do not matter, since the
-// authority is the cluster's own.
+// Credentials are a node's TLS files: the trusted authorities (ca.pem), the node's certificate with any intermediates
+// (node.pem), and its key (node-key.pem). Both ends of a connection must present a certificate from a trusted authority
+// that contains the cluster's devca.Identity. Host names and addresses are not checked, since the authority belongs to
+// the cluster.
 type Credentials struct {
 	dir, identity string
 	log           *slog.Logger
@@ -35,7 +33,7 @@ type Credentials struct {
 	current       atomic.Pointer[material]
 
 	mu    sync.Mutex
-	tried [sha256.Size]byte // of the files when they were read last
+	tried [sha256.Size]byte // hash of the files at the last attempt to load them
 }
 
 type material struct {
@@ -44,11 +42,10 @@ type material struct {
 	certificate     tls.Certificate
 }
 
-// maxSecret bounds each file.
+// maxSecret is the size limit of each file, in bytes.
 const maxSecret = 1 << 20
 
-// LoadCredentials reads the certificates in dir. The error says which file is
-// wrong and why.
+// LoadCredentials reads the certificates in dir. An error names the faulty file and the reason.
 func LoadCredentials(dir, cluster string, log *slog.Logger, now func() time.Time) (*Credentials, error) {
 	if err := validCluster(cluster); err != nil {
 		return nil, err
@@ -67,9 +64,8 @@ func LoadCredentials(dir, cluster string, log *slog.Logger, now func() time.Time
 	return c, nil
 }
 
-// Reload reads the files again if they have changed. Bad ones are logged once
-// and the old ones stay in use. New connections use what is in force when they
-// are made.
+// Reload reads the files again if they have changed. Invalid files are logged once, and the previous certificates stay
+// in use. Only new connections use the new certificates.
 func (c *Credentials) Reload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +82,7 @@ func (c *Credentials) Reload() {
 		m, err = c.parse(files)
 	}
 	if err != nil {
-		c.log.Error("the new certificates are not used, the old ones stay", "err", err)
+		c.log.Error("reloading the certificates failed; keeping the previous ones", "err", err)
 		return
 	}
 	c.current.Store(m)
@@ -106,7 +102,7 @@ func (c *Credentials) read() (f secretFiles, sum [sha256.Size]byte, err error) {
 			return f, sum, fmt.Errorf("peers: certificates: %w", err)
 		}
 		*file.into = b
-		_, _ = fmt.Fprintf(h, "%d:", len(b)) // never fails
+		_, _ = fmt.Fprintf(h, "%d:", len(b)) // writing to a hash cannot fail
 		_, _ = h.Write(b)
 	}
 	return f, [sha256.Size]byte(h.Sum(nil)), nil
@@ -131,7 +127,7 @@ func readSecret(path string) ([]byte, error) {
 	return b, nil
 }
 
-// parse checks the files as peers will.
+// parse parses the files and verifies the certificate in the same way as the other nodes will.
 func (c *Credentials) parse(f secretFiles) (*material, error) {
 	m := &material{authority: x509.NewCertPool()}
 	if !m.authority.AppendCertsFromPEM(f.ca) {
@@ -166,7 +162,7 @@ func certificates(raw [][]byte) (chain []*x509.Certificate, err error) {
 	return chain, nil
 }
 
-// verify checks a peer's chain, leaf first, and that it names the cluster.
+// verify checks a certificate chain, given leaf first, and that the leaf names this cluster.
 func (c *Credentials) verify(m *material, chain []*x509.Certificate, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate was shown")
@@ -189,7 +185,7 @@ func (c *Credentials) verify(m *material, chain []*x509.Certificate, use x509.Ex
 	return nil, fmt.Errorf("the certificate does not name %s", c.identity)
 }
 
-// transport is TLS 1.3 with certificates on both sides, for either end.
+// transport returns the credentials for mutual TLS 1.3. They work for both client and server.
 func (c *Credentials) transport() credentials.TransportCredentials {
 	check := func(use x509.ExtKeyUsage) func(tls.ConnectionState) error {
 		return func(s tls.ConnectionState) error {
@@ -204,8 +200,7 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &c.current.Load().certificate, nil
 		},
-		// Not insecure: VerifyConnection checks the chain and the name of the
-		// cluster in place of a host name.
+		// This is still secure: VerifyConnection checks the chain, and the cluster's name instead of a host name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   check(x509.ExtKeyUsageServerAuth),
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -223,8 +218,8 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 	})
 }
 
-// authorityExpiry is when the last of a certificate's chains breaks above the leaf. An old
-// authority that is still in ca.pem, and has not signed the leaf, does not count.
+// authorityExpiry returns when the last of a certificate's chains expires, ignoring the leaf itself. An old authority
+// that is still in ca.pem but has not signed the leaf is in no chain, so it does not count.
 func authorityExpiry(chains [][]*x509.Certificate) (last time.Time) {
 	for _, chain := range chains {
 		above := chain[min(1, len(chain)-1):] // a leaf may be its own authority
@@ -236,7 +231,7 @@ func authorityExpiry(chains [][]*x509.Certificate) (last time.Time) {
 	return last
 }
 
-// register exports when the certificates in use expire.
+// register adds gauges for the expiry times of the certificates in use.
 func (c *Credentials) register(r prometheus.Registerer) {
 	for name, expiry := range map[string]func(*material) time.Time{
 		"node":      func(m *material) time.Time { return m.certificate.Leaf.NotAfter },

@@ -177,9 +177,8 @@ func copyFiles(t *testing.T, to, from string, names ...string) {
 	}
 }
 
-// TestCertificatesAsWindowsSavesThem: an editor there puts a mark before the first
-// line, or writes UTF-16.
-func TestCertificatesAsWindowsSavesThem(t *testing.T) {
+// Windows editors add a byte order mark or save UTF-16.
+func TestCertificatesSavedOnWindowsAreRead(t *testing.T) {
 	good := secrets(t, "test", time.Hour, "a")["a"]
 	for name, save := range map[string]func(string) (string, error){
 		"a mark": func(s string) (string, error) { return "\ufeff" + s, nil },
@@ -244,8 +243,7 @@ func TestBadCertificatesAreExplained(t *testing.T) {
 	}
 }
 
-// Certificates change while the node runs; bad ones do not count and are logged
-// once.
+// Certificates can change while the node runs. Invalid ones are ignored and logged once.
 func TestCertificatesAreReadAgain(t *testing.T) {
 	first, second := secrets(t, "test", time.Hour, "a", "b"), secrets(t, "test", time.Hour, "a", "b")
 	dir := t.TempDir()
@@ -269,7 +267,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	for range 3 {
 		a.Reload()
 	}
-	if !meets(old) || strings.Count(log.String(), "not used") != 1 {
+	if !meets(old) || strings.Count(log.String(), "keeping the previous") != 1 {
 		t.Errorf("a half-changed set was used, or not logged once: %s", log.String())
 	}
 	copyFiles(t, dir, second["a"], "ca.pem", "node.pem", "node-key.pem")
@@ -283,7 +281,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	for range 3 {
 		a.Reload()
 	}
-	if !meets(fresh) || strings.Count(log.String(), "not used") != 2 {
+	if !meets(fresh) || strings.Count(log.String(), "keeping the previous") != 2 {
 		t.Errorf("a missing file: %s", log.String())
 	}
 	// Both authorities are trusted while nodes are changed one by one.
@@ -305,7 +303,7 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	}
 }
 
-func TestSecureNodes(t *testing.T) {
+func TestNodesExchangeMessagesOverTLS(t *testing.T) {
 	t.Parallel()
 	dirs := secrets(t, "test", time.Hour, "a", "b")
 	a := startProcess(t, childSettings{ID: "a", Secrets: dirs["a"]})

@@ -1,8 +1,6 @@
-// Package peers is the way to the other nodes of the cluster: a bounded queue
-// per peer, a window of unacknowledged envelopes, and one connection per peer and
-// direction. That connection is a link, which is TCP with a length before each
-// envelope. Members of earlier releases use protoactor's remote on the same port,
-// behind a guard that lets in one message type only.
+// Package peers sends messages to the other nodes of the cluster. Each peer has a bounded queue, a window of
+// unacknowledged envelopes, and one connection in each direction. That connection is a plain TCP link (internal/link),
+// or for members of earlier releases a gRPC stream on the same port (internal/remoting).
 //
 //	Send, Return, Notify                                     Receive
 //	   |                                                        ^
@@ -12,15 +10,11 @@
 //	   |  window: 64 envelopes, 4 MiB                           |
 //	link, or gRPC stream  ---------------------------------> reader
 //
-// Promise: what is sent to a peer process arrives in the order it was given,
-// at most once, and it arrives unless that process ends, is no longer a member,
-// or gives no acknowledgement for 15 s; a connection that breaks loses nothing,
-// since envelopes stay here until they are acknowledged. Requests and states
-// (Notify) are two queues: there is no order between them. A peer that does not
-// read costs its queue and its window, 36 MiB at most.
+// Messages to a peer process arrive in order and at most once. They are lost only if that process ends, stops being a
+// member, or acknowledges nothing for 15 s. A broken connection loses nothing, because envelopes are kept until they
+// are acknowledged. Requests and presence states (Notify) are in separate queues, with no order between them. A peer
+// that does not read costs at most 36 MiB, for its queue and its window.
 //
-// Only members are listened to: an envelope must name this cluster, a protocol
-// version that is known here, and a member with the incarnation it is known by.
-// With credentials both ends show a certificate of the cluster's own authority
-// that names the cluster.
+// Only members can send: an envelope must name this cluster, a supported protocol version, and a member with its
+// current incarnation. With Credentials, both ends must also present a certificate that names the cluster.
 package peers

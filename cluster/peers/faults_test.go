@@ -32,8 +32,7 @@ func acknowledged(r childReport) bool {
 	return len(r.Status) > 0 && r.Status[0].State == "connected" && r.Status[0].InFlight+r.Status[0].Queued == 0
 }
 
-// A stopped peer costs its window and its queue; everything that was taken for
-// it arrives when it goes on within 15 s.
+// A paused peer costs only its window and its queue. All accepted messages arrive if it resumes within 15 s.
 func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 	t.Parallel()
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
@@ -64,8 +63,7 @@ func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 	a.eventually("it is acknowledged", acknowledged)
 }
 
-// A peer that is killed and comes back on its address as another process gets
-// nothing of what was meant for the old one.
+// A new process at a killed peer's address receives none of the messages that were meant for the old process.
 func TestKilledPeerIsReplaced(t *testing.T) {
 	for name, versions := range map[string][2]uint32{
 		"link": {Protocol, Protocol}, "gRPC": {grpcOnly, grpcOnly}, "upgrade": {grpcOnly, Protocol}, "rollback": {Protocol, grpcOnly},
@@ -103,9 +101,8 @@ func replaceKilledPeer(t *testing.T, before, after uint32) {
 	}
 }
 
-// Members that come and go leave nothing behind: no goroutine (the process
-// checks at its end), no member, no metric.
-func TestMembersComeAndGo(t *testing.T) {
+// Departed members leave no goroutine (the child process checks that on exit), no member entry and no metric.
+func TestDepartedMembersLeaveNothingBehind(t *testing.T) {
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
 	gone := startProcess(t, childSettings{ID: "c"})
 	gone.kill()
@@ -132,7 +129,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	t.Log("closed while connecting:", a.do("close"))
 }
 
-// What a peer may not send is dropped and counted; its stream lives.
+// Anything else that a peer sends is dropped and counted, and its stream stays open.
 func TestOnlyFramesPass(t *testing.T) {
 	t.Parallel()
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b", Protocol: grpcOnly})
@@ -161,8 +158,7 @@ func TestOnlyFramesPass(t *testing.T) {
 	}
 }
 
-// Whatever connects to the data port, nodes go on.
-func TestGarbageOnThePort(t *testing.T) {
+func TestNodesSurviveGarbageOnTheDataPort(t *testing.T) {
 	t.Parallel()
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
 	meet(a, b)
@@ -196,7 +192,7 @@ func TestGarbageOnThePort(t *testing.T) {
 	}
 }
 
-func TestStartRefuses(t *testing.T) {
+func TestStartRefusesAnInvalidConfig(t *testing.T) {
 	for name, c := range map[string]struct {
 		settings childSettings
 		want     string

@@ -23,9 +23,9 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// Connections that send nothing, or a byte now and then, are closed within the
-// time of a handshake and keep nobody else waiting.
-func TestSlowConnections(t *testing.T) {
+// Connections that send nothing, or only an occasional byte, are closed after the handshake timeout and delay no
+// others.
+func TestSlowConnectionsAreClosed(t *testing.T) {
 	dirs := secrets(t, "test", time.Hour, "a", "b")
 	for name, s := range map[string][2]childSettings{
 		"plain": {{ID: "a"}, {ID: "b"}},
@@ -78,9 +78,8 @@ func trickle(t *testing.T, conn net.Conn, send bool) {
 	t.Error("a connection without a handshake stays open")
 }
 
-// A frame that is too large for an envelope, or for gRPC, is refused; what comes
-// before and after it arrives.
-func TestHugeFrames(t *testing.T) {
+// A frame above the envelope limit or gRPC's limit is refused. Earlier and later frames arrive.
+func TestOversizedFramesAreRefused(t *testing.T) {
 	t.Parallel()
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b", Protocol: grpcOnly})
 	meet(a, b)
@@ -105,9 +104,7 @@ func TestHugeFrames(t *testing.T) {
 	}
 }
 
-// A node of another cluster, and one of a version that is not spoken any more,
-// are not listened to and do not disturb.
-func TestNodesThatDoNotBelong(t *testing.T) {
+func TestOtherClustersAndOldVersionsAreRefused(t *testing.T) {
 	t.Parallel()
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
 	other := startProcess(t, childSettings{ID: "x", Cluster: "other"})
@@ -135,8 +132,7 @@ func TestNodesThatDoNotBelong(t *testing.T) {
 	}
 }
 
-// Calls that nodes do not make of each other are refused.
-func TestStrangeCalls(t *testing.T) {
+func TestUnexpectedGRPCCallsAreRefused(t *testing.T) {
 	t.Parallel()
 	const receiveMethod = "/remote.Remoting/Receive"
 	a, b := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"})
@@ -169,7 +165,7 @@ func TestStrangeCalls(t *testing.T) {
 	b.eventually("messages arrive", routed(10))
 }
 
-func TestLinkRefusals(t *testing.T) {
+func TestInvalidLinksAreRefused(t *testing.T) {
 	t.Parallel()
 	b := startProcess(t, childSettings{ID: "b"})
 	name := (&topology.Member{ID: "b", Incarnation: b.settings.Incarnation}).Name()

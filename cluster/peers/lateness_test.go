@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestLateness(t *testing.T) {
+func TestLatenessIsRelativeToTheFastestEnvelope(t *testing.T) {
 	var l lateness
 	now := uint64(1)
 	const apart = 1_000_000 // the peer has started earlier
@@ -60,8 +60,8 @@ func FuzzLateness(f *testing.F) {
 	})
 }
 
-// What arrives after a stall is said to be late, also over a new connection.
-func TestEnvelopesSayHowLateTheyAre(t *testing.T) {
+// Envelopes that arrive after a stall are reported as late, even over a new connection.
+func TestDelayedEnvelopesAreReportedAsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]

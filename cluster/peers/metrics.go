@@ -2,8 +2,8 @@ package peers
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics of all peers together are counters; those of one peer are read from
-// its outbox and end with its membership.
+// metrics holds the counters for all peers together. Per-peer metrics are read from the outboxes when they are
+// collected, so they disappear with the member.
 type metrics struct {
 	peers                         *Peers
 	envelopes, duplicates, early  prometheus.Counter
@@ -41,7 +41,7 @@ func newMetrics(p *Peers) *metrics {
 }
 
 func (m *metrics) register(r prometheus.Registerer) {
-	for reason := range refusals { // a counter that is there from the start can be watched for its first step
+	for reason := range refusals { // export each counter at 0, so that its first increase is visible
 		m.refusals.WithLabelValues(reason)
 	}
 	r.MustRegister(m.envelopes, m.duplicates, m.early, m.refusals, m.connections, m)
@@ -49,14 +49,13 @@ func (m *metrics) register(r prometheus.Registerer) {
 
 func (m *metrics) refuse(reason string) { m.refusals.WithLabelValues(reason).Inc() }
 
-// Describe is part of prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.up, m.queued, m.queuedBytes, m.inFlight, m.sent, m.shed, m.coalesced, m.lost, m.suspicions} {
 		ch <- d
 	}
 }
 
-// Collect is part of prometheus.Collector.
+// Collect implements prometheus.Collector for the per-peer metrics.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	for _, s := range m.peers.Status() {
 		gauge := func(d *prometheus.Desc, v float64) {

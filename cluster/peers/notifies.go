@@ -9,27 +9,25 @@ import (
 	"rollcall/messages"
 )
 
-// notifies are the states that wait for a peer, oldest first. A state replaces
-// an older one of its publisher where it is for the same endpoints: for each
-// endpoint the newest is kept, since different viewers may be shown different
-// states of one publisher.
+// notifies is the queue of presence states for one peer, oldest first. A new state replaces older states of the same
+// publisher, but only for the endpoints that it addresses, since different viewers may be shown different states.
 type notifies struct {
 	items []waiting
-	base  uint64            // position of items[0]
-	last  map[uint64]uint64 // hash of a publisher -> position+1 of its newest
+	base  uint64            // the position of items[0], counted from the first state ever queued
+	last  map[uint64]uint64 // by publisher hash: 1 + the position of its newest state
 	seed  maphash.Seed
 	count int
 	bytes int
 }
 
 type waiting struct {
-	n    *messages.Notify // nil: replaced by a newer one
+	n    *messages.Notify // nil if a newer state has replaced it
 	hash uint64
-	prev uint64 // position+1 of the one before with the same hash
+	prev uint64 // 1 + the position of the previous state with the same hash; 0 if there is none
 	size int
 }
 
-// maxMerge bounds the look at older states of one publisher.
+// maxMerge limits how many older states of one publisher supersede examines.
 const maxMerge = 64
 
 func (q *notifies) hash(u *messages.User) uint64 {
@@ -39,9 +37,8 @@ func (q *notifies) hash(u *messages.User) uint64 {
 	return maphash.Bytes(q.seed, u.GetTenant()) ^ maphash.String(q.seed, u.GetMri())
 }
 
-// add queues n, which belongs to the queue from then on, and returns how many
-// older ones it replaces. With room false it is only taken in the place of
-// another one.
+// add queues n, takes ownership of it, and returns the number of older states that it replaces. If room is false, n is
+// accepted only in the place of a replaced state.
 func (q *notifies) add(n *messages.Notify, size int, room bool) (replaced int, ok bool) {
 	h := q.hash(n.Publisher)
 	place, replaced := q.supersede(h, n)
@@ -61,8 +58,8 @@ func (q *notifies) add(n *messages.Notify, size int, room bool) (replaced int, o
 	return replaced, true
 }
 
-// supersede takes the endpoints of n from older states of the same publisher.
-// It returns the oldest place that became free by it.
+// supersede removes n's endpoints from the older states of the same publisher, and drops the states that are left with
+// no endpoint. It returns the oldest place that has become free, or nil.
 func (q *notifies) supersede(h uint64, n *messages.Notify) (place *waiting, replaced int) {
 	if n.Released {
 		return nil, 0
@@ -114,7 +111,8 @@ func (q *notifies) drop(w *waiting) {
 	w.n, w.size = nil, 0
 }
 
-// take moves states to dst until a bound is reached; at least one.
+// take moves states from the front of the queue to dst until the item or byte limit is reached. The first state is
+// taken whatever its size.
 func (q *notifies) take(dst []*messages.Notify, items, bytes int) (taken []*messages.Notify, size int) {
 	n, page := 0, limit.Page{Room: bytes}
 	for ; n < len(q.items); n++ {
@@ -149,7 +147,7 @@ func ascending(e []uint32) []uint32 {
 	return e
 }
 
-// without is a less what is in the sorted list b.
+// without returns the elements of a that are not in the sorted list b.
 func without(a, b []uint32) []uint32 {
 	var rest []uint32
 	for _, e := range a {
@@ -160,8 +158,7 @@ func without(a, b []uint32) []uint32 {
 	return rest
 }
 
-// dropFront removes the first n, and gives the memory of a long queue back once
-// it is empty.
+// dropFront removes the first n elements. It releases the memory of a large slice that becomes empty.
 func dropFront[T any](s []T, n int) []T {
 	if n == len(s) && cap(s) > 1024 {
 		return nil

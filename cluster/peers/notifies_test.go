@@ -16,8 +16,7 @@ func update(publisher string, version uint64, endpoints ...uint32) *messages.Not
 	}
 }
 
-// Whatever waits, each endpoint sees rising versions and ends with the newest
-// that was queued for it.
+// Each endpoint sees rising versions and ends with the newest one that was queued for it.
 func TestNotifiesKeepTheNewestPerEndpoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q notifies
@@ -82,7 +81,7 @@ func TestNotifiesKeepTheNewestPerEndpoint(t *testing.T) {
 	})
 }
 
-func TestNotifiesReplace(t *testing.T) {
+func TestNewerStateReplacesAQueuedOne(t *testing.T) {
 	var q notifies
 	for v := range uint64(1000) {
 		if _, ok := q.add(update("p", v+1, 1, 2, 3), 100, q.count == 0); !ok {
@@ -101,7 +100,7 @@ func TestNotifiesReplace(t *testing.T) {
 	}
 }
 
-func TestNotifiesOfDifferentViewersStay(t *testing.T) {
+func TestStatesForDifferentViewersAreAllKept(t *testing.T) {
 	var q notifies
 	q.add(update("p", 5, 1, 2), 10, true)
 	q.add(update("p", 5, 3), 10, true)

@@ -22,23 +22,23 @@ var (
 )
 
 const (
-	maxQueued       = 10_000              // messages that wait for one peer
-	maxStates       = 100_000             // the same of states: two seconds of a login storm
-	maxQueuedBytes  = 32 << 20            // of both
-	maxUnacked      = 64                  // envelopes without acknowledgement
-	maxUnackedBytes = 4 << 20             // of them
-	envelopeBytes   = 1<<20 - headerBytes // of messages in an envelope, before one more that may be larger
-	headerBytes     = 1 << 10             // of its header, at most
-	envelopeItems   = 4096                // messages and states in an envelope
-	maxItemBytes    = 3 << 20             // of one message
-	maxEnvelope     = 4 << 20             // that is read, encoded
-	maxItems        = 16 << 10            // that are read in an envelope
+	maxQueued       = 10_000              // limit of messages that wait for one peer
+	maxStates       = 100_000             // limit of presence states that wait for one peer: two seconds of a login storm
+	maxQueuedBytes  = 32 << 20            // limit of the total size of waiting messages and states
+	maxUnacked      = 64                  // limit of unacknowledged envelopes
+	maxUnackedBytes = 4 << 20             // limit of the total size of unacknowledged envelopes
+	envelopeBytes   = 1<<20 - headerBytes // target size of an envelope's messages; a single large message may exceed it
+	headerBytes     = 1 << 10             // upper bound of an envelope's header size
+	envelopeItems   = 4096                // limit of messages and states in an outgoing envelope
+	maxItemBytes    = 3 << 20             // size limit of one message
+	maxEnvelope     = 4 << 20             // size limit of an incoming envelope
+	maxItems        = 16 << 10            // limit of messages and states in an incoming envelope
 )
 
-// maxBuffered is a full window and one more envelope, with room for their framing.
+// maxBuffered is the size limit of a link's write buffer: all unacknowledged envelopes, one more, and their framing.
 const maxBuffered = maxUnackedBytes + maxEnvelope + 1<<20
 
-// routedSize and notifySize are never below the encoded size.
+// routedSize and notifySize return an upper bound of a message's encoded size.
 func routedSize(r *messages.Routed) int {
 	return 96 + len(r.Actor) + len(r.Type) + len(r.Body) + len(r.ReplyNode) + len(r.Owner)
 }
@@ -58,27 +58,27 @@ const (
 var stateNames = [...]string{disconnected: "disconnected", connecting: "connecting", connected: "connected"}
 
 const (
-	ackDelay    = 5 * time.Millisecond // an acknowledgement waits this long for an envelope to ride on
-	ackEvery    = 8                    // envelopes, after which it does not wait
-	ackBytes    = 512 << 10            // the same in bytes
-	cutAfter    = 5 * time.Second      // without acknowledgement: the connection is made anew
-	cutFirst    = 2 * time.Second      // the same before the first one of a connection: the peer may not have known this member
-	giveUpAfter = 15 * time.Second     // without acknowledgement: what was sent is given up
-	helloEvery  = 10 * time.Second     // while connecting
+	ackDelay    = 5 * time.Millisecond // how long an acknowledgement waits for an outgoing envelope to carry it
+	ackEvery    = 8                    // after this many received envelopes, acknowledge without waiting
+	ackBytes    = 512 << 10            // after this many received bytes, acknowledge without waiting
+	cutAfter    = 5 * time.Second      // reconnect after this long without an acknowledgement
+	cutFirst    = 2 * time.Second      // cutAfter for a new connection, whose peer may not have known this member yet
+	giveUpAfter = 15 * time.Second     // discard unacknowledged messages after this long without an acknowledgement
+	helloEvery  = 10 * time.Second     // interval between attempts to trigger a connection while connecting
 	retryMin    = 100 * time.Millisecond
 	retryMax    = 2 * time.Second
 )
 
-// outbox holds what one process of a peer has not acknowledged, and what waits
-// behind it. One goroutine, that of run, encodes and sends.
+// outbox holds the queued messages and the unacknowledged envelopes for one peer process. Only the goroutine of run
+// encodes and sends them.
 type outbox struct {
 	peers *Peers
 	to    topology.Member
-	link  *link.Link // nil: frames go by the wire of Peers
+	link  *link.Link // nil if the peer is reached through Peers.wire, that is, by gRPC
 
 	wake chan struct{}
 	done chan struct{}
-	met  atomic.Bool // the process has been connected to, with a certificate where one is asked for
+	met  atomic.Bool // a connection to this process has succeeded at least once
 
 	mu       sync.Mutex
 	closed   bool
@@ -86,50 +86,50 @@ type outbox struct {
 	routed   []*messages.Routed
 	returned []*messages.Routed
 	states   notifies
-	bytes    int // of routed and returned
+	bytes    int // total size of routed and returned
 
 	stream, seq  uint64
 	unacked      []frame   // sent and not acknowledged, oldest first
-	unackedBytes int       // of their encoded form
-	filled       int       // 1 while an envelope has left the queues and is not in flight yet
-	unsent       int       // index in unacked of the first that this connection has not carried
-	stalledSince time.Time // since then nothing was acknowledged or could be sent
-	quietSince   time.Time // the same, or since the connection was made
+	unackedBytes int       // total encoded size of unacked
+	filled       int       // 1 while pack encodes an envelope that is in neither the queues nor unacked
+	unsent       int       // index in unacked of the first envelope not yet sent on this connection
+	stalledSince time.Time // start of the current period without progress; see giveUpAfter
+	quietSince   time.Time // like stalledSince, but also reset by each new connection; see cutAfter
 	retryAt      time.Time
 	helloAt      time.Time
-	failures     int  // connections since the last acknowledgement
-	hasAcked     bool // this connection has brought one
+	failures     int  // broken connections since the last acknowledgement
+	hasAcked     bool // an acknowledgement has arrived on the current connection
 
 	suspicion suspicion
 	rtt       roundTrip
-	reported  bool // the node was told of the suspicion; of run's goroutine, then of close's caller
+	reported  bool // the last value passed to Node.Suspect; used by run, and after close by its caller
 
 	ackDue ackDue
 	timer  wheel.Timer
-	armed  time.Time // the moment of timer; zero: not armed
-	gapAt  time.Time // when the peer was told last that something is missing
+	armed  time.Time // when timer fires; zero if it is not scheduled
+	gapAt  time.Time // when the peer was last told about a missing envelope
 	counts counts
 
-	batch messages.Envelope // scratch of the goroutine
+	batch messages.Envelope // the envelope that run is filling, reused to save allocations
 }
 
-// frame is an envelope that is kept until it is acknowledged.
+// frame is an encoded envelope that is kept until the peer acknowledges it.
 type frame struct {
 	seq   uint64
 	items int
 	frame *messages.Frame
 }
 
-// ackDue is the acknowledgement that the peer has not got yet.
+// ackDue is the acknowledgement that has not been sent to the peer yet.
 type ackDue struct {
 	gap       bool
 	upTo      position
 	envelopes int
 	bytes     int
-	at        time.Time // when it is sent without an envelope to ride on
+	at        time.Time // when to send it on its own if no outgoing envelope has carried it
 }
 
-// counts has messages and states, not envelopes.
+// counts holds the totals for Status. All but suspicions count messages and states, not envelopes.
 type counts struct{ sent, shed, coalesced, lost, suspicions uint64 }
 
 func newOutbox(p *Peers, to topology.Member) *outbox {
@@ -146,7 +146,7 @@ func newOutbox(p *Peers, to topology.Member) *outbox {
 	return o
 }
 
-// put queues a message; back says that the peer sent it here and gets it back.
+// put queues a message. back is true for a message that is being returned to the peer that sent it.
 func (o *outbox) put(r *messages.Routed, back bool) error {
 	size := routedSize(r)
 	if size > maxItemBytes {
@@ -199,8 +199,8 @@ func (o *outbox) queuedBytes() int { return o.bytes + o.states.bytes }
 
 func (o *outbox) queued() int { return len(o.routed) + len(o.returned) + o.states.count }
 
-// received notes that the peer's envelopes were handled up to a position; again asks for an
-// acknowledgement at once, since the peer seems to have missed the last.
+// received schedules an acknowledgement of the peer's envelopes up to a position. again is true for a duplicate, which
+// is acknowledged at once because the peer seems to have missed the last acknowledgement.
 func (o *outbox) received(upTo position, size int, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -225,11 +225,11 @@ func (o *outbox) received(upTo position, size int, again bool) {
 	}
 }
 
-// gapEvery is how often a peer is told that something is missing.
+// gapEvery is the shortest interval between two reports of a missing envelope to one peer.
 const gapEvery = 100 * time.Millisecond
 
-// reportGap tells the peer that an envelope came too early: one before it was
-// refused, since the peer was no member yet.
+// reportGap asks the peer to resend, because an envelope arrived before its predecessor. That happens when the
+// predecessor was refused since the peer was not known as a member yet.
 func (o *outbox) reportGap() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -242,7 +242,7 @@ func (o *outbox) reportGap() {
 	o.poke()
 }
 
-// resendAll sends everything that is not acknowledged once more.
+// resendAll sends all unacknowledged envelopes again.
 func (o *outbox) resendAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -250,7 +250,7 @@ func (o *outbox) resendAll() {
 	o.poke()
 }
 
-// acked takes an acknowledgement of everything in a stream up to seq.
+// acked handles the peer's acknowledgement of a stream's envelopes up to and including seq.
 func (o *outbox) acked(stream, seq uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -269,7 +269,7 @@ func (o *outbox) acked(stream, seq uint64) {
 	o.unsent = max(o.unsent-n, 0)
 	now := o.peers.config.Now()
 	o.rtt.end(seq, now)
-	if o.hasAcked && !o.suspicion.suspected { // the wait for a suspect says nothing about its load
+	if o.hasAcked && !o.suspicion.suspected { // the delay of a suspected peer does not reflect its load
 		o.suspicion.patience.note(now.Sub(o.stalledSince)-o.rtt.least, now)
 	}
 	o.stalledSince, o.quietSince, o.failures, o.hasAcked = now, now, 0, true
@@ -278,8 +278,7 @@ func (o *outbox) acked(stream, seq uint64) {
 	}
 }
 
-// opened says that a connection to the peer exists; everything that was not
-// acknowledged goes over it again, and the peer gets the acknowledgement that is due.
+// opened is called when a connection to the peer is ready. All unacknowledged envelopes are then sent again.
 func (o *outbox) opened() {
 	o.reset()
 	if !o.met.Swap(true) {
@@ -287,8 +286,7 @@ func (o *outbox) opened() {
 	}
 }
 
-// ackTimeout is how long the connection may bring no acknowledgement. Called with
-// mu held.
+// ackTimeout returns how long the connection may go without an acknowledgement before it is cut. o.mu must be held.
 func (o *outbox) ackTimeout() time.Duration {
 	if o.hasAcked {
 		return cutAfter
@@ -307,7 +305,7 @@ func (o *outbox) reset() {
 	o.poke()
 }
 
-// broken says that the connection is gone.
+// broken is called when the connection has ended. It schedules a new attempt with exponential backoff.
 func (o *outbox) broken() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -328,7 +326,7 @@ func (o *outbox) broken() {
 	o.poke()
 }
 
-// close ends the outbox and returns what was queued and may go elsewhere.
+// close stops the outbox and returns the messages that were never sent, so that they can be routed elsewhere.
 func (o *outbox) close() []*messages.Routed {
 	o.mu.Lock()
 	o.closed = true
@@ -359,7 +357,7 @@ func (o *outbox) poke() {
 	}
 }
 
-// arm makes the timer wake the goroutine at a moment or before.
+// arm makes the timer wake the sending goroutine no later than at.
 func (o *outbox) arm(at time.Time) {
 	if o.armed.IsZero() || at.Before(o.armed) {
 		o.armed = at
@@ -367,7 +365,6 @@ func (o *outbox) arm(at time.Time) {
 	}
 }
 
-// Fire is called by the wheel.
 func (o *outbox) Fire(*wheel.Timer, time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -386,10 +383,10 @@ func (o *outbox) status() Status {
 	}
 }
 
-// run sends until the outbox is closed.
+// run is the outbox's goroutine. It sends until the outbox is closed.
 func (o *outbox) run() {
 	defer close(o.done)
-	defer o.peers.panics.All("the way to another node")
+	defer o.peers.panics.All("the outbox for another node")
 	for range o.wake {
 		for o.step() {
 		}
@@ -399,7 +396,7 @@ func (o *outbox) run() {
 	}
 }
 
-// deliver gives a frame to the connection, and starts one if there is none. It never blocks.
+// deliver writes a frame to the connection, or starts to connect if there is none. It never blocks.
 func (o *outbox) deliver(f *messages.Frame) {
 	if o.link != nil {
 		o.link.Deliver(f.Envelope)
@@ -408,7 +405,6 @@ func (o *outbox) deliver(f *messages.Frame) {
 	o.peers.wire.deliver(o.to.Addr, f)
 }
 
-// cut ends the connection.
 func (o *outbox) cut() {
 	if o.link != nil {
 		o.link.Cut()
@@ -423,7 +419,7 @@ func (o *outbox) ended() bool {
 	return o.closed
 }
 
-// step does the next thing there is to do and says whether there may be more.
+// step performs the outbox's next action and reports whether there may be more to do.
 func (o *outbox) step() bool {
 	now := o.peers.config.Now()
 	o.mu.Lock()
@@ -450,7 +446,7 @@ func (o *outbox) step() bool {
 	return true
 }
 
-// callAt is when a peer without connection is called next.
+// callAt returns the time of the next attempt to connect.
 func (o *outbox) callAt() time.Time {
 	if o.state == connecting {
 		return o.helloAt
@@ -458,7 +454,7 @@ func (o *outbox) callAt() time.Time {
 	return o.retryAt
 }
 
-// hasUndelivered says whether anything would be lost by giving up.
+// hasUndelivered reports whether giveUp would discard any messages.
 func (o *outbox) hasUndelivered() bool {
 	return len(o.unacked) > 0 || o.state != connected && len(o.routed)+len(o.returned) > 0
 }
@@ -469,15 +465,15 @@ func (o *outbox) armGiveUp() {
 	}
 }
 
-// giveUp gives up what the peer has not acknowledged, and what waits behind it
-// except for states: these are still true. Called with mu held.
+// giveUp discards the unacknowledged envelopes and, if there is no connection, the queued messages. Queued presence
+// states are kept, because they are still valid. o.mu must be held, and is released.
 func (o *outbox) giveUp(now time.Time) bool {
 	lost := o.inFlight()
 	if o.state != connected {
 		lost += len(o.routed) + len(o.returned)
 		o.routed, o.returned, o.bytes = nil, nil, 0
 	}
-	if lost == 0 { // a question whether it is there can wait
+	if lost == 0 { // only an empty probe is pending, and it can keep waiting
 		o.stalledSince = now
 		o.mu.Unlock()
 		return true
@@ -488,7 +484,7 @@ func (o *outbox) giveUp(now time.Time) bool {
 	o.stalledSince = now
 	cut := o.state == connected
 	o.mu.Unlock()
-	o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing, what was sent to it is given up", "messages", lost)
+	o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing; discarding its messages", "messages", lost)
 	if cut {
 		o.cut()
 	}
@@ -496,12 +492,12 @@ func (o *outbox) giveUp(now time.Time) bool {
 	return true
 }
 
-// sendNext sends over an open connection. Called with mu held.
+// sendNext sends the next envelope or acknowledgement over the open connection. o.mu must be held, and is released.
 func (o *outbox) sendNext(now time.Time) bool {
 	if len(o.unacked) > 0 && !now.Before(o.quietSince.Add(o.ackTimeout())) {
 		o.quietSince = now
 		o.mu.Unlock()
-		o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing, the connection is made anew")
+		o.peers.warnings.Warn(o.to.ID, "a peer acknowledges nothing; reconnecting")
 		o.cut()
 		return true
 	}
@@ -535,8 +531,8 @@ func (o *outbox) sendNext(now time.Time) bool {
 	return false
 }
 
-// fill takes the next envelope's messages from the queues. Each of the three
-// gets a third of the room, then what the others leave. Called with mu held.
+// fill moves the next envelope's contents from the three queues to o.batch. In the first pass each queue gets up to a
+// third of the free space, and in the second pass whatever is left. o.mu must be held.
 func (o *outbox) fill() {
 	e := &o.batch
 	items, size := envelopeItems, envelopeBytes
@@ -560,7 +556,8 @@ func (o *outbox) fill() {
 	}
 }
 
-// fitting is how many of the first messages fit; at least one.
+// fitting returns how many messages from the front of q fit the limits, and their size. A first message that is too
+// large still fits, as long as there is any room.
 func fitting(q []*messages.Routed, items, bytes int) (n, size int) {
 	page := limit.Page{Room: bytes}
 	for n < len(q) && n < items && bytes > 0 && page.Take(routedSize(q[n])) {
@@ -569,7 +566,7 @@ func fitting(q []*messages.Routed, items, bytes int) (n, size int) {
 	return n, page.Used
 }
 
-// pack encodes the batch and adds it to the unacknowledged ones; sendNext sends it.
+// pack encodes o.batch and appends it to o.unacked, from where sendNext sends it.
 func (o *outbox) pack() {
 	e := &o.batch
 	items := len(e.Routed) + len(e.Returned) + len(e.Notifies)
@@ -602,8 +599,8 @@ func (o *outbox) pack() {
 	o.counts.sent += uint64(items)
 }
 
-// headerOnly is an envelope without messages: it carries an acknowledgement, or makes
-// the first contact. It has no number and is never sent again.
+// headerOnly returns an envelope without messages, to carry an acknowledgement or to trigger a connection. It has no
+// sequence number and is never resent.
 func (o *outbox) headerOnly() *messages.Frame {
 	var e messages.Envelope
 	o.headed(&e)
@@ -616,8 +613,7 @@ func (o *outbox) headed(e *messages.Envelope) {
 	o.writeHeader(e)
 }
 
-// writeHeader fills in the header, with the acknowledgement that is due. Called
-// with mu held.
+// writeHeader fills in an envelope's header, including the pending acknowledgement. o.mu must be held.
 func (o *outbox) writeHeader(e *messages.Envelope) {
 	c := &o.peers.config
 	e.Protocol, e.Cluster = Protocol, c.Cluster
@@ -628,15 +624,14 @@ func (o *outbox) writeHeader(e *messages.Envelope) {
 	o.ackDue.envelopes, o.ackDue.bytes, o.ackDue.at, o.ackDue.gap = 0, 0, time.Time{}, false
 }
 
-// encode gives an envelope the form of the wire. Messages in it are encoded already;
-// if it cannot be done all the same, its header goes alone, so that what follows is
-// not waited for in vain.
+// encode marshals an envelope. If that fails, it drops the messages and encodes only the header, so that the peer sees
+// no gap in the sequence numbers.
 func (o *outbox) encode(e *messages.Envelope) *messages.Frame {
 	b, err := e.MarshalVT()
 	if err != nil {
-		o.peers.warnings.Warn(o.to.ID, "messages for a peer could not be encoded, they are given up", "error", err)
+		o.peers.warnings.Warn(o.to.ID, "discarded messages for a peer that could not be encoded", "error", err)
 		e.Routed, e.Returned, e.Notifies = nil, nil, nil
-		b, _ = e.MarshalVT() // numbers and two names
+		b, _ = e.MarshalVT() // cannot fail: the header has only numbers and two names
 	}
 	return &messages.Frame{Envelope: b}
 }

@@ -52,8 +52,7 @@ func TestMessagesArriveInOrderAndAtOnce(t *testing.T) {
 	})
 }
 
-// Connections that break all the time lose nothing, swap nothing and bring
-// nothing twice.
+// Even if connections break constantly, no message is lost, reordered or duplicated.
 func TestBrokenConnectionsLoseNothing(t *testing.T) {
 	seeded(t, 10, func(t *testing.T, r *rand.Rand) {
 		net, n := newFakeNet(t, "a", "b")
@@ -93,9 +92,9 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 	})
 }
 
-// A peer that reads nothing costs its window and its queue; after 15 s what was
-// sent to it is given up, and it gets what comes later.
-func TestSilentPeer(t *testing.T) {
+// A peer that reads nothing costs only its window and its queue. After 15 s its messages are discarded, and later ones
+// arrive.
+func TestMessagesForASilentPeerAreDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -123,8 +122,8 @@ func TestSilentPeer(t *testing.T) {
 			t.Errorf("%d bytes in flight", bytes)
 		}
 		sleep(cutAfter + time.Second)
-		if !strings.Contains(a.log.String(), "made anew") {
-			t.Error("the connection was not made anew")
+		if !strings.Contains(a.log.String(), "reconnecting") {
+			t.Error("the connection was not replaced")
 		}
 		if len(a.seen().lost) != 0 {
 			t.Error("given up too early")
@@ -144,9 +143,8 @@ func TestSilentPeer(t *testing.T) {
 	})
 }
 
-// What waits for a member that cannot be reached is kept for 15 s, states for
-// as long as it is a member.
-func TestUnreachablePeer(t *testing.T) {
+// Messages for an unreachable member are kept for 15 s. Presence states are kept for as long as it is a member.
+func TestStatesForAnUnreachablePeerAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -176,7 +174,7 @@ func TestUnreachablePeer(t *testing.T) {
 	})
 }
 
-func TestAcknowledgementsRideOrGoAlone(t *testing.T) {
+func TestAcknowledgementsArePiggybackedOrSentAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -213,7 +211,7 @@ func TestAcknowledgementsRideOrGoAlone(t *testing.T) {
 	})
 }
 
-func TestTooLargeAndUnknown(t *testing.T) {
+func TestSendRefusesOversizedMessagesAndUnknownPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -245,8 +243,8 @@ func TestTooLargeAndUnknown(t *testing.T) {
 	})
 }
 
-// The largest envelope that can come about is one that is read, header and all.
-func TestFullestEnvelopeIsRead(t *testing.T) {
+// The largest envelope that an outbox can build, including its header, is within the receiver's limit.
+func TestLargestEnvelopeIsAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", strings.Repeat("b", 32))
 		a, b := n[0], n[1]
@@ -274,8 +272,8 @@ func TestFullestEnvelopeIsRead(t *testing.T) {
 	})
 }
 
-// Each kind gets its share of an envelope, however many of another kind wait.
-func TestNoKindStarves(t *testing.T) {
+// Each of the three queues gets its share of an envelope, however long the others are.
+func TestNoQueueStarves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -300,9 +298,8 @@ func TestNoKindStarves(t *testing.T) {
 	})
 }
 
-// The process returns everything that it has not sent to a member that leaves,
-// and gives nothing of it to another process of that member.
-func TestGoneAndReplacedPeers(t *testing.T) {
+// Unsent messages for a departed member are returned to the node, and none goes to a new process of that member.
+func TestUnsentMessagesForADepartedPeerAreReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b", "c")
 		a, b, c := n[0], n[1], n[2]

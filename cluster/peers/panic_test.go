@@ -18,8 +18,8 @@ type speechless struct{ hooks }
 func (speechless) Header() (epoch, table uint64)          { panic("as told") }
 func (speechless) Undelivered(string, []*messages.Routed) {}
 
-// A node that cannot say in which order it speaks to another one ends.
-func TestPanicOfTheWayToAPeerEndsTheNode(t *testing.T) {
+// After a panic in an outbox the order of its messages is unknown, so the node cannot continue.
+func TestPanicInAnOutboxEndsTheNode(t *testing.T) {
 	ended := make(chan error, 1)
 	self := topology.Member{ID: "a", Incarnation: 1, Addr: "a:1"}
 	p := newPeers(Config{
@@ -28,7 +28,7 @@ func TestPanicOfTheWayToAPeerEndsTheNode(t *testing.T) {
 		Node: speechless{}, Clock: &toldClock{},
 	})
 	p.SetMembers([]topology.Member{self, {ID: "b", Incarnation: 1, Addr: "b:1"}})
-	if err := <-ended; !strings.Contains(err.Error(), "the way to another node") {
+	if err := <-ended; !strings.Contains(err.Error(), "the outbox for another node") {
 		t.Errorf("ended with %v", err)
 	}
 	p.Close() // waits for nothing

@@ -24,73 +24,71 @@ import (
 	"rollcall/wheel"
 )
 
-// Config of Start. Only Credentials, Fatal and Met may be missing.
+// Config configures Start. Advertise, Credentials, Fatal and Met are optional.
 type Config struct {
-	System      *actor.ActorSystem // not started remotely before
+	System      *actor.ActorSystem // protoactor's remote must not have been started on it
 	Cluster     string
-	Self        topology.Member // Addr is ignored: it follows from Bind and Advertise
-	Bind        string          // host:port; port 0 is a free one
-	Advertise   string          // host:port at which others reach Bind, which then needs a port and may be every address
-	Credentials *Credentials    // nil: no encryption, on loopback addresses only
+	Self        topology.Member // Self.Addr is ignored and derived from Bind and Advertise
+	Bind        string          // host:port to listen on; port 0 picks a free port
+	Advertise   string          // host:port at which others reach Bind; if set, Bind needs a fixed port and may be a wildcard address
+	Credentials *Credentials    // nil means no encryption, which is allowed only on loopback addresses
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
 	Now         func() time.Time
 	Registerer  prometheus.Registerer
-	Fatal       func(error) // ends the process in order; nil: a panic does it
+	Fatal       func(error) // shuts the process down after an unrecoverable error; if nil, Peers panics
 	Node        Node
 	Clock       Clock
-	// Met says that something was heard of a member's process for the first time: it was
-	// connected to, so its certificate is good, or its clock is known. It must not block.
+	// Met is called after the first connection to a member's process, which proves its certificate, and after the first
+	// reading of its clock. It must not block.
 	Met func()
 }
 
-// Node is whom the messages are for, *cluster.Node. No method may block.
+// Node receives the incoming messages and the events of Peers. *cluster.Node implements it. Its methods must not block.
 type Node interface {
-	// Header is the epoch and the hash of the node's table, for each envelope.
+	// Header returns the epoch and the hash of the node's shard table. Every envelope carries them.
 	Header() (epoch, table uint64)
-	// Receive takes the envelopes of a member, in the order in which it sent
-	// them, one at a time. The envelope belongs to it; its Sent has become how many
-	// ms later it came than the peer's fastest ones.
+	// Receive handles a member's envelopes one at a time, in the order sent, and may keep them. e.Sent has been
+	// replaced by the envelope's delay: how many milliseconds longer it took than the member's fastest envelopes.
 	Receive(from string, e *messages.Envelope)
-	// Lost says that messages to or from a member have gone astray.
+	// Lost is called when messages to or from a member were discarded.
 	Lost(member string)
-	// Suspect says that a member does not answer: its connection broke, or it has
-	// acknowledged nothing for 300 ms and two round trips; false when it does again,
-	// or is a member no more. It is called in order for each member.
+	// Suspect is called with true when a member's connection breaks, or when it has acknowledged nothing for at least
+	// 300 ms plus two round trips. It is called with false when the member answers again or leaves. The calls for one
+	// member are in order.
 	Suspect(member string, suspected bool)
-	// Undelivered gives back what was queued for a member that is no more, or
-	// for its former process. It is called by SetMembers.
+	// Undelivered returns the messages that were queued for a member process that is gone. SetMembers calls it.
 	Undelivered(to string, queued []*messages.Routed)
 }
 
-// Clock learns what the members' clocks show, *clock.Clock.
+// Clock collects the members' clock readings. *clock.Clock implements it.
 type Clock interface {
-	// Heard takes a member's time, as unix ms, and how many ms its machine's clock is
-	// ahead of that. It reports whether nothing was known of that clock before.
+	// Heard records a member's time in Unix milliseconds, and how many milliseconds its machine's clock is ahead of
+	// that time. It reports whether this is the first known reading of that member's clock.
 	Heard(member string, unix, offset int64) (first bool)
-	// Offset is how far the clock of this machine is ahead of Now.
+	// Offset returns how far this machine's clock is ahead of Config.Now.
 	Offset() time.Duration
 }
 
-// Peers are the other members and the way to them.
+// Peers sends messages to the other members and receives theirs.
 type Peers struct {
 	config    Config
 	wire      wire
 	warnings  *ratelog.Log
 	panics    *panics.Log
 	metrics   *metrics
-	streams   atomic.Uint64 // the newest number of a stream: they rise over all peers
+	streams   atomic.Uint64 // the last stream number that was assigned; all outboxes share the counter
 	roster    atomic.Pointer[roster]
 	inbound   inbounds
 	unknown   unknownPeers
 	started   time.Time
 	closing   atomic.Bool
 	closed    sync.Once
-	done      chan struct{} // closed when nobody is listened to any more
-	transport *transport    // nil in tests that bring a wire of their own
+	done      chan struct{} // closed by Close, to release the readers that wait for an unknown peer
+	transport *transport    // nil in tests that replace wire
 }
 
-// wire carries frames to an address and drops the connection to it.
+// wire is the gRPC path to other nodes: it sends a frame to an address, or ends the connection to it.
 type wire struct {
 	deliver func(addr string, f *messages.Frame)
 	cut     func(addr string)
@@ -100,7 +98,7 @@ type wire struct {
 type roster struct {
 	byID    map[string]*peer
 	byAddr  map[string]*peer
-	changed chan struct{} // closed when there is a newer one
+	changed chan struct{} // closed when a newer roster replaces this one
 }
 
 type peer struct {
@@ -109,9 +107,8 @@ type peer struct {
 	in     *inbound
 }
 
-// Status of one peer. Sent, Shed, Coalesced and Lost count messages and states
-// since the peer's process became a member, Suspicions how often it was suspected;
-// InFlight counts envelopes.
+// Status describes the outbox for one peer. Sent, Shed, Coalesced and Lost count messages and states since the peer's
+// process became a member. InFlight counts envelopes.
 type Status struct {
 	ID          string `json:"id"`
 	State       string `json:"state"`
@@ -126,10 +123,8 @@ type Status struct {
 	Lost        uint64 `json:"lost"`
 }
 
-// Start opens the data port and makes this process a member of protoactor's
-// cluster, alone until SetMembers. The address of the port is Addr. It is called
-// once for an actor system, and once in a process: protoactor's remote sets
-// gRPC's global logger.
+// Start opens the data port and makes this process the only member of protoactor's cluster until SetMembers is called.
+// Call it only once in a process, because protoactor's remote sets gRPC's global logger.
 func Start(c Config) (*Peers, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -158,13 +153,12 @@ func newPeers(c Config) *Peers {
 	return p
 }
 
-// Addr is the host:port at which other members reach this one.
+// Addr returns the host:port at which other members reach this one.
 func (p *Peers) Addr() string { return p.config.Self.Addr }
 
-// SetMembers makes a list of live members the one that is talked to. It is
-// called by one goroutine. A list without this member is ignored, since
-// protoactor would shut it out for good. New members get an outbox; what was
-// queued for those that are gone comes back by Undelivered before the call ends.
+// SetMembers replaces the list of live members. New members get an outbox, and the messages queued for members that are
+// gone are passed to Node.Undelivered before the call returns. A list that lacks this node is ignored, since protoactor
+// would block the node permanently. SetMembers must not be called concurrently.
 func (p *Peers) SetMembers(list []topology.Member) {
 	if p.closing.Load() {
 		return
@@ -186,13 +180,13 @@ func (p *Peers) SetMembers(list []topology.Member) {
 			p.drop(id, was.out)
 		}
 	}
-	for _, n := range fresh { // only now, so that a member is suspected by one process's outbox at a time
+	for _, n := range fresh { // start these last, so that the old and new outbox of a member never both call Suspect
 		go n.out.run()
 		n.out.poke()
 	}
 }
 
-// drop ends the outbox of a process that is no member any more.
+// drop closes the outbox of a process that is no longer a member.
 func (p *Peers) drop(id string, o *outbox) {
 	queued := o.close()
 	if o.reported {
@@ -203,7 +197,7 @@ func (p *Peers) drop(id string, o *outbox) {
 	}
 }
 
-// nextRoster makes the next roster; a peer whose process is the same is kept.
+// nextRoster builds the roster for a new member list. Peers whose process is unchanged keep their outbox.
 func (p *Peers) nextRoster(old *roster, list []topology.Member) (now *roster, fresh []*peer) {
 	now = &roster{byID: map[string]*peer{}, byAddr: map[string]*peer{}, changed: make(chan struct{})}
 	for _, m := range list {
@@ -224,8 +218,8 @@ func (p *Peers) nextRoster(old *roster, list []topology.Member) (now *roster, fr
 	return now, fresh
 }
 
-// Send queues a message for a member: ErrNoPeer, ErrOverloaded, ErrTooLarge,
-// ErrClosed. The message belongs to Peers from then on.
+// Send queues a message for a member and takes ownership of it. It fails with ErrNoPeer, ErrOverloaded, ErrTooLarge or
+// ErrClosed.
 func (p *Peers) Send(to string, r *messages.Routed) error {
 	o, err := p.outbox(to)
 	if err != nil {
@@ -234,8 +228,7 @@ func (p *Peers) Send(to string, r *messages.Routed) error {
 	return o.put(r, false)
 }
 
-// Return is Send for a message that the member has sent here and that belongs
-// elsewhere.
+// Return is like Send, but sends a message back to the member that it came from, to be routed again.
 func (p *Peers) Return(to string, r *messages.Routed) error {
 	o, err := p.outbox(to)
 	if err != nil {
@@ -244,9 +237,8 @@ func (p *Peers) Return(to string, r *messages.Routed) error {
 	return o.put(r, true)
 }
 
-// Notify queues a state for a gateway. While it waits it gives way, endpoint by
-// endpoint, to newer states of its publisher. The state belongs to Peers from
-// then on; its list of endpoints may be shared and is not changed.
+// Notify queues a presence state for a gateway and takes ownership of it. While it is queued, a newer state of the same
+// publisher replaces it for the endpoints that both address. n.Endpoints is never modified and may be shared.
 func (p *Peers) Notify(to string, n *messages.Notify) error {
 	o, err := p.outbox(to)
 	if err != nil {
@@ -255,7 +247,7 @@ func (p *Peers) Notify(to string, n *messages.Notify) error {
 	return o.notify(n)
 }
 
-// age is how long this process runs, in ms, from 1.
+// age returns the process's uptime in milliseconds plus 1, so that it is never 0.
 func (p *Peers) age() uint64 {
 	return uint64(max(p.config.Now().Sub(p.started).Milliseconds(), 0)) + 1
 }
@@ -276,13 +268,13 @@ func (p *Peers) met() {
 	}
 }
 
-// HasMet says whether a member's present process was ever connected to.
+// HasMet reports whether a connection to the member's current process has ever succeeded.
 func (p *Peers) HasMet(id string) bool {
 	n := p.roster.Load().byID[id]
 	return n != nil && n.out.met.Load()
 }
 
-// Status of every peer, by id.
+// Status returns the status of every peer, sorted by id.
 func (p *Peers) Status() []Status {
 	byID := p.roster.Load().byID
 	all := make([]Status, 0, len(byID))
@@ -292,12 +284,11 @@ func (p *Peers) Status() []Status {
 	return all
 }
 
-// flushTime is how long Close waits for what is queued.
+// flushTime is how long Close waits for queued messages to be sent.
 const flushTime = time.Second
 
-// Close sends what is queued, for a second at most, and ends every connection
-// and goroutine, within five. Neither Node nor Met is called once it has returned. It must
-// not overlap with SetMembers.
+// Close sends queued messages for up to a second, and then ends all connections and goroutines within five seconds.
+// Neither Node nor Met is called after it returns. It must not run concurrently with SetMembers.
 func (p *Peers) Close() {
 	p.closed.Do(func() {
 		p.closing.Store(true)
@@ -340,7 +331,6 @@ func (c *Config) validate() error {
 	return validBind(c.Bind, c.Credentials != nil, c.Advertise != "")
 }
 
-// validBind checks the address of the data port.
 func validBind(bind string, secure, advertised bool) error {
 	host, _, err := net.SplitHostPort(bind)
 	if err != nil {
@@ -356,7 +346,7 @@ func validBind(bind string, secure, advertised bool) error {
 	return nil
 }
 
-// validCluster checks a name that is part of an identity in certificates.
+// validCluster checks that a cluster's name can be used in the identity URI of a certificate.
 func validCluster(name string) error {
 	if name == "" || len(name) > 64 || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
 		return fmt.Errorf("peers: the cluster's name %q must be 1 to 64 of a-z 0-9 . - _", ratelog.Truncate(name))

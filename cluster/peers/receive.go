@@ -12,18 +12,17 @@ import (
 	"rollcall/messages"
 )
 
-// inbound is how far a peer's envelopes have been handled. It outlives the
-// peer's membership, so that a member that was falsely given up does not get
-// anything handled twice.
+// inbound records how far a peer's envelopes have been handled. It outlives the peer's membership, so that no envelope
+// is handled twice if the peer was wrongly declared dead and returns.
 type inbound struct {
 	incarnation uint64
 
-	mu   sync.Mutex // held through Receive
+	mu   sync.Mutex // held during Node.Receive, to keep the envelopes in order
 	done position
 	late lateness
 }
 
-// position is an envelope's in all that a peer sends.
+// position identifies an envelope among all that one peer process sends.
 type position struct{ stream, seq uint64 }
 
 type inbounds struct {
@@ -41,14 +40,14 @@ func (b *inbounds) of(m topology.Member) *inbound {
 		return in
 	}
 	if b.byID == nil || len(b.byID) >= maxInbounds {
-		b.byID = map[string]*inbound{} // members keep theirs: the roster holds it
+		b.byID = map[string]*inbound{} // current members lose nothing: the roster still points to their inbound
 	}
 	in = &inbound{incarnation: m.Incarnation}
 	b.byID[m.ID] = in
 	return in
 }
 
-// receive takes an encoded envelope from anybody.
+// receive handles an encoded envelope from a sender that is not verified yet.
 func (p *Peers) receive(b []byte) {
 	e, reason := decode(b)
 	if reason != "" {
@@ -70,13 +69,13 @@ func (p *Peers) receive(b []byte) {
 	}
 }
 
-// refused counts and logs an envelope that is not listened to.
+// refused counts and logs a refused envelope.
 func (p *Peers) refused(from, reason string) {
 	p.metrics.refuse(reason)
 	p.warnings.Warn(from, "an envelope from another node was refused: "+refusals[reason])
 }
 
-// refusals are the reasons why an envelope is not listened to.
+// refusals maps the reasons for refusing an envelope, which are metric labels, to their log texts.
 var refusals = map[string]string{
 	"size":     "it is larger than 4 MiB",
 	"decode":   "it cannot be read",
@@ -106,7 +105,7 @@ func decode(b []byte) (e *messages.Envelope, reason string) {
 	return e, ""
 }
 
-// admit finds the member that an envelope is from, or says why it is refused.
+// admit returns the member that sent an envelope, or the reason for refusing the envelope.
 func (p *Peers) admit(e *messages.Envelope) (n *peer, reason string) {
 	switch {
 	case e.Cluster != p.config.Cluster:
@@ -130,9 +129,8 @@ func (p *Peers) admit(e *messages.Envelope) (n *peer, reason string) {
 	}
 }
 
-// accept hands an envelope over if it is the next one. One that was handled
-// before is acknowledged again; one that comes too early makes the peer send it
-// again with what is missing before it.
+// accept passes an envelope to the node if it is the next in sequence. A duplicate is acknowledged again. An envelope
+// that arrives too early makes the peer resend all unacknowledged envelopes.
 func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 	was, now := n.in.take(e, func() {
 		e.Sent = n.in.late.of(e.Sent, p.age())
@@ -151,13 +149,12 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 	default:
 		n.out.received(now, size, false)
 		if was.stream != 0 && was.stream != now.stream {
-			p.config.Node.Lost(n.member.ID) // the peer has given something up
+			p.config.Node.Lost(n.member.ID) // a new stream means that the peer has discarded envelopes
 		}
 	}
 }
 
-// take handles an envelope if it is the next one, and returns how far the
-// peer's envelopes had been handled before and are now.
+// take calls handle if e is the next envelope in sequence. It returns the last handled position before and after that.
 func (in *inbound) take(e *messages.Envelope, handle func()) (was, now position) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -173,8 +170,8 @@ func (in *inbound) take(e *messages.Envelope, handle func()) (was, now position)
 	return was, in.done
 }
 
-// countItems counts the messages in an encoded envelope before anything is made
-// of them: an empty one takes two bytes here and two hundred in memory.
+// countItems counts the messages in an encoded envelope without decoding them. That guards against exhausting memory:
+// an empty message takes two bytes on the wire, but two hundred once decoded.
 func countItems(b []byte) (n int, ok bool) {
 	for len(b) > 0 {
 		field, kind, size := protowire.ConsumeTag(b)
@@ -187,7 +184,7 @@ func countItems(b []byte) (n int, ok bool) {
 		}
 		b = b[size:]
 		switch field {
-		case 4, 5, 10: // routed, notifies, returned
+		case 4, 5, 10: // the field numbers of routed, notifies and returned
 			n++
 		}
 	}
@@ -195,23 +192,23 @@ func countItems(b []byte) (n int, ok bool) {
 }
 
 const (
-	// meetTime is how long the stream of a node is held up until this node
-	// hears of it: two nodes do not hear of each other at the same moment.
+	// meetTime is how long an envelope from an unknown node waits for gossip to report that node. Two nodes do not
+	// learn of each other at the same moment.
 	meetTime   = 3 * time.Second
-	meetAgain  = time.Minute // after a wait in vain
-	maxWaits   = 64          // streams that are held up at once
-	maxUnknown = 1024        // that are remembered
+	meetAgain  = time.Minute // a node that stayed unknown is waited for again after this long
+	maxWaits   = 64          // limit of connections that wait at the same time
+	maxUnknown = 1024        // limit of unknown nodes that are remembered
 )
 
-// unknownPeers are nodes that send before they are known as members.
+// unknownPeers tracks the nodes that send envelopes before they are known as members.
 type unknownPeers struct {
 	waiting atomic.Int32
 	mu      sync.Mutex
-	began   map[string]time.Time // since when a node is waited for
+	began   map[string]time.Time // by process name: when the wait for the node began
 }
 
-// wait holds up a stream until there is another roster than r. False: long
-// enough, or the same node has been waited for in vain, or done is closed.
+// wait blocks until roster r is replaced, and reports whether it was. It gives up when the node's meetTime is used up,
+// when too many connections are waiting, or when done is closed.
 func (s *unknownPeers) wait(done <-chan struct{}, r *roster, m topology.Member, now time.Time) bool {
 	left := s.left(m.Name(), now)
 	if left <= 0 {
@@ -234,8 +231,8 @@ func (s *unknownPeers) wait(done <-chan struct{}, r *roster, m topology.Member, 
 	}
 }
 
-// left is how long a node is waited for: from its first envelope on, and again
-// a minute later.
+// left returns how much longer to wait for a node. The wait starts with its first envelope and restarts after
+// meetAgain.
 func (s *unknownPeers) left(name string, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,19 +250,18 @@ func (s *unknownPeers) left(name string, now time.Time) time.Duration {
 	return meetTime - now.Sub(began)
 }
 
-// lateness compares a peer's clock with this process's. How far apart the two are is
-// not known, so an envelope is late by how much longer it took than the fastest
-// one of the last 10 to 20 s in which there were any: clocks that drift apart, or
-// stand still while a machine is suspended, are followed.
+// lateness estimates how late a peer's envelopes are. The offset between the two clocks is unknown, so an envelope is
+// compared with the fastest one of the last two periods that had traffic. That also adapts to clock drift and to
+// suspended machines.
 type lateness struct {
-	began       int64 // of the present period; 0: nothing has come yet
-	least, last int64 // ms, arrival less sending: of the fastest in the present period, and in the one before
+	began       int64 // start of the current period; 0 before the first envelope
+	least, last int64 // smallest arrival time minus send time, in ms, in the current and in the previous period
 }
 
-const latenessPeriod = 10_000 // ms
+const latenessPeriod = 10_000 // in milliseconds
 
-// of is how many ms late an envelope is; 0 if its sender did not say when it
-// was sent. Both times are ms since the start of a process, from 1.
+// of returns an envelope's delay in milliseconds, or 0 if it has no send time. sent and now are the values of Peers.age
+// at the sender and at this node.
 func (l *lateness) of(sent, now uint64) uint64 {
 	if sent == 0 {
 		return 0

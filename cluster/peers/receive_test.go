@@ -19,7 +19,7 @@ func envelope(change func(*messages.Envelope)) []byte {
 	return framed(e).Envelope
 }
 
-func TestRefusedEnvelopes(t *testing.T) {
+func TestInvalidEnvelopesAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		reason string
 		bytes  []byte
@@ -63,9 +63,9 @@ func TestRefusedEnvelopes(t *testing.T) {
 	}
 }
 
-// A node that is heard of a little later than it sends loses nothing, one that
-// is heard of much later what it gave up itself.
-func TestStrangersAreWaitedFor(t *testing.T) {
+// A sender that becomes known shortly after its first envelope loses nothing. One that becomes known much later loses
+// only the messages that it has discarded itself.
+func TestUnknownSendersAreWaitedFor(t *testing.T) {
 	for _, later := range []time.Duration{time.Second, 8 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			_, n := newFakeNet(t, "a", "b")
@@ -89,7 +89,7 @@ func TestStrangersAreWaitedFor(t *testing.T) {
 	}
 }
 
-func TestStrangersAreBounded(t *testing.T) {
+func TestWaitsForUnknownSendersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n := newFakeNet(t, "b")
 		b := n[0]
@@ -119,8 +119,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	})
 }
 
-// Close does not wait for those that are held up.
-func TestCloseEndsTheWait(t *testing.T) {
+func TestCloseEndsTheWaitForUnknownSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n := newFakeNet(t, "b")
 		done := make(chan time.Time)
@@ -137,9 +136,9 @@ func TestCloseEndsTheWait(t *testing.T) {
 	})
 }
 
-// What was handled is not handled again, also after the peer was away, and what
-// comes too early waits for what is missing. A new stream is a loss.
-func TestRepeatsGapsAndNewStreams(t *testing.T) {
+// An envelope is handled once, even after its sender was briefly no member, and an early one waits for its
+// predecessors. A new stream is reported as a loss.
+func TestEnvelopesAreHandledOnceAndInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -178,8 +177,8 @@ func TestRepeatsGapsAndNewStreams(t *testing.T) {
 	})
 }
 
-// Acknowledgements of what was never sent, or of another stream, change nothing.
-func TestStrangeAcknowledgements(t *testing.T) {
+// Acknowledgements of envelopes that were never sent, or of another stream, change nothing.
+func TestInvalidAcknowledgementsAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -231,9 +230,9 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-// A member that was given up for a moment and sends meanwhile: what was refused
-// is sent again as soon as something after it arrives, not after seconds.
-func TestWhatIsMissingIsAskedFor(t *testing.T) {
+// A member sends while it is briefly considered dead. The refused envelopes are resent as soon as a later one arrives,
+// not after a timeout.
+func TestMissingEnvelopesAreRequestedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]

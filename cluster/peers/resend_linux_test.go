@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Both ends of a connection between nodes send again soon what was lost.
+// Both ends of a connection between nodes set the TCP options for fast retransmission.
 func TestLostPacketsAreSentAgainSoon(t *testing.T) {
 	d := newTransport(newPeers(Config{Log: slog.New(slog.DiscardHandler), Now: time.Now})).handshaker
 	l, err := net.Listen("tcp", "127.0.0.1:0")

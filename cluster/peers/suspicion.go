@@ -7,30 +7,29 @@ import (
 )
 
 const (
-	suspectAfter = 300 * time.Millisecond // without acknowledgement
-	suspectFirst = cutFirst               // the same before the first one of a process: it may not know this member yet
-	checkEvery   = 25 * time.Millisecond  // while something is not acknowledged
-	stallAfter   = 100 * time.Millisecond // a look that comes later by this says that this process was stalled
+	suspectAfter = 300 * time.Millisecond // shortest time without an acknowledgement after which a peer is suspected
+	suspectFirst = cutFirst               // the timeout before a process's first acknowledgement; it may not know this member yet
+	checkEvery   = 25 * time.Millisecond  // interval between checks while an envelope is unacknowledged
+	stallAfter   = 100 * time.Millisecond // a check that is later than this means that this process was paused
 )
 
-// suspicion of a peer begins when it acknowledges nothing and ends with its next
-// acknowledgement. An envelope without messages asks for one when nothing else is sent.
+// suspicion tracks whether a peer is suspected, which it is from a missed acknowledgement until the next one arrives.
+// If there is no other traffic, an empty envelope is sent to provoke an acknowledgement.
 type suspicion struct {
 	suspected bool
-	since     time.Time           // of the suspicion
-	asked     bool                // Answers wants an acknowledgement
-	everAcked bool                // the process has acknowledged something
+	since     time.Time           // when the suspicion began
+	asked     bool                // Answers has requested an acknowledgement
+	everAcked bool                // the peer's process has acknowledged at least one envelope
 	waiting   bool                // the last check found unacknowledged messages
 	pauses    clock.PauseDetector // gets a beat at each such check
-	countFrom time.Time           // a wait before does not count: this process was stalled
+	countFrom time.Time           // silence before this time is ignored: nothing was pending, or this process was paused
 	patience  patience
 }
 
-// roundTrip measures how far the peer is: the shortest time from an envelope to its
-// acknowledgement on this connection.
+// roundTrip measures the shortest time from sending an envelope to its acknowledgement on the current connection.
 type roundTrip struct {
-	least time.Duration // 0: not known
-	seq   uint64        // the envelope that is timed; 0: none
+	least time.Duration // 0 until the first measurement
+	seq   uint64        // the sequence number of the envelope being timed; 0 if there is none
 	at    time.Time
 }
 
@@ -50,7 +49,7 @@ func (t *roundTrip) end(seq uint64, now time.Time) {
 	t.seq = 0
 }
 
-// suspect is called with mu held.
+// suspect marks the peer as suspected. o.mu must be held.
 func (o *outbox) suspect() {
 	if !o.suspicion.suspected {
 		o.suspicion.suspected, o.suspicion.since = true, o.peers.config.Now()
@@ -59,7 +58,7 @@ func (o *outbox) suspect() {
 	}
 }
 
-// clearSuspicion notes an acknowledgement. Called with mu held.
+// clearSuspicion records an acknowledgement. o.mu must be held.
 func (o *outbox) clearSuspicion() {
 	o.suspicion.everAcked, o.suspicion.asked = true, false
 	if o.suspicion.suspected {
@@ -68,8 +67,8 @@ func (o *outbox) clearSuspicion() {
 	}
 }
 
-// checkSilence suspects a peer that has acknowledged nothing for too long, and reports
-// whether the node must be told. Called with mu held.
+// checkSilence suspects a peer that has acknowledged nothing for too long. It reports whether Node.Suspect must be
+// called. o.mu must be held.
 func (o *outbox) checkSilence(now time.Time) (news bool) {
 	s := &o.suspicion
 	switch {
@@ -83,7 +82,7 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 		}
 		s.waiting = true
 		s.pauses.Beat(uptime)
-		timeout := s.patience.timeout(now) + 2*o.rtt.least // a lost packet is sent again only after that
+		timeout := s.patience.timeout(now) + 2*o.rtt.least // allow two round trips for TCP to resend a lost packet
 		if !s.everAcked {
 			timeout = suspectFirst
 		}
@@ -100,8 +99,7 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 	return s.suspected != o.reported
 }
 
-// report tells the node whether the peer is suspected. Called with mu held, which it
-// releases.
+// report tells the node whether the peer is suspected. o.mu must be held, and is released.
 func (o *outbox) report() bool {
 	o.reported = o.suspicion.suspected
 	o.suspicion.waiting = false
@@ -111,15 +109,14 @@ func (o *outbox) report() bool {
 	return true
 }
 
-// needsProbe reports whether an envelope without messages is needed to hear from the
-// peer: one that is new, suspected or asked. Called with mu held.
+// needsProbe reports whether to send an empty envelope to get an acknowledgement, because the peer is new or suspected,
+// or Answers has asked for one. o.mu must be held.
 func (o *outbox) needsProbe() bool {
 	return len(o.unacked) == 0 && (o.suspicion.suspected || o.suspicion.asked || !o.suspicion.everAcked)
 }
 
-// Answers reports whether the connection to a member is open, and the member is not suspected or has
-// been for less than grace. It also asks the member for an acknowledgement, so that later calls
-// notice a silence even without other traffic.
+// Answers reports whether a member is connected and has not been suspected for as long as grace. It also requests an
+// acknowledgement, so that later calls notice a silent member even without other traffic.
 func (p *Peers) Answers(id string, grace time.Duration) bool {
 	o, err := p.outbox(id)
 	if err != nil {
@@ -134,30 +131,30 @@ func (p *Peers) Answers(id string, grace time.Duration) bool {
 }
 
 const (
-	// maxPatience is the longest silence of a busy peer that causes no suspicion.
+	// maxPatience is the longest time that a busy peer may be silent before it is suspected.
 	maxPatience = 2 * time.Second
 	// patienceFactor is the ratio of a peer's timeout to its slowest recent acknowledgement.
 	patienceFactor = 4
-	// patienceMemory is the time in which a slow answer is forgotten.
+	// patienceMemory is the time over which a slow acknowledgement is gradually forgotten.
 	patienceMemory = 10 * time.Second
 )
 
-// patience keeps a busy peer from being taken for a failed one. Standing in for a peer costs both
-// nodes more work, so a false suspicion under load would cause the next one.
+// patience lengthens the timeout for a busy peer, so that it is not mistaken for a failed one. Standing in for a peer
+// adds work on both nodes, so one false suspicion under load would cause the next.
 type patience struct {
 	slowest time.Duration
-	at      time.Time // of the slowest answer
+	at      time.Time // when the slowest acknowledgement arrived
 }
 
-// note records how long an acknowledgement took. A wait beyond maxPatience says that this process
-// was stopped, and nothing about the peer.
+// note records how long an acknowledgement took. It ignores a wait above maxPatience, which means that this process was
+// paused.
 func (p *patience) note(waited time.Duration, now time.Time) {
 	if waited <= maxPatience && waited > p.recent(now) {
 		p.slowest, p.at = waited, now
 	}
 }
 
-// recent returns the slowest answer, faded by its age.
+// recent returns the slowest acknowledgement time, reduced linearly with its age.
 func (p *patience) recent(now time.Time) time.Duration {
 	left := max(0, 1-now.Sub(p.at).Seconds()/patienceMemory.Seconds())
 	return time.Duration(float64(p.slowest) * left)

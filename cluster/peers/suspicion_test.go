@@ -38,7 +38,7 @@ func wantSuspicions(t *testing.T, f *fakeNode, want ...bool) {
 	}
 }
 
-// A peer that acknowledges nothing for 300 ms is suspected until it does.
+// A peer that acknowledges nothing for 300 ms is suspected until its next acknowledgement.
 func TestSilenceIsSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.set(net.hang, a, b, true)
@@ -60,7 +60,7 @@ func TestSilenceIsSuspected(t *testing.T) {
 	})
 }
 
-// A packet that is lost on a long way comes late, and is no silence.
+// Resending a lost packet to a distant peer takes longer, which must not count as silence.
 func TestFarPeerHasMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
@@ -79,7 +79,7 @@ func TestFarPeerHasMoreTime(t *testing.T) {
 	})
 }
 
-// Nothing is asked of an idle peer, so nothing is said of it.
+// An idle peer has nothing to acknowledge, so it is never suspected.
 func TestIdlePeersAreNotSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.set(net.hang, a, b, true)
@@ -90,8 +90,7 @@ func TestIdlePeersAreNotSuspected(t *testing.T) {
 	})
 }
 
-// A connection that breaks is suspicious at once, also an idle one. The new one
-// is used to hear from the peer.
+// A broken connection causes a suspicion at once, even if it was idle. The next connection probes the peer.
 func TestBreakIsSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.cut(a, "b:1")
@@ -112,8 +111,7 @@ func TestBreakIsSuspected(t *testing.T) {
 	})
 }
 
-// A peer that takes connections and never acknowledges stays suspected, also
-// when everything for it has been given up.
+// A peer that accepts connections but never acknowledges stays suspected, even after its messages were discarded.
 func TestDeafPeerStaysSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.set(net.swallow, a, b, true)
@@ -129,8 +127,7 @@ func TestDeafPeerStaysSuspected(t *testing.T) {
 	})
 }
 
-// While one direction is cut each side suspects the other: the acknowledgements
-// of one are on the way of the other.
+// If one direction is cut, each side suspects the other, because acknowledgements travel in the opposite direction.
 func TestOneWayCutIsSuspectedByBoth(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.set(net.hang, b, a, true)
@@ -144,8 +141,8 @@ func TestOneWayCutIsSuspectedByBoth(t *testing.T) {
 	})
 }
 
-// Time in which this process did not run is not the peer's silence.
-func TestOwnStallIsNotSuspected(t *testing.T) {
+// Time in which this process was paused does not count as the peer's silence.
+func TestOwnPauseCausesNoSuspicion(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		deliver := a.wire.deliver
 		a.wire.deliver = func(addr string, f *messages.Frame) {
@@ -162,7 +159,7 @@ func TestOwnStallIsNotSuspected(t *testing.T) {
 	})
 }
 
-// A process that does not know this one yet takes its time.
+// A process that does not know this one yet gets a longer timeout.
 func TestFirstContactIsNotSuspected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, n := newFakeNet(t, "a", "b")
@@ -175,7 +172,6 @@ func TestFirstContactIsNotSuspected(t *testing.T) {
 	})
 }
 
-// A suspicion ends with the membership of the process that it is about.
 func TestSuspicionEndsWithMembership(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.set(net.down, a, b, true)
@@ -189,9 +185,8 @@ func TestSuspicionEndsWithMembership(t *testing.T) {
 	})
 }
 
-// What connections do at random, suspicions come in turns and end when all is
-// well.
-func TestSuspicionsComeInTurns(t *testing.T) {
+// However connections fail, calls of Suspect alternate between true and false, and end with false.
+func TestSuspectCallsAlternate(t *testing.T) {
 	seeded(t, 5, func(t *testing.T, r *rand.Rand) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -233,8 +228,7 @@ func TestSuspicionsComeInTurns(t *testing.T) {
 	})
 }
 
-// A real process that is killed is suspected at once, although nothing is asked
-// of it; one that is stopped when something is.
+// A killed process is suspected at once, even without traffic. A paused one is suspected once a message is sent to it.
 func TestDeadAndStoppedProcessesAreSuspected(t *testing.T) {
 	a, b, c := startProcess(t, childSettings{ID: "a"}), startProcess(t, childSettings{ID: "b"}), startProcess(t, childSettings{ID: "c"})
 	a.members(b, c)
@@ -261,7 +255,7 @@ func TestDeadAndStoppedProcessesAreSuspected(t *testing.T) {
 	t.Logf("a killed process was suspected after %v", time.Since(at))
 }
 
-// A peer whose answers have become slow has more time, until it has been quick for a while.
+// A peer whose acknowledgements have become slow gets a longer timeout, until it has been fast for a while.
 func TestBusyPeerIsNotSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		next := uint64(11)

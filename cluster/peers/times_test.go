@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Each envelope tells what its sender's clock shows, and one that was under way
-// for long does not look like a clock that is behind.
-func TestPeersTellTheTime(t *testing.T) {
+// Each envelope carries its sender's time, and a delayed envelope does not make that clock look slow.
+func TestEnvelopesCarryTheSendersTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]

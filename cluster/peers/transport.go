@@ -19,11 +19,12 @@ import (
 	"rollcall/internal/pause"
 )
 
-// Protocol is the version of the envelopes that this node writes, which all
-// members tell of themselves: 3 keeps subscriptions, 4 answers surveys, 5 stamps writes,
-// 6 forwards requests for endpoints and tickets, 7 accepts links and heeds slow disks, 8 keeps the directory
-// and API keys. It reads those from Oldest up and skips what newer ones add.
-// Raising Oldest shuts the releases before out of the cluster.
+// Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added
+// subscriptions, 4 surveys, 5 stamped writes, 6 forwarded requests for endpoints and tickets, 7 links and slow disks,
+// and 8 the directory and API keys.
+//
+// This node reads every version from Oldest up, and skips the additions of newer ones. Raising Oldest shuts earlier
+// releases out of the cluster.
 const (
 	Protocol = 8
 	Oldest   = 2
@@ -194,7 +195,7 @@ func (h *handshaker) ClientHandshake(ctx context.Context, authority string, raw 
 	return h.secure(ctx, authority, raw)
 }
 
-// secure does the client's part of the handshake.
+// secure does the client's TLS handshake, and counts and logs a failure.
 func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
@@ -204,5 +205,5 @@ func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn)
 	return conn, info, err
 }
 
-// Clone is part of credentials.TransportCredentials.
+// Clone implements credentials.TransportCredentials.
 func (h *handshaker) Clone() credentials.TransportCredentials { return h }

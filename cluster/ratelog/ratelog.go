@@ -1,5 +1,5 @@
-// Package ratelog logs mistakes of other nodes and clients without being flooded: the same
-// line about the same peer once a minute.
+// Package ratelog logs the errors of other nodes and clients without flooding the log. It writes the same text about
+// the same peer at most once a minute.
 package ratelog
 
 import (
@@ -10,10 +10,10 @@ import (
 
 const (
 	every      = time.Minute
-	remembered = 1024 // a flood from more sources than these is not logged
+	remembered = 1024 // limit of distinct lines per minute; further lines are not logged
 )
 
-// Log is safe for concurrent use.
+// Log is a rate-limited logger. It is safe for concurrent use.
 type Log struct {
 	log *slog.Logger
 	now func() time.Time
@@ -24,19 +24,19 @@ type Log struct {
 
 type line struct{ peer, text string }
 
-// New writes to log.
+// New returns a Log that writes to log.
 func New(log *slog.Logger, now func() time.Time) *Log {
 	return &Log{log: log, now: now, last: map[line]time.Time{}}
 }
 
-// Warn logs a warning about a peer. args are slog's.
+// Warn logs a warning about a peer. args are key-value pairs, as in slog.
 func (l *Log) Warn(peer, text string, args ...any) {
 	if l.due(line{Truncate(peer), text}) {
 		l.log.Warn(text, append([]any{"peer", Truncate(peer)}, args...)...)
 	}
 }
 
-// Error is Warn for a mistake that an operator must mend.
+// Error is like Warn, for a problem that an operator must fix.
 func (l *Log) Error(peer, text string) {
 	if l.due(line{Truncate(peer), text}) {
 		l.log.Error(text, "peer", Truncate(peer))
@@ -64,7 +64,7 @@ func (l *Log) due(k line) bool {
 	return true
 }
 
-// Truncate bounds a text of a peer before it is kept or logged.
+// Truncate cuts a text from a peer to 256 bytes, so that it is safe to keep or log.
 func Truncate(s string) string {
 	if len(s) > 256 {
 		return s[:256]

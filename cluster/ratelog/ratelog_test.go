@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestOncePerPeerAndMinute(t *testing.T) {
+func TestLineIsLoggedOncePerPeerAndMinute(t *testing.T) {
 	var out bytes.Buffer
 	now := time.Unix(1000, 0)
 	l := New(slog.New(slog.NewTextHandler(&out, nil)), func() time.Time { return now })

@@ -7,16 +7,16 @@ import (
 	"rollcall/shard"
 )
 
-// nobody owns a shard that was not called yet.
+// nobody marks a shard that has no owner yet.
 const nobody = -1
 
-// caller is a member while shards are assigned. It calls every shard once, in
-// an order of its own that its ID alone decides.
+// caller is a member during the assignment of shards. It calls (asks for) every shard once, in a pseudo-random order
+// that depends only on its ID.
 type caller struct {
-	place int32 // in the table's Members
+	place int32 // the member's index in Table.Members
 	state uint64
-	drawn int                 // so many entries of order are final
-	order [shard.Count]uint16 // a shuffle under way
+	drawn int                 // number of entries of order that are final
+	order [shard.Count]uint16 // a Fisher-Yates shuffle that call advances on demand
 }
 
 func newCaller(place int, id string) *caller {
@@ -27,7 +27,7 @@ func newCaller(place int, id string) *caller {
 	return c
 }
 
-// call is the shard that the member calls in a round, counted from 0.
+// call returns the shard that the member asks for in the given round. Rounds count from 0.
 func (c *caller) call(round int) uint16 {
 	for ; c.drawn <= round; c.drawn++ {
 		c.state += 0x9e3779b97f4a7c15
@@ -38,20 +38,18 @@ func (c *caller) call(round int) uint16 {
 	return c.order[round]
 }
 
-// bound is how many shards one of n members owns at most: 1.15 times the
-// average, rounded up. All together can own more than there are.
+// bound returns the most shards that one of n members may own: 1.15 times the average, rounded up.
 func bound(n int) int {
 	return (shard.Count*115 + 100*n - 1) / (100 * n)
 }
 
-// assign fills the table by rendezvous with a bound, read as a game of rounds.
-// In each round every member, in the order of IDs, calls its next shard; a
-// shard belongs to the first who calls it, and who has reached its bound calls
-// no more. So the earliest calls win on both sides: it is the one stable
-// matching of shards and members, and a member that joins or leaves moves
-// little but its own share. Calling every shard once instead of drawing a
-// weight for each pair halves the variance of what a member wins, so few reach
-// the bound: that is what keeps moves few. docs/adr/0004 has the figures.
+// assign fills the table by rendezvous hashing with bounded load. In each round every member, in the order of IDs,
+// calls its next shard. A shard goes to the first member that calls it, and a member that has reached the bound stops
+// calling. The result is the unique stable matching of shards and members, so a join or leave moves little more than
+// that member's own share.
+//
+// Calling every shard once, instead of drawing a weight for each pair of shard and member, halves the variance of the
+// shares. Few members then reach the bound, which keeps the number of moves low. See docs/adr/0004.
 func (t *Table) assign() {
 	var callers []*caller
 	zones := map[string]bool{}
@@ -89,10 +87,9 @@ func (t *Table) assignOwners(callers []*caller) {
 	}
 }
 
-// assignReplicas goes through the same calls again, without a bound: the next
-// who call a shard hold it as well, so that the one who would own it without
-// its owner most likely has it. A place is kept for each zone that is missing
-// until the set spans as many zones as it can.
+// assignReplicas repeats the same calls without a bound. The next members to call a shard become its replicas, so the
+// member that would take over from the owner most likely has a copy. Places in a replica set are reserved for missing
+// zones until the set spans as many zones as it can.
 func (t *Table) assignReplicas(callers []*caller, zones int) {
 	type count struct{ members, zones int }
 	var have [shard.Count]count
@@ -121,7 +118,7 @@ func (t *Table) assignReplicas(callers []*caller, zones int) {
 	}
 }
 
-// spans says whether one of the members of a set is in the zone of another.
+// spans reports whether set already has a member in the zone of the member at index place.
 func (t *Table) spans(set []int32, place int32) bool {
 	for _, in := range set {
 		if t.Members[in].Zone == t.Members[place].Zone {
@@ -134,14 +131,14 @@ func (t *Table) spans(set []int32, place int32) bool {
 // slowDiskProtocol is the first version of the protocol between nodes that knows Member.SlowDisk.
 const slowDiskProtocol = 7
 
-// heedsSlowDisks reports whether SlowDisk has an effect. Beside a member that does not know the
-// field it has none, because all members must compute the same table.
+// heedsSlowDisks reports whether SlowDisk has an effect. It has none while any member is too old to know the field,
+// because all members must compute the same table.
 func heedsSlowDisks(members []Member) bool {
 	return !slices.ContainsFunc(members, func(m Member) bool { return m.Protocol < slowDiskProtocol })
 }
 
-// demoteSlowDisks moves the members with a slow disk to the end of each replica set. The sets keep
-// their members, so no copy moves and every shard has an owner however many disks are slow.
+// demoteSlowDisks moves the members with a slow disk to the end of each replica set. The sets keep their members, so no
+// data moves, and every shard has an owner even if all disks are slow.
 func (t *Table) demoteSlowDisks() {
 	if !heedsSlowDisks(t.Members) || !slices.ContainsFunc(t.Members, func(m Member) bool { return m.SlowDisk }) {
 		return
@@ -154,10 +151,10 @@ func (t *Table) demoteSlowDisks() {
 	}
 }
 
-// These hashes are part of the protocol between nodes: if one of them changes,
-// nodes with the old and the new one assign shards differently.
+// The hashes below are part of the protocol between nodes. If one changed, old and new nodes would assign shards
+// differently.
 
-// digest is a 64-bit FNV-1a hash in the making.
+// digest is the running state of a 64-bit FNV-1a hash.
 type digest uint64
 
 const emptyDigest digest = 0xcbf29ce484222325
@@ -172,8 +169,7 @@ func (d digest) number(n uint64) digest {
 	return d
 }
 
-// text adds the length as well, so that neighbouring fields cannot be taken for
-// one another.
+// text hashes s with its length, so that the boundary between adjacent fields affects the result.
 func (d digest) text(s string) digest {
 	d = d.number(uint64(len(s)))
 	for i := range len(s) {
@@ -182,8 +178,8 @@ func (d digest) text(s string) digest {
 	return d
 }
 
-// hash covers every field of every member. A field that a later version adds
-// must leave the hash as it is while it has its zero value.
+// hash returns the hash of a member list. A field that is added later must not change the hash while it has its zero
+// value.
 func hash(members []Member) uint64 {
 	d, heeded := emptyDigest, heedsSlowDisks(members)
 	for i := range members {

@@ -1,5 +1,5 @@
-// Package topology says which member of the cluster owns which shard: pure
-// functions of the list of members, the same on every node.
+// Package topology computes which member of the cluster owns which shard. Its results depend only on the member list,
+// so they are the same on every node.
 package topology
 
 import (
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Role is a part that a node plays; roles are a set of bits.
+// Role is a bit set of the roles that a node has.
 type Role uint8
 
 // The roles.
@@ -19,56 +19,56 @@ const (
 	Presence                  // owns shards
 )
 
-// Mode says whose tokens a member accepts. It is zero for a member that does not tell: one of an earlier
-// release, or one that has no issuer and serves no client.
+// Mode tells which tokens a member accepts. It is zero for members of earlier releases, and for members that have no
+// issuer and serve no clients.
 type Mode uint8
 
-// The modes. Members of the two never belong to one cluster.
+// The modes. A cluster never has members of both.
 const (
-	Development Mode = iota + 1 // gives tokens to everybody
-	Production                  // has an issuer
+	Development Mode = iota + 1 // issues tokens to anyone who asks
+	Production                  // accepts only the tokens of a configured issuer
 )
 
 // Member is one node of the cluster.
 type Member struct {
-	ID          string // lasting: that of its store
-	Incarnation uint64 // of its process: later ones are higher
-	Addr        string // host:port of its data port; empty while it is alone
+	ID          string // derived from the member's store, so it survives restarts
+	Incarnation uint64 // identifies the member's process; a later process has a higher number
+	Addr        string // host:port of its data port; empty for a standalone node
 	Zone        string
 	Roles       Role
 	Mode        Mode
-	Leaving     bool   // hands over what it has and takes nothing any more
-	SlowDisk    bool   // owns a shard only if all of its replica set have a slow disk
-	Protocol    uint32 // the newest version of the protocol between nodes that it speaks
-	URL         string // where clients reach it, empty if it is no gateway
+	Leaving     bool   // the member is handing over its shards and takes no new ones
+	SlowDisk    bool   // the member owns a shard only if the whole replica set has slow disks
+	Protocol    uint32 // the newest protocol version that the member speaks
+	URL         string // where clients reach the member; empty if it is not a gateway
 }
 
-// Name is what soft state about a member is kept under: another process of the
-// same member has another name.
+// Name returns the name of the member's process, which changes with every restart. It is the key for in-memory state
+// about the member.
 func (m *Member) Name() string { return m.ID + "#" + strconv.FormatUint(m.Incarnation, 36) }
 
-// Owns says whether the member takes part in the ownership of shards.
+// Owns reports whether the member can own shards.
 func (m *Member) Owns() bool { return m.Roles&Presence != 0 && !m.Leaving }
 
 // IDOf returns the id of the member whose store has this identity.
 func IDOf(store uint64) string { return "n" + strconv.FormatUint(store, 36) }
 
-// NodeOf is the member id in a name.
+// NodeOf returns the member id that is part of a process name.
 func NodeOf(name string) string {
 	id, _, _ := strings.Cut(name, "#")
 	return id
 }
 
-// Same says whether two lists of members, sorted by id, lead to the same table.
+// Same reports whether two member lists, sorted by id, are equal and so give the same table.
 func Same(a, b []Member) bool { return slices.Equal(a, b) }
 
-// roleNames are the roles as operators write them.
+// roleNames maps the roles to the names that operators use.
 var roleNames = []struct {
 	role Role
 	name string
 }{{Gateway, "gateway"}, {Presence, "presence"}}
 
-// ParseRoles reads a set of roles. At least one must be named.
+// ParseRoles parses a list of role names, which must not be empty.
 func ParseRoles(names []string) (all Role, err error) {
 	for _, name := range names {
 		role := Role(0)
@@ -88,7 +88,7 @@ func ParseRoles(names []string) (all Role, err error) {
 	return all, nil
 }
 
-// RoleNames is what ParseRoles reads.
+// RoleNames returns the names of the roles in set. It is the inverse of ParseRoles.
 func RoleNames(set Role) []string {
 	names := []string{}
 	for _, r := range roleNames {

@@ -2,7 +2,7 @@ package topology
 
 import "testing"
 
-func TestNameNamesAProcess(t *testing.T) {
+func TestNameIdentifiesAProcess(t *testing.T) {
 	m := Member{ID: "n1a2b", Incarnation: 1_764_000_000_000}
 	name := m.Name()
 	if NodeOf(name) != m.ID {

@@ -49,7 +49,7 @@ func TestTableIsAFunctionOfTheSetOfMembers(t *testing.T) {
 	})
 }
 
-func TestEveryTableHolds(t *testing.T) {
+func TestEveryTableSatisfiesTheInvariants(t *testing.T) {
 	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable(1, rapid.SliceOfN(anyMember(rapid.String()), 1, 100).Draw(t, "members"))
@@ -83,8 +83,8 @@ func TestEveryTableHolds(t *testing.T) {
 	})
 }
 
-// A process that starts again, elsewhere and in other roles, gets back what it
-// had: who owns what depends on the IDs of those who own.
+// A restarted member gets its shards back, even at another address or with other roles. Ownership depends only on the
+// IDs of the members that can own shards.
 func TestOwnershipOutlastsTheProcess(t *testing.T) {
 	norace.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -105,7 +105,7 @@ func TestOwnershipOutlastsTheProcess(t *testing.T) {
 	})
 }
 
-func TestHashTellsListsApart(t *testing.T) {
+func TestDifferentMemberListsHaveDifferentHashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := rapid.SampledFrom([]string{"a", "aa", "b"})
 		a := NewTable(1, rapid.SliceOfN(anyMember(ids), 0, 3).Draw(t, "a"))
@@ -198,7 +198,7 @@ func BenchmarkNewTable(b *testing.B) {
 	}
 }
 
-func TestFirstBut(t *testing.T) {
+func TestFirstButSkipsExcludedMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := rapid.SampledFrom([]string{"a", "b", "c", "d", "e"})
 		table := NewTable(1, rapid.SliceOfN(anyMember(ids), 0, 6).Draw(t, "members"))

@@ -48,7 +48,7 @@ func TestSlowDiskMovesOwnersAndNoCopies(t *testing.T) {
 	}
 }
 
-func TestSlowDiskIsIgnoredBesideAnEarlierRelease(t *testing.T) {
+func TestSlowDiskIsIgnoredWhileAnOlderReleaseIsAMember(t *testing.T) {
 	ours, theirs := slowTable(1, slowDiskProtocol-1), slowTable(0, slowDiskProtocol-1)
 	if ours.Hash() != theirs.Hash() || ours.sets != theirs.sets {
 		t.Error("the release computes another table")

@@ -8,29 +8,26 @@ import (
 	"rollcall/shard"
 )
 
-// Replicas is how many members hold a shard, the owner included, when there
-// are that many.
+// Replicas is the number of members that hold each shard, including its owner, if the cluster has that many.
 const Replicas = 3
 
-// Table says which members hold which shard. It is immutable and safe for
-// concurrent use: a change of membership makes a new one under a higher epoch.
-// All that it says but the epoch is a pure function of the list of members, so
-// nodes with the same list agree without a word.
+// Table maps each shard to the members that hold it. It is immutable and safe for concurrent use; a membership change
+// creates a new table with a higher epoch. Apart from the epoch, it depends only on the member list, so nodes with the
+// same list agree without communicating.
 type Table struct {
 	Epoch   uint64
-	Members []Member // by rising ID, each once; not to be changed
+	Members []Member // sorted by ID, without duplicates; read-only
 
 	hash   uint64
-	places map[string]int32             // in Members, by ID
-	holds  int                          // members that hold a shard, at most Replicas
-	sets   [shard.Count][Replicas]int32 // places in Members, the owner first
-	shards []int32                      // by place in Members: how many it owns
-	held   []int32                      // and holds
+	places map[string]int32             // by ID: the member's index in Members
+	holds  int                          // size of each replica set, at most Replicas
+	sets   [shard.Count][Replicas]int32 // each shard's replica set as indexes into Members, the owner first
+	shards []int32                      // by index in Members: the number of shards that it owns
+	held   []int32                      // by index in Members: the number of replica sets that it is in
 }
 
-// NewTable ranks those of the members that own shards; see assign. The list may
-// have any order and is not kept. Of several members with one ID the one with
-// the highest incarnation counts.
+// NewTable assigns the shards to the members that can own them. The list may be in any order and is copied. If several
+// members have the same ID, the one with the highest incarnation is used.
 func NewTable(epoch uint64, members []Member) *Table {
 	t := &Table{Epoch: epoch, Members: slices.Clone(members)}
 	slices.SortFunc(t.Members, compare)
@@ -51,8 +48,8 @@ func NewTable(epoch uint64, members []Member) *Table {
 	return t
 }
 
-// compare orders members by ID, those with one ID by falling incarnation, and
-// what still differs somehow, but the same way everywhere.
+// compare orders members by ID and then by descending incarnation. The other fields break ties, so that every node
+// sorts the same way.
 func compare(a, b Member) int {
 	return cmp.Or(
 		strings.Compare(a.ID, b.ID),
@@ -67,8 +64,8 @@ func compare(a, b Member) int {
 	)
 }
 
-// Owner is the member that hosts the actors of a shard; false if no member
-// owns shards. The shard must be below shard.Count.
+// Owner returns the member that hosts a shard's actors, or false if no member owns shards. shard must be less than
+// shard.Count.
 func (t *Table) Owner(shard uint16) (Member, bool) {
 	if t.holds == 0 {
 		return Member{}, false
@@ -76,11 +73,10 @@ func (t *Table) Owner(shard uint16) (Member, bool) {
 	return t.Members[t.sets[shard][0]], true
 }
 
-// Copies is how many members hold each shard, its owner among them.
+// Copies returns the number of members that hold each shard, including its owner.
 func (t *Table) Copies() int { return t.holds }
 
-// ReplicaSet lists the owner and then the other members that hold a shard, the
-// one that most likely owns it next before the last.
+// ReplicaSet returns the members that hold a shard: the owner first, then the most likely next owner, then the rest.
 func (t *Table) ReplicaSet(shard uint16) []Member {
 	set := make([]Member, t.holds)
 	for i := range set {
@@ -89,8 +85,7 @@ func (t *Table) ReplicaSet(shard uint16) []Member {
 	return set
 }
 
-// FirstBut is the first member of a shard's replica set whose id is not in a
-// set; false if there is none.
+// FirstBut returns the first member of a shard's replica set whose id is not in but, or false if there is none.
 func (t *Table) FirstBut(shard uint16, but map[string]bool) (Member, bool) {
 	for _, at := range t.sets[shard][:t.holds] {
 		if m := t.Members[at]; !but[m.ID] {
@@ -100,19 +95,19 @@ func (t *Table) FirstBut(shard uint16, but map[string]bool) (Member, bool) {
 	return Member{}, false
 }
 
-// Holds says whether a member is in a shard's replica set.
+// Holds reports whether a member is in a shard's replica set.
 func (t *Table) Holds(shard uint16, id string) bool {
 	at, ok := t.places[id]
 	return ok && slices.Contains(t.sets[shard][:t.holds], at)
 }
 
-// HoldsAll says whether a member is in the replica set of every shard.
+// HoldsAll reports whether a member is in the replica set of every shard.
 func (t *Table) HoldsAll(id string) bool {
 	at, ok := t.places[id]
 	return ok && t.held[at] == shard.Count
 }
 
-// Member finds a member by its ID.
+// Member returns the member with the given ID.
 func (t *Table) Member(id string) (Member, bool) {
 	if i, ok := t.places[id]; ok {
 		return t.Members[i], true
@@ -120,7 +115,7 @@ func (t *Table) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
-// Shards is how many shards the member with an ID owns.
+// Shards returns the number of shards that a member owns.
 func (t *Table) Shards(id string) int {
 	if i, ok := t.places[id]; ok {
 		return int(t.shards[i])
@@ -128,6 +123,5 @@ func (t *Table) Shards(id string) int {
 	return 0
 }
 
-// Hash is the same for the same list of members, in every process and on every
-// platform, whatever its order was. It covers all that is known of a member.
+// Hash returns a hash of the member list. It does not depend on the process, the platform or the order of the list.
 func (t *Table) Hash() uint64 { return t.hash }

@@ -105,9 +105,8 @@ func leave(full *Table, who int) float64 {
 	return float64(moved) / float64(full.Shards(full.Members[who].ID))
 }
 
-// The mean is within the requirement at every size. A single member can be above
-// it where the bound is reached often, that is from 75 members on:
-// docs/adr/0004 has how often.
+// The average number of moves is within the limit at every cluster size. A single join or leave can exceed it from 75
+// members on, where members often reach the bound. See docs/adr/0004.
 func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
 	norace.Only(t)
 	const mean, single = 1.2, 1.4
@@ -135,8 +134,7 @@ func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
 	}
 }
 
-// Copies are where the next owner looks for them, unless it is in the owner's
-// zone.
+// The next owner of a shard already has a copy, unless it is in the same zone as the owner.
 func TestNextOwnerHoldsTheShard(t *testing.T) {
 	norace.Only(t)
 	for _, n := range []int{4, 10, 40, 100} {
@@ -214,7 +212,7 @@ func TestReplicasAreBalanced(t *testing.T) {
 	}
 }
 
-func TestWhoOwnsNothing(t *testing.T) {
+func TestLeavingMembersAndGatewaysOwnNothing(t *testing.T) {
 	m := list(6, 3, names["hosts"])
 	m[1].Leaving = true
 	m[2].Roles = Gateway
@@ -243,7 +241,7 @@ func TestWhoOwnsNothing(t *testing.T) {
 	}
 }
 
-// Nodes of different builds share a cluster: this table must never change.
+// Nodes of different builds share a cluster, so this table must never change.
 func TestTableOfAnotherBuildIsTheSame(t *testing.T) {
 	d := emptyDigest
 	for _, n := range []int{7, 100} { // the bound counts in the second one

@@ -47,7 +47,7 @@ func (w *call[R]) Fire(*wheel.Timer, time.Time) { w.calls.Finish(w.id, nil, mess
 // delivers the reply.
 func (w *call[R]) end(msg any, err error) {
 	w.calls.wheel.Stop(&w.timer)
-	defer w.calls.panics.One("the end of a call")
+	defer w.calls.panics.One("the callback of a call")
 	w.done(msg, err)
 }
 

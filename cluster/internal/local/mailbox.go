@@ -11,47 +11,46 @@ import (
 	"rollcall/messages"
 )
 
-// maxQueued bounds the messages that wait in one mailbox.
+// maxQueued limits the number of messages that wait in one mailbox.
 const maxQueued = 10_000
 
-// Mailbox is protoactor's Mailbox, scheduled on the node's run queues. One
-// turn handles everything that was queued when it began and then calls the
-// actor's Drained, so that an actor can answer a burst with one action.
+// Mailbox implements protoactor's Mailbox on the node's run queues. One turn handles all messages that were queued when
+// it began and then calls TurnHooks.Drained, so that an actor can answer a burst of messages with one action.
 type Mailbox struct {
-	// The fields that a post touches lie in the first cache line.
+	// The fields that Post touches come first, so that they share one cache line.
 	link
 	mu        sync.Mutex
-	only      any    // a message that waits alone, as most do
-	user      *burst // several that wait, or nil
-	queue     uint8  // of the node's run queues
+	only      any    // the waiting message if there is exactly one, which is the common case
+	user      *burst // the waiting messages if there are several; otherwise nil
+	queue     uint8  // index of the run queue that runs this mailbox
 	running   bool
 	started   bool
 	closed    bool
 	suspended bool
-	touched   bool   // posted to since the last sweep
-	system    *[]any // hardly ever there
+	touched   bool   // a message was posted since the last sweep for idle actors
+	system    *[]any // protoactor's system messages; almost always nil
 
 	runtime *Runtime
 	hooks   TurnHooks // may be nil
 
-	// The worker's own:
-	nextFlush *Mailbox // in its list
-	flushing  bool     // is in that list
-	remaining int32    // messages of the current burst still to come
-	leaving   *[]any   // what Leave was given; nil: it was not called
+	// Only the run queue's goroutine uses the next four fields.
+	nextFlush *Mailbox // the next mailbox in the run queue's flushList
+	flushing  bool     // true while the mailbox is in the flushList
+	remaining int32    // messages of the current burst that are not handled yet
+	leaving   *[]any   // the argument of Leave; nil if Leave was not called
 
-	slot    *slot // where a virtual actor is found; nil for a plain one
+	slot    *slot // the directory slot of a virtual actor; nil for a plain actor
 	invoker actor.MessageInvoker
 	addr    Address
 }
 
-// burst is what waits in a mailbox; empty ones are shared by all.
+// burst holds a mailbox's queued messages. Empty bursts are pooled.
 type burst struct{ messages []any }
 
 var bursts = sync.Pool{New: func() any { return new(burst) }}
 
-// Post queues a message. It answers ErrOverloaded when the queue is full and
-// ErrClosed when the actor has stopped; the caller still owns the message then.
+// Post queues a message. It returns ErrOverloaded if the mailbox is full and ErrClosing if the actor has stopped. After
+// an error the caller still owns the message.
 func (m *Mailbox) Post(msg any) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,7 +80,7 @@ func (m *Mailbox) push(msg any) {
 	m.kick()
 }
 
-// burst has all messages that wait.
+// burst returns the burst of waiting messages, after moving m.only into it.
 func (m *Mailbox) burst() *burst {
 	if m.user == nil {
 		m.user = bursts.Get().(*burst)
@@ -104,10 +103,9 @@ func (m *Mailbox) waiting() int {
 	return 0
 }
 
-// PostOwn queues what an activation is owed: the answer of the store, a tick of
-// its timer. It is never refused for length, since each activation has but a
-// few of these under way; it is dropped when the actor has ended, and no other
-// activation gets it.
+// PostOwn queues a message for this activation only, such as the store's reply or a timer tick. It ignores the length
+// limit, because an activation has only a few such messages pending. If the activation has ended, the message is
+// dropped.
 func (m *Mailbox) PostOwn(msg any) {
 	if m.slot != nil {
 		msg = own{msg}
@@ -119,7 +117,7 @@ func (m *Mailbox) PostOwn(msg any) {
 	}
 }
 
-// own is a message to this activation of a virtual actor alone.
+// own wraps a message from PostOwn, so that it is not passed on to the actor's next activation.
 type own struct{ msg any }
 
 func isOwn(msg any) bool {
@@ -127,7 +125,7 @@ func isOwn(msg any) bool {
 	return is
 }
 
-// kick is called with mu held.
+// kick schedules a turn unless one is already scheduled or running. m.mu must be held.
 func (m *Mailbox) kick() {
 	if m.started && !m.running {
 		m.running = true
@@ -135,9 +133,8 @@ func (m *Mailbox) kick() {
 	}
 }
 
-// PostUserMessage is protoactor's way in. A virtual actor that closed in the
-// meantime is activated again, here or where its shard is now, so nothing is
-// lost.
+// PostUserMessage implements actor.Mailbox. If a virtual actor's activation has ended in the meantime, the message is
+// routed again, which reactivates the actor on the node that serves its shard.
 func (m *Mailbox) PostUserMessage(msg any) {
 	err := m.Post(msg)
 	if errors.Is(err, messages.ErrClosing) && m.slot != nil {
@@ -149,10 +146,10 @@ func (m *Mailbox) PostUserMessage(msg any) {
 	}
 }
 
-// Address is the virtual actor's.
+// Address returns the address of the mailbox's virtual actor.
 func (m *Mailbox) Address() Address { return m.addr }
 
-// PostSystemMessage is protoactor's; system messages are few and never refused.
+// PostSystemMessage implements actor.Mailbox. System messages are rare and never refused.
 func (m *Mailbox) PostSystemMessage(msg any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -168,7 +165,7 @@ func (m *Mailbox) RegisterHandlers(inv actor.MessageInvoker, _ actor.Dispatcher)
 	m.invoker = inv
 }
 
-// Start makes the mailbox run. Until then it only collects.
+// Start lets the actor take turns. Until then the mailbox only queues messages.
 func (m *Mailbox) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -176,16 +173,15 @@ func (m *Mailbox) Start() {
 	m.kick()
 }
 
-// UserMessageCount is the number of messages that wait.
+// UserMessageCount returns the number of waiting messages.
 func (m *Mailbox) UserMessageCount() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.waiting()
 }
 
-// Flush asks, from within the actor's turn, for its Flushed to be called once
-// when nothing more urgent is waiting. Items that arrive until then go out with
-// it: the busier the node, the more.
+// Flush schedules one call of TurnHooks.Flushed for when no turns are waiting. It must be called in the actor's turn.
+// The busier the node, the more output the actor collects before that call.
 func (m *Mailbox) Flush() {
 	if !m.flushing {
 		m.flushing = true
@@ -253,7 +249,7 @@ func (b *burst) release() {
 	bursts.Put(b)
 }
 
-// endTurn ends the turn, or queues the next one behind the others.
+// endTurn ends the turn. If more messages have arrived, it schedules another turn at the back of the run queue.
 func (m *Mailbox) endTurn() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -274,8 +270,8 @@ func (m *Mailbox) invokeSystem(msg any) {
 	}
 }
 
-// start handles the messages of protoactor that begin or end an actor. One that
-// cannot start would not start again either: what waits for it is dropped.
+// start handles a protoactor message that starts or stops the actor. After a panic it drops the waiting messages,
+// because a new activation would fail to start in the same way.
 func (m *Mailbox) start(msg any) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -293,8 +289,8 @@ func (m *Mailbox) suspend(on bool) {
 	m.suspended = on
 }
 
-// invoke handles one message. A panic ends this activation: what it had in
-// memory cannot be trusted, what was committed can.
+// invoke handles one message and reports false if the actor panicked. The activation must then end: its memory can no
+// longer be trusted, though its committed data can.
 func (m *Mailbox) invoke(msg any) (ok bool) {
 	if o, is := msg.(own); is {
 		msg = o.msg
@@ -311,7 +307,7 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 	return true
 }
 
-// guard runs a part of the actor that no message has started.
+// guard calls one of the actor's hooks, and ends the activation if the hook panics.
 func (m *Mailbox) guard(f func(TurnHooks)) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -322,7 +318,7 @@ func (m *Mailbox) guard(f func(TurnHooks)) {
 	f(m.hooks)
 }
 
-// sweep posts Idle to an actor that got nothing since the last sweep.
+// sweep posts Idle to an actor that has received no message since the last sweep.
 func (m *Mailbox) sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -333,24 +329,24 @@ func (m *Mailbox) sweep() {
 	}
 }
 
-// TurnHooks are what a mailbox calls in its actor's turns besides Receive. With thousands of actors each
-// pointer on the way to one is a cache miss, so the busiest implement this themselves.
+// TurnHooks are the methods that a mailbox calls on its actor in addition to Receive. The busiest actors implement the
+// interface themselves, because with thousands of actors every extra pointer costs a cache miss.
 type TurnHooks interface {
-	// Shortcut may handle a message without protoactor's context, and reports whether it has.
+	// Shortcut may handle a message without protoactor's context. It reports whether it did; if not, Receive is called.
 	Shortcut(msg any) bool
-	// Drained follows each burst.
+	// Drained is called after each burst of messages.
 	Drained()
-	// Flushed is what Mailbox.Flush asks for.
+	// Flushed is called once after Mailbox.Flush.
 	Flushed()
 }
 
-// SetHooks is called by the actor while it starts, instead of OnDrained and OnFlush.
+// SetHooks sets all hooks at once. An actor calls it while it starts, instead of OnDrained and OnFlush.
 func (m *Mailbox) SetHooks(h TurnHooks) { m.hooks = h }
 
-// OnDrained sets TurnHooks.Drained alone.
+// OnDrained sets only the Drained hook.
 func (m *Mailbox) OnDrained(f func()) { m.hookFuncs().drained = f }
 
-// OnFlush sets TurnHooks.Flushed alone.
+// OnFlush sets only the Flushed hook.
 func (m *Mailbox) OnFlush(f func()) { m.hookFuncs().flushed = f }
 
 type hookFuncs struct{ drained, flushed func() }
@@ -368,16 +364,16 @@ func (*hookFuncs) Shortcut(any) bool { return false }
 func (h *hookFuncs) Drained()        { h.drained() }
 func (h *hookFuncs) Flushed()        { h.flushed() }
 
-// PostAll is Post to up to 64 mailboxes of one node, with one visit to each run queue. refused gets the index
-// of each that is nil or has not taken the message.
+// PostAll posts msg to up to 64 mailboxes of one runtime, and locks each run queue only once. It calls refused with the
+// index of each mailbox that is nil or has not accepted the message.
 func PostAll(boxes []*Mailbox, msg any, refused func(i int)) {
 	var queues [64]*runQueue
-	for i, m := range boxes { // before any lock, so that the waits for memory overlap
+	for i, m := range boxes { // read all mailboxes before locking any, so that the cache misses overlap
 		if m != nil {
 			queues[i] = &m.runtime.run.queues[m.queue]
 		}
 	}
-	var woken, failed uint64 // a bit for each
+	var woken, failed uint64 // bit i stands for boxes[i]
 	for i, m := range boxes {
 		if taken, wake := m.offer(msg); !taken {
 			failed |= 1 << i
@@ -402,7 +398,7 @@ func PostAll(boxes []*Mailbox, msg any, refused func(i int)) {
 	}
 }
 
-// offer is Post, but with wake it is the caller who puts the mailbox into its run queue.
+// offer is like Post, but does not schedule a turn. If wake is true, the caller must add the mailbox to its run queue.
 func (m *Mailbox) offer(msg any) (taken, wake bool) {
 	if m == nil {
 		return false, false
@@ -417,8 +413,7 @@ func (m *Mailbox) offer(msg any) (taken, wake bool) {
 	return taken, wake
 }
 
-// abandon closes the mailbox after a panic and hands the messages of others to the next
-// activation.
+// abandon ends the activation after a panic. A virtual actor's unhandled messages go to its next activation.
 func (m *Mailbox) abandon(rest []any) {
 	if m.slot != nil {
 		m.runtime.dir.replace(m, rest)
@@ -428,7 +423,7 @@ func (m *Mailbox) abandon(rest []any) {
 	m.stopActor()
 }
 
-// close refuses further messages and returns those that waited.
+// close makes the mailbox refuse further messages, and returns the messages that were waiting.
 func (m *Mailbox) close() []any {
 	if m.slot != nil {
 		m.slot.mu.Lock()
@@ -437,7 +432,7 @@ func (m *Mailbox) close() []any {
 	return m.closeHeld()
 }
 
-// closeHeld is close with the slot's lock held.
+// closeHeld is like close, for a caller that already holds the slot's lock.
 func (m *Mailbox) closeHeld() []any {
 	if m.slot != nil && m.slot.mailboxes[m.addr] == m {
 		delete(m.slot.mailboxes, m.addr)
@@ -452,10 +447,9 @@ func (m *Mailbox) closeHeld() []any {
 	return waiting
 }
 
-// CloseIfEmpty ends a virtual actor's activation unless a message is waiting.
-// It is called by the actor itself, in its own turn, when everything it holds
-// is stored; the caller must then return. A message sent from now on activates
-// the actor anew.
+// CloseIfEmpty ends a virtual actor's activation unless a message is waiting, and reports whether it did. The actor
+// calls it in its own turn, once all its state is stored, and must return if the result is true. The next message
+// activates the actor again.
 func (m *Mailbox) CloseIfEmpty() bool {
 	if !m.closeIfEmpty() {
 		return false
@@ -478,19 +472,18 @@ func (m *Mailbox) closeIfEmpty() bool {
 	return true
 }
 
-// Stop ends a plain actor: what waits is dropped, later posts get ErrClosed.
-// The actor still gets protoactor's Stopping and Stopped.
+// Stop ends a plain actor. Waiting messages are dropped and later posts fail with ErrClosing. The actor still receives
+// protoactor's Stopping and Stopped.
 func (m *Mailbox) Stop() {
 	m.close()
 	m.stopActor()
 }
 
-// Leave ends the activation of a virtual actor whose shard has moved away. Waiting
-// messages, and before them those that the actor has kept, follow to the new owner. The
-// actor calls it while it handles a message, which is then its last.
+// Leave ends the activation of a virtual actor whose shard has moved to another node. The actor calls it while handling
+// a message, which is then its last. The kept messages, followed by the waiting ones, go to the new owner.
 func (m *Mailbox) Leave(kept []any) { m.leaving = &kept }
 
-// leave sends the rest of the burst, and all messages since, to the shard's new owner.
+// leave sends the kept messages, the rest of the current burst and all later messages to the shard's new owner.
 func (m *Mailbox) leave(rest []any) {
 	for _, msg := range slices.Concat(*m.leaving, rest, m.close()) {
 		if !isOwn(msg) {
@@ -500,7 +493,7 @@ func (m *Mailbox) leave(rest []any) {
 	m.stopActor()
 }
 
-// Closed says whether the activation has ended.
+// Closed reports whether the activation has ended.
 func (m *Mailbox) Closed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -63,9 +63,8 @@ func (l *fragileLog) count() int {
 	return len(l.handled)
 }
 
-// What an activation posted to itself means nothing to the next one: a panic
-// must not hand it over. What others sent goes on.
-func TestPanicHandsOverOnlyWhatOthersSent(t *testing.T) {
+// After a panic the next activation gets the waiting messages, except those from PostOwn.
+func TestPanicDropsOnlyTheActivationsOwnMessages(t *testing.T) {
 	var l fragileLog
 	n := startRuntime(t, l.spawn())
 	a := User(userN(1))
@@ -97,8 +96,6 @@ func TestPanicHandsOverOnlyWhatOthersSent(t *testing.T) {
 	}
 }
 
-// A panic ends an activation; what its senders sent before and after it is
-// still handled in the order of each.
 func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 	var l fragileLog
 	n := startRuntime(t, l.spawn())
@@ -135,8 +132,7 @@ func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 	}
 }
 
-// An actor that cannot even start, or that panics while it stops, ends alone.
-func TestPanicOfAStartOrStopEndsNothingElse(t *testing.T) {
+func TestPanicWhileStartingOrStoppingEndsOnlyThatActor(t *testing.T) {
 	var l fragileLog
 	var starts atomic.Int64
 	l.started = func() {
@@ -171,7 +167,7 @@ func TestPanicOfAStartOrStopEndsNothingElse(t *testing.T) {
 	eventually(t, "the node goes on", func() bool { return l.count() == 2 })
 }
 
-// A change of policy must reach an actor however much waits in its mailbox.
+// A policy change must reach an actor even if its mailbox is full.
 func TestEachReachesAFullMailbox(t *testing.T) {
 	var l fragileLog
 	n := startRuntime(t, l.spawn())

@@ -43,8 +43,7 @@ func (p *passer) Receive(ctx actor.Context) {
 	}
 }
 
-// A million messages to a thousand actors that passivate all the time: each is
-// handled, by one activation at a time, in the order its sender sent it.
+// A thousand actors passivate constantly. Every message is handled, by one activation at a time, in its sender's order.
 func TestPassivationLosesNothing(t *testing.T) {
 	const actors, senders, each = 1000, 4, 100_000
 	var handled, doubled atomic.Int64

@@ -16,8 +16,8 @@ func readsFromPipe(r *os.File, read *atomic.Bool) {
 	read.Store(n == 1)
 }
 
-// One processor has work without a pause, as in a very large fan-out. Without the wait for the poller, thousands
-// of pieces go by in the 10 ms until Go looks at the network by itself.
+// The only processor is always busy, as in a very large fan-out. Without the poll queue, thousands of pieces would run
+// in the 10 ms until Go polls the network by itself.
 func TestLongWorkLetsInputGoFirst(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	n := startRuntime(t, new(fragileLog).spawn())

@@ -8,8 +8,8 @@ import (
 	"rollcall/panics"
 )
 
-// link makes its owner an element of a run queue. The queue allocates nothing
-// and holds an element at most once.
+// link is embedded in each element of a run queue, so that queueing allocates nothing. An element is queued at most
+// once.
 type link struct {
 	next *link
 	run  runnable
@@ -17,8 +17,8 @@ type link struct {
 
 type runnable interface{ turn() }
 
-// runQueues runs mailboxes on one goroutine per processor. A turn must not
-// block: everything behind it on the same processor would wait.
+// runQueues runs the actors' turns on one goroutine per processor. A turn must not block, because it would delay every
+// other actor on the same queue.
 type runQueues struct {
 	queues []runQueue
 	panics *panics.Log
@@ -31,16 +31,14 @@ type runQueue struct {
 	head, tail *link
 	closed     bool
 
-	// The worker's own: mailboxes that asked for a flush, and the turns since
-	// the last one.
+	// Only the queue's goroutine uses the remaining fields.
 	flushes flushList
 	turns   int
-	flushed int // since there was none
+	flushed int // flushes in a row since the flush list was last empty
 }
 
-// flushEvery is how many turns may go ahead of a flush that waits: under load
-// flushes wait for each other's work, and each writes more at once; none waits
-// for ever.
+// flushEvery is the number of turns that may run before a waiting flush. Delaying flushes under load lets each of them
+// write more at once, and the limit keeps them from starving.
 const flushEvery = 16
 
 func startRunQueues(p *panics.Log) *runQueues {
@@ -58,7 +56,7 @@ func startRunQueues(p *panics.Log) *runQueues {
 
 func (r *runQueues) pick(n uint64) *runQueue { return &r.queues[n%uint64(len(r.queues))] }
 
-// close lets the workers finish what is queued and waits for them.
+// close waits until the queued work is done and the goroutines have ended.
 func (r *runQueues) close() {
 	for i := range r.queues {
 		q := &r.queues[i]
@@ -72,7 +70,7 @@ func (r *runQueues) close() {
 
 func (q *runQueue) push(l *link) { q.pushChain(l, l) }
 
-// pushChain adds l and those that follow it, up to last.
+// pushChain appends the linked elements from l to last.
 func (q *runQueue) pushChain(l, last *link) {
 	q.mu.Lock()
 	idle := q.head == nil
@@ -88,8 +86,8 @@ func (q *runQueue) pushChain(l, last *link) {
 	}
 }
 
-// pop takes the next turn. Without wait it may find none; it is over when the
-// queue is closed and empty.
+// pop removes the first element. If the queue is empty, it blocks when wait is set and returns nil otherwise. over is
+// true once the queue is closed and empty.
 func (q *runQueue) pop(wait bool) (l *link, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -105,8 +103,7 @@ func (q *runQueue) pop(wait bool) (l *link, over bool) {
 	return l, false
 }
 
-// work runs turns first and flushes when there are none, or when their time has
-// come.
+// work is the queue's goroutine. It prefers turns, and runs a flush when no turn is waiting or after flushEvery turns.
 func (q *runQueue) work() {
 	for {
 		l, over := q.pop(q.flushes.head == nil)
@@ -125,11 +122,12 @@ func (q *runQueue) work() {
 	}
 }
 
-// yieldEvery is how many flushes in a row may keep other goroutines waiting, about half a millisecond.
+// yieldEvery is the number of consecutive flushes, about half a millisecond's worth, after which other goroutines may
+// run.
 const yieldEvery = 64
 
-// yield lets requests and commits go on during a large fan-out. A newer state then replaces those that are
-// not written yet.
+// yield lets requests and commits make progress during a large fan-out. A newer presence state can then replace older
+// ones that are not written yet.
 func (q *runQueue) yield() {
 	if q.flushed++; q.flushes.head == nil {
 		q.flushed = 0
@@ -138,7 +136,7 @@ func (q *runQueue) yield() {
 	}
 }
 
-// flushList is a queue of mailboxes, each in it at most once.
+// flushList is a queue of the mailboxes that have called Flush. Each mailbox is in it at most once.
 type flushList struct{ head, tail *Mailbox }
 
 func (f *flushList) push(m *Mailbox) {
@@ -155,7 +153,7 @@ func (f *flushList) pop() {
 	f.head, m.nextFlush = m.nextFlush, nil
 }
 
-// job is a piece of work without a mailbox.
+// job is a function on a run queue that belongs to no mailbox.
 type job struct {
 	link
 	f func()
@@ -163,8 +161,7 @@ type job struct {
 
 func (j *job) turn() { j.f() }
 
-// Go runs f on the run queues after what is queued there now. f must not block. If
-// it panics, that is the end of f and of nothing else.
+// Go runs f on a run queue, after the work that is queued there now. f must not block. A panic in f ends only f.
 func (r *Runtime) Go(f func()) {
 	j := &job{f: func() {
 		defer r.config.Panics.One("work without a mailbox")
@@ -174,8 +171,8 @@ func (r *Runtime) Go(f func()) {
 	r.run.pick(r.serial.Add(1)).push(&j.link)
 }
 
-// GoAfterFlushes is Go behind the flushes that wait on its queue, those that the turns before it ask for, and what has
-// come from the network by then. Long work goes on with it, a piece at a time.
+// GoAfterFlushes is like Go, but first lets the queue's pending flushes run, including those that the queued turns
+// request, and lets Go poll the network. Use it to do long work in small pieces.
 func (r *Runtime) GoAfterFlushes(f func()) {
 	m := r.newMailbox(r.serial.Add(1))
 	m.OnFlush(func() { r.polls.push(f) })
@@ -184,23 +181,23 @@ func (r *Runtime) GoAfterFlushes(f func()) {
 	r.run.queues[m.queue].push(&j.link)
 }
 
-// pollQueue holds work back until Go has polled the network. Go does that when a processor has nothing to do, and
-// else every 10 ms: work that never pauses would make each request, and each message of a peer, wait that long.
+// pollQueue delays work until the Go runtime has polled the network. The runtime polls when a processor is idle, and
+// otherwise only every 10 ms. Without this queue, continuous work would delay all network input by that long.
 type pollQueue struct {
 	mu      sync.Mutex
 	arrived sync.Cond
-	waiting []func() // one for each long piece of work that is under way
+	waiting []func() // the next piece of each long-running task
 	closed  bool
 	running sync.WaitGroup
 
-	in, out *os.File // the goroutine's pipe; nil until it is needed
+	in, out *os.File // the pipe that awaitPoll waits on; nil until first used
 }
 
 func startPollQueue(p *panics.Log, run func(func())) *pollQueue {
 	q := new(pollQueue)
 	q.arrived.L = &q.mu
 	q.running.Go(func() {
-		defer p.All("the queue behind the network")
+		defer p.All("the poll queue")
 		for work := q.take(); work != nil; work = q.take() {
 			q.awaitPoll()
 			for _, f := range work {
@@ -211,7 +208,7 @@ func startPollQueue(p *panics.Log, run func(func())) *pollQueue {
 	return q
 }
 
-// push gives f to the run queues after the next poll, unless the queue is closed before.
+// push runs f on a run queue after the next network poll, unless the queue is closed first.
 func (q *pollQueue) push(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -219,7 +216,7 @@ func (q *pollQueue) push(f func()) {
 	q.arrived.Signal()
 }
 
-// take waits for work; nil ends the goroutine.
+// take blocks until work is waiting and returns it. It returns nil once the queue is closed and empty.
 func (q *pollQueue) take() (work []func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -230,33 +227,33 @@ func (q *pollQueue) take() (work []func()) {
 	return work
 }
 
-// awaitPoll sleeps until the poller finds a byte that is there already. Where a pipe cannot be had or polled it
-// returns at once: the work goes on, only less politely.
+// awaitPoll blocks until the next network poll, by writing a byte to a pipe and waiting for the poller to notice it. If
+// the pipe cannot be created or polled, it returns at once, and the work merely does not yield to network input.
 func (q *pollQueue) awaitPoll() {
 	if q.in == nil {
-		q.in, q.out, _ = os.Pipe() // nil after an error, which SyscallConn refuses
+		q.in, q.out, _ = os.Pipe() // after an error q.in is nil, so SyscallConn fails below
 	}
 	pipe, err := q.in.SyscallConn()
 	if err != nil {
 		return
 	}
 	written := 0
-	_ = pipe.Read(func(uintptr) (done bool) { // after an error it has not slept
+	_ = pipe.Read(func(uintptr) (done bool) { // an error only means that there was no wait
 		if written > 0 {
 			return true
 		}
-		written, _ = q.out.Write([]byte{0}) // the count tells
+		written, _ = q.out.Write([]byte{0}) // a failure shows as a count of 0
 		return written == 0
 	})
-	_, _ = q.in.Read(make([]byte, written)) // it is there
+	_, _ = q.in.Read(make([]byte, written)) // does not block: the byte is already in the pipe
 }
 
-// close hands on what waits, and waits for the goroutine.
+// close passes the waiting work to the run queues and waits for the goroutine.
 func (q *pollQueue) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
 	q.arrived.Signal()
 	q.running.Wait()
-	_, _ = q.in.Close(), q.out.Close() // they are empty, or nil
+	_, _ = q.in.Close(), q.out.Close() // nothing can be lost: the pipe is empty or was never created
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Endpoints that each make a call as they begin share the processors all the
-// same: numbering calls must not decide where actors run.
+// Jobs and plain actors share one counter. Starting a job between any two actors must not put all actors on the same
+// queues.
 func TestPlainActorsSpreadOverTheRunQueues(t *testing.T) {
 	n := startRuntime(t, nil)
 	queues := len(n.run.queues)

@@ -121,14 +121,13 @@ func messageName(msg any) string {
 	return reflect.TypeOf(msg).String()
 }
 
-// ErrAddress is returned for a string that names no actor.
+// ErrAddress is returned for a string that is not an actor's address.
 var ErrAddress = errors.New("cluster: not an actor address")
 
 // ErrNotServed is returned by Deliver for a shard that Config.Accepts rejects.
 var ErrNotServed = errors.New("cluster: the shard is not served here")
 
-// Kind is the kind of a virtual actor. Its number is part of the directory's
-// key only and may change between versions; its name travels between nodes.
+// Kind is the kind of a virtual actor. Only its name is sent between nodes, so its number may change between versions.
 type Kind uint8
 
 // The kinds of virtual actors.
@@ -139,26 +138,25 @@ const (
 
 var kindNames = map[Kind]string{UserKind: "user", TenantKind: "tenant"}
 
-// Address names a virtual actor. It is the same on every node; where the actor
-// lives follows from the shard table alone. A tenant's address has no MRI.
+// Address names a virtual actor. It is the same on every node, and the shard table alone determines where the actor
+// lives. A tenant's address has no MRI.
 type Address struct {
 	Kind Kind
 	ID   presence.UserID
 }
 
-// User is the address of the actor that owns u's presence.
+// User returns the address of the actor that owns u's presence.
 func User(u presence.UserID) Address { return Address{UserKind, u} }
 
-// Tenant is the address of the actor that owns t's policy.
+// Tenant returns the address of the actor that owns t's policy.
 func Tenant(t presence.TenantID) Address {
 	return Address{TenantKind, presence.UserID{Tenant: t}}
 }
 
-// Shard is the shard whose owner hosts the actor.
+// Shard returns the shard that the actor belongs to.
 func (a Address) Shard() uint16 { return a.ID.Shard() }
 
-// String is the form between nodes and in PIDs: user/<tenant>/<mri> or
-// tenant/<tenant>.
+// String returns the form that is used between nodes and in PIDs: user/<tenant>/<mri> or tenant/<tenant>.
 func (a Address) String() string {
 	if a.Kind == TenantKind {
 		return "tenant/" + a.ID.Tenant.String()
@@ -166,8 +164,7 @@ func (a Address) String() string {
 	return kindNames[a.Kind] + "/" + a.ID.String()
 }
 
-// ParseAddress reads what String wrote. It returns ErrAddress for anything
-// else.
+// ParseAddress parses the result of Address.String. Any other string gives ErrAddress.
 func ParseAddress(s string) (Address, error) {
 	kind, rest, _ := strings.Cut(s, "/")
 	switch kind {
@@ -190,17 +187,16 @@ func ParseAddress(s string) (Address, error) {
 	return Address{}, fmt.Errorf("%w: %q", ErrAddress, s)
 }
 
-// Idle asks a virtual actor to passivate if it can: nothing was sent to it for
-// at least one sweep. It does so by calling its mailbox's CloseIfEmpty.
+// Idle is sent to a virtual actor that has received no message for a whole sweep interval. The actor may then passivate
+// by calling Mailbox.CloseIfEmpty.
 type Idle struct{}
 
-// Spawn makes the actor of one activation. The mailbox is its way to end
-// itself and to get messages that belong to this activation alone.
+// Spawn creates the actor for one activation. The actor uses m to end itself and to post messages to itself.
 type Spawn func(a Address, m *Mailbox) actor.Actor
 
 const (
 	slots      = 256
-	sweepEvery = 60 * time.Second // every activation is looked at once in this time
+	sweepEvery = 60 * time.Second // time in which every activation is checked once for idleness
 )
 
 // directory holds this node's activations of virtual actors.
@@ -212,8 +208,8 @@ type directory struct {
 	sweep   wheel.Timer
 }
 
-// slot is one lock's share of the directory. Its props spawn with the address
-// that the holder of the lock has put into next.
+// slot is the part of the directory that one lock protects. props spawns the actor for the mailbox in next, which the
+// holder of the lock sets first.
 type slot struct {
 	mu        sync.Mutex
 	mailboxes map[Address]*Mailbox
@@ -237,9 +233,8 @@ func newDirectory(r *Runtime) *directory {
 
 func (d *directory) slot(number uint16) *slot { return &d.slots[shard.Mix(uint64(number))%slots] }
 
-// Deliver posts to the actor's activation and makes one if there is none. The
-// state of the shard is looked at under the slot's lock, so no activation can
-// come to be in a shard that has been given away.
+// Deliver posts msg to a virtual actor, and activates the actor if necessary. It calls Config.Accepts under the slot's
+// lock, so no actor can be activated in a shard that has been released.
 func (r *Runtime) Deliver(a Address, shard uint16, msg any, handoff bool) error {
 	s := r.dir.slot(shard)
 	s.mu.Lock()
@@ -257,7 +252,7 @@ func (r *Runtime) Deliver(a Address, shard uint16, msg any, handoff bool) error 
 	return m.Post(msg)
 }
 
-// PostActive is false if the actor is not active here.
+// PostActive calls PostOwn on the actor's mailbox if the actor is active, and reports whether it was.
 func (r *Runtime) PostActive(a Address, msg any) bool {
 	s := r.dir.slot(a.Shard())
 	s.mu.Lock()
@@ -269,8 +264,7 @@ func (r *Runtime) PostActive(a Address, msg any) bool {
 	return m != nil
 }
 
-// activate is called with the slot's lock held, so no sender can reach the
-// actor before its mailbox has started.
+// activate spawns an actor. s.mu must be held, so that no sender can reach the actor before its mailbox has started.
 func (d *directory) activate(s *slot, a Address) (*Mailbox, error) {
 	n := d.gen.Add(1)
 	m := d.runtime.newMailbox(n)
@@ -284,15 +278,15 @@ func (d *directory) activate(s *slot, a Address) (*Mailbox, error) {
 	return m, nil
 }
 
-// replace ends an activation and gives what others sent it, rest first, to a new
-// one: in one step, so that nothing sent later overtakes it.
+// replace ends an activation and moves rest and the waiting messages, except those from PostOwn, to a new activation.
+// It holds the slot's lock throughout, so that no later message can overtake them.
 func (d *directory) replace(m *Mailbox, rest []any) {
 	s := m.slot
 	s.mu.Lock()
 	waiting := slices.DeleteFunc(slices.Concat(rest, m.closeHeld()), isOwn)
 	if shard := m.addr.Shard(); !d.runtime.config.Accepts(shard, false) && !d.runtime.config.Accepts(shard, true) {
 		s.mu.Unlock()
-		for _, msg := range waiting { // the shard has been given away
+		for _, msg := range waiting { // this node no longer serves the shard
 			d.runtime.config.Resend(m.addr, msg)
 		}
 		return
@@ -313,8 +307,8 @@ func (d *directory) replace(m *Mailbox, rest []any) {
 	}
 }
 
-// Release takes the deliverable state from a shard and lists what is active in
-// it.
+// Release returns a shard's activations. It first calls stopAccepting under the slot's lock. That function must make
+// Config.Accepts reject the shard, so that the list stays complete.
 func (r *Runtime) Release(shard uint16, stopAccepting func()) (active []*Mailbox) {
 	s := r.dir.slot(shard)
 	s.mu.Lock()
@@ -341,8 +335,7 @@ func (r *Runtime) HasActive(shard uint16) bool {
 	return false
 }
 
-// Each calls f for every activation of a kind, a slot at a time, outside the
-// slot's lock.
+// Each calls f for every activation of a kind. No lock is held while f runs.
 func (r *Runtime) Each(kind Kind, f func(*Mailbox)) {
 	for i := range r.dir.slots {
 		for _, m := range r.dir.slots[i].list() {
@@ -363,7 +356,7 @@ func (s *slot) list() []*Mailbox {
 	return list
 }
 
-// Fire sweeps one slot.
+// Fire checks the next slot for idle actors.
 func (d *directory) Fire(_ *wheel.Timer, now time.Time) {
 	d.runtime.config.Wheel.Schedule(&d.sweep, now.Add(sweepEvery/slots))
 	hand := d.hand

@@ -42,21 +42,20 @@ type Acceptor struct {
 // ErrAccepted is returned by Dispatch for a connection that the Acceptor has taken over.
 var ErrAccepted = errors.New("link: the connection was accepted as a link")
 
-// rewound is a connection whose first byte is read a second time.
+// rewound is a connection whose first byte was consumed by Dispatch and is returned again by Read.
 type rewound struct {
 	net.Conn
 	reader io.Reader
 }
 
-// Read is part of net.Conn.
 func (c rewound) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
-// Dispatch takes a connection after its handshake, within the handshake's deadline. It keeps a link and returns
-// ErrAccepted, and returns any other connection for gRPC.
+// Dispatch inspects a connection after its TLS handshake, under the handshake's deadline. If it is a link, Dispatch
+// starts to read it and returns ErrAccepted. Any other connection is returned for gRPC to handle.
 func (a *Acceptor) Dispatch(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
-		return nil, io.EOF // gRPC closes the connection without a warning
+		return nil, io.EOF // for io.EOF, gRPC closes the connection without logging a warning
 	}
 	if first[0] != preface {
 		return rewound{conn, io.MultiReader(bytes.NewReader(first), conn)}, nil
@@ -76,7 +75,7 @@ func (a *Acceptor) Dispatch(conn net.Conn) (net.Conn, error) {
 	return nil, ErrAccepted
 }
 
-// start reports false after close.
+// start starts the goroutine that reads a link. It reports false if the Acceptor is closed.
 func (a *Acceptor) start(conn net.Conn, r *bufio.Reader) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -91,7 +90,7 @@ func (a *Acceptor) start(conn net.Conn, r *bufio.Reader) bool {
 	return true
 }
 
-// readLink handles envelopes until the connection ends. A panic ends the connection, and the peer makes a new one.
+// readLink handles envelopes until the connection ends. A panic closes the connection, and the peer then reconnects.
 func (a *Acceptor) readLink(conn net.Conn, r *bufio.Reader) {
 	defer a.remove(conn)
 	defer a.Panics.One("the envelopes of another node")

@@ -52,11 +52,11 @@ type Config struct {
 type Link struct {
 	config  Config
 	running sync.WaitGroup
-	scratch []byte // of the outbox's goroutine
+	scratch []byte // frame buffer that Deliver reuses
 
-	mu   sync.Mutex         // taken before the outbox's
-	stop context.CancelFunc // nil: no connection, and none is being made
-	conn net.Conn           // nil until the peer has accepted it
+	mu   sync.Mutex         // held while Broken is called, so it must be taken before any lock that Broken takes
+	stop context.CancelFunc // ends the current connection or attempt; nil if there is none
+	conn net.Conn           // nil until the peer has accepted the connection
 }
 
 // New returns a link that connects when Deliver is first called.
@@ -64,8 +64,8 @@ func New(c Config) *Link { return &Link{config: c} }
 
 var dialer = net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: KeepaliveTime, Interval: KeepaliveWait, Count: 1}}
 
-// Deliver writes an envelope without blocking. Without a connection it drops the envelope and starts one: the
-// outbox sends everything unacknowledged again when it is open.
+// Deliver writes an envelope without blocking. If there is no connection, it drops the envelope and starts to connect;
+// the caller should resend it after Opened. Deliver must not be called concurrently.
 func (l *Link) Deliver(envelope []byte) {
 	conn := l.connection()
 	if conn == nil {
@@ -100,26 +100,26 @@ func (l *Link) Cut() {
 	}
 }
 
-// Close is called after the last Deliver.
+// Close ends the connection and waits for its goroutine. Deliver must not be called afterwards.
 func (l *Link) Close() {
 	l.Cut()
 	l.running.Wait()
 }
 
-// run lasts as long as one connection.
+// run makes one connection and reports its end.
 func (l *Link) run(ctx context.Context) {
 	defer l.config.Panics.All("the connection to another node")
 	if err := l.serve(ctx); ctx.Err() == nil {
 		l.config.Failed(err)
 	}
-	l.mu.Lock() // the outbox learns of this end before the next connection can open
+	l.mu.Lock() // held during Broken, so that the next connection cannot open before it is reported
 	defer l.mu.Unlock()
 	l.stop()
 	l.stop, l.conn = nil, nil
 	l.config.Broken()
 }
 
-// serve connects, and returns the reason for the connection's end.
+// serve connects, waits for the connection to end, and returns the reason.
 func (l *Link) serve(ctx context.Context) error {
 	opening, cancel := context.WithTimeout(ctx, HandshakeTime)
 	defer cancel()
@@ -149,7 +149,7 @@ func (l *Link) serve(ctx context.Context) error {
 	return err
 }
 
-// greet does the handshake, sends the hello and waits for its answer.
+// greet does the TLS handshake, sends the hello frame and waits for the peer's answer.
 func (l *Link) greet(ctx context.Context, socket net.Conn) (net.Conn, error) {
 	conn, err := l.config.Secure(ctx, l.config.Addr, socket)
 	if err != nil {
@@ -165,16 +165,16 @@ func (l *Link) greet(ctx context.Context, socket net.Conn) (net.Conn, error) {
 	return conn, err
 }
 
-// preface is the first byte of a link, inside TLS. HTTP/2 begins with 'P'.
+// preface is the first byte of a link, inside TLS. It distinguishes a link from HTTP/2, which begins with 'P'.
 //
-// Frames follow, each after its length in four bytes, big-endian. The first is the hello: the sender's protocol
-// version, a space, and the name of the process that the link is for. The only frame in the other direction
-// answers it: empty, or the reason for a refusal. Every later frame is an envelope.
+// Frames follow, each prefixed with its length as four big-endian bytes. The first frame is the hello: the sender's
+// protocol version, a space, and the name of the receiving process. The receiver answers with its only frame, which is
+// empty or gives the reason for a refusal. Every later frame is an envelope.
 const preface = 'L'
 
 const (
 	lengthBytes = 4
-	maxHello    = 1 << 10 // and its answer
+	maxHello    = 1 << 10 // size limit of the hello frame and of its answer
 )
 
 var errFrameSize = errors.New("peers: the frame is too large")
@@ -196,7 +196,7 @@ func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 	return readBytes(r, int(size))
 }
 
-// readBytes allocates only for more bytes than r can buffer.
+// readBytes returns the next n bytes of r. It allocates only if they do not fit into r's buffer.
 func readBytes(r *bufio.Reader, n int) ([]byte, error) {
 	if n > r.Size() {
 		b := make([]byte, n)
@@ -204,14 +204,14 @@ func readBytes(r *bufio.Reader, n int) ([]byte, error) {
 		return b, err
 	}
 	b, err := r.Peek(n)
-	_, _ = r.Discard(len(b)) // they are buffered
+	_, _ = r.Discard(len(b)) // cannot fail, because Peek has buffered these bytes
 	return b, err
 }
 
 // Tune makes the kernel resend lost packets of conn sooner. If that fails, it logs a warning.
 func Tune(conn net.Conn, warnings *ratelog.Log) {
 	if err := resendSoon(conn); err != nil {
-		warnings.Warn("resend", "a lost packet is sent again later than it could be", "err", err)
+		warnings.Warn("resend", "could not enable fast TCP retransmission", "err", err)
 	}
 }
 

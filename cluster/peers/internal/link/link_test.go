@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Writes to a peer that does not read return at once until the bound, and all of them arrive in order.
+// Writes to a peer that does not read return at once until the limit is reached, and all of them arrive in order.
 func TestBufferedSocketNeverBlocks(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

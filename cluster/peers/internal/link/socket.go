@@ -9,20 +9,21 @@ import (
 
 var errNotRead = errors.New("peers: the peer does not read")
 
-// bufferedSocket is a socket whose Write never blocks. A goroutine runs only while the socket is full.
+// bufferedSocket is a socket whose Write never blocks. While the kernel's buffer is full, a goroutine writes the
+// excess.
 type bufferedSocket struct {
 	*socket
-	limit    int // maximum of buffered
+	limit    int // Write fails rather than buffer more bytes than this
 	panics   *panics.Log
 	draining sync.WaitGroup
 
 	mu       sync.Mutex
 	pending  []byte
-	buffered int // bytes in pending and in the write under way
+	buffered int // bytes in pending plus those that drain is writing
 	closed   bool
 }
 
-// Write is part of net.Conn. A failure of the socket closes it, which its reader notices.
+// Write writes or buffers b. If a buffered write fails later, the socket is closed, which its reader notices.
 func (s *bufferedSocket) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +54,7 @@ func (s *bufferedSocket) drain() {
 	}
 }
 
-// next counts written bytes and returns the pending ones.
+// next subtracts the written bytes from s.buffered and takes the pending ones.
 func (s *bufferedSocket) next(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +63,7 @@ func (s *bufferedSocket) next(written int) (b []byte) {
 	return b
 }
 
-// Close discards what is buffered and waits for the goroutine.
+// Close discards the buffered bytes and waits for the writing goroutine.
 func (s *bufferedSocket) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -72,7 +73,7 @@ func (s *bufferedSocket) Close() error {
 	return err
 }
 
-// abort is Close for any goroutine that has no use for the error.
+// abort closes the socket and ignores the error. It has its own panic guard, so it can start a goroutine.
 func (s *bufferedSocket) abort() {
 	defer s.panics.All("the connection to another node")
 	_ = s.Close()

@@ -13,21 +13,21 @@ import (
 	"rollcall/internal/rawsocket"
 )
 
-// socket is a connection whose reads and tryWrite do not wake the runtime's monitor thread.
+// socket is a connection whose Read and tryWrite use raw system calls, which do not wake the Go runtime's monitor
+// thread.
 type socket struct {
 	net.Conn
-	raw syscall.RawConn // nil: the connection has no descriptor
+	raw syscall.RawConn // nil if the connection has no file descriptor
 }
 
 func newSocket(conn net.Conn) *socket {
 	s := &socket{Conn: conn}
 	if c, ok := conn.(syscall.Conn); ok {
-		s.raw, _ = c.SyscallConn() // nil after an error
+		s.raw, _ = c.SyscallConn() // after an error raw stays nil, and the plain Conn is used
 	}
 	return s
 }
 
-// Read is part of net.Conn.
 func (s *socket) Read(b []byte) (int, error) {
 	if s.raw == nil || len(b) == 0 {
 		return s.Conn.Read(b)
@@ -49,7 +49,8 @@ func (s *socket) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// tryWrite writes as much as the socket takes without waiting. It leaves errors to the Write of the rest.
+// tryWrite writes as many bytes as the socket accepts without blocking. It ignores errors, since the ordinary Write of
+// the remaining bytes reports them.
 func (s *socket) tryWrite(b []byte) (n int) {
 	if s.raw != nil {
 		_ = s.raw.Control(func(fd uintptr) { n, _ = rawsocket.Write(fd, b) })
@@ -58,17 +59,15 @@ func (s *socket) tryWrite(b []byte) (n int) {
 }
 
 const (
-	// resendWait is what the kernel adds to the measured round trip before it sends
-	// again what was not acknowledged. It does 200 ms by itself, made for peers who
-	// take their time to acknowledge; ours do not.
+	// resendWait is the kernel's minimum retransmission timeout, which it adds to the measured round trip. The default
+	// of 200 ms allows for peers that delay their acknowledgements, and ours do not.
 	resendWait = 50 * time.Millisecond
-	// acknowledgeWait is how long the kernel may hold an acknowledgement back to
-	// send it with data.
+	// acknowledgeWait is how long the kernel may delay a TCP acknowledgement in order to send it along with data.
 	acknowledgeWait = 10 * time.Millisecond
 )
 
-// resendSoon shortens what a lost packet costs: the few messages under way to a
-// peer wait for it. Kernels before 6.15 know the first setting only.
+// resendSoon shortens TCP's retransmission delays, because one lost packet holds up all messages to a peer. Kernels
+// before 6.15 support only the first of the options.
 func resendSoon(conn net.Conn) error {
 	c, ok := conn.(syscall.Conn)
 	if !ok {
@@ -81,7 +80,7 @@ func resendSoon(conn net.Conn) error {
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		for _, o := range [...]struct{ name, value int }{
-			{unix.TCP_THIN_LINEAR_TIMEOUTS, 1}, // the second time is not waited for twice as long
+			{unix.TCP_THIN_LINEAR_TIMEOUTS, 1}, // no exponential backoff between retransmissions
 			{unix.TCP_RTO_MIN_US, int(resendWait.Microseconds())},
 			{unix.TCP_DELACK_MAX_US, int(acknowledgeWait.Microseconds())},
 		} {

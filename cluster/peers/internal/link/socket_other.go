@@ -8,8 +8,8 @@ type socket struct{ net.Conn }
 
 func newSocket(conn net.Conn) *socket { return &socket{conn} }
 
-// tryWrite takes nothing, so every write goes through the goroutine of bufferedSocket.
+// tryWrite writes nothing on this platform, so every write goes through the goroutine of bufferedSocket.
 func (*socket) tryWrite([]byte) int { return 0 }
 
-// resendSoon does nothing where there is no such setting.
+// resendSoon does nothing, because only Linux has the TCP options that it needs.
 func resendSoon(net.Conn) error { return nil }

@@ -10,13 +10,13 @@ import (
 	"rollcall/cluster/ratelog"
 )
 
-// grpcLog writes gRPC's warnings and errors, each kind once a minute and cut:
-// they may quote what an unknown client has sent.
+// grpcLog logs gRPC's warnings and errors. It logs each kind once a minute and truncates the text, which may quote data
+// from an unknown client.
 type grpcLog struct{ warnings *ratelog.Log }
 
 var _ grpclog.LoggerV2 = (*grpcLog)(nil)
 
-// serials number gRPC's channels: each attempt to connect has a new one.
+// serials matches gRPC's channel numbers. They differ for each connection attempt and would defeat the rate limit.
 var serials = regexp.MustCompile(` #\d+`)
 
 func (l *grpcLog) say(text string) {
@@ -28,15 +28,15 @@ func (l *grpcLog) say(text string) {
 	l.warnings.Warn(kind, "gRPC", "text", ratelog.Truncate(strings.TrimSpace(text)))
 }
 
-// V says which of gRPC's details are wanted: none.
+// V turns off gRPC's verbose logging.
 func (*grpcLog) V(int) bool { return false }
 
-// Infos are not wanted.
+// Info and its variants discard their messages.
 func (*grpcLog) Info(...any)          {}
 func (*grpcLog) Infoln(...any)        {}
 func (*grpcLog) Infof(string, ...any) {}
 
-// Warnings and errors are of one kind: gRPC goes on after both.
+// Warning, Error and their variants all log a warning, because gRPC continues after both.
 func (l *grpcLog) Warning(args ...any)               { l.say(fmt.Sprint(args...)) }
 func (l *grpcLog) Warningln(args ...any)             { l.say(fmt.Sprintln(args...)) }
 func (l *grpcLog) Warningf(format string, a ...any)  { l.say(fmt.Sprintf(format, a...)) }
@@ -44,8 +44,7 @@ func (l *grpcLog) Error(args ...any)                 { l.say(fmt.Sprint(args...)
 func (l *grpcLog) Errorln(args ...any)               { l.say(fmt.Sprintln(args...)) }
 func (l *grpcLog) Errorf(format string, args ...any) { l.say(fmt.Sprintf(format, args...)) }
 
-// Fatals are mistakes in how gRPC was set up: it has them only while a server's
-// services are registered, before the node is ready.
+// Fatal and its variants panic. gRPC calls them only for mistakes in registering services, before the node is ready.
 func (l *grpcLog) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) }
 func (l *grpcLog) Fatalln(args ...any)               { panic(fmt.Sprintln(args...)) }
 func (l *grpcLog) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }

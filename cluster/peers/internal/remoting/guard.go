@@ -32,10 +32,9 @@ const receiveMethod = "/remote.Remoting/Receive"
 
 var frameType = string((&messages.Frame{}).ProtoReflect().Descriptor().FullName())
 
-// guard stands before protoactor's reader of a stream: it recovers from panics
-// and lets pass nothing but frames for the ingress. Everything else that remote
-// offers (stopping, watching and spawning actors, messages to any actor, an
-// unknown type, which would end the process) is dropped and counted.
+// guard intercepts incoming gRPC calls before protoactor sees them. It recovers from panics and lets only frames for
+// the ingress through. It drops and counts everything else that protoactor's remote offers: stopping, watching and
+// spawning actors, messages to other actors, and unknown types, which would crash the process.
 type guard struct{ config *Config }
 
 func (g *guard) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
@@ -72,14 +71,13 @@ func readHeaders(ctx context.Context) (to string, version uint64) {
 	return to, version
 }
 
-// unary refuses every call: remote's answer to those it has is a panic.
+// unary refuses every unary call, because protoactor's handlers for them panic.
 func (g *guard) unary(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {
 	g.config.Owner.Refused("call")
 	return nil, status.Error(codes.Unimplemented, "not offered")
 }
 
-// source is the host that a stream comes from; its port changes with every
-// connection.
+// source returns the host that a stream comes from.
 func source(ctx context.Context) string {
 	p, ok := grpcpeer.FromContext(ctx)
 	if !ok {
@@ -93,10 +91,10 @@ type guarded struct {
 	guard  *guard
 	from   string
 	target []*actor.PID
-	greet  bool // the peer has introduced itself
+	greet  bool // the peer's ConnectRequest has been answered
 }
 
-// RecvMsg reads on until there is a batch with something in it for the ingress.
+// RecvMsg skips messages until it has read a batch that contains a frame for the ingress.
 func (s *guarded) RecvMsg(into any) error {
 	m, ok := into.(*remote.RemoteMessage)
 	if !ok {
@@ -122,8 +120,7 @@ func (s *guarded) RecvMsg(into any) error {
 	}
 }
 
-// welcome answers in the reader's place: the reader would look into
-// protoactor's block list without a lock.
+// welcome answers the peer's ConnectRequest. protoactor's own handler would read its block list without a lock.
 func (s *guarded) welcome() error {
 	if s.greet {
 		s.drop("message")
@@ -135,8 +132,7 @@ func (s *guarded) welcome() error {
 	}})
 }
 
-// filter leaves in a batch only what is for the ingress, and says whether
-// anything is.
+// filter removes everything but frames for the ingress from a batch, and reports whether any frame remains.
 func (s *guarded) filter(b *remote.MessageBatch) bool {
 	kept := b.GetEnvelopes()[:0]
 	for _, e := range b.GetEnvelopes() {
@@ -153,7 +149,7 @@ func (s *guarded) filter(b *remote.MessageBatch) bool {
 	return true
 }
 
-// objection is why an envelope of a batch does not pass, empty if it does.
+// objection returns the reason for dropping an element of a batch, or "" if the element may pass.
 func objection(b *remote.MessageBatch, e *remote.MessageEnvelope) string {
 	types, targets := b.TypeNames, b.Targets
 	switch {
@@ -169,8 +165,7 @@ func objection(b *remote.MessageBatch, e *remote.MessageEnvelope) string {
 	return ""
 }
 
-// wellFormed says whether b is the encoding of a message without strings: a
-// frame that cannot be decoded would end the stream.
+// wellFormed reports whether b consists of valid protobuf fields. A frame that cannot be decoded would end the stream.
 func wellFormed(b []byte) bool {
 	for len(b) > 0 {
 		_, _, n := protowire.ConsumeField(b)
@@ -187,8 +182,7 @@ func (s *guarded) drop(reason string) {
 	s.guard.config.Warnings.Warn(s.from, "a message that nodes do not exchange was dropped: "+reason)
 }
 
-// ingress is the process that protoactor's remote hands frames to. It runs in
-// the goroutine that reads the peer's stream.
+// ingress is the protoactor process that receives frames. It runs in the goroutine that reads the peer's stream.
 type ingress struct{ owner Owner }
 
 const ingressName = "in"

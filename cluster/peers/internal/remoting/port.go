@@ -114,7 +114,7 @@ func Open(c Config) (*Port, error) {
 // Addr returns the host:port at which other members reach the port.
 func (p *Port) Addr() string { return p.system.Address() }
 
-// remoteConfig hardens protoactor's remote.
+// remoteConfig configures protoactor's remote with the guard, the credentials, size limits and timeouts.
 func (p *Port) remoteConfig(host string, port int) *remote.Config {
 	g := &guard{config: &p.config}
 	ping := keepalive.ClientParameters{Time: link.KeepaliveTime, Timeout: link.KeepaliveWait, PermitWithoutStream: true}
@@ -140,7 +140,7 @@ func (p *Port) remoteConfig(host string, port int) *remote.Config {
 			}),
 			grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 			grpc.WithReadBufferSize(link.BufferBytes), grpc.WithWriteBufferSize(link.BufferBytes)))
-	c.MaxRetryCount = 1 // the streams try again, without the writer's sleep
+	c.MaxRetryCount = 1 // the outbox reconnects; a retry by protoactor's writer would sleep first
 	return c
 }
 
@@ -188,10 +188,10 @@ func (p *Port) Sweep() (open int) {
 	return open
 }
 
-// selfCheck connects to the data port once and waits until the handshaker has seen it.
+// selfCheck connects to the data port once and waits until the server has begun the handshake.
 func (p *Port) selfCheck() error {
 	addr := p.Addr()
-	if c := &p.config; c.Advertise != "" { // which need not be reachable from inside
+	if c := &p.config; c.Advertise != "" { // the advertised address may not be reachable from this host
 		addr = c.Bind
 	}
 	conn, err := net.DialTimeout("tcp", addr, closeTime)
@@ -203,8 +203,8 @@ func (p *Port) selfCheck() error {
 	defer late.Stop()
 	select {
 	case <-p.credentials.used:
-		// gRPC logs a connection that is reset, while the start of another node in this process
-		// replaces its logger without a lock. So this one ends in order, and before the start does.
+		// Close the connection cleanly before Open returns. gRPC logs a reset connection, and that would race with
+		// another node in this process replacing gRPC's logger.
 		_ = conn.SetDeadline(time.Now().Add(closeTime))
 		_ = conn.(*net.TCPConn).CloseWrite()
 		_, _ = io.Copy(io.Discard, conn)
@@ -214,8 +214,7 @@ func (p *Port) selfCheck() error {
 	}
 }
 
-// Deliver gives a frame to protoactor's writer for the address, which makes a
-// connection if there is none.
+// Deliver passes a frame to protoactor's writer for addr, which connects if necessary.
 func (p *Port) Deliver(addr string, f *messages.Frame) {
 	p.system.Root.Send(actor.NewPID(addr, ingressName), f)
 }
@@ -227,18 +226,17 @@ func (p *Port) Cut(addr string) {
 	}
 }
 
-// terminate makes protoactor forget the endpoint of an address.
+// terminate makes protoactor discard its connection and writer for addr.
 func (p *Port) terminate(addr string) {
 	p.system.EventStream.Publish(&remote.EndpointTerminatedEvent{Address: addr})
 }
 
-// Close ends the writers, then the server. The outboxes have ended: nothing is
-// delivered any more.
+// Close stops the writers and then the server. Deliver must not be called during or after Close.
 func (p *Port) Close() {
 	p.streams.want(nil)
 	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
-	for quiet := 0; quiet < 5; quiet++ { // a writer may just be beginning
+	for quiet := 0; quiet < 5; quiet++ { // wait for five quiet checks in a row, since a writer may just be starting
 		if p.Sweep() > 0 {
 			quiet = 0
 		}

@@ -14,23 +14,21 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// protoCluster is protoactor's cluster, of which only the list of members and Request
-// are used. Its own gossip is put to sleep.
+// protoCluster is protoactor's cluster, with its own gossip disabled. Only its member list is kept up to date.
 //
-// It is never asked to shut down: that would close the actor system, which
-// belongs to the node, sleep for two seconds and panic the second time. Its started
-// parts are ended by close.
+// Its Shutdown is never called: that would close the node's actor system, sleep for two seconds, and panic on a second
+// call. close stops the individual parts instead.
 type protoCluster struct {
 	cluster *proto.Cluster
-	started chan struct{} // closed when StartMember, which sleeps for a second at its end, has returned
+	started chan struct{} // closed when StartMember has returned, which it does after sleeping for a second
 	joins   map[string]uint64
 	count   uint64
 }
 
-// asleep is the interval of protoactor's gossip; 0 would crash it.
+// asleep is an interval so long that protoactor's gossip practically never runs. An interval of 0 would crash it.
 const asleep = 24 * time.Hour
 
-// provider hands protoactor's cluster to startProtoCluster: update keeps its list of
+// provider is a ClusterProvider that only passes the started cluster to startProtoCluster. update maintains the
 // members.
 type provider struct {
 	ready chan *proto.Cluster
@@ -44,16 +42,15 @@ func (p provider) StartMember(c *proto.Cluster) error {
 	return nil
 }
 
-// StartClient is not supported: a client of protoactor's cannot be ended.
+// StartClient always fails, because protoactor cannot shut a client down.
 func (provider) StartClient(*proto.Cluster) error {
 	return errors.New("peers: a node is always a member")
 }
 
-// Shutdown has nothing to end.
 func (provider) Shutdown(bool) error { return nil }
 
-// startProtoCluster starts protoactor's remote and cluster. protoactor reports errors
-// by panics.
+// startProtoCluster starts protoactor's remote and cluster. It converts their panics, which is how they fail, to
+// errors.
 func startProtoCluster(system *actor.ActorSystem, name string, rc *remote.Config) (*protoCluster, error) {
 	nobody := actor.PropsFromFunc(func(actor.Context) {})
 	config := proto.Configure(name, provider{make(chan *proto.Cluster, 1)}, lookup{}, rc,
@@ -81,9 +78,8 @@ func startProtoCluster(system *actor.ActorSystem, name string, rc *remote.Config
 	}
 }
 
-// update gives protoactor the list of members. It shuts out for good an id that
-// has left, so a member that comes back needs another one: its name and the
-// number of its joining.
+// update passes the member list to protoactor. protoactor permanently blocks an id that has left, so each id includes a
+// number that changes when the member rejoins.
 func (s *protoCluster) update(list []topology.Member) {
 	all := make(proto.Members, 0, len(list))
 	joins := make(map[string]uint64, len(list))
@@ -115,8 +111,7 @@ func kinds(m *topology.Member) []string {
 	return []string{"user", "tenant"}
 }
 
-// hostPort splits an address so that protoactor puts it together again as it
-// was.
+// hostPort splits an address. It keeps the brackets of an IPv6 host, so that protoactor can join the parts again.
 func hostPort(addr string) (host string, port int32, err error) {
 	_, p, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -129,10 +124,8 @@ func hostPort(addr string) (host string, port int32, err error) {
 	return addr[:len(addr)-len(p)-1], int32(n), nil
 }
 
-// close ends protoactor's gossip, its gRPC server, and waits for StartMember.
-// The server's readers have returned when it does, and the writers have closed
-// their connections: their supervisor ends after them. Nothing may be sent to other
-// nodes any more, as protoactor would ask the supervisor for a writer.
+// close stops protoactor's gossip and its gRPC server, and waits for StartMember and for all readers and writers to
+// end. Nothing may be sent to other nodes afterwards, since protoactor would ask its stopped supervisor for a writer.
 func (s *protoCluster) close() error {
 	s.cluster.Gossip.Shutdown()
 	s.cluster.Remote.Shutdown(false)

@@ -16,40 +16,37 @@ import (
 	"rollcall/internal/pause"
 )
 
-// streams are the streams to other nodes. They stand between protoactor's
-// writer and gRPC, because the writer can neither be told to give up a
-// connection attempt nor one that is stuck, sleeps for two seconds after a
-// failure, and takes its own closing of a connection for a loss of the next.
+// streams intercepts the outgoing gRPC streams to work around protoactor's writer. The writer cannot abandon a
+// connection attempt or a stuck connection, sleeps for two seconds after a failure, and mistakes its own closing of one
+// connection for the loss of the next.
 type streams struct {
 	version int // sent in versionHeader
 	opened  func(addr string)
 	failed  func(addr string, err error)
 
 	mu     sync.Mutex
-	wanted map[string]string // address -> name of the process there
+	wanted map[string]string // by address: the name of the member process that should be there
 	open   map[*clientStream]struct{}
 }
 
-// failPause is how long a failed stream is left standing, so that a peer that
-// refuses is not asked again at once.
+// failPause delays the report of a failed stream, so that a peer that refuses streams is not retried at once.
 const failPause = 100 * time.Millisecond
 
-// clientStream is one use of protoactor's writer. Until the peer has answered,
-// and when it never does, it keeps failures from the writer: they come out as
-// the end of an open stream.
+// clientStream is the stream of one protoactor writer. It hides a failure to connect from the writer, which sees a
+// stream that opens and then ends instead.
 type clientStream struct {
-	grpc.ClientStream // nil: there is none, what is sent is dropped
+	grpc.ClientStream // nil if the stream could not be opened; messages are then dropped
 	streams           *streams
 	addr              string
 	ctx               context.Context
 	end               context.CancelFunc
-	err               error // why there is no stream, or no answer
+	err               error // the error from opening the stream or from waiting for the peer's answer
 	answered          bool
-	idle              bool // nobody is wanted there: it waits to be told to end
+	idle              bool // no member has this address, so the stream only waits to be ended
 	live              atomic.Bool
 }
 
-// intercept is a client interceptor of gRPC.
+// intercept is the grpc.StreamClientInterceptor that wraps each outgoing stream in a clientStream.
 func (s *streams) intercept(_ context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	st := &clientStream{streams: s, addr: cc.Target()}
@@ -66,7 +63,7 @@ func (s *streams) intercept(_ context.Context, desc *grpc.StreamDesc, cc *grpc.C
 	return st, nil
 }
 
-// begin registers a stream; the name is empty if nobody is wanted there.
+// begin registers a stream and returns the name of the process at its address, or "" if no member has that address.
 func (s *streams) begin(st *clientStream) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +73,7 @@ func (s *streams) begin(st *clientStream) (name string) {
 	return name
 }
 
-// want sets whom streams go to. Streams to anybody else end.
+// want sets the process that is expected at each address, and ends the streams to all other processes.
 func (s *streams) want(wanted map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +85,7 @@ func (s *streams) want(wanted map[string]string) {
 	s.wanted = wanted
 }
 
-// cut ends the streams to an address and says whether one was live.
+// cut ends the streams to an address and reports whether one of them was connected.
 func (s *streams) cut(addr string) (live bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,8 +98,7 @@ func (s *streams) cut(addr string) (live bool) {
 	return live
 }
 
-// leftover are the addresses of streams that nobody wants. Their writers end
-// when they are told that the endpoint has.
+// leftover returns the addresses of the streams that lead to no member, and the total number of open streams.
 func (s *streams) leftover() (addrs []string, open int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +110,7 @@ func (s *streams) leftover() (addrs []string, open int) {
 	return addrs, len(s.open)
 }
 
-// SendMsg drops what has nowhere to go.
+// SendMsg sends m, or silently drops it if the stream could not be opened.
 func (st *clientStream) SendMsg(m any) error {
 	if st.ClientStream == nil {
 		return nil
@@ -128,8 +124,8 @@ func (st *clientStream) SendMsg(m any) error {
 	return nil
 }
 
-// RecvMsg gives the writer the answer it waits for, a made-up one if need be,
-// and then waits for the stream's end.
+// RecvMsg first returns the ConnectResponse that the writer waits for, or a fake one if connecting failed. Later calls
+// wait for the end of the stream.
 func (st *clientStream) RecvMsg(m any) error {
 	if !st.answered {
 		st.answered = true
@@ -159,8 +155,8 @@ func (st *clientStream) RecvMsg(m any) error {
 	return st.over(err)
 }
 
-// over is the error that the writer sees when the stream has ended. A writer
-// that has ended itself must not report a loss.
+// over returns the error that the writer sees at the end of the stream. It is io.EOF if the writer closed the stream
+// itself, so that the writer does not report a lost connection.
 func (st *clientStream) over(err error) error {
 	if err == nil {
 		return nil
@@ -181,7 +177,7 @@ func (st *clientStream) over(err error) error {
 	return err
 }
 
-// CloseSend is the last thing that the writer does.
+// CloseSend unregisters and ends the stream. It is the writer's last call.
 func (st *clientStream) CloseSend() error {
 	st.streams.mu.Lock()
 	delete(st.streams.open, st)
@@ -195,5 +191,4 @@ func (st *clientStream) CloseSend() error {
 	return err
 }
 
-// Context is part of grpc.ClientStream.
 func (st *clientStream) Context() context.Context { return st.ctx }
