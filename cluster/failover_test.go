@@ -230,7 +230,7 @@ func TestHolderThatDiesIsNotAwaited(t *testing.T) {
 		w.members("a b c d", "a", "b", "c", "d")
 		time.Sleep(50 * time.Millisecond)
 		if s := d.Status(); s.Waiting == 0 || s.Importing == 0 {
-			t.Fatalf("%+v", d.shards.count())
+			t.Fatalf("%+v", d.shards.status())
 		}
 		w.kill(b)
 		defer close(b.block)

@@ -30,9 +30,7 @@ func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	opened, kept := s.resolve(t)
 	s.mu.Unlock()
 	s.router.announceServing(opened)
-	for _, p := range kept {
-		s.router.retryLater(p)
-	}
+	s.retry(kept)
 	return true
 }
 
@@ -62,8 +60,7 @@ func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	return opened, kept
 }
 
-// heldByOthers returns the union of the other members' inventories, and whether all of them have arrived. It ignores
-// suspected members.
+// heldByOthers returns the union of the unsuspected members' inventories, and whether all of them have arrived.
 func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	all = true
 	for i := range t.Members {
@@ -142,9 +139,7 @@ func (s *shards) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
 // onHandoffEnd starts to serve a shard that was handed over, unless another member still holds a part of it.
 func (s *shards) onHandoffEnd(from string, m *messages.HandoffEnd) {
 	if m.Shard < shard.Count {
-		for _, p := range s.handedOver(uint16(m.Shard), from) {
-			s.router.retryLater(p)
-		}
+		s.retry(s.handedOver(uint16(m.Shard), from))
 	}
 }
 

@@ -172,7 +172,7 @@ func (w *network) settled(ids ...string) {
 				for to, p := range n.pipes {
 					w.t.Logf("%s>%s: %d queued", id, to, len(p.queue))
 				}
-				w.t.Logf("%s: %+v, epoch %d, waiting %d, relayed %v, resent %v, misrouted %v, dropped %v", id, n.shards.count(),
+				w.t.Logf("%s: %+v, epoch %d, waiting %d, relayed %v, resent %v, misrouted %v, dropped %v", id, n.shards.status(),
 					n.Table().Epoch, n.Waiting(), counter(n.metrics.relayed), counter(n.metrics.resent), counter(n.metrics.misrouted), counter(n.metrics.dropped))
 			}
 			w.t.Fatal("never settled")

@@ -81,8 +81,7 @@ type Replication interface {
 	MarkOutOfSync(shards ...uint16)
 }
 
-// Hooks are a node's callbacks into the actors that it hosts. Any of them may be nil. Only Handoff and PaceHandoff may
-// block.
+// Hooks are a node's callbacks into the actors that it hosts. Any may be nil. Only Handoff and PaceHandoff may block.
 type Hooks struct {
 	// Notify receives the presence states that other nodes send to this gateway's endpoints.
 	Notify func(*messages.Notify)
@@ -213,8 +212,7 @@ func (n *Node) Each(kind Kind, msg any) {
 	n.actors.Each(kind, func(m *Mailbox) { m.PostOwn(msg) })
 }
 
-// PostActive posts msg to an actor if it is active on this node, even if its mailbox is full. It reports whether the
-// actor was active.
+// PostActive reports whether an actor is active on this node. If so, it posts msg to it, even to a full mailbox.
 func (n *Node) PostActive(a Address, msg any) bool { return n.actors.PostActive(a, msg) }
 
 // SpawnPlain starts an actor that lives only on this node. It has no Address and is reached through its mailbox.
@@ -225,12 +223,10 @@ func (n *Node) SpawnPlain(make func(*Mailbox) actor.Actor) (*Mailbox, error) {
 	return n.actors.SpawnPlain(make)
 }
 
-// Go runs f on a run queue, after the work that is queued there now. f must not block. A panic in f
-// is logged and ends only f.
+// Go runs f on a run queue, after the work that is queued there now. f must not block. A panic in f ends only f.
 func (n *Node) Go(f func()) { n.actors.Go(f) }
 
-// GoAfterFlushes is like Go, but first lets pending flushes and network input run. Use it to do long
-// work in small pieces.
+// GoAfterFlushes is like Go, but lets pending flushes and network input run first. It suits long work done in pieces.
 func (n *Node) GoAfterFlushes(f func()) { n.actors.GoAfterFlushes(f) }
 
 // Waiting returns the number of this node's requests that wait for a reply.
@@ -315,14 +311,9 @@ type Status struct {
 
 // Status returns the node's status. It is not an atomic snapshot: the fields may be from slightly different moments.
 func (n *Node) Status() Status {
-	c := n.shards.count()
-	s := Status{
-		Table: n.Table(), Served: c[stateServing], Waiting: c[stateWaiting], Importing: c[stateImporting], Holding: c[stateHolding],
-		Exporting: c[stateExporting], Delivering: n.shards.delivering(), UnderWay: int(n.rebalancer.doing.Load()),
-		Done: int(n.rebalancer.done.Load()), Users: int(n.rebalancer.users.Load()),
-		Conflicts: int(n.rebalancer.conflicts.Load()), Activations: n.actors.Count(),
-	}
-	s.Backups = n.shards.countBackups()
+	s, r := n.shards.status(), &n.rebalancer
+	s.UnderWay, s.Done, s.Users = int(r.doing.Load()), int(r.done.Load()), int(r.users.Load())
+	s.Conflicts, s.Activations = int(r.conflicts.Load()), n.actors.Count()
 	s.Suspected = slices.Sorted(maps.Keys(*n.suspects.set.Load()))
 	s.Settled = s.Waiting+s.Importing+s.Holding+s.Exporting+s.UnderWay == 0
 	return s

@@ -90,8 +90,7 @@ func (r *rebalancer) run(ctx context.Context) {
 	}
 }
 
-// round exchanges inventories and then hands shards over, starting with those whose handoff has already begun. It
-// reports false if work remains.
+// round exchanges inventories and hands shards over, unfinished handoffs first. It reports false if work remains.
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()

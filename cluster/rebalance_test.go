@@ -242,7 +242,7 @@ func TestHungHandoffTimesOutAndIsMergedLater(t *testing.T) {
 		}
 		time.Sleep(silenceTime + importTime)
 		if b.Status().Waiting+b.Status().Importing != 0 || b.serving.Load() == 0 {
-			t.Errorf("%+v, announced %d times", b.shards.count(), b.serving.Load())
+			t.Errorf("%+v, announced %d times", b.shards.status(), b.serving.Load())
 		}
 		close(a.block)
 		w.settled("a", "b")

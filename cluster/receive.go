@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"errors"
+	"reflect"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,9 +16,8 @@ import (
 // ingress handles the messages that arrive from other nodes.
 type ingress struct{ node *Node }
 
-// Receive handles an envelope from a member. It runs in the goroutine that reads the member's connection and does not
-// block. A message for a shard that is not served here is returned to its sender, which has or will soon have the newer
-// table.
+// Receive handles an envelope from a member, in the goroutine that reads its connection. It does not block. A message
+// for a shard that is not served here is returned to its sender, which has or will soon have the newer table.
 func (n *Node) Receive(from string, e *messages.Envelope) {
 	n.shards.learnEpoch(e.Epoch, e.Table)
 	for _, r := range e.Routed {
@@ -61,10 +62,7 @@ func (in *ingress) mayBeAnswered(r *messages.Routed) bool {
 func (in *ingress) askIfWanted(from string, r *messages.Routed) {
 	in.node.metrics.late.Inc()
 	r.Owner = ""
-	links := in.node.links.Load()
-	if links == nil || (*links).Return(from, r) != nil {
-		in.node.metrics.dropped.Inc()
-	}
+	in.sendBack(from, r)
 }
 
 // receive handles one message. After a panic it refuses that message, and the rest of the envelope is still handled.
@@ -134,7 +132,11 @@ func (in *ingress) take(p *packet, r *messages.Routed) error {
 		err = in.takeAsBackup(p)
 	}
 	if errors.Is(err, local.ErrNotServed) {
-		in.sendBack(p, r)
+		n.metrics.misrouted.Inc()
+		if owner, ok := n.Table().Owner(shard); ok {
+			r.Owner = owner.ID
+		}
+		in.sendBack(p.from, r)
 		return nil
 	}
 	if err != nil && p.sender != nil {
@@ -147,15 +149,9 @@ func (in *ingress) take(p *packet, r *messages.Routed) error {
 	return err
 }
 
-func (in *ingress) sendBack(p *packet, r *messages.Routed) {
-	n := in.node
-	n.metrics.misrouted.Inc()
-	if owner, ok := n.Table().Owner(p.to.Shard()); ok {
-		r.Owner = owner.ID
-	}
-	links := n.links.Load()
-	if links == nil || (*links).Return(p.from, r) != nil {
-		n.metrics.dropped.Inc()
+func (in *ingress) sendBack(to string, r *messages.Routed) {
+	if links := in.node.links.Load(); links == nil || (*links).Return(to, r) != nil {
+		in.node.metrics.dropped.Inc()
 	}
 }
 
@@ -280,4 +276,44 @@ func (in *ingress) relay(p *packet, t *topology.Table, to topology.Member) error
 	}
 	in.node.calls.proxy(p)
 	return nil
+}
+
+// SurveyProtocol is the first version of the protocol between nodes that has the messages of
+// operator.proto. An older member drops them without an answer.
+const SurveyProtocol = 4
+
+// DirectoryProtocol is the first version of the protocol between nodes that knows the directory, API keys
+// and the features that depend on them.
+const DirectoryProtocol = 8
+
+// Handle registers h for the messages of type M that are addressed to the node itself, replacing any
+// earlier handler. Call it before Connect: a message that has no handler goes to Hooks.Control.
+//
+// h receives the sending member's ID and must not block. It may call reply once, from any goroutine.
+// If the sender expects no answer, reply does nothing.
+func Handle[M proto.Message](n *Node, h func(from string, msg M, reply func(proto.Message))) {
+	var example M
+	HandleAll(n, func(from string, msg proto.Message, reply func(proto.Message)) { h(from, msg.(M), reply) }, example)
+}
+
+// HandleAll is like Handle, but registers one handler for the types of all the example messages.
+func HandleAll(n *Node, h func(from string, msg proto.Message, reply func(proto.Message)), examples ...proto.Message) {
+	for _, m := range examples {
+		n.handlers.byType.Store(reflect.TypeOf(m), h)
+	}
+}
+
+type handlers struct{ byType sync.Map }
+
+// dispatch calls the handler for msg and reports whether there is one. reply may be nil.
+func (t *handlers) dispatch(from string, msg proto.Message, reply func(proto.Message)) bool {
+	h, ok := t.byType.Load(reflect.TypeOf(msg))
+	if !ok {
+		return false
+	}
+	if reply == nil {
+		reply = func(proto.Message) {}
+	}
+	h.(func(string, proto.Message, func(proto.Message)))(from, msg, reply)
+	return true
 }

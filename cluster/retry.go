@@ -56,12 +56,10 @@ type resend struct {
 func (r *resend) Fire(*wheel.Timer, time.Time) {
 	defer r.node.panics.One(r.packet.name)
 	r.node.resends.Add(-1)
-	var err error = ErrTimeout
-	if !r.packet.expired(r.node.Now()) {
-		err = r.node.route(r.packet)
-	}
-	if err != nil {
-		r.node.fail(r.packet, err)
+	if r.packet.expired(r.node.Now()) {
+		r.node.fail(r.packet, ErrTimeout)
+	} else {
+		r.node.routeOrFail(r.packet)
 	}
 }
 
@@ -125,9 +123,7 @@ func (c *calls) reroute(member string) {
 	for _, p := range c.Select(func(p *packet) bool {
 		return p.node == "" && !p.handoff && c.node.suspects.bypasses(t, p.to.Shard(), member) && p.takeBackFrom(member)
 	}) {
-		if err := c.node.route(p); err != nil {
-			c.node.fail(p, err)
-		}
+		c.node.routeOrFail(p)
 	}
 }
 
@@ -136,9 +132,12 @@ func (n *Node) reroute(to Address, envelope any) {
 	_, msg, sender := actor.UnwrapEnvelope(envelope)
 	p := &packet{to: to, msg: msg, sender: sender}
 	_, p.handoff = msg.(*messages.Adopt) // an Adopt that is relayed like other messages could return to its sender
-	if !n.calls.follow(p) {
-		return
+	if n.calls.follow(p) {
+		n.routeOrFail(p)
 	}
+}
+
+func (n *Node) routeOrFail(p *packet) {
 	if err := n.route(p); err != nil {
 		n.fail(p, err)
 	}

@@ -198,10 +198,7 @@ func (c *calls) SendUserMessage(pid *actor.PID, envelope any) {
 		c.answered(id, msg)
 		return
 	}
-	p := &packet{msg: msg, caller: from, call: id}
-	if err := n.route(p); err != nil {
-		n.fail(p, err)
-	}
+	n.routeOrFail(&packet{msg: msg, caller: from, call: id})
 }
 
 func (c *calls) SendSystemMessage(*actor.PID, any) { c.node.metrics.dropped.Inc() }

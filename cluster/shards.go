@@ -174,8 +174,7 @@ func (s *shards) await(shard uint16, state shardState, holder string) {
 	}
 }
 
-// awaitInventories keeps a shard's messages until every member has reported whether it holds the shard. s.mu must be
-// held.
+// awaitInventories keeps a shard's messages until all members' inventories have arrived. s.mu must be held.
 func (s *shards) awaitInventories(shard uint16) {
 	s.await(shard, stateImporting, "")
 	s.deadlines[shard] = s.now().Add(inventoryTime)
@@ -189,6 +188,13 @@ func (s *shards) forget(shard uint16) []*packet {
 	delete(s.holders, shard)
 	delete(s.deadlines, shard)
 	return kept
+}
+
+// retry routes kept messages again. s.mu must not be held.
+func (s *shards) retry(kept []*packet) {
+	for _, p := range kept {
+		s.router.retryLater(p)
+	}
 }
 
 // serve starts to serve a shard that this node owns. It delivers the kept messages first, so that newer messages cannot
@@ -253,33 +259,20 @@ func (s *shards) progress(shard uint16) {
 	}
 }
 
-// count returns the number of shards in each state.
-func (s *shards) count() (n [shardStates]int) {
+// status returns a Status with the fields that describe the shards.
+func (s *shards) status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for state := range n {
-		n[state] = s.inState[state].Len()
+	in := &s.inState
+	status := Status{
+		Table: s.table.Load(), Served: in[stateServing].Len(), Waiting: in[stateWaiting].Len(), Importing: in[stateImporting].Len(),
+		Holding: in[stateHolding].Len(), Exporting: in[stateExporting].Len(), Backups: s.backups.Len(), Delivering: in[stateServing],
 	}
-	return n
+	status.Delivering.Join(&in[stateHolding])
+	return status
 }
 
-func (s *shards) countBackups() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.backups.Len()
-}
-
-// delivering returns the shards whose messages are handled on this node.
-func (s *shards) delivering() shard.Set {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	set := s.inState[stateServing]
-	set.Join(&s.inState[stateHolding])
-	return set
-}
-
-// learnEpoch adopts a higher epoch from a member that has the same table, so that the next table gets a higher epoch
-// than any member has used.
+// learnEpoch adopts a higher epoch from a member with the same table, so that the next table's epoch exceeds it.
 func (s *shards) learnEpoch(epoch, hash uint64) {
 	for {
 		heard := s.highestEpoch.Load()
@@ -325,9 +318,7 @@ func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
 		}
 	}
 	s.mu.Unlock()
-	for _, p := range kept {
-		s.router.retryLater(p)
-	}
+	s.retry(kept)
 	return lost
 }
 
@@ -407,8 +398,7 @@ func (s *shards) serveAsBackup(shard uint16) bool {
 	return true
 }
 
-// giveUpOn stops waiting for handoffs from a suspected member. Its shards are served without its users, which are
-// merged if they arrive later.
+// giveUpOn stops waiting for handoffs from a suspected member. If its users arrive later, they are merged.
 func (s *shards) giveUpOn(id string) {
 	s.mu.Lock()
 	for shard, holder := range s.holders {
@@ -419,9 +409,7 @@ func (s *shards) giveUpOn(id string) {
 	opened, kept := s.resolve(s.table.Load())
 	s.mu.Unlock()
 	s.router.announceServing(opened)
-	for _, p := range kept {
-		s.router.retryLater(p)
-	}
+	s.retry(kept)
 }
 
 func (s *shards) leaving() bool {

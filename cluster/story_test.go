@@ -352,7 +352,7 @@ func (s *story) watch() {
 		}
 		var seen, twice shard.Set
 		for id := range s.members() {
-			for i, word := range s.node(id).shards.delivering() {
+			for i, word := range s.node(id).shards.status().Delivering {
 				twice[i] |= seen[i] & word
 				seen[i] |= word
 			}

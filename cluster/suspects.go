@@ -141,8 +141,7 @@ func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// endHoldDowns ends all hold-downs. A node that is leaving has no time to wait for them, and its shards cannot move
-// back to it anyway.
+// endHoldDowns ends all hold-downs. A leaving node cannot wait for them, and its shards will not move back anyway.
 func (s *suspects) endHoldDowns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 // changes is how often one of the node's shards begins or ceases to be served,
 // within a time; that of the shard with the most.
 func (n *testNode) changes(within time.Duration) (most int) {
-	last := n.shards.delivering()
+	last := n.shards.status().Delivering
 	count := map[uint16]int{}
 	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		now := n.shards.delivering()
+		now := n.shards.status().Delivering
 		if now == last {
 			continue
 		}

@@ -21,8 +21,7 @@ type encodable interface {
 	UnmarshalVT([]byte) error
 }
 
-// convertible is a message that local actors receive as it is. It is converted to a message of
-// package messages only if it leaves the node.
+// convertible is a message that local actors receive unchanged. Wire converts it only if it leaves the node.
 type convertible interface{ Wire() proto.Message }
 
 func (p *packet) decode() error {

@@ -26,8 +26,7 @@ const (
 	step = 500 * time.Millisecond
 	// judgeEvery is the longest interval between calls of judge. It limits how long a fast clock goes unnoticed.
 	judgeEvery = time.Second
-	// near is the largest difference at which two clocks still agree. It is below the skew at which nodes refuse each
-	// other.
+	// near is the largest difference at which two clocks agree. Nodes refuse each other only at a larger one.
 	near = 4500 * time.Millisecond
 	// rememberTime is how long a peer's clock is remembered.
 	rememberTime = 10 * time.Minute
@@ -249,8 +248,7 @@ func (c *Clock) Latest(now time.Time) time.Time {
 	return now.Add(ahead)
 }
 
-// follow raises Latest to shown, the time of another node's clock. read is the machine's current time. c.mu must be
-// held.
+// follow raises Latest to shown, another node's time. read is this machine's time. c.mu must be held.
 func (c *Clock) follow(shown, read time.Time) {
 	now := read
 	if r := c.reference.Load(); r.holding {

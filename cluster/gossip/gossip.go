@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,8 +38,7 @@ type Config struct {
 	Log        *slog.Logger
 	Registerer prometheus.Registerer
 	Now        func() time.Time
-	// Changed receives every new list of live members, sorted by id and including this one. It is never called
-	// concurrently.
+	// Changed receives each new list of live members, including this one, sorted by id. Calls never overlap.
 	Changed   func([]topology.Member)
 	Fatal     func(error)          // shuts the process down after an unrecoverable error; if nil, Gossip panics
 	Transport memberlist.Transport // if nil, UDP and TCP at Bind are used; Close shuts it down
@@ -153,7 +150,6 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 	return g, nil
 }
 
-// open starts memberlist.
 func (g *Gossip) open(at, advertise netip.AddrPort) error {
 	logs := &logs{
 		log: g.config.Log, panics: g.panics, refuse: g.refuse, suspected: g.suspected, streamed: g.streamed,
@@ -191,9 +187,7 @@ func (g *Gossip) open(at, advertise netip.AddrPort) error {
 }
 
 // Addr returns the host:port at which other members reach this node's gossip port.
-func (g *Gossip) Addr() string {
-	return net.JoinHostPort(g.addr.Addr().String(), strconv.Itoa(int(g.addr.Port())))
-}
+func (g *Gossip) Addr() string { return g.addr.String() }
 
 // Update changes this member's own description and gossips it. Changes to the id and the incarnation are ignored. An
 // invalid description is logged and discarded.
@@ -230,8 +224,7 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	return nil
 }
 
-// Close closes the port and waits for the goroutines. It does not tell the other members; call Leave first for that.
-// Later calls do nothing.
+// Close closes the port and waits for the goroutines. Unlike Leave, it tells no other member. It is idempotent.
 func (g *Gossip) Close() error {
 	g.stop()
 	g.ending.Lock()

@@ -144,8 +144,7 @@ func readKeys(path string) ([][]byte, error) {
 	return list, nil
 }
 
-// parseKeys parses base64 keys of 32 bytes, one on each line. It skips empty lines and lines that begin with #. Its
-// errors never contain a key.
+// parseKeys parses one base64 key of 32 bytes per line, skipping empty lines and # comments. Errors never quote a key.
 func parseKeys(b []byte) (list [][]byte, err error) {
 	if len(b) > maxKeyFile {
 		return nil, fmt.Errorf("is larger than %d bytes", maxKeyFile)

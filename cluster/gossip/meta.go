@@ -214,7 +214,6 @@ func validCluster(name string) error {
 	return nil
 }
 
-// validAddr checks the host:port of a data port.
 func validAddr(addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || len(addr) > maxAddr {

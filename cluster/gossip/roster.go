@@ -25,8 +25,7 @@ const (
 	// holdTime is how long a flapping member stays in the list after it is declared dead, so that shards are not copied
 	// every time its connection breaks briefly. It covers the next search, which comes within 11 s.
 	holdTime = 15 * time.Second
-	// A member that is declared dead but still answers on its data port stays in the list for up to doubtTime. It is
-	// checked again every askEvery.
+	// A member declared dead stays listed for up to doubtTime while its data port answers, checked every askEvery.
 	doubtTime = time.Minute
 	askEvery  = 50 * time.Millisecond
 )
@@ -55,8 +54,7 @@ type Peer struct {
 
 func (p *Peer) live() bool { return p.State == Alive || p.State == Suspect }
 
-// roster holds the known members, keyed by process name. Its methods may be called under memberlist's locks, so they
-// must not call memberlist.
+// roster holds the known members by process name. memberlist calls it under locks, so it must not call memberlist.
 type roster struct {
 	cluster string
 	now     func() time.Time

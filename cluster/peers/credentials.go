@@ -22,10 +22,9 @@ import (
 	"rollcall/saved"
 )
 
-// Credentials are a node's TLS files: the trusted authorities (ca.pem), the node's certificate with any intermediates
-// (node.pem), and its key (node-key.pem). Both ends of a connection must present a certificate from a trusted authority
-// that contains the cluster's devca.Identity. Host names and addresses are not checked, since the authority belongs to
-// the cluster.
+// Credentials are a node's TLS files: the trusted authorities (ca.pem), the node's certificate chain (node.pem), and
+// its key (node-key.pem). Both ends of a connection must present a trusted certificate that contains the cluster's
+// devca.Identity. Host names and addresses are not checked, since the authority belongs to the cluster.
 type Credentials struct {
 	dir, identity string
 	log           *slog.Logger

@@ -111,8 +111,7 @@ func (q *notifies) drop(w *waiting) {
 	w.n, w.size = nil, 0
 }
 
-// take moves states from the front of the queue to dst until the item or byte limit is reached. The first state is
-// taken whatever its size.
+// take moves states from the front of the queue to dst, up to the item and byte limits. The first state always fits.
 func (q *notifies) take(dst []*messages.Notify, items, bytes int) (taken []*messages.Notify, size int) {
 	n, page := 0, limit.Page{Room: bytes}
 	for ; n < len(q.items); n++ {

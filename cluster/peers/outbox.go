@@ -69,8 +69,7 @@ const (
 	retryMax    = 2 * time.Second
 )
 
-// outbox holds the queued messages and the unacknowledged envelopes for one peer process. Only the goroutine of run
-// encodes and sends them.
+// outbox holds the queued messages and unacknowledged envelopes for one peer process. Only its run goroutine sends.
 type outbox struct {
 	peers *Peers
 	to    topology.Member
@@ -603,14 +602,10 @@ func (o *outbox) pack() {
 // sequence number and is never resent.
 func (o *outbox) headerOnly() *messages.Frame {
 	var e messages.Envelope
-	o.headed(&e)
-	return o.encode(&e)
-}
-
-func (o *outbox) headed(e *messages.Envelope) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.writeHeader(e)
+	o.writeHeader(&e)
+	o.mu.Unlock()
+	return o.encode(&e)
 }
 
 // writeHeader fills in an envelope's header, including the pending acknowledgement. o.mu must be held.

@@ -218,8 +218,7 @@ func (p *Peers) nextRoster(old *roster, list []topology.Member) (now *roster, fr
 	return now, fresh
 }
 
-// Send queues a message for a member and takes ownership of it. It fails with ErrNoPeer, ErrOverloaded, ErrTooLarge or
-// ErrClosed.
+// Send queues a message for a member, taking ownership. Errors: ErrNoPeer, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (p *Peers) Send(to string, r *messages.Routed) error {
 	o, err := p.outbox(to)
 	if err != nil {

@@ -231,8 +231,7 @@ func (s *unknownPeers) wait(done <-chan struct{}, r *roster, m topology.Member, 
 	}
 }
 
-// left returns how much longer to wait for a node. The wait starts with its first envelope and restarts after
-// meetAgain.
+// left returns how much longer to wait for a node. Its first envelope starts the wait, which restarts after meetAgain.
 func (s *unknownPeers) left(name string, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

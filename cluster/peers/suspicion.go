@@ -67,8 +67,7 @@ func (o *outbox) clearSuspicion() {
 	}
 }
 
-// checkSilence suspects a peer that has acknowledged nothing for too long. It reports whether Node.Suspect must be
-// called. o.mu must be held.
+// checkSilence suspects a peer that has been silent too long, and reports whether to call Suspect. o.mu must be held.
 func (o *outbox) checkSilence(now time.Time) (news bool) {
 	s := &o.suspicion
 	switch {
@@ -146,8 +145,7 @@ type patience struct {
 	at      time.Time // when the slowest acknowledgement arrived
 }
 
-// note records how long an acknowledgement took. It ignores a wait above maxPatience, which means that this process was
-// paused.
+// note records how long an acknowledgement took. A wait above maxPatience is ignored: this process was paused.
 func (p *patience) note(waited time.Duration, now time.Time) {
 	if waited <= maxPatience && waited > p.recent(now) {
 		p.slowest, p.at = waited, now

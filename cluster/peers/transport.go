@@ -205,5 +205,4 @@ func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn)
 	return conn, info, err
 }
 
-// Clone implements credentials.TransportCredentials.
 func (h *handshaker) Clone() credentials.TransportCredentials { return h }

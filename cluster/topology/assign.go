@@ -151,8 +151,7 @@ func (t *Table) demoteSlowDisks() {
 	}
 }
 
-// The hashes below are part of the protocol between nodes. If one changed, old and new nodes would assign shards
-// differently.
+// The hashes below must never change, or old and new nodes would assign shards differently.
 
 // digest is the running state of a 64-bit FNV-1a hash.
 type digest uint64
@@ -178,8 +177,7 @@ func (d digest) text(s string) digest {
 	return d
 }
 
-// hash returns the hash of a member list. A field that is added later must not change the hash while it has its zero
-// value.
+// hash returns the hash of a member list. The zero value of a field that is added later must not change the hash.
 func hash(members []Member) uint64 {
 	d, heeded := emptyDigest, heedsSlowDisks(members)
 	for i := range members {

@@ -13,7 +13,6 @@ import (
 // Role is a bit set of the roles that a node has.
 type Role uint8
 
-// The roles.
 const (
 	Gateway  Role = 1 << iota // accepts clients and holds their endpoints
 	Presence                  // owns shards
@@ -43,8 +42,7 @@ type Member struct {
 	URL         string // where clients reach the member; empty if it is not a gateway
 }
 
-// Name returns the name of the member's process, which changes with every restart. It is the key for in-memory state
-// about the member.
+// Name returns the name of the member's process. It changes with every restart, and keys in-memory state.
 func (m *Member) Name() string { return m.ID + "#" + strconv.FormatUint(m.Incarnation, 36) }
 
 // Owns reports whether the member can own shards.

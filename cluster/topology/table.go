@@ -48,8 +48,7 @@ func NewTable(epoch uint64, members []Member) *Table {
 	return t
 }
 
-// compare orders members by ID and then by descending incarnation. The other fields break ties, so that every node
-// sorts the same way.
+// compare orders members by ID, then by descending incarnation, then by the other fields, so that all nodes agree.
 func compare(a, b Member) int {
 	return cmp.Or(
 		strings.Compare(a.ID, b.ID),
@@ -64,8 +63,7 @@ func compare(a, b Member) int {
 	)
 }
 
-// Owner returns the member that hosts a shard's actors, or false if no member owns shards. shard must be less than
-// shard.Count.
+// Owner returns the member that hosts a shard's actors, or false if there is none. shard must be below shard.Count.
 func (t *Table) Owner(shard uint16) (Member, bool) {
 	if t.holds == 0 {
 		return Member{}, false

@@ -16,8 +16,7 @@ const (
 	maxCalls   = 16_384 // limit of waiting calls in each callShard
 )
 
-// Calls is the table of requests that wait for a reply. Each call stores its request, of type R, so
-// that the request can be sent again.
+// Calls is the table of requests that wait for a reply. It stores each request, of type R, for resending.
 type Calls[R any] struct {
 	wheel  *wheel.Wheel
 	panics *panics.Log
@@ -40,11 +39,9 @@ type call[R any] struct {
 	timer   wheel.Timer
 }
 
-// Fire ends the call with ErrTimeout.
 func (w *call[R]) Fire(*wheel.Timer, time.Time) { w.calls.Finish(w.id, nil, messages.ErrTimeout) }
 
-// end runs the caller's callback. It recovers a panic, which would otherwise hit the goroutine that
-// delivers the reply.
+// end runs the caller's callback, and keeps a panic in it from ending the goroutine that delivers the reply.
 func (w *call[R]) end(msg any, err error) {
 	w.calls.wheel.Stop(&w.timer)
 	defer w.calls.panics.One("the callback of a call")
@@ -130,7 +127,6 @@ func (c *Calls[R]) Select(match func(R) bool) iter.Seq2[uint64, R] {
 	}
 }
 
-// Len returns the number of waiting calls.
 func (c *Calls[R]) Len() (waiting int) {
 	for i := range c.shards {
 		s := &c.shards[i]

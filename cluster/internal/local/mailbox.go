@@ -103,9 +103,8 @@ func (m *Mailbox) waiting() int {
 	return 0
 }
 
-// PostOwn queues a message for this activation only, such as the store's reply or a timer tick. It ignores the length
-// limit, because an activation has only a few such messages pending. If the activation has ended, the message is
-// dropped.
+// PostOwn queues a message for this activation only, such as the store's reply or a timer tick. Such messages are few,
+// so the length limit does not apply. If the activation has ended, the message is dropped.
 func (m *Mailbox) PostOwn(msg any) {
 	if m.slot != nil {
 		msg = own{msg}
@@ -448,8 +447,7 @@ func (m *Mailbox) closeHeld() []any {
 }
 
 // CloseIfEmpty ends a virtual actor's activation unless a message is waiting, and reports whether it did. The actor
-// calls it in its own turn, once all its state is stored, and must return if the result is true. The next message
-// activates the actor again.
+// calls it in its own turn once all its state is stored, and must then return. The next message reactivates it.
 func (m *Mailbox) CloseIfEmpty() bool {
 	if !m.closeIfEmpty() {
 		return false

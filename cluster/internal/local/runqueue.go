@@ -8,8 +8,7 @@ import (
 	"rollcall/panics"
 )
 
-// link is embedded in each element of a run queue, so that queueing allocates nothing. An element is queued at most
-// once.
+// link is embedded in each element of a run queue, so queueing allocates nothing. An element is queued at most once.
 type link struct {
 	next *link
 	run  runnable
@@ -122,8 +121,7 @@ func (q *runQueue) work() {
 	}
 }
 
-// yieldEvery is the number of consecutive flushes, about half a millisecond's worth, after which other goroutines may
-// run.
+// yieldEvery is the number of consecutive flushes (about 0.5 ms) after which other goroutines may run.
 const yieldEvery = 64
 
 // yield lets requests and commits make progress during a large fan-out. A newer presence state can then replace older

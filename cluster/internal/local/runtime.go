@@ -51,7 +51,6 @@ type Config struct {
 	Resend func(to Address, envelope any)
 }
 
-// Metrics holds the counters that a Runtime increments.
 type Metrics struct {
 	Activations, Passivations, Overflows, Dropped, Panics prometheus.Counter
 }
@@ -199,7 +198,6 @@ const (
 	sweepEvery = 60 * time.Second // time in which every activation is checked once for idleness
 )
 
-// directory holds this node's activations of virtual actors.
 type directory struct {
 	runtime *Runtime
 	slots   [slots]slot
@@ -366,7 +364,6 @@ func (d *directory) Fire(_ *wheel.Timer, now time.Time) {
 	}
 }
 
-// Count returns the number of activations.
 func (r *Runtime) Count() int {
 	n := 0
 	for i := range r.dir.slots {

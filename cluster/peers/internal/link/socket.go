@@ -9,8 +9,7 @@ import (
 
 var errNotRead = errors.New("peers: the peer does not read")
 
-// bufferedSocket is a socket whose Write never blocks. While the kernel's buffer is full, a goroutine writes the
-// excess.
+// bufferedSocket is a socket whose Write never blocks. When the kernel's buffer is full, a goroutine writes the rest.
 type bufferedSocket struct {
 	*socket
 	limit    int // Write fails rather than buffer more bytes than this

@@ -13,8 +13,7 @@ import (
 	"rollcall/internal/rawsocket"
 )
 
-// socket is a connection whose Read and tryWrite use raw system calls, which do not wake the Go runtime's monitor
-// thread.
+// socket is a connection whose Read and tryWrite use raw system calls, to avoid waking Go's monitor thread.
 type socket struct {
 	net.Conn
 	raw syscall.RawConn // nil if the connection has no file descriptor

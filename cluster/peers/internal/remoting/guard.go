@@ -19,7 +19,6 @@ import (
 	"rollcall/messages"
 )
 
-// Headers of a stream.
 const (
 	addresseeHeader = "rollcall-to"       // the name of the intended process; another may have taken over its address
 	versionHeader   = "rollcall-protocol" // the sender's protocol version

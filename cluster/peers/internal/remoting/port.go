@@ -12,7 +12,9 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -162,7 +164,6 @@ func (f *firstUse) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	return f.TransportCredentials.ServerHandshake(raw)
 }
 
-// Clone implements credentials.TransportCredentials.
 func (f *firstUse) Clone() credentials.TransportCredentials { return f }
 
 // SetMembers passes the member list to protoactor. wanted maps each peer's address to the name of its
@@ -250,3 +251,41 @@ func (p *Port) Close() {
 	}
 	p.system.ProcessRegistry.Remove(actor.NewPID(p.Addr(), ingressName))
 }
+
+// grpcLog logs each kind of gRPC warning or error once a minute. It truncates the text, which may quote a client.
+type grpcLog struct{ warnings *ratelog.Log }
+
+var _ grpclog.LoggerV2 = (*grpcLog)(nil)
+
+// serials matches gRPC's channel numbers. They differ for each connection attempt and would defeat the rate limit.
+var serials = regexp.MustCompile(` #\d+`)
+
+func (l *grpcLog) say(text string) {
+	kind, _, _ := strings.Cut(text, ": ")
+	kind = serials.ReplaceAllString(kind, "")
+	if len(kind) > 40 {
+		kind = kind[:40]
+	}
+	l.warnings.Warn(kind, "gRPC", "text", ratelog.Truncate(strings.TrimSpace(text)))
+}
+
+// V turns off gRPC's verbose logging.
+func (*grpcLog) V(int) bool { return false }
+
+// Info and its variants discard their messages.
+func (*grpcLog) Info(...any)          {}
+func (*grpcLog) Infoln(...any)        {}
+func (*grpcLog) Infof(string, ...any) {}
+
+// Warning, Error and their variants all log a warning, because gRPC continues after both.
+func (l *grpcLog) Warning(args ...any)               { l.say(fmt.Sprint(args...)) }
+func (l *grpcLog) Warningln(args ...any)             { l.say(fmt.Sprintln(args...)) }
+func (l *grpcLog) Warningf(format string, a ...any)  { l.say(fmt.Sprintf(format, a...)) }
+func (l *grpcLog) Error(args ...any)                 { l.say(fmt.Sprint(args...)) }
+func (l *grpcLog) Errorln(args ...any)               { l.say(fmt.Sprintln(args...)) }
+func (l *grpcLog) Errorf(format string, args ...any) { l.say(fmt.Sprintf(format, args...)) }
+
+// Fatal and its variants panic. gRPC calls them only for mistakes in registering services, before the node is ready.
+func (l *grpcLog) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) }
+func (l *grpcLog) Fatalln(args ...any)               { panic(fmt.Sprintln(args...)) }
+func (l *grpcLog) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
