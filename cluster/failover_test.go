@@ -11,15 +11,13 @@ import (
 	"rollcall/presence"
 )
 
-// few is a number of users that the links of a test carry at once: they take a
-// millisecond for each message.
+// few is a number of users small enough for the test network, which takes a millisecond for each message.
 const (
 	few  = 30
 	soon = 50 * time.Millisecond
 )
 
-// three starts nodes a, b and c that have all heard from each other, and lets
-// every user of the crowd be known.
+// three starts the connected nodes a, b and c, and publishes once for each user of the crowd.
 func three(w *network) (a, b, c *testNode) {
 	a, b, c = w.add("a", 1), w.add("b", 1), w.add("c", 1)
 	w.members("a b c", "a", "b", "c")
@@ -30,8 +28,8 @@ func three(w *network) (a, b, c *testNode) {
 	return a, b, c
 }
 
-// everybody publishes for all of the crowd at once through a node and counts who
-// answered; each answer must come in time.
+// everybody publishes for all users of the crowd at once through n, and counts the replies by node. Each must come in
+// time.
 func (w *network) everybody(n *testNode, within time.Duration) map[string]int {
 	w.t.Helper()
 	by := map[string]int{}
@@ -137,7 +135,7 @@ func TestStuckMessagesAreNotHandledTwice(t *testing.T) {
 		if got := c.handled.Load() - before; got != 0 || counter(c.metrics.late) == 0 {
 			t.Errorf("%d were handled again, %v were late", got, counter(c.metrics.late))
 		}
-		w.deaf = true // whoever waits goes on waiting
+		w.deaf = true // no node suspects another, so calls keep waiting
 		u := userOf(t, func(u presence.UserID) bool { return a.owner(u) == "c" })
 		w.part("a", "c", true)
 		w.wg.Go(func() {
@@ -295,7 +293,7 @@ func TestUnfoundedFailoverRequestIsNotServed(t *testing.T) {
 			t.Errorf("%v sent back, %v relayed", counter(d.metrics.misrouted), counter(d.metrics.relayed))
 		}
 		a.Suspect("nobody", true)
-		a.Suspect("a", true) // itself
+		a.Suspect("a", true) // a suspects itself
 		w.everybody(a, soon)
 		a.Suspect("nobody", false)
 		a.Suspect("a", false)

@@ -15,14 +15,14 @@ import (
 	"rollcall/wheel"
 )
 
-// nowhere takes everything and carries it nowhere.
+// nowhere is a Links that discards everything.
 type nowhere struct{}
 
 func (nowhere) Send(string, *messages.Routed) error   { return nil }
 func (nowhere) Return(string, *messages.Routed) error { return nil }
 func (nowhere) Notify(string, *messages.Notify) error { return nil }
 
-// strange are envelopes of a peer that is confused, or worse.
+// strange returns envelopes that a faulty peer might send.
 func strange() []*messages.Envelope {
 	body := func(m proto.Message) []byte {
 		b, err := proto.Marshal(m)

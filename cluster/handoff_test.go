@@ -12,7 +12,7 @@ import (
 	"rollcall/shard"
 )
 
-// userOf is a user of a shard that fits.
+// userOf returns a user for which fits is true.
 func userOf(t *testing.T, fits func(u presence.UserID) bool) presence.UserID {
 	t.Helper()
 	for i := range 10_000 {
@@ -181,14 +181,14 @@ func TestHungOwnerDelaysNobodyElse(t *testing.T) {
 	})
 }
 
-// blockedHandover has a hand the shard of u to b, until a.block is closed.
+// blockedHandover starts a handoff of u's shard from a to b, which blocks until a.block is closed.
 func (w *network) blockedHandover() (a, b *testNode, u presence.UserID) {
 	a = w.add("a", 1)
 	w.members("a", "a")
 	a.block = make(chan struct{})
 	b = w.add("b", 1)
 	w.members("a b", "a", "b")
-	time.Sleep(100 * time.Millisecond) // of virtual time
+	time.Sleep(100 * time.Millisecond) // virtual time
 	u = userOf(w.t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateImporting })
 	return a, b, u
 }

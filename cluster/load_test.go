@@ -12,9 +12,8 @@ import (
 	"rollcall/messages"
 )
 
-// counted knows the numbers of all Publishes of its address: those that it has
-// handled, those that a former owner hands over by Adopt, and those that a
-// passive one knew. The latter any node can read, as copies are.
+// counted is an actor that remembers the numbers of its address's Publishes: those that it handled, those that it
+// received in an Adopt, and those stored when it passivated. Every node can read the stored ones, as with replicas.
 type counted struct {
 	node  *testNode
 	addr  Address
@@ -113,7 +112,7 @@ func (w *network) store(a Address, id uint64) {
 	w.stored[a][id] = true
 }
 
-// lay keeps what an actor knows for the time when it is passive.
+// lay stores an actor's numbers for its next activation.
 func (w *network) lay(a Address, known map[uint64]bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,14 +122,14 @@ func (w *network) lay(a Address, known map[uint64]bool) {
 	maps.Copy(w.rested[a], known)
 }
 
-// count is how many numbers of an address are stored.
+// count returns how many numbers are stored for an address.
 func (w *network) count(a Address) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.stored[a])
 }
 
-// has says whether a number is stored.
+// has reports whether a number is stored.
 func (w *network) has(a Address, id uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

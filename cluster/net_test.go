@@ -20,19 +20,18 @@ import (
 	"rollcall/wheel"
 )
 
-// network joins nodes of one process: messages are copied, in order between
-// two, and take a millisecond.
+// network connects nodes within one process. Messages are copied, keep their order between two nodes, and take 1 ms.
 type network struct {
 	t     *testing.T
 	mu    sync.Mutex
 	nodes map[string]*testNode
-	all   []*testNode // also those that were replaced
+	all   []*testNode // includes the nodes that were replaced
 	dead  map[*testNode]bool
 	cut   map[[2]string]bool
-	deaf  bool // nodes do not notice who does not answer
+	deaf  bool // if set, no node suspects another
 
-	stored map[Address]map[uint64]bool // what any node has stored, which all can read
-	rested map[Address]map[uint64]bool // what passive actors knew
+	stored map[Address]map[uint64]bool // publish numbers that any node has stored; all nodes can read them
+	rested map[Address]map[uint64]bool // publish numbers that actors knew when they passivated
 	wg     sync.WaitGroup
 	done   chan struct{}
 
@@ -50,13 +49,13 @@ type testNode struct {
 	mu        sync.Mutex
 	told      []Change
 	serving   atomic.Int64
-	handled   atomic.Int64 // publishes
+	handled   atomic.Int64 // number of publishes handled
 	suspected []string
 	loose     int           // calls of MarkOutOfSync
-	block     chan struct{} // the hook Handoff waits for it
+	block     chan struct{} // if not nil, the Handoff hook waits for it
 }
 
-// replicas notes what a node tells its replication.
+// replicas records a node's calls of its Replication.
 type replicas struct{ n *testNode }
 
 func (replicas) SetTable(*topology.Table) {}
@@ -89,7 +88,7 @@ func inNetwork(t *testing.T, f func(t *testing.T, w *network)) {
 	})
 }
 
-// add starts a node that is told of nobody yet.
+// add starts a node that knows no members yet.
 func (w *network) add(id string, incarnation uint64) *testNode {
 	n := &testNode{
 		net: w, self: member(id), wheel: wheel.New(wheel.DefaultTick, wheel.DefaultSlots),
@@ -123,7 +122,7 @@ func (w *network) add(id string, incarnation uint64) *testNode {
 	return n
 }
 
-// members tells nodes who is there; leaving ones have a trailing minus.
+// members gives the nodes named in to a member list. A trailing minus marks a member as leaving.
 func (w *network) members(to string, ids ...string) {
 	var list []topology.Member
 	for _, id := range ids {
@@ -138,15 +137,14 @@ func (w *network) members(to string, ids ...string) {
 	}
 }
 
-// kill ends a process without a word: nothing that it does from now on reaches
-// anybody.
+// kill simulates a crash: from now on none of the node's messages arrives.
 func (w *network) kill(n *testNode) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.dead[n] = true
 }
 
-// part cuts nodes off from each other, until both are joined again.
+// part cuts or restores the connection between two nodes.
 func (w *network) part(a, b string, apart bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

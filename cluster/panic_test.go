@@ -80,7 +80,7 @@ func TestPanicInACallEndsOnlyThatCall(t *testing.T) {
 		if err := a.TellNode("b", odd{&messages.EndpointWatch{}}); !errors.Is(err, messages.ErrInternal) {
 			t.Errorf("an odd message was answered with %v", err)
 		}
-		w.nodes["b"].hooks.Control = func(string, proto.Message, func(proto.Message)) {} // says nothing
+		w.nodes["b"].hooks.Control = func(string, proto.Message, func(proto.Message)) {} // never replies
 		told := make(chan error, 2)
 		for i := range 3 {
 			a.AskNode("b", &messages.EndpointWatch{}, 10*time.Second, func(_ any, err error) {

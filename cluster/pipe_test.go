@@ -24,7 +24,7 @@ func (n *testNode) Notify(to string, m *messages.Notify) error {
 	return n.post(to, &messages.Envelope{Notifies: []*messages.Notify{m}})
 }
 
-// maxMessage is what a real way to other nodes takes.
+// maxMessage is the message size limit of package peers.
 const maxMessage = 3 << 20
 
 var errNoPeer = errors.New("no member with this id")
@@ -53,16 +53,15 @@ type posted struct {
 	at time.Time
 }
 
-// pipe is the way to one process of a peer. What is in it when the peer is given
-// up comes back, except for what is on the wire.
+// pipe is a fake outbox for one peer process. When the peer is dropped, queued messages are returned to the node.
 type pipe struct {
 	to    topology.Member
 	queue chan *posted
 	end   chan struct{}
 
 	mu     sync.Mutex
-	asked  time.Time // since then the peer has acknowledged nothing
-	proven bool      // it has acknowledged something
+	asked  time.Time // start of the current wait for an acknowledgement
+	proven bool      // the peer has acknowledged at least one message
 }
 
 // know gives the node a list of members, and a pipe to each of them.
@@ -125,8 +124,8 @@ func (n *testNode) carry(p *pipe) {
 	}
 }
 
-// meet is the process behind a pipe. Like the real one it waits a while for a
-// member that does not know the sender yet; nil is a loss.
+// meet returns the node at the end of a pipe, or nil if the message is lost. Like a real peer, it waits a while if that
+// node does not know the sender yet.
 func (w *network) meet(n *testNode, p *pipe) *testNode {
 	for deadline := time.Now().Add(15 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
 		w.mu.Lock()
@@ -163,7 +162,7 @@ func (w *network) latency() time.Duration {
 	return d
 }
 
-// ask notes that an acknowledgement is due.
+// ask records that an acknowledgement is due.
 func (p *pipe) ask(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,15 +177,14 @@ func (p *pipe) answered() {
 	p.asked, p.proven = time.Time{}, true
 }
 
-// silent says whether the peer should have answered by now.
+// silent reports whether the peer's acknowledgement is overdue.
 func (p *pipe) silent(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.proven && !p.asked.IsZero() && now.Sub(p.asked) >= 300*time.Millisecond
 }
 
-// listen suspects a peer as the real outbox does: one whose process has died, and
-// one that does not answer, until it does.
+// listen suspects a dead or silent peer until it answers again, as the real outbox does.
 func (n *testNode) listen(p *pipe) {
 	suspected := false
 	for tick := time.NewTicker(20 * time.Millisecond); ; {
@@ -202,7 +200,7 @@ func (n *testNode) listen(p *pipe) {
 		}
 		alive, there, back := n.net.sees(n, p)
 		if alive && there && back {
-			p.answered() // what is in the pipe is on its way
+			p.answered() // the queued messages count as in transit
 		}
 		is := !alive || suspected && !(there && back) || p.silent(time.Now())
 		if is != suspected && !n.net.deaf {
@@ -212,7 +210,7 @@ func (n *testNode) listen(p *pipe) {
 	}
 }
 
-// sees says whether the process behind a pipe lives, and which ways are open.
+// sees reports whether the process at the end of a pipe is alive, and which directions are open.
 func (w *network) sees(n *testNode, p *pipe) (alive, there, back bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 
 const crowd = 300
 
-// read publishes a number for a user and says which node answered.
+// read publishes a number for a user and returns the node that answered.
 func (n *testNode) read(u presence.UserID, timeout time.Duration) (string, error) {
 	node, _, err := n.publish(u, n.net.number.Add(1), timeout)
 	return node, err
@@ -65,8 +65,7 @@ func (w *network) load(t *testing.T, every time.Duration, ids ...string) (stop f
 	}
 }
 
-// sum is how many publishes of the crowd are known to who serves it now, which
-// must be its owner.
+// sum returns how many of the crowd's publishes their serving nodes know. Each serving node must be the owner.
 func (w *network) sum(t *testing.T, through string) (sum int) {
 	n := w.nodes[through]
 	for i := range crowd {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// explain logs what every node makes of a shard.
+// explain logs every node's state for a shard.
 func (s *story) explain(shard uint16) {
 	for id, m := range s.members() {
 		n := s.node(id)
@@ -21,8 +21,7 @@ func (s *story) explain(shard uint16) {
 	}
 }
 
-// quiet lets everything that is under way end, brings back who was killed, and
-// waits until all agree.
+// quiet lets all pending events finish, restarts the killed nodes, and waits until all nodes agree.
 func (s *story) quiet() {
 	s.rest(40*time.Second + maxHoldDown)
 	up := s.members()
@@ -36,8 +35,7 @@ func (s *story) quiet() {
 	time.Sleep(5 * time.Second)
 }
 
-// rest lets time pass. Writers slow down once no shard has been on its way for longer
-// than any fault lasts.
+// rest lets time pass. The writers slow down once no shard has moved for longer than any fault lasts.
 func (s *story) rest(d time.Duration) {
 	defer s.idle.Store(false)
 	moving := time.Now()

@@ -16,16 +16,15 @@ import (
 	"rollcall/shard"
 )
 
-// story is a cluster that things happen to at random, under load. What it does
-// follows from the seed.
+// story is a cluster under load that suffers random events, determined by a seed.
 type story struct {
 	*network
 	calm bool // nodes join and leave and nothing else happens
 	r    *rand.Rand
 
 	views  sync.Mutex
-	truth  map[string]topology.Member // who is a member, as soon as everybody has heard
-	unseen map[[2]string]bool         // viewer, member: falsely taken for dead
+	truth  map[string]topology.Member // the real member list, which every node learns eventually
+	unseen map[[2]string]bool         // viewer, member: the viewer wrongly considers the member dead
 	born   uint64
 
 	writers sync.WaitGroup
@@ -39,8 +38,8 @@ type story struct {
 
 const cast = 40 // users
 
-// stories runs a test with seeds that their names hold; ROLLCALL_SEED plays one
-// again, ROLLCALL_STORIES is how many there are. The first is always the same.
+// stories runs a subtest for each seed, which is part of its name. ROLLCALL_SEED repeats one seed, and ROLLCALL_STORIES
+// sets their number. The first seed is fixed.
 func stories(t *testing.T, calm bool, events int) {
 	times, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES"))
 	if err != nil {
@@ -146,12 +145,12 @@ func (s *story) happen() {
 		if other := up[s.r.IntN(len(up))]; other != one {
 			s.cutOff(one, other)
 		}
-	case 6: // it stands still
+	case 6: // the node is paused
 		s.cutOff(one, slices.DeleteFunc(up, func(id string) bool { return id == one })...)
 	}
 }
 
-// cutOff cuts ways from and to nodes for up to four seconds.
+// cutOff cuts connections from and to nodes for up to four seconds.
 func (s *story) cutOff(one string, others ...string) {
 	ways := [][2]string{}
 	both := s.r.IntN(2) == 0 || len(others) > 1
@@ -196,7 +195,7 @@ func (s *story) members() (all map[string]topology.Member) {
 	return all
 }
 
-// join starts a process, with what an earlier one of this id has stored.
+// join starts a process with the data that an earlier process of the same id has stored.
 func (s *story) join(id string) {
 	s.born++
 	n := s.add(id, s.born)
@@ -243,7 +242,7 @@ func (s *story) node(id string) *testNode {
 	return s.nodes[id]
 }
 
-// leave hands over and goes; one in the calm waits until it may.
+// leave makes a node hand over its shards and exit. In a calm story it waits until the handoff is complete.
 func (s *story) leave(id string) {
 	n := s.node(id)
 	s.see(func() {
@@ -288,7 +287,7 @@ func (s *story) die(id string) {
 	})
 }
 
-// write publishes through whoever is there.
+// write publishes through random live nodes.
 func (s *story) write(r *rand.Rand) {
 	const timeout = 8 * time.Second
 	for {
@@ -342,7 +341,7 @@ func (s *story) write(r *rand.Rand) {
 	}
 }
 
-// watch sees to it that no shard is served by two nodes.
+// watch checks that no shard is served by two nodes.
 func (s *story) watch() {
 	for {
 		select {

@@ -9,8 +9,7 @@ import (
 	"rollcall/shard"
 )
 
-// changes is how often one of the node's shards begins or ceases to be served,
-// within a time; that of the shard with the most.
+// changes returns the largest number of times that any one shard started or stopped being served within the period.
 func (n *testNode) changes(within time.Duration) (most int) {
 	last := n.shards.status().Delivering
 	count := map[uint16]int{}

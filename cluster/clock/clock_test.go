@@ -9,7 +9,7 @@ import (
 	"unsafe"
 )
 
-// machine is a computer whose clock can be set; its monotonic clock goes on.
+// machine is a fake computer whose wall clock can be set independently of its monotonic clock.
 type machine struct {
 	*Clock
 	passed time.Duration
@@ -23,12 +23,11 @@ func newMachine() *machine {
 	return m
 }
 
-// truth is the right time.
+// truth returns the correct time.
 func (m *machine) truth() time.Time { return time.Unix(1_700_000_000, 0).Add(m.passed) }
 
-// read makes a Time whose two clocks do not agree, in the form that package time
-// gives to its own: the seconds since 1885 above 30 bits of nanoseconds, and the
-// monotonic reading.
+// read builds a Time whose wall and monotonic readings differ. It uses package time's internal layout: the seconds
+// since 1885 above 30 bits of nanoseconds, followed by the monotonic reading.
 func (m *machine) read() time.Time {
 	wall := m.truth().Add(m.ahead)
 	var t time.Time
@@ -43,14 +42,14 @@ func (m *machine) read() time.Time {
 	return t
 }
 
-// hears tells a machine what others show; they are right but for the given times.
+// hears gives the machine one reading from each of several other nodes, whose clocks are ahead by the given amounts.
 func (m *machine) hears(ahead ...time.Duration) {
 	for i, d := range ahead {
 		m.Heard(string(rune('a'+i)), m.truth().Add(d).UnixMilli(), 0)
 	}
 }
 
-// wants checks how far Now is from the true time, and that it still measures.
+// wants checks how far Now is ahead of the correct time, and that it still measures durations correctly.
 func (m *machine) wants(t *testing.T, ahead time.Duration) {
 	t.Helper()
 	before := m.Now()
@@ -79,7 +78,7 @@ func TestFakeMachineMovesOnlyTheWallClock(t *testing.T) {
 func TestJumpIsFollowedOnlyIfTheOthersAgree(t *testing.T) {
 	m := newMachine()
 	m.ahead = time.Hour
-	m.wants(t, time.Hour) // it is alone
+	m.wants(t, time.Hour) // with no other node, every jump is followed
 	m.ahead = 0
 	m.wants(t, 0)
 	m.hears(0, 0)
@@ -100,12 +99,12 @@ func TestJumpIsFollowedOnlyIfTheOthersAgree(t *testing.T) {
 	}
 	m.ahead = -time.Hour
 	m.wants(t, 0)
-	m.hears(4*time.Second, -4*time.Second) // they are apart as far as may be
+	m.hears(4*time.Second, -4*time.Second) // the largest skew that is tolerated
 	m.wants(t, 0)
 	m.hears(10*time.Second, 10*time.Second)
 	m.passed += judgeEvery
 	m.wants(t, 0)
-	m.hears(-time.Hour, -time.Hour) // all were set
+	m.hears(-time.Hour, -time.Hour) // the other clocks were set back too
 	m.passed += judgeEvery
 	m.wants(t, -time.Hour)
 }

@@ -93,7 +93,7 @@ func TestWriteRefusesInvalidInput(t *testing.T) {
 	}{
 		"no directory": {func(r *Request) { r.Dir = "" }, "a directory"},
 		"no nodes":     {func(r *Request) { r.Nodes = nil }, "at least one node"},
-		"no time":      {func(r *Request) { r.Valid = 0 }, "how long"},
+		"no time":      {func(r *Request) { r.Valid = 0 }, "lifetime"},
 		"path":         {func(r *Request) { r.Nodes[0].Name = "../x" }, "cannot be the name"},
 		"hidden":       {func(r *Request) { r.Nodes[0].Name = "." }, "cannot be the name"},
 		"twice":        {func(r *Request) { r.Nodes = append(r.Nodes, r.Nodes[0]) }, "twice"},

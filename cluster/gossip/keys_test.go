@@ -16,7 +16,7 @@ func TestKeyFilesAreParsedAndValidated(t *testing.T) {
 	a, b := newKey(t), newKey(t)
 	for name, c := range map[string]struct {
 		text string
-		keys int // 0: an error
+		keys int // number of keys expected; 0 expects an error
 	}{
 		"one":             {a + "\n", 1},
 		"two":             {a + "\n" + b, 2},

@@ -191,7 +191,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	t.Parallel()
 	old, fresh := newKey(t), newKey(t)
 	files := make([]string, 3)
-	var ahead atomic.Int64 // of the members' clocks: nobody waits for the times of keys
+	var ahead atomic.Int64 // added to the members' clocks, so that the test need not wait for key timeouts
 	number := 0
 	all := realCluster(t, 3, func(c *Config, u *tuning) {
 		files[number] = keyFile(t, "", old)
@@ -230,7 +230,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	everywhere("it is in use", func(keys [][]byte) bool { return newKeyText(keys[0]) == fresh })
 	ahead.Add(int64(keyDropAfter))
 	everywhere("it is alone", func(keys [][]byte) bool { return len(keys) == 1 })
-	time.Sleep(time.Second) // some probes with it
+	time.Sleep(time.Second) // allows some probes with the new key
 	if n := lists(); n != before {
 		t.Errorf("%d new lists while the keys changed", n-before)
 	}

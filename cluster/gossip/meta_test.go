@@ -130,7 +130,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := decode("test", mustEncode(t, "test", m)) // what is taken in can be told
+		again, err := decode("test", mustEncode(t, "test", m)) // every description that decodes can be encoded again
 		if err != nil || again != m {
 			t.Errorf("%+v became %+v, %v", m, again, err)
 		}

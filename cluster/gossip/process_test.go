@@ -14,11 +14,11 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// A process with this variable is a member: "number seed".
+// memberVariable, set to "number seed", makes the test binary run as a member.
 const memberVariable = "ROLLCALL_GOSSIP_MEMBER"
 
-// runMember is a member until its standard input ends. It says its address, and
-// the ids of every list, and at the end what it has counted.
+// runMember runs a member until its standard input ends. It prints its address, the ids in each member list, and
+// finally its counters.
 func runMember(order string) {
 	var number int
 	var seed string
@@ -41,7 +41,7 @@ func runMember(order string) {
 		out <- fmt.Sprintln("counts", dead, suspicions)
 	}()
 	fmt.Println("addr", r.Addr())
-	for line := ""; !strings.HasPrefix(line, "counts"); { // r goes on, and may still have a list to say
+	for line := ""; !strings.HasPrefix(line, "counts"); { // r is still running and may print another list first
 		line = <-out
 		fmt.Println(line)
 	}
@@ -55,7 +55,7 @@ type process struct {
 	input io.Closer
 	lines chan string
 	list  string
-	when  time.Time // the newest list came
+	when  time.Time // when the newest list arrived
 }
 
 func startProcess(t testing.TB, number int, seed string) *process {
@@ -100,8 +100,7 @@ func (p *process) read(line string) {
 	}
 }
 
-// names waits until every process names these members, and returns when the last
-// one did.
+// names waits until every process lists these members, and returns when the last one did.
 func names(t testing.TB, all []*process, ids []string) (last time.Time) {
 	t.Helper()
 	want := strings.Join(ids, ",")
@@ -122,7 +121,7 @@ func names(t testing.TB, all []*process, ids []string) (last time.Time) {
 	return last
 }
 
-// ended ends a process in good order and returns what it had counted.
+// ended shuts a process down cleanly and returns its counters.
 func (p *process) ended(t testing.TB) (dead, suspicions float64) {
 	t.Helper()
 	_ = p.input.Close()

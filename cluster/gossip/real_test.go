@@ -87,7 +87,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// together waits until every one of these members names all of them.
+// together waits until each of these members lists all of them.
 func together(t testing.TB, all ...*real) {
 	t.Helper()
 	var want []string
@@ -125,7 +125,7 @@ func newKey(t testing.TB) string {
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// keyFile writes a key file, as a whole, and returns its path.
+// keyFile writes a key file atomically and returns its path.
 func keyFile(t testing.TB, path string, keys ...string) string {
 	t.Helper()
 	if path == "" {
@@ -141,7 +141,7 @@ func keyFile(t testing.TB, path string, keys ...string) string {
 	return path
 }
 
-// abrupt ends a member as a kill -9 does: its ports are gone and nobody is told.
+// abrupt ends a member like kill -9: its ports close and no other member is told.
 func (r *real) abrupt(t testing.TB) {
 	t.Helper()
 	if err := r.Close(); err != nil {

@@ -25,7 +25,7 @@ func labelled(label string, b ...byte) []byte {
 	return append(append([]byte{labelHeader, byte(len(label))}, label...), b...)
 }
 
-// aliveOf is memberlist's message that a member lives, in MessagePack.
+// aliveOf returns memberlist's alive message for a member, in MessagePack.
 func aliveOf(name string, ip net.IP, port uint16, meta []byte, versions ...byte) []byte {
 	raw := func(b []byte, s string) []byte {
 		return append(binary.BigEndian.AppendUint16(append(b, 0xda), uint16(len(s))), s...)
@@ -50,7 +50,7 @@ func sendTo(t *testing.T, network, addr string, b []byte) {
 	}
 	defer func() { _ = c.Close() }()
 	if _, err := c.Write(b); err != nil {
-		return // it was cut off: that is an answer too
+		return // a closed connection counts as a refusal
 	}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.CloseWrite()

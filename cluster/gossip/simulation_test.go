@@ -28,7 +28,7 @@ func TestSimulatedDeath(t *testing.T) {
 	for _, members := range []int{3, many} {
 		simulate(t, seedsOf(1, 2, 3), members, func(w *world) {
 			w.until(5*time.Second, ids(0, members)...)
-			time.Sleep(time.Duration(w.wires.seed) * 331 * time.Millisecond) // another moment of their rounds
+			time.Sleep(time.Duration(w.wires.seed) * 331 * time.Millisecond) // start at a different phase of the probe rounds
 			w.kill(w.node(members - 1))
 			first, last := w.until(10*time.Second, ids(0, members-1)...)
 			w.Logf("%d members: known as dead by the first after %v, by all after %v", members, first, last)
@@ -113,7 +113,7 @@ func TestSimulatedRestart(t *testing.T) {
 		w.until(5*time.Second, ids(0, many)...)
 		w.mark()
 		w.kill(w.node(7))
-		again := w.start(7, 2) // before anyone has missed it
+		again := w.start(7, 2) // before any member has noticed the death
 		began := time.Now()
 		for _, n := range w.live() {
 			for n != again && n.last()[7].Incarnation != 2 {
@@ -138,7 +138,7 @@ func TestSimulatedFalseDeath(t *testing.T) {
 	simulate(t, seedsOf(1), many, func(w *world) {
 		w.until(5*time.Second, ids(0, many)...)
 		mute, others := w.wiresOf(15, many), w.wiresOf(0, 15)
-		w.wires.split(mute, others, true, false) // it hears and is not heard
+		w.wires.split(mute, others, true, false) // it receives, but cannot send
 		w.untilAt(w.live()[:15], 10*time.Second, ids(0, 15)...)
 		w.wires.split(mute, others, true, true)
 		_, last := w.untilAt(w.live()[:15], 20*time.Second, ids(0, many)...)
@@ -179,7 +179,7 @@ func TestSimulatedFlapping(t *testing.T) {
 	}
 }
 
-// losses is how often a member was missing that the list before had named.
+// losses counts how often a member disappeared from one list to the next.
 func (n *node) losses() (count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

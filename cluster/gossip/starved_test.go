@@ -16,7 +16,7 @@ var starveFlag = flag.Duration("gossip.starve", 2*time.Second, "how long TestSta
 func spin() {
 	for range runtime.NumCPU() {
 		go func() {
-			for n := uint64(1); n != 0; n++ { // a century
+			for n := uint64(1); n != 0; n++ { // practically forever
 			}
 		}()
 	}
@@ -64,7 +64,7 @@ func TestStarvedMembersComeBack(t *testing.T) {
 	}
 }
 
-// lateness is how late a timer of 10 ms was at worst.
+// lateness returns the worst delay of a 10 ms timer.
 func lateness(within time.Duration) (worst time.Duration) {
 	for end := time.Now().Add(within); time.Now().Before(end); {
 		began := time.Now()

@@ -10,12 +10,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// wires join transports in memory. What is lost and how long the rest takes
-// follows from the seed, the two ends and the number of the packet.
+// wires is an in-memory network. The seed, the two ends and the packet's number determine its loss and delay.
 type wires struct {
 	seed  uint64
-	loss  float64       // of packets, each way
-	delay time.Duration // the most that a packet takes
+	loss  float64       // share of packets that are lost in each direction
+	delay time.Duration // the longest delay of a packet
 
 	mu    sync.Mutex
 	ports map[string]*port
@@ -46,15 +45,14 @@ func (w *wires) plug(number int) *port {
 	return p
 }
 
-// pull takes a port off the wires for good.
+// pull removes a port from the network permanently.
 func (w *wires) pull(addr string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.ports, addr)
 }
 
-// split cuts the ways between two groups, or only from the first to the second,
-// or joins them again.
+// split cuts or restores the paths between two groups, or with oneWay only those from a to b.
 func (w *wires) split(a, b []string, oneWay, whole bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,8 +73,7 @@ func (w *wires) lossy(share float64) {
 	w.loss = share
 }
 
-// way finds the port at the end of a way that is open, and rolls the dice of the
-// next packet on it.
+// way returns the port at the end of an open path, and draws the random outcome of the next packet on it.
 func (w *wires) way(from, to string) (p *port, roll float64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

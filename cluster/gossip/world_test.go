@@ -4,7 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"math/rand" // the one whose dice memberlist throws
+	"math/rand" // memberlist uses this package's global source
 	"runtime"
 	"slices"
 	"strings"
@@ -28,13 +28,11 @@ func seedsOf(list ...uint64) []uint64 {
 	return list
 }
 
-// simulate runs a test in virtual time, once for each seed. The seed fixes what
-// the network does and memberlist's dice. The order of what happens at the same
-// moment is the scheduler's: a run with the same seed is mostly the same, and
-// less so with the race detector, which shuffles that order.
+// simulate runs a test in virtual time, once for each seed. The seed fixes the network and memberlist's random numbers,
+// but not the order of simultaneous events. A rerun is therefore mostly the same, less so with the race detector.
 func simulate(t *testing.T, seeds []uint64, members int, test func(*world)) {
 	t.Helper()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // fewer orders
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // makes the scheduling more repeatable
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			wall := time.Now()
@@ -64,10 +62,10 @@ type world struct {
 	wires *wires
 	nodes map[string]*node // by the names of their processes
 
-	dataPorts atomic.Bool // all of them answer
+	dataPorts atomic.Bool // if set, every member answers on its data port
 }
 
-// node is a member and what it was told.
+// node is a member and the lists that it has received.
 type node struct {
 	*Gossip
 	member topology.Member
@@ -87,7 +85,7 @@ func (n *node) changed(list []topology.Member) {
 	n.times = append(n.times, time.Now())
 }
 
-// ids are the members of the newest list.
+// ids returns the member ids in the newest list.
 func (n *node) ids() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -130,7 +128,7 @@ func (w *world) start(number int, incarnation uint64) *node {
 			seeds = append(seeds, fmt.Sprintf("127.0.1.%d:7946", i+1))
 		}
 	}
-	// No two clocks go alike, so hardly anything happens at the same moment: its order would be the scheduler's.
+	// Give each member slightly different intervals, so that few events are simultaneous and left to the scheduler.
 	skewed := tuned
 	skewed.seed = w.wires.seed<<8 | uint64(number)<<4 | incarnation
 	skewed.probe += time.Duration(number*17+1) * time.Microsecond
@@ -179,8 +177,7 @@ func (w *world) live() []*node {
 	return list
 }
 
-// until waits until every live node names exactly these members, and returns the
-// time until the first and the last one did.
+// until waits until every live node lists exactly these members, and returns how long the first and the last took.
 func (w *world) until(within time.Duration, ids ...string) (first, last time.Duration) {
 	w.Helper()
 	return w.untilAt(w.live(), within, ids...)

@@ -27,9 +27,8 @@ import (
 	"rollcall/wheel"
 )
 
-// childVariable holds the settings of a process that is one node:
-// protoactor's remote changes global state when it starts, so that two in one
-// process race.
+// childVariable holds the settings of a child process that runs one node. Two nodes in one process would race, because
+// protoactor's remote changes global state when it starts.
 const childVariable = "ROLLCALL_TEST_PEERS"
 
 type childSettings struct {
@@ -38,10 +37,10 @@ type childSettings struct {
 	Cluster     string
 	Bind        string
 	Secrets     string
-	Protocol    uint32 // that the others are told of it
+	Protocol    uint32 // the protocol version that is announced for this node
 }
 
-// childReport is what a node has seen.
+// childReport holds a child process's counters.
 type childReport struct {
 	Routed, Returned, Notifies, Deliveries int
 	Disorder                               int // routed messages whose number was not the next one
@@ -231,10 +230,10 @@ func (c *child) command(words []string) string {
 	case "garbage":
 		c.system.Root.Send(actor.NewPID(words[1], words[2]), &messages.Frame{Envelope: []byte("invalid data")})
 		return "ok"
-	case "huge": // address, bytes: a frame of that size
+	case "huge": // address, bytes: sends a frame of that size
 		c.system.Root.Send(actor.NewPID(words[1], "in"), &messages.Frame{Envelope: make([]byte, number(2))})
 		return "ok"
-	case "old": // an envelope of an older protocol than any
+	case "old": // sends an envelope whose protocol version is too old
 		c.system.Root.Send(actor.NewPID(words[1], "in"), framed(&messages.Envelope{
 			Cluster: c.settings.Cluster, From: c.settings.ID, Incarnation: c.settings.Incarnation, Seq: 1, Stream: 1,
 			Routed: []*messages.Routed{{Actor: "user/x"}},
@@ -316,8 +315,8 @@ func (c *child) notifySelf(n, endpoints int) string {
 	return "ok"
 }
 
-// publishes yields what n publishes make one gateway show at so many endpoints:
-// a state of 120 bytes each.
+// publishes yields the states, of 120 bytes each, that n publishes send to a gateway with the given number of
+// endpoints.
 func publishes(n, endpoints int) iter.Seq2[int, *messages.Notify] {
 	list := make([]uint32, endpoints)
 	for i := range list {

@@ -89,7 +89,7 @@ func as(c *Credentials) func(net.Conn) error {
 	}
 }
 
-// careless connects like as, but trusts every server.
+// careless is like the function as, but trusts every server.
 func careless(c *Credentials) func(net.Conn) error {
 	return func(conn net.Conn) error {
 		secure := tls.Client(conn, &tls.Config{
@@ -150,7 +150,7 @@ func TestOnlyNodesOfTheClusterConnect(t *testing.T) {
 	}
 }
 
-// secretsLike makes another node with the authority of an existing one.
+// secretsLike creates the secrets of another node, signed by the authority of an existing one.
 func secretsLike(t *testing.T, dir, cluster string, valid time.Duration) string {
 	t.Helper()
 	parent := filepath.Dir(dir)

@@ -19,10 +19,9 @@ import (
 	"rollcall/wheel"
 )
 
-// fakeNet carries frames between Peers of one test, in virtual time. As gRPC
-// does, a connection is made for the first frame and is tried for as long as the
-// other side cannot be reached; what it carries keeps its order, and is lost
-// with it.
+// fakeNet carries frames between the Peers of one test, in virtual time. As with gRPC, the first frame opens a
+// connection, which is retried until the peer is reachable. Frames keep their order, and are lost if the connection
+// breaks.
 type fakeNet struct {
 	t     *testing.T
 	ctx   context.Context
@@ -32,8 +31,8 @@ type fakeNet struct {
 	nodes   map[string]*fakeNode
 	conns   map[[2]string]*fakeConn
 	down    map[[2]string]bool // from, to: connections cannot be made
-	swallow map[[2]string]bool // from, to: what is sent does not arrive, and nobody notices
-	hang    map[[2]string]bool // from, to: what is sent waits
+	swallow map[[2]string]bool // from, to: frames are silently dropped
+	hang    map[[2]string]bool // from, to: frames are held back
 	running sync.WaitGroup
 }
 
@@ -46,7 +45,7 @@ type fakeConn struct {
 	carried int
 }
 
-// fakeNode is a node and what it has received.
+// fakeNode is a node that records its input.
 type fakeNode struct {
 	*Peers
 	net    *fakeNet
@@ -58,7 +57,7 @@ type fakeNode struct {
 	received
 }
 
-// received is what its Peers have told a node.
+// received holds the messages and events that Peers has passed to a node.
 type received struct {
 	got         map[string][]uint64 // ReplyIds by sender
 	back        map[string][]uint64
@@ -70,7 +69,7 @@ type received struct {
 	late        map[uint64]uint64 // ms, by ReplyId
 }
 
-// suspicion is one call of Suspect.
+// suspectCall is one call of Suspect.
 type suspectCall struct {
 	id        string
 	suspected bool
@@ -128,7 +127,7 @@ func (n *fakeNet) start(id string, incarnation uint64) *fakeNode {
 	return f
 }
 
-// hooks are what a node's Peers call.
+// hooks implements Node for a fakeNode.
 type hooks struct{ f *fakeNode }
 
 func (hooks) Header() (epoch, table uint64) { return 1, 2 }
@@ -153,7 +152,7 @@ func (h hooks) Undelivered(_ string, queued []*messages.Routed) {
 	}
 }
 
-// toldClock notes what the members' clocks showed.
+// toldClock records the members' clock readings.
 type toldClock struct {
 	mu     sync.Mutex
 	heard  []toldTime
@@ -228,7 +227,7 @@ func (n *fakeNet) deliver(from *fakeNode, to string, f *messages.Frame) {
 	c.frames <- slices.Clone(f.Envelope)
 }
 
-// cut breaks a connection, as seen by the one who made it.
+// cut breaks a connection at the end that opened it.
 func (n *fakeNet) cut(from *fakeNode, to string) {
 	n.mu.Lock()
 	key := [2]string{from.member.Addr, to}
@@ -289,7 +288,7 @@ func (c *fakeConn) run(ctx context.Context) {
 	}
 }
 
-// sleep lets virtual time pass, and everything that is due by then happen.
+// sleep advances virtual time and waits until all resulting work is done.
 func sleep(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()

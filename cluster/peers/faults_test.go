@@ -18,7 +18,7 @@ func (p *process) signal(s syscall.Signal) {
 	}
 }
 
-// heap is what a process holds in its memory, in KiB.
+// heap returns the process's heap size in KiB.
 func (p *process) heap() int {
 	p.t.Helper()
 	kib, err := strconv.Atoi(p.do("heap"))
@@ -41,7 +41,7 @@ func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 	a.eventually("a quiet link", acknowledged)
 	before := a.heap()
 	b.signal(syscall.SIGSTOP)
-	const tries = 50_000 // in much less time than they are kept for
+	const tries = 50_000 // sent in much less time than giveUpAfter
 	failed, err := strconv.Atoi(a.do("send b %d 1000 drop", tries))
 	if err != nil {
 		t.Fatal(err)

@@ -59,8 +59,7 @@ func TestSlowConnectionsAreClosed(t *testing.T) {
 	}
 }
 
-// trickle sends the beginning of a connection byte by byte, or nothing, until
-// the other side has enough.
+// trickle sends the start of a connection byte by byte, or nothing at all, until the server closes it.
 func trickle(t *testing.T, conn net.Conn, send bool) {
 	defer func() { _ = conn.Close() }()
 	buffer := make([]byte, 1024)

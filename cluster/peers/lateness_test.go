@@ -18,7 +18,7 @@ func TestLatenessIsRelativeToTheFastestEnvelope(t *testing.T) {
 		}
 	}
 	now = 500
-	come(100, 0) // the first one is all that is known
+	come(100, 0) // the first envelope has nothing to be compared with
 	come(1, 0)
 	come(100, 99)
 	now += 60_000 // silence
@@ -27,7 +27,7 @@ func TestLatenessIsRelativeToTheFastestEnvelope(t *testing.T) {
 	come(1, 0)
 	now += 60_000
 	come(59_000, 58_999)
-	now += 60_000 // a minute with nothing but a late one in between
+	now += 60_000 // a minute in which only a late envelope arrived
 	come(1, 0)
 	for i := range uint64(1000) { // its clock loses a millisecond in two seconds
 		now += 2000

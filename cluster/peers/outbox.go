@@ -603,8 +603,8 @@ func (o *outbox) pack() {
 func (o *outbox) headerOnly() *messages.Frame {
 	var e messages.Envelope
 	o.mu.Lock()
+	defer o.mu.Unlock() // deferred, so that a panic in Node.Header does not leave it locked
 	o.writeHeader(&e)
-	o.mu.Unlock()
 	return o.encode(&e)
 }
 

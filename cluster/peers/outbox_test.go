@@ -13,8 +13,7 @@ import (
 	"rollcall/messages"
 )
 
-// seeded runs a test of its own with a seed that its name holds; ROLLCALL_SEED
-// plays one again.
+// seeded runs a subtest for each seed, which is part of its name. ROLLCALL_SEED repeats one seed.
 func seeded(t *testing.T, times int, test func(*testing.T, *rand.Rand)) {
 	for seed := range uint64(times) {
 		if s, err := strconv.ParseUint(os.Getenv("ROLLCALL_SEED"), 10, 64); err == nil {

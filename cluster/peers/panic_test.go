@@ -12,7 +12,7 @@ import (
 	"rollcall/wheel"
 )
 
-// speechless panics when an envelope is addressed.
+// speechless is a Node whose Header method panics.
 type speechless struct{ hooks }
 
 func (speechless) Header() (epoch, table uint64)          { panic("as told") }
@@ -31,5 +31,5 @@ func TestPanicInAnOutboxEndsTheNode(t *testing.T) {
 	if err := <-ended; !strings.Contains(err.Error(), "the outbox for another node") {
 		t.Errorf("ended with %v", err)
 	}
-	p.Close() // waits for nothing
+	p.Close() // must not block
 }

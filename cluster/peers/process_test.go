@@ -164,7 +164,7 @@ func (p *process) eventually(what string, ok func(r childReport) bool) childRepo
 	}
 }
 
-// logged is how often a process has logged something, once it has.
+// logged waits until the process has logged a text, and returns how often it has.
 func (p *process) logged(what string) int {
 	p.t.Helper()
 	p.eventually("it logs "+what, func(childReport) bool { return strings.Contains(p.log.String(), what) })

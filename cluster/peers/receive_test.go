@@ -239,7 +239,7 @@ func TestMissingEnvelopesAreRequestedAtOnce(t *testing.T) {
 		knowAll(a, b)
 		send(t, a, b, 1, 1)
 		sleep(time.Second)
-		know(b) // b gives a up
+		know(b) // b drops a from its members
 		net.cut(b, a.member.Addr)
 		send(t, a, b, 2, 1) // b waits for a to be a member again, in vain
 		sleep(meetTime + cutAfter/20)

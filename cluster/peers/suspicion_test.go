@@ -26,7 +26,7 @@ func withPair(t *testing.T, f func(t *testing.T, net *fakeNet, a, b *fakeNode)) 
 	})
 }
 
-// wantSuspicions checks what a node has said of its peer so far.
+// wantSuspicions checks the node's calls of Suspect so far.
 func wantSuspicions(t *testing.T, f *fakeNode, want ...bool) {
 	t.Helper()
 	var got []bool
@@ -147,7 +147,7 @@ func TestOwnPauseCausesNoSuspicion(t *testing.T) {
 		deliver := a.wire.deliver
 		a.wire.deliver = func(addr string, f *messages.Frame) {
 			deliver(addr, f)
-			time.Sleep(time.Second) // the outbox's goroutine stands still
+			time.Sleep(time.Second) // pauses the outbox's goroutine
 		}
 		net.set(net.hang, a, b, true)
 		send(t, a, b, 11, 1)
@@ -192,7 +192,7 @@ func TestSuspectCallsAlternate(t *testing.T) {
 		a, b := n[0], n[1]
 		knowAll(a, b)
 		for i := range uint64(200) {
-			if i%50 == 0 { // what is not acknowledged within giveUpAfter is given up
+			if i%50 == 0 { // messages that stay unacknowledged for giveUpAfter are discarded
 				net.set(net.hang, a, b, false)
 				net.set(net.hang, b, a, false)
 				sleep(2 * retryMax)
@@ -276,7 +276,7 @@ func TestBusyPeerIsNotSuspected(t *testing.T) {
 		sleep(patienceMemory)
 		answerAfter(suspectAfter + 100*time.Millisecond)
 		wantSuspicions(t, a, true, false, true, false)
-		answerAfter(suspectAfter + 100*time.Millisecond) // a silence that was a failure earns no more time
+		answerAfter(suspectAfter + 100*time.Millisecond) // a silence that caused a suspicion does not lengthen the timeout
 		wantSuspicions(t, a, true, false, true, false, true, false)
 	})
 }

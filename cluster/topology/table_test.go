@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// names are the kinds of IDs that every figure must hold for.
+// names are the styles of member IDs that every test runs with.
 var names = map[string]func(int) string{
 	"store numbers": func(i int) string { return "n" + strconv.FormatUint(50_000+uint64(i)*7919, 36) },
 	"hosts":         func(i int) string { return fmt.Sprintf("presence-%d.eu.example.org", i) },
@@ -32,7 +32,7 @@ func list(n, zones int, name func(int) string) []Member {
 	return m
 }
 
-// owners are the IDs by shard.
+// owners returns the ID of each shard's owner.
 func owners(t *Table) (ids [shard.Count]string) {
 	for s := range ids {
 		m, _ := t.Owner(uint16(s))
@@ -41,7 +41,7 @@ func owners(t *Table) (ids [shard.Count]string) {
 	return ids
 }
 
-// loads counts shards by member: what it owns, and what it holds.
+// loads counts the shards that each member owns and holds.
 func loads(t *Table) (owned, held map[string]int) {
 	owned, held = map[string]int{}, map[string]int{}
 	for s := range uint16(shard.Count) {
@@ -90,9 +90,8 @@ func TestNobodyOwnsFarMoreThanTheAverage(t *testing.T) {
 	})
 }
 
-// leave returns by how many times more shards change their owner than the one
-// who leaves had. With the tables the other way round that member joins, so the
-// figure is that of a join as well.
+// leave returns the number of shards that change owner when a member leaves, divided by the number that it owned. The
+// same figure applies when that member joins.
 func leave(full *Table, who int) float64 {
 	rest := slices.Delete(slices.Clone(full.Members), who, who+1)
 	before, after := owners(full), owners(NewTable(2, rest))
@@ -244,7 +243,7 @@ func TestLeavingMembersAndGatewaysOwnNothing(t *testing.T) {
 // Nodes of different builds share a cluster, so this table must never change.
 func TestTableOfAnotherBuildIsTheSame(t *testing.T) {
 	d := emptyDigest
-	for _, n := range []int{7, 100} { // the bound counts in the second one
+	for _, n := range []int{7, 100} { // with 100 members the bound takes effect
 		table := NewTable(1, list(n, 3, names["store numbers"]))
 		for s := range uint16(shard.Count) {
 			for _, m := range table.ReplicaSet(s) {

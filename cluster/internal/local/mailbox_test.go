@@ -12,7 +12,7 @@ import (
 	"rollcall/messages"
 )
 
-// fragile panics on what it is told to, and keeps what it has handled.
+// fragile is an actor that panics on a crash message and records all other messages.
 type fragile struct {
 	mailbox    *Mailbox
 	activation int64
@@ -23,12 +23,12 @@ type fragileLog struct {
 	mu          sync.Mutex
 	activations atomic.Int64
 	handled     []any
-	at          []int64 // the activation that handled it
+	at          []int64 // for each element of handled, the activation that handled it
 	started     func()
 }
 
 type (
-	crash struct{ ready, goOn chan struct{} } // panics once both sides have met
+	crash struct{ ready, goOn chan struct{} } // the actor closes ready, waits for goOn, and panics
 	ownOf struct{ activation int64 }
 )
 

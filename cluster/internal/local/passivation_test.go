@@ -10,7 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// passer is an actor that passivates whenever it can, every tenth message.
+// passer is an actor that tries to passivate after every tenth message.
 type passer struct {
 	mailbox *Mailbox
 	live    *atomic.Int32 // activations of this address alive now
@@ -108,7 +108,7 @@ func TestSweepFindsIdleActors(t *testing.T) {
 			m.sweep()
 		}
 	}
-	sweep() // was used since the last sweep
+	sweep() // the actor was used since the last sweep
 	if n.Count() != 1 || idle.Load() != 0 {
 		t.Fatal("an actor that was just used was asked to passivate")
 	}
