@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,7 +56,24 @@ type Measured map[string][]*Outcome
 // WriteFigures writes the performance table, with the medians of the nodes next to those of the floor server. It omits
 // figures that were not measured.
 func WriteFigures(w io.Writer, nodes, floors Measured) error {
-	lines := []string{"| figure | value | goal | floor | times the floor |", "| --- | --- | --- | --- | --- |"}
+	return writeFigures(w, nodes, floors, true)
+}
+
+// WriteFigureValues is like WriteFigures, but omits the column of goals.
+func WriteFigureValues(w io.Writer, nodes, floors Measured) error {
+	return writeFigures(w, nodes, floors, false)
+}
+
+func writeFigures(w io.Writer, nodes, floors Measured, goals bool) error {
+	var lines []string
+	addRow := func(cells ...string) {
+		if !goals {
+			cells = slices.Delete(cells, 2, 3)
+		}
+		lines = append(lines, "| "+strings.Join(cells, " | ")+" |")
+	}
+	addRow("figure", "value", "goal", "floor", "times the floor")
+	addRow("---", "---", "---", "---", "---")
 	for _, f := range Figures {
 		v, ok := medianOf(nodes[f.Scenario], f.Metric)
 		if !ok {
@@ -70,7 +88,7 @@ func WriteFigures(w io.Writer, nodes, floors Measured) error {
 		if cells[2], err = f.goal(v, floor); err != nil {
 			return err
 		}
-		lines = append(lines, "| "+strings.Join(cells, " | ")+" |")
+		addRow(cells...)
 	}
 	if len(lines) == 2 {
 		return errors.New("nothing was measured")

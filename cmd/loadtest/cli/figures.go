@@ -75,7 +75,11 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 	}
 	var table strings.Builder
 	f.describe(&table, nodes, time.Since(began))
-	if err := report.WriteFigures(&table, nodes, floors); err != nil {
+	writeTable := report.WriteFigures
+	if f.Into != "" {
+		writeTable = report.WriteFigureValues // a manual states figures, not goals
+	}
+	if err := writeTable(&table, nodes, floors); err != nil {
 		return err
 	}
 	noteInvalid(&table, nodes, floors)

@@ -36,15 +36,15 @@ func TestFiguresAreWritten(t *testing.T) {
 	rows := 0
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 7 || !strings.Contains(line, "/s |") && !strings.Contains(line, "s |") || strings.HasPrefix(line, "| figure") {
+		if len(cells) != 6 || !strings.Contains(line, "/s |") && !strings.Contains(line, "s |") || strings.HasPrefix(line, "| figure") {
 			continue
 		}
 		rows++
-		if floor := strings.TrimSpace(cells[4]); (floor == "") != strings.Contains(line, "starts") {
+		if floor := strings.TrimSpace(cells[3]); (floor == "") != strings.Contains(line, "starts") {
 			t.Errorf("floor %q: %s", floor, line)
 		}
 	}
-	if rows != 5 || strings.Contains(string(text), "old") {
+	if rows != 5 || strings.Contains(string(text), "old") || strings.Contains(string(text), "goal") {
 		t.Errorf("%d rows:\n%s", rows, text)
 	}
 }
