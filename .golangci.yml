@@ -64,7 +64,7 @@ linters:
             rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/persistence]
         # From here on each rule lists the layers above it.
         replication:
-          files: ["${base-path}/replication/**", "${base-path}/internal/{directory,directories,replicated,policy,revocation,histories}/**", "!$test"]
+          files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,directory,directories,replicated,policy,revocation,histories}/**", "!$test"]
           deny:
             - {pkg: rollcall/actors, desc: imports only point down}
             - {pkg: rollcall/changefeed, desc: imports only point down}

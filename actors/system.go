@@ -21,6 +21,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/apikey"
 	"rollcall/internal/backlog"
 	"rollcall/internal/histories"
 	"rollcall/internal/replicated"
@@ -64,7 +65,7 @@ type Config struct {
 	Seed        uint64          // this node's number in stamps, unique in the cluster
 	Store       Store
 	Replicator  *replication.Replicator // the same as Store if other nodes keep copies; otherwise nil
-	Revocations *persistence.Store      // stores token revocations; if nil, they are kept only in memory
+	Revocations *persistence.Store      // stores token revocations and API keys; if nil, they are kept only in memory
 	Log         *slog.Logger
 	Wheel       *wheel.Wheel
 	Now         func() time.Time
@@ -90,6 +91,7 @@ type System struct {
 	subscriptions subscription.Service
 	tables        *replicated.Sync
 	revocations   *revocation.Revocations
+	keys          *apikey.Keys
 	histories     *histories.Service
 	gained        chan struct{}
 	closing       sync.Once

@@ -69,9 +69,11 @@ func (o operated) run(line string) string {
 		Delivery    Delivery    `cmd:""`
 		Devices     Devices     `cmd:""`
 		Revoke      Revoke      `cmd:""`
+		Keys        Keys        `cmd:""`
 	}
 	out := &strings.Builder{}
 	c.Connections.out, c.Disconnect.Filter.out, c.Delivery.out, c.Devices.out, c.Revoke.out = out, out, out, out, out
+	c.Keys.Create.out, c.Keys.List.out, c.Keys.Revoke.out = out, out, out
 	k, err := kong.Must(&c, kong.BindTo(o.ctx, (*context.Context)(nil))).Parse(append(strings.Fields(line), "--admin", o.Admin))
 	if err == nil {
 		err = k.Run()
@@ -94,11 +96,16 @@ func (o operated) answer(method, path, token, body string) string {
 
 // socket opens a WebSocket that watches alice and never acknowledges. The returned function waits for it to close.
 func (o operated) socket(login, endpoint string) func() string {
+	return o.socketWith(o.User(o.t, login), endpoint)
+}
+
+// socketWith is like socket for the holder of a token.
+func (o operated) socketWith(token, endpoint string) func() string {
 	ws, _, err := websocket.Dial(o.ctx, o.URL+"/v1/stream?client=Desk%1B/1.2", nil) //nolint:bodyclose // the socket has it
 	if err != nil {
 		o.t.Fatal(err)
 	}
-	hello := fmt.Sprintf(`{"type":"hello","token":%q,"endpoint":%q,"device":"Desktop"}`, o.User(o.t, login), endpoint)
+	hello := fmt.Sprintf(`{"type":"hello","token":%q,"endpoint":%q,"device":"Desktop"}`, token, endpoint)
 	for _, text := range []string{hello, `{"type":"watch","add":["` + aliceID + `"]}`} {
 		_ = ws.Write(o.ctx, websocket.MessageText, []byte(text)) // a failure shows up in the close reason
 	}

@@ -13,6 +13,9 @@
 // Presence.Read.All and Presence.ReadWrite. Presence.ReadWrite.All and the administrative permissions are only for
 // applications. A permission that is unknown, or is in the wrong kind of token, has no effect.
 //
+// A bearer token that begins with "rck-" is an API key. It is compared with the hash in the node's table of keys, and is
+// never cached. An operator's key counts as an application's token, and a personal key as its owner's.
+//
 // A token stays in the cache for at most an hour, and [Verifier.Refresh] fetches keys at least hourly, so a withdrawn
 // key stops working within two hours. A token that matches a known key never waits for its issuer. While an issuer is
 // unreachable its last keys keep working, and with [Config.KeyFile] they survive a restart. A token that needs a newer

@@ -45,11 +45,12 @@ const (
 	ReasonPermissions Reason = "permissions"
 	ReasonUser        Reason = "user"
 	ReasonRevoked     Reason = "revoked"
+	ReasonKey         Reason = "key"
 )
 
 // Reasons returns every value that ReasonOf can return.
 func Reasons() []Reason {
-	all := []Reason{ReasonMissing, ReasonSize, ReasonUnavailable, ReasonExpired, ReasonRevoked}
+	all := []Reason{ReasonMissing, ReasonSize, ReasonUnavailable, ReasonExpired, ReasonRevoked, ReasonKey}
 	for _, c := range checks {
 		all = append(all, c.reason)
 	}

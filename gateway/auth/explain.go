@@ -10,6 +10,8 @@ import (
 	"unicode"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"rollcall/messages"
 )
 
 // Explanation is the detailed result of verifying a token. It reveals the node's configuration, so it must be shown
@@ -32,6 +34,9 @@ type Finding struct {
 // Explain runs the checks of Verify and continues after a failed check where possible. It does not use the cache of
 // verified tokens.
 func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
+	if strings.HasPrefix(raw, messages.APIKeyPrefix) {
+		return v.explainKey(raw)
+	}
 	t := &token{ctx: ctx, trusted: v.trusted.Load(), now: v.now(), raw: raw}
 	e := Explanation{Accepted: true}
 	withoutIssuer := []Reason{ReasonFormat, ReasonAlgorithm, ReasonIssuer, ReasonAudience, ReasonTime, ReasonApplication}

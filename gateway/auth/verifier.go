@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ type Verifier struct {
 	trusted atomic.Pointer[trusted]
 
 	revocations atomic.Pointer[Revocations]
+	apiKeys     atomic.Pointer[APIKeys]
 }
 
 // trusted is one validated configuration, with the cache of the tokens accepted under it.
@@ -84,7 +86,7 @@ func (v *Verifier) Reload(ctx context.Context, c Config) error {
 	return nil
 }
 
-// Verify checks a token and returns the caller's identity. The signature of a cached token is not checked again. An
+// Verify checks a token or an API key and returns the caller's identity. The signature of a cached token is not checked again. An
 // error wraps one of the package's Err values; its text has the reason and the token's fingerprint, and is meant for
 // the log.
 func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
@@ -93,6 +95,9 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (Identity, error) {
 	}
 	if len(raw) > MaxToken {
 		return Identity{}, tooLarge(raw)
+	}
+	if strings.HasPrefix(raw, messages.APIKeyPrefix) {
+		return v.verifyKey(raw)
 	}
 	now, t := v.now(), v.trusted.Load()
 	hash := sha256.Sum256([]byte(raw))
@@ -127,6 +132,9 @@ func (v *Verifier) UseRevocations(find Revocations) { v.revocations.Store(&find)
 // Revoked returns an error that wraps ErrRevoked if the token of id has been revoked. Verify calls it for every token;
 // a caller that keeps an Identity must call it again later.
 func (v *Verifier) Revoked(id *Identity) error {
+	if err := v.keyRevoked(id); err != nil {
+		return err
+	}
 	find := v.revocations.Load()
 	if find == nil {
 		return nil

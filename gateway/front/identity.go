@@ -37,7 +37,9 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 		return nil, err
 	}
 	usage.From(ctx).Identify(&id)
-	f.Applications.Add(id.Tenant, id.App)
+	if !id.IsPersonalKey() { // there may be one for each user, which would fill the set
+		f.Applications.Add(id.Tenant, id.App)
+	}
 	return &id, nil
 }
 

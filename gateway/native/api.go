@@ -65,6 +65,9 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("DELETE /v1/me/blocks/{user}", a.serveBlock)
 	a.mux.HandleFunc("GET /v1/me/settings", a.serveSettings)
 	a.mux.HandleFunc("PUT /v1/me/settings", a.serveSettings)
+	a.mux.HandleFunc("GET /v1/me/keys", a.serveKeys)
+	a.mux.HandleFunc("POST /v1/me/keys", a.serveNewKey)
+	a.mux.HandleFunc("DELETE /v1/me/keys/{id}", a.serveKeyRevocation)
 	a.mux.HandleFunc("GET /v1/changes", a.serveChanges)
 	a.mux.HandleFunc("POST /v1/changes", a.serveChanges)
 	return a

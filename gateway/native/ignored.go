@@ -24,6 +24,7 @@ var routeReads = map[string][]string{
 	"POST /v1/presence":   {unread.Body},
 	"POST /v1/ids":        {unread.Body},
 	"PUT /v1/me/settings": {unread.Body},
+	"POST /v1/me/keys":    {unread.Body},
 	"GET /v1/changes":     {"client", "after", "follow", "checkpoints", "user..."},
 	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", unread.Body},
 }

@@ -86,7 +86,7 @@ func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, e
 	return users[0], err
 }
 
-// user authenticates a request that requires a user's token, not an application's, with one of the scopes.
+// user authenticates a request that requires a user's token, not an application's or a key, with one of the scopes.
 func (a *API) user(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
@@ -94,6 +94,9 @@ func (a *API) user(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
 	}
 	if id.Application {
 		return nil, messages.ErrForbidden.With("this request needs a user's token, not an application's")
+	}
+	if id.IsKey() {
+		return nil, messages.ErrForbidden.With("a personal key only reads and sets its owner's presence: this request needs a sign-in")
 	}
 	return id, front.Require(id, scopes)
 }

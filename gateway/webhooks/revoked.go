@@ -28,6 +28,9 @@ func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
 	ends := func(u presence.UserID) bool {
 		return n.actors.Revocations().EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
 	}
+	if n.actors.Keys().Find(stored.Application).GetRevoked() != 0 {
+		return true
+	}
 	return ends(maker) || stored.LowerCaseMaker != "" && ends(presence.UserID{Tenant: maker.Tenant, MRI: stored.LowerCaseMaker})
 }
 

@@ -117,6 +117,9 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/revocations", withQuery(a, a.listRevocations))
 	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(a, a.revoke))
 	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(a, a.liftRevocation))
+	mux.HandleFunc("GET /admin/v1/keys", withQuery(a, a.listKeys))
+	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
+	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
 	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))

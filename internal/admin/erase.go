@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -61,7 +62,12 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 	if !u.Tracked() {
 		return EraseReport{}, errNoPresence
 	}
+	hadKeys, err := a.actors.Keys().Erase(ctx, u) // first, so that no key publishes again after the erasure
+	if err != nil {
+		return EraseReport{}, err
+	}
 	e, err := a.actors.Erase(ctx, u)
+	e.Found = e.Found || hadKeys
 	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
 	away := append(e.Silent, a.view.membersAway()...)
 	for _, id := range away {
@@ -86,7 +92,8 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 }
 
 func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
-	return struct{}{}, l.actors.EndErased(ctx, u)
+	_, err := l.actors.Keys().Erase(ctx, u) // this node may know a key that the erasing node has missed
+	return struct{}{}, errors.Join(l.actors.EndErased(ctx, u), err)
 }
 
 // stillConnected returns a warning if an erased user still has connections, which would store new data at once.

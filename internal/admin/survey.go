@@ -49,6 +49,7 @@ func surveyTopics(l *localNode, diagnose func(context.Context, int) (Diagnosis, 
 		"erased":      topic(l.localErased),
 		"revoke":      topic(l.localRevoke),
 		"revocations": topic(l.localRevocationSum),
+		"key":         topic(l.localKey),
 	}
 }
 

@@ -203,6 +203,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	}
 	ledger := usage.NewLedger(c.Now, n.actors.EachWatched)
 	c.Verifier.UseRevocations(n.actors.Revocations().OfToken)
+	c.Verifier.UseAPIKeys(n.actors.Keys())
 	n.webhooks = webhooks.New(webhooks.Config{
 		Usage:  ledger,
 		Actors: n.actors, Panics: n.panics, Hosts: c.Notify, Near: c.Issuer != nil, Log: c.Log, Now: c.Now, Registerer: n.registry,

@@ -27,6 +27,11 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.wg.Go(func() { n.refreshKeys(ctx) })
 	n.wg.Go(func() { n.collectUsage(ctx) })
 	n.wg.Go(func() { n.enforceRevocations(ctx) })
+	n.wg.Go(func() { n.enforceRevokedKeys(ctx) })
+	n.wg.Go(func() {
+		defer n.panics.One("the last use of API keys")
+		n.actors.Keys().RecordUses(ctx)
+	})
 }
 
 // refreshKeys keeps the token issuers' keys up to date. It writes to the data directory, so it must run only while the
@@ -63,9 +68,36 @@ func (n *Node) enforceRevocations(ctx context.Context) {
 		}
 		n.native.EndRevoked(n.native.Connections())
 		n.webhooks.EndRevoked()
+		n.revokePersonalKeys()
 		select {
 		case <-n.actors.Revocations().Changed():
 		case <-due:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// revokePersonalKeys revokes the keys of users whose tokens are refused. Otherwise a key would work again once the
+// revocation is lifted or forgotten.
+func (n *Node) revokePersonalKeys() {
+	count := n.actors.Keys().RevokePersonal(func(key *messages.APIKey) bool {
+		id := n.Front.Verifier.KeyIdentity(key)
+		return n.Front.Verifier.Revoked(&id) != nil
+	})
+	if count > 0 {
+		n.log.Info("audit: personal keys revoked with their owners' tokens", "keys", count)
+	}
+}
+
+// enforceRevokedKeys closes the connections and subscriptions of an API key when it is revoked.
+func (n *Node) enforceRevokedKeys(ctx context.Context) {
+	defer n.panics.All("the revocation of API keys")
+	for {
+		select {
+		case <-n.actors.Keys().Revoked():
+			n.native.EndRevoked(n.native.Connections())
+			n.webhooks.EndRevoked()
 		case <-ctx.Done():
 			return
 		}

@@ -32,6 +32,9 @@ import (
 const (
 	// Life is how long an unused ticket stays valid.
 	Life = time.Minute
+	// maxBound is how long a ticket is kept after its stream has last begun. It exceeds the life of any token, and
+	// matters for API keys, whose tickets would otherwise pile up.
+	maxBound = 7 * 24 * time.Hour
 	// askTimeout bounds the wait for the node that has issued a ticket.
 	askTimeout = 3 * time.Second
 	// maxLength is the maximum length of a ticket and of a session id, in bytes. It matters because an unauthenticated
@@ -136,7 +139,7 @@ type Use struct {
 }
 
 // Bind reports the session of the stream. From now on the ticket is good only together with that
-// session, for as long as the holder's token lasts.
+// session, for as long as the holder's token lasts but at most for a week.
 func (u *Use) Bind(session string) { u.tell(messages.TicketUse_OPERATION_BIND, session) }
 
 // Release reports that the stream has not begun, so that the client may try again.
@@ -206,7 +209,7 @@ func (t *table) apply(m *messages.TicketUse, now time.Time) (holder *auth.Identi
 	case messages.TicketUse_OPERATION_RELEASE:
 		one.claimed = one.session != ""
 	case messages.TicketUse_OPERATION_BIND:
-		one.claimed, one.session, one.expires = true, m.Session, one.holder.Expires
+		one.claimed, one.session, one.expires = true, m.Session, now.Add(min(maxBound, one.holder.Expires.Sub(now)))
 	case messages.TicketUse_OPERATION_REVOKE:
 		delete(t.byText, m.Ticket)
 	}

@@ -26,6 +26,7 @@ var stories = []struct {
 	{"socket", webSocket},
 	{"feed", feed},
 	{"blocks and settings", blocksAndSettings},
+	{"personal key", personalKey},
 	{"policy", policy},
 	{"Graph's directory", graphDirectory},
 	{"Graph's presence", graphPresence},
@@ -187,6 +188,15 @@ func blocksAndSettings(c *client) {
 	c.find(c.guid, c.call(200, "user", "POST", "/v1/ids", `{"users":["`+c.guid+`"]}`))
 	c.find(c.note(), c.call(200, "user", "POST", "/v1/presence", `{"users":["`+c.guid+`"]}`))
 	c.find(`"summary"`, c.call(200, "user", "GET", "/v1/explain", ""))
+}
+
+func personalKey(c *client) {
+	created := c.call(201, "user", "POST", "/v1/me/keys", `{"name":"`+rand.Text()+`"}`)
+	id, bearer := c.field("id", created), "Bearer "+c.field("secret", created)
+	c.call(200, "", "GET", "/v1/presence?user="+c.guid, "", "Authorization", bearer)
+	c.find(id, c.call(200, "user", "GET", "/v1/me/keys", ""))
+	c.call(204, "user", "DELETE", "/v1/me/keys/"+id, "")
+	c.call(401, "", "GET", "/v1/presence?user="+c.guid, "", "Authorization", bearer)
 }
 
 func policy(c *client) {

@@ -15,6 +15,7 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
+	"rollcall/internal/admin"
 	"rollcall/internal/norace"
 	"rollcall/presence"
 	"rollcall/test/clustertest/internal/surface"
@@ -197,6 +198,7 @@ func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
 		gateway.CheckLine{}, gateway.ClusterReport{}, gateway.ConnectionsReport{}, gateway.DeliveryReport{}, gateway.DevicesReport{},
 		gateway.DiagnosisReport{}, gateway.DigestReport{}, gateway.DrainStatus{}, gateway.EraseReport{}, gateway.ForgetReport{},
 		gateway.ReloadReport{}, gateway.RevocationsReport{}, gateway.RevokeReport{}, gateway.TopReport{},
+		admin.KeysReport{}, admin.KeyChangeReport{},
 	} {
 		compareType(t, d, schemas.at(reflect.TypeOf(report).Name()), reflect.TypeOf(report))
 	}

@@ -95,6 +95,9 @@ func publishAndRead(c *client) {
 	c.call(200, "alice", "GET /v1/explain?offsets=7200", "")
 	c.call(200, "alice", "PUT /v1/me/settings", `{"lastSeen":true}`)
 	c.call(200, "alice", "GET /v1/me/settings", "")
+	key := c.call(201, "alice", "POST /v1/me/keys", `{"name":"Lamp","readOnly":true,"expires":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`"}`)
+	c.call(200, "alice", "GET /v1/me/keys", "")
+	c.call(204, "alice", "DELETE /v1/me/keys/"+key["id"].(string), "")
 	for _, path := range []string{"/livez", "/readyz", "/v1/openapi.json", "/v1/frames.schema.json", "/dev/token?user=bob", "/dev/token?app=1"} {
 		c.call(200, "", "GET "+path, "")
 	}
@@ -193,6 +196,7 @@ func operatorRoutes(c *client) {
 		"GET /admin/v1/delivery?user=alice", "GET /admin/v1/devices?user=bob", "GET /admin/v1/connections?kind=events",
 		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
 		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",
+		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
 		"GET /admin/v1/backup?part=1&of=1", "GET /admin/v1/check", "GET /admin/v1/digests",
 	} {
 		c.call(200, "operator", request, "")

@@ -207,6 +207,40 @@ paths:
       <<: *admin
       parameters: [*user, *application, *tenant, *sentAt]
       responses: *revoked
+  /admin/v1/keys:
+    get:
+      operationId: listKeys
+      summary: List the API keys that operators have created, or the personal ones.
+      <<: *admin
+      parameters:
+        - *tenant
+        - *user
+        - {name: personal, in: query, description: List personal keys. The parameter user implies it., schema: *boolean}
+        - {name: revoked, in: query, description: List the revoked keys instead of the others., schema: *boolean}
+        - *limit
+      responses:
+        "200": {description: The keys., content: {application/json: {schema: {$ref: "#/components/schemas/KeysReport"}}}}
+        default: *error
+    post:
+      operationId: createKey
+      summary: Create an API key. Only this answer has its secret.
+      <<: *admin
+      parameters:
+        - {name: name, in: query, required: true, schema: *string}
+        - {name: scope, in: query, required: true, description: "Separated by commas: read, write, sources, changes, policy, directory, scim, or names of an application's permissions.", schema: *string}
+        - {name: expires, in: query, description: The time at which the key stops working. The default is never., schema: *string}
+        - *tenant
+      responses: &keyChanged
+        "200": {description: The change is stored., content: {application/json: {schema: {$ref: "#/components/schemas/KeyChangeReport"}}}}
+        default: *error
+    delete:
+      operationId: revokeKey
+      summary: Revoke an API key and close its connections.
+      <<: *admin
+      parameters:
+        - {name: key, in: query, required: true, description: "The key's id, or the name of an operator's key.", schema: *string}
+        - *tenant
+      responses: *keyChanged
   /admin/v1/backup:
     get:
       operationId: getBackup

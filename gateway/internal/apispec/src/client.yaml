@@ -208,6 +208,35 @@ paths:
       parameters: [*sentAt]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Settings"}}}}
       responses: *settings
+  /v1/me/keys:
+    get:
+      operationId: listPersonalKeys
+      tags: [me]
+      summary: List the caller's valid personal keys, the newest first.
+      responses:
+        "200":
+          description: The keys, without their secrets.
+          content:
+            application/json:
+              schema: {type: object, required: [keys], properties: {keys: {type: array, items: {$ref: "#/components/schemas/PersonalKey"}}}}
+        default: *error
+    post:
+      operationId: createPersonalKey
+      tags: [me]
+      summary: Create a key that reads and sets only the caller's presence.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewPersonalKey"}}}}
+      responses:
+        "201": {description: The key. Only this answer has its secret., content: {application/json: {schema: {$ref: "#/components/schemas/PersonalKey"}}}}
+        default: *error
+  /v1/me/keys/{id}:
+    delete:
+      operationId: revokePersonalKey
+      tags: [me]
+      summary: Revoke one of the caller's keys.
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      responses:
+        "204": {description: The key is revoked.}
+        default: *error
   /v1/users/{user}:
     delete:
       operationId: eraseUser

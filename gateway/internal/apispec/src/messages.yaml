@@ -75,6 +75,24 @@ components:
       required: [items]
       properties: {items: {type: array, items: {$ref: "#/components/schemas/NamedUser"}}, warnings: *strings}
     UnknownName: {type: object, required: [unknown, warning], properties: {unknown: *strings, warning: {type: string}}}
+    NewPersonalKey:
+      type: object
+      required: [name]
+      properties:
+        name: {type: string, minLength: 1, maxLength: 64}
+        readOnly: {type: boolean, description: The key cannot set the presence.}
+        expires: {type: string, format: date-time, description: The default is never.}
+    PersonalKey:
+      type: object
+      required: [id, name, scopes, created]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        scopes: {type: array, items: {type: string}}
+        created: {type: string, format: date-time}
+        expires: {type: string, format: date-time}
+        lastUsed: {type: string, format: date-time, description: Later uses within an hour are not recorded.}
+        secret: {type: string, description: The bearer token of a new key.}
     Settings:
       type: object
       required: [lastSeen]

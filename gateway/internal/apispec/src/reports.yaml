@@ -291,6 +291,27 @@ components:
         warnings: *strings
         unknownName: {type: boolean, description: The user's name has never been seen.}
 
+    KeyReport:
+      type: object
+      required: [id, tenant, name, scopes, created]
+      properties:
+        <<: {id: *string, tenant: *string, name: *string, scopes: *strings, userName: *string, created: *time, expires: *time, revoked: *time}
+        user: {type: string, description: The owner of a personal key.}
+        lastUsed: {type: string, format: date-time, description: Later uses within an hour are not recorded.}
+    KeysReport:
+      type: object
+      required: [total, keys]
+      properties: {total: *int, keys: {type: array, items: &apiKey {$ref: "#/components/schemas/KeyReport"}}}
+    KeyChangeReport:
+      type: object
+      required: [key, nodes, closed, missing]
+      properties:
+        key: *apiKey
+        secret: {type: string, description: The bearer token of a new key.}
+        nodes: {type: integer, description: The number of nodes that have stored the change.}
+        closed: {type: integer, description: The number of connections that it has ended.}
+        missing: *missing
+
     CheckLine:
       type: object
       required: [users]

@@ -1,0 +1,177 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rollcall/gateway/auth"
+	"rollcall/internal/apikey"
+	"rollcall/internal/parse"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// KeyReport describes one API key. It has neither the secret nor its hash.
+type KeyReport struct {
+	ID       string    `json:"id"`
+	Tenant   string    `json:"tenant"`
+	Name     string    `json:"name"`
+	Scopes   []string  `json:"scopes"`
+	User     string    `json:"user,omitempty"`     // the owner of a personal key
+	UserName string    `json:"userName,omitempty"` // the name in the owner's tokens
+	Created  time.Time `json:"created"`
+	Expires  time.Time `json:"expires,omitzero"`
+	LastUsed time.Time `json:"lastUsed,omitzero"` // later uses within an hour are not recorded
+	Revoked  time.Time `json:"revoked,omitzero"`
+}
+
+// KeysReport is the response to GET /admin/v1/keys.
+type KeysReport struct {
+	Total int         `json:"total"`
+	Keys  []KeyReport `json:"keys"` // up to the limit, the newest first
+}
+
+// KeyChangeReport is the response to POST and DELETE /admin/v1/keys.
+type KeyChangeReport struct {
+	Key     KeyReport     `json:"key"`
+	Secret  string        `json:"secret,omitempty"` // only for a new key
+	Nodes   int           `json:"nodes"`            // number of nodes that have stored the change
+	Closed  int           `json:"closed"`           // number of connections that were closed
+	Missing []MissingNode `json:"missing"`
+}
+
+func keyReport(key *messages.APIKey) KeyReport {
+	report := KeyReport{
+		ID: key.Id, Tenant: presence.TenantID(key.Tenant).String(), Name: key.Name, Scopes: key.Scopes, UserName: key.OwnerName,
+		Created: apikey.Time(key.Created), Expires: apikey.Time(key.Expires), LastUsed: apikey.Time(key.Used), Revoked: apikey.Time(key.Revoked),
+	}
+	if key.Owner != "" {
+		report.User = key.Holder().String()
+	}
+	return report
+}
+
+// listKeys serves GET /admin/v1/keys. It lists the operators' keys, or with user or personal the personal ones.
+func (a *API) listKeys(q *query) (*KeysReport, error) {
+	tenant, user := parameter(q, "tenant", a.names.tenant), q.user("user")
+	personal, revoked := parameter(q, "personal", parse.Bool) || user.MRI != "", parameter(q, "revoked", parse.Bool)
+	limit := cmp.Or(q.number("limit", maxRows), maxRows)
+	if err := q.check(); err != nil {
+		return nil, err
+	}
+	var list []*messages.APIKey
+	for key := range a.actors.Keys().All() {
+		holder := key.Holder()
+		if !key.Erased() && (key.Revoked != 0) == revoked && (holder.MRI != "") == personal &&
+			(tenant == presence.TenantID{} || tenant == holder.Tenant) && (user.MRI == "" || user == holder) {
+			list = append(list, key)
+		}
+	}
+	report := &KeysReport{Total: len(list), Keys: []KeyReport{}}
+	newestFirst := func(a, b *messages.APIKey) int {
+		return cmp.Or(cmp.Compare(b.Created, a.Created), cmp.Compare(a.Id, b.Id))
+	}
+	for _, key := range firstRows(list, limit, newestFirst) {
+		report.Keys = append(report.Keys, keyReport(key))
+	}
+	return report, nil
+}
+
+// tenant returns the tenant that the request names, or the node's only tenant.
+func (q *query) tenant() presence.TenantID {
+	t, err := q.api.names.tenant(q.text("tenant"))
+	if err != nil {
+		q.fail("tenant", messages.ErrorOf(err).Text)
+	}
+	return t
+}
+
+// createKey serves POST /admin/v1/keys.
+func (a *API) createKey(q *query) (*KeyChangeReport, error) {
+	spec := apikey.Spec{
+		Tenant: q.tenant(), Name: q.text("name"), Scopes: parameter(q, "scope", auth.ParseKeyScopes).Names(),
+		Expires: q.moment("expires", a.now(), false),
+	}
+	if err := cmp.Or(q.check("name"), q.check("scope")); err != nil {
+		return nil, err
+	}
+	key, secret, err := a.actors.Keys().Create(q.request.Context(), spec)
+	if err != nil {
+		return nil, err
+	}
+	report := a.spreadKey(q, key, "key created")
+	report.Secret = secret
+	return report, nil
+}
+
+// revokeKey serves DELETE /admin/v1/keys. Repeating it is harmless.
+func (a *API) revokeKey(q *query) (*KeyChangeReport, error) {
+	text := q.text("key")
+	id, byID := messages.APIKeyID(text)
+	tenant := parameter(q, "tenant", a.names.tenant)
+	if !byID {
+		tenant = q.tenant()
+	}
+	if err := q.check("key"); err != nil {
+		return nil, err
+	}
+	key := a.actors.Keys().Find(id)
+	if !byID {
+		var err error
+		if key, err = a.keyNamed(tenant, text); err != nil {
+			return nil, err
+		}
+	}
+	if key == nil || key.Erased() || tenant != (presence.TenantID{}) && tenant != presence.TenantID(key.Tenant) {
+		return nil, messages.ErrBadRequest.With(fmt.Sprintf("there is no key %.64q: see rollcall keys list", cmp.Or(id, text)))
+	}
+	return a.spreadKey(q, apikey.Revoke(key, a.now()), "key revoked"), nil
+}
+
+// keyNamed returns the operator's key of a tenant that has the given name, or nil. If no such key is valid, it returns
+// the newest one.
+func (a *API) keyNamed(tenant presence.TenantID, name string) (*messages.APIKey, error) {
+	named := slices.DeleteFunc(a.actors.Keys().Of(presence.UserID{Tenant: tenant}), func(key *messages.APIKey) bool {
+		return !strings.EqualFold(key.Name, name)
+	})
+	valid := slices.DeleteFunc(slices.Clone(named), func(key *messages.APIKey) bool { return !key.Valid(a.now()) })
+	switch {
+	case len(named) == 0:
+		return nil, nil
+	case len(valid) > 1: // two nodes have created them at the same moment
+		return nil, messages.ErrBadRequest.With(fmt.Sprintf("%d keys are named %q: give the id of one", len(valid), name))
+	case len(valid) == 1:
+		return valid[0], nil
+	}
+	return slices.MaxFunc(named, func(a, b *messages.APIKey) int { return cmp.Compare(a.Created, b.Created) }), nil
+}
+
+// spreadKey waits until every node has stored a changed key. The audit line leaves out the query, which may hold a secret.
+func (a *API) spreadKey(q *query, key *messages.APIKey, what string) *KeyChangeReport {
+	answers, missing := survey[int](q.request.Context(), a.surveyor, "key", key.Encode())
+	report := &KeyChangeReport{Key: keyReport(key), Nodes: len(answers), Missing: missing}
+	for _, from := range answers {
+		report.Closed += from.Answer
+	}
+	a.log.Info("audit: "+what, "key", key.Id, "name", key.Name, "tenant", report.Key.Tenant, "scopes", key.Scopes,
+		"by", q.request.RemoteAddr, "nodes", report.Nodes, "missing", len(missing))
+	return report
+}
+
+// localKey stores a key on this node. If the key is revoked, it closes the key's connections and returns their number.
+func (l *localNode) localKey(ctx context.Context, encoded []byte) (int, error) {
+	key := &messages.APIKey{}
+	if err := key.UnmarshalVT(encoded); err != nil {
+		return 0, err
+	}
+	if key.Revoked == 0 {
+		return 0, l.actors.Keys().Put(ctx, key)
+	}
+	open := l.clients.Connections() // listed before Put, because Put also triggers a background task that closes them
+	err := l.actors.Keys().Put(ctx, key)
+	return l.clients.EndRevoked(open), err
+}

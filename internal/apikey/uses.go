@@ -1,0 +1,76 @@
+package apikey
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/cluster"
+	"rollcall/limit"
+	"rollcall/messages"
+)
+
+const (
+	// useResolution is the age at which a key's recorded use is replaced by a newer one. Until then a request costs no
+	// write.
+	useResolution = time.Hour
+	// recordEvery is the shortest time between two batches of recorded uses.
+	recordEvery = 5 * time.Second
+)
+
+// uses holds the uses that are not recorded yet, at most one for each key.
+type uses struct {
+	mu      sync.Mutex
+	pending map[string]int64 // Unix ms by id
+	noted   chan struct{}
+}
+
+// NoteUse notes that a key was accepted. It does not block.
+func (k *Keys) NoteUse(key *messages.APIKey) {
+	now := k.cfg.Now().UnixMilli()
+	if now-key.Used < useResolution.Milliseconds() {
+		return
+	}
+	k.uses.mu.Lock()
+	defer k.uses.mu.Unlock()
+	k.uses.pending[key.Id] = now
+	signal(k.uses.noted)
+}
+
+// RecordUses writes the noted uses to all nodes, in batches, until ctx is done. A node that misses a batch shows an
+// older use until the key's next one is recorded.
+func (k *Keys) RecordUses(ctx context.Context) {
+	for {
+		select {
+		case <-k.uses.noted:
+		case <-ctx.Done():
+			return
+		}
+		for _, page := range limit.Pages(cluster.PageBytes, k.takeUses(), (*messages.APIKey).SizeVT) {
+			_ = k.spread(ctx, page...) // a lost use harms nobody
+		}
+		select {
+		case <-time.After(recordEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// takeUses returns the keys whose use is due to be recorded, with the time of that use.
+func (k *Keys) takeUses() (used []*messages.APIKey) {
+	k.uses.mu.Lock()
+	pending := k.uses.pending
+	k.uses.pending = map[string]int64{}
+	k.uses.mu.Unlock()
+	for id, at := range pending {
+		if key := k.Find(id); key != nil && key.Revoked == 0 && at-key.Used >= useResolution.Milliseconds() {
+			key = proto.CloneOf(key)
+			key.Used = at
+			used = append(used, key)
+		}
+	}
+	return used
+}

@@ -1,0 +1,92 @@
+package messages
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"strings"
+	"time"
+
+	"rollcall/presence"
+)
+
+// The secret of an API key is its id, a hyphen and random characters. The id is APIKeyPrefix and APIKeyIDRandom
+// characters of APIKeyAlphabet.
+const (
+	APIKeyPrefix   = "rck-"
+	APIKeyAlphabet = "abcdefghijklmnopqrstuvwxyz234567"
+	APIKeyIDRandom = 12
+)
+
+const (
+	// expiredKeyKept is how long an expired key is kept, so that its holder can be told why it is refused.
+	expiredKeyKept = 30 * 24 * time.Hour
+	// revokedKeyKept is how long a revoked key is kept. A node that is away for longer would bring the key back.
+	revokedKeyKept = 365 * 24 * time.Hour
+)
+
+// IsAPIKeyID reports whether text has the form of an API key's id.
+func IsAPIKeyID(text string) bool {
+	random, ok := strings.CutPrefix(text, APIKeyPrefix)
+	return ok && len(random) == APIKeyIDRandom && strings.Trim(random, APIKeyAlphabet) == ""
+}
+
+// APIKeyID returns the id with which text begins. text is the secret of a key, or only its id.
+func APIKeyID(text string) (id string, ok bool) {
+	const length = len(APIKeyPrefix) + APIKeyIDRandom
+	if len(text) < length || !IsAPIKeyID(text[:length]) || len(text) > length && text[length] != '-' {
+		return "", false
+	}
+	return text[:length], true
+}
+
+// Check validates x. It must succeed before the other methods are called.
+func (x *APIKey) Check() error {
+	erased := len(x.GetHash()) == 0 && x.GetRevoked() != 0
+	if !IsAPIKeyID(x.GetId()) || len(x.Tenant) != len(presence.TenantID{}) || len(x.Hash) != sha256.Size && !erased {
+		return ErrBadRequest.With("an API key needs an id, a tenant and a hash")
+	}
+	return nil
+}
+
+// Holder returns the owner of a personal key. For an operator's key, only the tenant is set.
+func (x *APIKey) Holder() presence.UserID {
+	return presence.UserID{Tenant: presence.TenantID(x.Tenant), MRI: x.Owner}
+}
+
+// Erased reports whether only the id of x is left, because its owner was erased.
+func (x *APIKey) Erased() bool { return len(x.Hash) == 0 }
+
+// Expired reports whether x has passed its expiry.
+func (x *APIKey) Expired(now time.Time) bool { return x.Expires != 0 && now.UnixMilli() >= x.Expires }
+
+// Valid reports whether x is neither revoked nor expired.
+func (x *APIKey) Valid(now time.Time) bool { return x.Revoked == 0 && !x.Expired(now) }
+
+// Spent reports whether x is old enough to be deleted.
+func (x *APIKey) Spent(now time.Time) bool {
+	return x.Expired(now.Add(-expiredKeyKept)) || x.Revoked != 0 && now.Sub(time.UnixMilli(x.Revoked)) > revokedKeyKept
+}
+
+// Replaces reports whether x supersedes old, which has the same id.
+func (x *APIKey) Replaces(old *APIKey) bool {
+	return cmp.Or(cmp.Compare(x.Version(), old.Version()), cmp.Compare(x.Revoked, old.Revoked)) > 0
+}
+
+// Version orders the forms of one key. A key only moves forward, from valid to revoked to erased, and within each stage
+// to a later use. So no record of a use can undo a revocation, whatever the clocks say.
+func (x *APIKey) Version() uint64 {
+	const stageShift = 56
+	stage := uint64(1)
+	if x.Erased() {
+		stage = 3
+	} else if x.Revoked != 0 {
+		stage = 2
+	}
+	return stage<<stageShift | uint64(x.Used)&(1<<stageShift-1)
+}
+
+// Encode returns the protobuf encoding of x. It cannot fail, because x has no message fields.
+func (x *APIKey) Encode() []byte {
+	b, _ := x.MarshalVT()
+	return b
+}
