@@ -36,10 +36,11 @@ func NewBackupReader(r io.Reader) *BackupReader { return backup.NewBackupReader(
 func (s *Store) source() backup.Source {
 	return backup.Source{
 		Node: s.node, Now: s.cfg.Now, Failure: s.failure, Reader: s.reader, Users: s.users, Feed: s.feed, Policies: s.policies,
+		Rows: s.rows,
 	}
 }
 
-// Backup writes one part of a backup to w: a snapshot of all users, policies and revocations, without the feed. It sets
+// Backup writes one part of a backup to w: a snapshot of all users, policies, revocations and rows, without the feed. It sets
 // h.Node and h.Taken. progress may be nil, and is called for every user. Commits continue meanwhile, but Close waits,
 // so end a running backup through ctx or w first.
 func (s *Store) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {

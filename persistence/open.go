@@ -19,6 +19,7 @@ import (
 	"rollcall/persistence/internal/policies"
 	"rollcall/persistence/internal/quarantine"
 	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/persistence/internal/writer"
 	"rollcall/shard"
@@ -105,6 +106,9 @@ func Open(cfg Config) (*Store, error) {
 		return nil, errors.Join(err, s.release())
 	}
 	s.start()
+	if err := s.rows.Recover(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	return s, nil
 }
 
@@ -172,6 +176,7 @@ func (s *Store) assemble() {
 		Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics, ScanPiece: cfg.faults.piece,
 	})
 	s.policies = policies.Table{Reader: s.reader, Writer: s.writer}
+	s.rows = rows.Table{Reader: s.reader, Writer: s.writer}
 	s.quarantine = &quarantine.Area{
 		Reader: s.reader, Writer: s.writer, Users: s.users, Feed: s.feed, Now: cfg.Now, Log: cfg.Log, Losses: m.aside,
 	}

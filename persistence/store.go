@@ -15,6 +15,7 @@ import (
 	"rollcall/persistence/internal/policies"
 	"rollcall/persistence/internal/quarantine"
 	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
@@ -41,6 +42,7 @@ type Store struct {
 	users      *users.Table
 	feed       *feed.Log
 	policies   policies.Table
+	rows       rows.Table
 	quarantine *quarantine.Area
 	firstUser  func() // Config.FirstUser until it was called, then nil
 

@@ -137,36 +137,56 @@ func (s *Snapshot) PlanSwitch(on bool) *Plan {
 	return p.finish()
 }
 
-// PlanErase deletes every record of a user, whether or not the directory is on.
+// PlanErase deletes every record of a user of this tenant, whether or not the directory is on. Summary.Deleted is 1
+// if there was any.
 func (s *Snapshot) PlanErase(id presence.UserID) *Plan {
 	p := &planner{Plan: Plan{Result: s}}
-	p.deleteUser(s.user(id))
+	u := s.user(id)
+	if u.mri != "" {
+		p.Summary.Deleted = 1
+	}
+	u.mri = id.MRI
+	p.deleteUser(u)
 	return p.finish()
 }
 
-// Orphans returns deletions for the records that no reader can see: memberships and photos without their person or
-// group, claims of listed people, and all records of a directory that is off. Concurrent writes leave them behind.
-func (s *Snapshot) Orphans() []Record {
+// Orphans is a set of records that no reader can see, because of the state of one other record.
+type Orphans struct {
+	Cause     Record // only its key is set
+	Deletions []Record
+}
+
+// Orphans returns memberships and photos without their person or group, claims of listed people, and all records of
+// a directory that is off. Concurrent writes leave them behind, but their cause may also still be on its way.
+func (s *Snapshot) Orphans() (all []Orphans) {
 	p := &planner{Plan: Plan{Result: s}}
+	collect := func(cause Record) {
+		if len(p.pending) > 0 {
+			all, p.pending = append(all, Orphans{cause, p.pending}), nil
+		}
+	}
 	if !s.enabled {
 		p.deleteAll()
-		return p.pending
+		collect(Record{kind: kindSwitch})
+		return all
 	}
 	s.users.Scan(func(u user) bool {
 		if u.shown() == nil {
-			p.deleteUser(u)
+			p.deleteBelongings(u)
 		} else if u.listed != nil && u.claimed != nil {
 			p.write(Record{mri: u.mri, kind: kindClaimed})
 		}
+		collect(Record{mri: u.mri, kind: kindListed})
 		return true
 	})
 	s.teams.Scan(func(t team) bool {
 		if t.group == nil {
 			p.deleteTeam(t)
+			collect(Record{kind: kindGroup, group: t.id})
 		}
 		return true
 	})
-	return p.pending
+	return all
 }
 
 func (p *planner) deleteAll() {

@@ -18,13 +18,14 @@ func (p *planner) deletePeople(c *Change) error {
 	return nil
 }
 
+// deleteUser deletes both kinds of entry even if they are missing, because another node may have one.
 func (p *planner) deleteUser(u user) {
-	if u.listed != nil {
-		p.write(Record{mri: u.mri, kind: kindListed})
-	}
-	if u.claimed != nil {
-		p.write(Record{mri: u.mri, kind: kindClaimed})
-	}
+	p.write(Record{mri: u.mri, kind: kindListed})
+	p.write(Record{mri: u.mri, kind: kindClaimed})
+	p.deleteBelongings(u)
+}
+
+func (p *planner) deleteBelongings(u user) {
 	if u.photo != 0 {
 		p.write(PhotoRecord(u.mri))
 	}

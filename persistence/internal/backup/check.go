@@ -44,6 +44,7 @@ type CheckReport struct {
 	Expired  int    `json:"expired"`  // expired elements that are not removed yet
 	Cleared  int    `json:"cleared"`  // tombstones of cleared elements
 	Policies int    `json:"policies"`
+	Rows     int    `json:"rows,omitempty"` // of directories and API keys, including deleted ones
 	Feed     int    `json:"feed"` // entries in the change feed
 	Waking   int    `json:"waking"`
 
@@ -134,7 +135,11 @@ func (k *check) keys(ctx context.Context, r *reader.Reader, txn *badger.Txn) err
 				return err
 			}
 			k.report.Feed += entries
-		case kv.KindMeta, kv.KindFeedIndex, kv.KindFeedLate:
+		case kv.KindMeta:
+			if kv.IsRow(item.Key()) {
+				k.report.Rows++
+			}
+		case kv.KindFeedIndex, kv.KindFeedLate:
 		default:
 			k.orphan(fmt.Sprintf("%x", item.Key()))
 		}

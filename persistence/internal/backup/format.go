@@ -30,7 +30,7 @@ import (
 //	            h  BackupHead in JSON; always the first record
 //	            u  messages.UserCopy
 //	            m  messages.UserCopy with further elements of the same user
-//	            p  messages.Policy, optionally preceded by messages.Revocations
+//	            p  messages.Policy, optionally preceded by messages.Revocations or messages.Rows
 //	            e  the last record: the numbers of users, policies and records, 8 bytes each, and the part's SHA-256
 const (
 	backupMagic  = "\x89RCB\r\n\x1a\n"
@@ -148,7 +148,7 @@ func (r BackupRecord) User() (c users.Commit, ok bool, err error) {
 
 // Policy decodes a record that holds a tenant's policy. ok is false for other kinds of record.
 func (r BackupRecord) Policy() (p presence.Policy, ok bool, err error) {
-	if r.kind != recordPolicy || r.hasRevocations() {
+	if r.kind != recordPolicy || r.carried() != 0 {
 		return p, false, nil
 	}
 	p, err = policies.Decode(r.payload)
@@ -162,13 +162,22 @@ func damaged(at int64, format string, args ...any) error {
 	return fmt.Errorf("%w (byte %d: %s)", ErrBackupDamaged, at, fmt.Sprintf(format, args...))
 }
 
-func (r BackupRecord) hasRevocations() bool {
-	const revocationsField = 100 // field number in messages.Revocations
+// The first field of a policy record that carries something else.
+const (
+	revocationsField = 100 // of messages.Revocations
+	rowsField        = 101 // of messages.Rows
+)
+
+// carried returns revocationsField, rowsField, or 0 for any other record.
+func (r BackupRecord) carried() protowire.Number {
 	field, _, _ := protowire.ConsumeTag(r.payload)
-	return r.kind == recordPolicy && field == revocationsField
+	if r.kind != recordPolicy || field != revocationsField && field != rowsField {
+		return 0
+	}
+	return field
 }
 
-// eachRevocation calls each for the revocations in a record for which hasRevocations is true.
+// eachRevocation calls each for the revocations in a record that carries them.
 func (r BackupRecord) eachRevocation(each func(*messages.Revocation) error) error {
 	var page messages.Revocations
 	if err := page.UnmarshalVT(r.payload); err != nil {
@@ -333,7 +342,7 @@ func (r *BackupReader) read() (rec BackupRecord, err error) {
 	}
 	r.sum.Write(r.buf)
 	r.part.add(one)
-	if rec = (BackupRecord{kind, payload, at}); rec.hasRevocations() {
+	if rec = (BackupRecord{kind, payload, at}); rec.carried() != 0 {
 		one.Policies = 0
 	}
 	r.total.add(one)

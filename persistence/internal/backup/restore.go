@@ -16,6 +16,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/persistence/merge"
 	"rollcall/presence"
@@ -40,6 +41,7 @@ type Target interface {
 	Merge([]users.Commit, []feed.FeedEntry, func(changed []bool, err error))
 	CommitPolicy(presence.Policy, func(error))
 	CommitRevocation(*messages.Revocation, func(error))
+	PutRows([]*messages.Row) ([]rows.Outcome, error)
 	Copy(presence.UserID) (users.Commit, bool, error)
 	Policies() ([]presence.Policy, error)
 	Check(context.Context, CheckConfig) (CheckReport, error)
@@ -167,6 +169,10 @@ const progressEvery = 1000
 
 // validate checks that a record can be decoded.
 func (r *restore) validate(rec BackupRecord) error {
+	if rec.carried() == rowsField {
+		_, err := rec.rows()
+		return err
+	}
 	_, ok, err := rec.User()
 	if !ok && err == nil {
 		_, _, err = rec.Policy()
@@ -292,8 +298,11 @@ func (r *restore) fill(s Target) error {
 			return err
 		case ok:
 			return f.add(c, len(rec.payload))
-		case rec.hasRevocations():
+		case rec.carried() == revocationsField:
 			return rec.eachRevocation(f.revocation)
+		case rec.carried() == rowsField:
+			_, err := putRows(s, rec)
+			return err
 		}
 		p, _, err := rec.Policy()
 		if err != nil {
@@ -407,6 +416,11 @@ func (r *restore) compare(s Target) error {
 			return err
 		case ok:
 			return r.contains(s, c)
+		case rec.carried() == rowsField:
+			if added, err := putRows(s, rec); err != nil || !added {
+				return err
+			}
+			return lacks("a row", "a table")
 		}
 		p, _, err := rec.Policy()
 		if err == nil && versions[p.Tenant] < p.Version {

@@ -23,6 +23,7 @@ import (
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/policies"
 	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/presence"
 )
@@ -36,6 +37,7 @@ type Source struct {
 	Users    *users.Table
 	Feed     *feed.Log
 	Policies policies.Table
+	Rows     rows.Table
 }
 
 // largeCopy is the size above which a user is split into several records.
@@ -61,6 +63,9 @@ func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress 
 		if err := s.backUpRevocations(txn, b); err != nil {
 			return err
 		}
+		if err := s.backUpRows(ctx, txn, b); err != nil {
+			return err
+		}
 		return s.Policies.ScanPolicies(txn, func(payload []byte) error {
 			if _, err := policies.Read(payload); err != nil {
 				return err
@@ -74,32 +79,34 @@ func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress 
 	return b.count, b.end()
 }
 
-// backUpRevocations writes the revocations inside policy records, because earlier releases refuse new kinds of record.
-// Those releases see only a default policy with version 0, which never replaces a real policy.
+// backUpRevocations writes all revocations in pages.
 func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
 	all, err := s.Policies.ScanRevocations(txn)
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	policy, err := messages.FromPolicy(presence.DefaultPolicy(presence.TenantID(all[0].Tenant)))
-	if err != nil {
-		return err
-	}
-	tail, err := policy.MarshalVT()
-	if err != nil {
-		return err
-	}
 	for _, page := range limit.Pages(largeCopy, all, (*messages.Revocation).SizeVT) {
-		head, err := (&messages.Revocations{Revocations: page}).MarshalVT()
-		if err != nil {
-			return err
-		}
-		b.revocationRecords++
-		if err := b.record(recordPolicy, append(head, tail...)); err != nil {
+		if err := b.carry(&messages.Revocations{Revocations: page}, presence.TenantID(all[0].Tenant)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// carry writes a page inside a policy record, because earlier releases refuse new kinds of record. Those releases see
+// only the tenant's default policy with version 0, which never replaces a real policy.
+func (b *partWriter) carry(page interface{ MarshalVT() ([]byte, error) }, tenant presence.TenantID) error {
+	policy, err := messages.FromPolicy(presence.DefaultPolicy(tenant))
+	if err != nil {
+		return err
+	}
+	head, headErr := page.MarshalVT()
+	tail, tailErr := policy.MarshalVT()
+	if err := errors.Join(headErr, tailErr); err != nil {
+		return err
+	}
+	b.carriers++
+	return b.record(recordPolicy, append(head, tail...))
 }
 
 // partWriter writes one part of a backup.
@@ -109,7 +116,7 @@ type partWriter struct {
 	count BackupCount
 	frame []byte
 
-	revocationRecords uint64 // counted as policies in the end record, but not in count
+	carriers uint64 // records written by carry: counted as policies in the end record, but not in count
 }
 
 // ErrWrite is wrapped by errors of writing the backup, as opposed to errors of reading the store.
@@ -185,7 +192,7 @@ func (b *partWriter) policy(payload []byte) error {
 // end writes the last record, with the part's counts and checksum, and flushes the output.
 func (b *partWriter) end() error {
 	count := b.count
-	count.Policies += b.revocationRecords
+	count.Policies += b.carriers
 	frame := frameRecord(nil, recordEnd, endRecord(count, b.sum.Sum(nil)))
 	n, err := b.w.Write(frame)
 	b.count.Bytes += int64(n)

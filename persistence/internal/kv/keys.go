@@ -24,7 +24,7 @@ const (
 	KindFeedIndex   Kind = 'i' // [shard][chain][number of the last row]: a pack of the feed's index
 	KindFeedLate    Kind = 'l' // [shard][chain][number]: a feed entry that waits for its predecessor
 	KindQuarantined Kind = 'x' // [unix ms][original key]: a value that could not be read
-	KindMeta        Kind = 'm' // the keys of IdentityKey, FeedMetaKey, SinceKey, PackedKey, PadKey and RevocationPrefix
+	KindMeta        Kind = 'm' // the keys of IdentityKey, FeedMetaKey, SinceKey, PackedKey, PadKey and the prefixes below
 )
 
 // UserKinds lists the kinds of key that belong to a user.
@@ -68,6 +68,16 @@ func PolicyKey(t presence.TenantID) []byte {
 
 // RevocationPrefix starts the keys of revocations. They are meta keys, because earlier releases ignore unknown ones.
 const RevocationPrefix = string(KindMeta) + "r"
+
+// The prefixes of package rows, which are meta keys for the same reason.
+const (
+	RowPrefix        = string(KindMeta) + "t" // [the row's key]
+	AttachmentPrefix = string(KindMeta) + "u" // [the row's key]
+	JournalPrefix    = string(KindMeta) + "j" // [id], then a page's number
+)
+
+// IsRow reports whether key holds a row.
+func IsRow(key []byte) bool { return bytes.HasPrefix(key, []byte(RowPrefix)) }
 
 func FeedKey(t presence.TenantID, origin, seq uint64) []byte {
 	key := make([]byte, 0, FeedKeySize)
@@ -144,6 +154,8 @@ func Describe(key []byte) string {
 		return "a block of " + OwnerID(OwnerIn(key)).String()
 	case bytes.HasPrefix(key, []byte(RevocationPrefix)):
 		return "a revocation of tokens"
+	case IsRow(key), bytes.HasPrefix(key, []byte(AttachmentPrefix)), bytes.HasPrefix(key, []byte(JournalPrefix)):
+		return "an entry of a directory, or an API key"
 	case k == KindPolicy && len(key) == 1+TenantSize:
 		return "the policy of tenant " + presence.TenantID(key[1:]).String()
 	case k == KindFeed && len(key) == FeedKeySize:

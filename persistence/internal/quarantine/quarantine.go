@@ -18,6 +18,7 @@ import (
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/policies"
 	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/persistence/internal/writer"
 )
@@ -80,6 +81,9 @@ func Validate(item *badger.Item) error {
 		case kv.KindPolicy:
 			_, err := policies.Read(payload)
 			return err
+		}
+		if kv.IsRow(key) {
+			return rows.Validate(payload)
 		}
 		return feed.Validate(item, payload)
 	})
@@ -148,7 +152,7 @@ func OriginalKey(key []byte) []byte { return key[min(keyHead, len(key)-1):] }
 
 // DropOld has the values removed that were quarantined more than Lifetime ago.
 func (a *Area) DropOld() error {
-	var old removal
+	var old writer.Removal
 	err := a.Reader.View(func(txn *badger.Txn) error {
 		it := kv.Iterate(txn, []byte{byte(kv.KindQuarantined)})
 		defer it.Close()
@@ -168,19 +172,4 @@ func (a *Area) DropOld() error {
 		a.Writer.Post(old)
 	}
 	return err
-}
-
-// removal is the writer's step that deletes the given keys.
-type removal [][]byte
-
-func (r removal) Apply(b *writer.Batch, part int) (int, error) {
-	for ; part < len(r); part++ {
-		if err := b.Reserve(len(r[part]) + kv.EntryHead); err != nil {
-			return part, err
-		}
-		if err := b.Txn.Delete(r[part]); err != nil {
-			return part, err
-		}
-	}
-	return part, nil
 }

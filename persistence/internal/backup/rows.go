@@ -1,0 +1,67 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"rollcall/limit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// carrierTenant is the tenant of the policy that follows a page of rows. No identity provider assigns this UUID.
+var carrierTenant = presence.TenantID(bytes.Repeat([]byte{0xff}, len(presence.TenantID{})))
+
+// backUpRows writes all rows in pages.
+func (s Source) backUpRows(ctx context.Context, txn *badger.Txn, b *partWriter) error {
+	var page messages.Rows
+	room := limit.Page{Room: largeCopy}
+	flush := func() error {
+		err := b.carry(&page, carrierTenant)
+		page.Rows, room.Used = nil, 0
+		return err
+	}
+	err := s.Rows.Export(ctx, txn, func(r *messages.Row) error {
+		if !room.Fits(r.SizeVT()) {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+		room.Take(r.SizeVT())
+		page.Rows = append(page.Rows, r)
+		return nil
+	})
+	if err != nil || len(page.Rows) == 0 {
+		return err
+	}
+	return flush()
+}
+
+// rows decodes a record that carries rows.
+func (r BackupRecord) rows() ([]*messages.Row, error) {
+	var page messages.Rows
+	if err := page.UnmarshalVT(r.payload); err != nil {
+		return nil, damaged(r.at, "rows that cannot be read: %v", err)
+	}
+	for _, row := range page.Rows {
+		if err := row.Check(); err != nil {
+			return nil, damaged(r.at, "a row that this version would not store: %v", err)
+		}
+	}
+	return page.Rows, nil
+}
+
+// putRows stores the rows of a record, and reports whether any of them was new.
+func putRows(s Target, rec BackupRecord) (added bool, err error) {
+	page, err := rec.rows()
+	if err != nil {
+		return false, err
+	}
+	outcomes, err := s.PutRows(page)
+	for _, o := range outcomes {
+		added = added || o.Stored
+	}
+	return added, err
+}

@@ -1,0 +1,39 @@
+package persistence
+
+import (
+	"rollcall/messages"
+	"rollcall/persistence/internal/rows"
+)
+
+// RowOutcome is the result of writing one row.
+type RowOutcome = rows.Outcome
+
+// CommitRow stores a row unless a newer one is stored. In both cases done gets nil.
+func (s *Store) CommitRow(r *messages.Row, done func(error)) {
+	if s.guard.Low() {
+		done(ErrStorageLow)
+		return
+	}
+	s.rows.Commit(r, done)
+}
+
+// DeleteRow removes a row without a trace, unless a newer one is stored. It works even if the disk is nearly full.
+func (s *Store) DeleteRow(r *messages.Row, done func(error)) { s.rows.Delete(r, done) }
+
+// PutRows stores those of any number of rows that are newer than the stored ones, and waits until they are on the disk.
+// A crash or a backup keeps either all of them or none, but Rows may meanwhile see a part.
+func (s *Store) PutRows(list []*messages.Row) ([]RowOutcome, error) {
+	if s.guard.Low() {
+		return nil, ErrStorageLow
+	}
+	return s.rows.Put(list)
+}
+
+// Rows calls each for the rows whose keys begin with prefix, in key order and without their attachments. It reads one
+// snapshot, and stops at the first error of each.
+func (s *Store) Rows(prefix []byte, each func(*messages.Row) error) error {
+	return s.rows.Scan(prefix, each)
+}
+
+// Row returns a row with its attachment, or nil if there is none.
+func (s *Store) Row(key []byte) (*messages.Row, error) { return s.rows.Get(key) }
