@@ -14,6 +14,7 @@ import (
 	"rollcall/gateway/internal/applications"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
+	"rollcall/internal/directories"
 	"rollcall/limit"
 	"rollcall/panics"
 	"rollcall/presence"
@@ -23,8 +24,9 @@ import (
 // Config configures a Front. Actors, Verifier, Base, Now, Wheel, Log and Registerer are required.
 type Config struct {
 	Actors     *actors.System
-	Webhooks   *webhooks.Notifier // if nil, webhook subscriptions are not available
-	Usage      *usage.Ledger      // if nil, New creates a ledger that is never collected
+	Webhooks   *webhooks.Notifier   // if nil, webhook subscriptions are not available
+	Directory  *directories.Service // if nil, every directory is off
+	Usage      *usage.Ledger        // if nil, New creates a ledger that is never collected
 	Verifier   *auth.Verifier
 	Base       string // the node's public URL, without a trailing slash
 	Now        func() time.Time

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,8 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 		return EraseReport{}, err
 	}
 	e, err := a.actors.Erase(ctx, u)
-	e.Found = e.Found || hadKeys
+	listed, directoryErr := a.front.Directory.Erase(ctx, u)
+	e.Found, err = e.Found || hadKeys || listed, cmp.Or(err, directoryErr)
 	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
 	away := append(e.Silent, a.view.membersAway()...)
 	for _, id := range away {

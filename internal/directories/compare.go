@@ -63,7 +63,7 @@ func (s *Service) run() {
 			}
 		}
 		if timer.Reset(retryInterval); s.ready.Load() {
-			timer.Reset(wheel.Jitter(replicated.CompareInterval, hashRow(nil, uint64(time.Now().UnixNano()), 0)))
+			timer.Reset(wheel.Jitter(replicated.CompareInterval, uint64(time.Now().UnixNano())))
 		}
 	}
 }

@@ -55,8 +55,11 @@ func (s *Service) SetEnabled(ctx context.Context, id presence.TenantID, on bool)
 	return err
 }
 
-// Erase deletes a user's entry, memberships and photo on all nodes, and reports whether there were any.
+// Erase deletes a user's entry, memberships and photo on all nodes, and reports whether there were any. s may be nil.
 func (s *Service) Erase(ctx context.Context, u presence.UserID) (found bool, err error) {
+	if s == nil {
+		return false, nil
+	}
 	if err := s.Ready(); err != nil || s.find(u.Tenant) == nil {
 		return false, err
 	}

@@ -128,6 +128,9 @@ func (b *Builder) storeUser() {
 func (b *Builder) replaceEntry(was, is *entry) {
 	s := &b.next
 	count := func(e *entry, n int) {
+		if e.source <= LDAP { // a newer version may know further sources
+			s.counts.BySource[e.source] += n
+		}
 		if e.inactive {
 			s.counts.Inactive += n
 		} else {

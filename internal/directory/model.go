@@ -128,4 +128,8 @@ type Counts struct {
 	Inactive    int
 	Groups      int
 	Memberships int
+	BySource    [LDAP + 1]int // people, including inactive ones, indexed by Source
 }
+
+// Listed returns the number of people from listed sources, including inactive ones.
+func (c Counts) Listed() int { return c.People + c.Inactive - c.BySource[Claims] }

@@ -12,6 +12,7 @@ import (
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
+	"rollcall/internal/directories"
 	"rollcall/internal/node/admission"
 	"rollcall/persistence"
 	"rollcall/persistence/history"
@@ -126,7 +127,7 @@ func (n *Node) join(c *Config) error {
 	n.self.Addr = m.peers.Addr()
 	n.actors.Cluster().Connect(m.peers)
 	m.admission.Start(admission.Hooks{
-		Connect: n.setPeers, Reached: m.peers.HasMet, ClockKnown: n.clock.Knows, ClockRight: n.clockGuard.Fits, Admit: n.actors.Cluster().SetMembers,
+		Connect: n.setPeers, Reached: m.peers.HasMet, ClockKnown: n.clock.Knows, ClockRight: n.clockGuard.Fits, Admit: n.admit,
 	})
 	keys := ""
 	if c.Cluster.Secrets != "" {
@@ -146,6 +147,24 @@ func (n *Node) join(c *Config) error {
 	c.Log.Info("member of a cluster", "cluster", m.name, "id", n.self.ID, "roles", topology.RoleNames(n.self.Roles),
 		"zone", n.self.Zone, "gossip", m.gossip.Addr(), "peer", m.peers.Addr(), "next", "--join "+m.gossip.Addr())
 	return nil
+}
+
+// admit makes the admitted members the ones that this node works with.
+func (n *Node) admit(list []topology.Member) {
+	n.actors.Cluster().SetMembers(list)
+	n.directory.Wake()
+}
+
+// openDirectory loads the tenants' directories. In development mode they are on unless they were turned off.
+func (n *Node) openDirectory(c *Config) (err error) {
+	n.directory, err = directories.Open(directories.Config{
+		Self: n.self.ID, Node: n.actors.Cluster(), Store: n.store, DefaultOn: c.Issuer != nil, MinCopies: c.Min,
+		Now: c.Now, Log: c.Log, Panics: n.panics,
+	})
+	if err == nil {
+		n.directory.Register(n.actors.Cluster())
+	}
+	return err
 }
 
 // setPeers passes the known members to the peer connections and the clock guard, and drops the clock readings of former

@@ -40,6 +40,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
+	"rollcall/internal/directories"
 	"rollcall/internal/node/guard"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -110,6 +111,7 @@ type Node struct {
 	store      *persistence.Store
 	replicator *replication.Replicator
 	actors     *actors.System
+	directory  *directories.Service
 	native     *native.API
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
@@ -210,7 +212,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		UserNames: graph.UserNames,
 	})
 	n.Front = front.New(front.Config{
-		Webhooks: n.webhooks, Usage: ledger,
+		Webhooks: n.webhooks, Usage: ledger, Directory: n.directory,
 		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
 		Unreachable: n.unreachableGateways,
@@ -231,6 +233,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	if err := n.join(c); err != nil {
 		return err
 	}
+	n.directory.Start()
 	n.watchClock()
 	n.server = newServer(c, n)
 	return n.server.start()
@@ -264,7 +267,10 @@ func (n *Node) open(c *Config) (err error) {
 	if n.store, err = persistence.Open(store); err != nil {
 		return err
 	}
-	return n.openActors(c)
+	if err := n.openActors(c); err != nil {
+		return err
+	}
+	return n.openDirectory(c)
 }
 
 func devVerifier(ctx context.Context, c *Config) (*auth.Verifier, error) {
@@ -324,7 +330,10 @@ func (n *Node) joined() error {
 	if err := n.cluster.ready(); err != nil {
 		return err
 	}
-	return n.actors.Ready()
+	if err := n.actors.Ready(); err != nil {
+		return err
+	}
+	return n.directory.Ready()
 }
 
 // Report returns the cluster as this node sees it.
@@ -378,6 +387,9 @@ func (n *Node) Close() error {
 		}
 		if n.webhooks != nil {
 			n.webhooks.Close()
+		}
+		if n.directory != nil {
+			n.directory.Close()
 		}
 		n.leave()
 		if n.actors != nil {

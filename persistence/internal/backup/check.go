@@ -45,7 +45,7 @@ type CheckReport struct {
 	Cleared  int    `json:"cleared"`  // tombstones of cleared elements
 	Policies int    `json:"policies"`
 	Rows     int    `json:"rows,omitempty"` // of directories and API keys, including deleted ones
-	Feed     int    `json:"feed"` // entries in the change feed
+	Feed     int    `json:"feed"`           // entries in the change feed
 	Waking   int    `json:"waking"`
 
 	Orphans      int      `json:"orphans"` // values that no read would find
