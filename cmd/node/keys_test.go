@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,6 +12,7 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/persistence"
 )
 
 var keySecret = regexp.MustCompile(`rck-[a-z2-7]{12}-[a-z2-7]{32}`)
@@ -51,6 +55,20 @@ func (o operated) joinGateway() operated {
 	})
 }
 
+// restored returns a node that runs on a backup of o, and that backup.
+func (o operated) restored() (operated, []byte) {
+	dir := o.t.TempDir()
+	res, backup := request(o.t, "GET", o.Admin+"/admin/v1/backup", "", "")
+	c := persistence.RestoreConfig{Dir: filepath.Join(dir, "data"), Files: []string{filepath.Join(dir, "b")}, Store: persistence.Config{Ballast: -1}}
+	if err := os.WriteFile(c.Files[0], []byte(backup), 0o600); err != nil {
+		o.t.Fatal(err)
+	}
+	if _, err := persistence.Restore(o.t.Context(), c); err != nil {
+		o.t.Fatal(res, err)
+	}
+	return operate(o.t, c.Dir, nil), []byte(backup)
+}
+
 func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
 	t.Parallel()
 	one := clusterOf(t)
@@ -85,6 +103,13 @@ func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
 	one.has(one.run("keys revoke "+key), "revoked on 2 nodes; 0 connections")
 	one.has(one.run("keys list"), "^1 key\n")
 	one.has(one.run("keys list --revoked"), "(?s)^1 key\n.*wall")
+
+	restored, backup := edge.restored()
+	restored.has(restored.readAlice(early), "^200")
+	restored.has(restored.readAlice(key), "^401.*revoked")
+	if bytes.Contains(backup, []byte(early[17:])) {
+		t.Error("the backup has the secret of a key")
+	}
 }
 
 func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
@@ -164,4 +189,7 @@ func TestPersonalKeyServesOnlyItsOwnersPresenceAndEndsWithTheOwner(t *testing.T)
 	_, erased := request(t, "POST", one.Admin+"/admin/v1/erase?user=bob", "", "")
 	one.has(erased, `"found":true`)
 	edge.has(edge.answer("GET", "/v1/presence?user="+bobID, bobs, ""), "^401")
+	if _, backup := request(t, "GET", edge.Admin+"/admin/v1/backup", "", ""); strings.Contains(backup, "Secret project") || !strings.Contains(backup, "Lamp") {
+		t.Error("want a backup with alice's revoked key, and without the name of bob's")
+	}
 }

@@ -58,6 +58,14 @@ type Keys struct {
 func Load(s *replicated.Sync, c Config) (*Keys, error) {
 	var stored [partitions][]*messages.APIKey
 	commit := func(_ *messages.APIKey, done func(error)) { done(nil) }
+	if c.Disk != nil {
+		all, err := readKeys(c.Disk)
+		if err != nil {
+			return nil, err
+		}
+		stored = split(all)
+		commit = func(key *messages.APIKey, done func(error)) { writeKey(c.Disk, key, c.Now(), done) }
+	}
 	k := &Keys{cfg: c, revoked: make(chan struct{}, 1), uses: uses{pending: map[string]int64{}, noted: make(chan struct{}, 1)}}
 	for i := range k.tables {
 		k.tables[i] = replicated.NewTable(s, replicated.Schema[string, *messages.APIKey]{
