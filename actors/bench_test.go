@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -104,6 +105,48 @@ func BenchmarkFanOut50(b *testing.B) {
 	b.StopTimer()
 	delivered := total(sinks) - start
 	b.ReportMetric(float64(delivered)/b.Elapsed().Seconds(), "deliveries/s")
+}
+
+// BenchmarkFanOutWide measures the CPU time of a delivery among 5,000 endpoints that watch 50 users each, without
+// disk and sockets. With this many actors, most of them are not in the processor's cache.
+func BenchmarkFanOutWide(b *testing.B) {
+	w := benchWorld(b)
+	const people, contacts = 5000, 50
+	sinks := w.sinks(people)
+	users := make([]presence.UserID, people)
+	for i := range users {
+		users[i] = userAt(home, fmt.Sprint("pub", i))
+	}
+	w.watchAll(sinks, func(i int) (list []presence.UserID) {
+		for c := range contacts {
+			list = append(list, users[(i+c*97)%people])
+		}
+		return list
+	})
+	eventually(b, "the snapshots are there", func() bool { return total(sinks) >= people*contacts })
+	inFlight := make(chan struct{}, 4)
+	b.ReportAllocs()
+	delivered, before := total(sinks), usedCPU(b)
+	for i := 0; b.Loop(); i++ {
+		inFlight <- struct{}{}
+		p := w.busy()
+		if (i/people)%2 == 0 {
+			p = w.away()
+		}
+		w.node.Ask(userAddress(users[i*31%people]), message(p, write.Origin{}), time.Minute, func(any, error) { <-inFlight })
+	}
+	for range cap(inFlight) {
+		inFlight <- struct{}{}
+	}
+	b.ReportMetric(float64(usedCPU(b)-before)/float64(total(sinks)-delivered), "cpu-ns/delivery")
+}
+
+func usedCPU(b *testing.B) time.Duration {
+	var use syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(use.Utime.Nano() + use.Stime.Nano())
 }
 
 // BenchmarkEndpointMemory reports the heap of an endpoint that watches nobody,
