@@ -125,7 +125,8 @@ func (e *endpoint) start(m *cluster.Mailbox) {
 // Fire implements wheel.Target.
 func (e *endpoint) Fire(*wheel.Timer, time.Time) { e.mailbox.PostOwn(endpointTick{}) }
 
-// Shortcut handles an Update without going through Receive, and returns false for any other message.
+// Shortcut handles an Update without going through Receive, and returns false for any other message. Reaching Receive
+// takes several cache misses, which would add about 9 % to the CPU time of a saturated node.
 func (e *endpoint) Shortcut(msg any) bool {
 	u, ok := msg.(*Update)
 	if ok && !e.ended {

@@ -82,28 +82,8 @@ func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
 	u.devices = devices{record: &u.record, gateways: &o.gateways, grace: &o.grace}
 	u.watchers = watchers{record: &u.record, processes: &o.gateways, mailbox: m, hash: a.ID.Hash()}
 	u.timer.Target = u
-	m.SetHooks(u)
 	return u
 }
-
-// Shortcut handles a registration without going through Receive, because every login sends one for each contact. It
-// returns false for other messages and while the user is loading.
-func (u *user) Shortcut(msg any) bool {
-	m, ok := msg.(*messages.Register)
-	if !ok {
-		return false
-	}
-	if u.refresh(); u.loading != nil {
-		return false
-	}
-	u.onRegister(m)
-	return true
-}
-
-// Drained and Flushed complete the mailbox's hook interface. A user needs neither.
-func (*user) Drained() {}
-
-func (*user) Flushed() {}
 
 // Fire implements wheel.Target. The timer is set for the next time-driven change, or for a retry.
 func (u *user) Fire(*wheel.Timer, time.Time) { u.mailbox.PostOwn(tick{}) }
