@@ -68,7 +68,7 @@ func (t *tenant) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *messages.SetPolicy:
 		if len(t.waiting) >= maxQueued {
-			t.reply(ctx, ctx.Sender(), &messages.PolicySet{Error: messages.StatusOf(messages.ErrOverloaded)})
+			ctx.Respond(&messages.PolicySet{Error: messages.StatusOf(messages.ErrOverloaded)})
 			return
 		}
 		t.waiting = append(t.waiting, request{m, ctx.Sender()})
@@ -152,14 +152,10 @@ func (t *tenant) onStored(ctx actor.Context, m policyStored) {
 }
 
 func (t *tenant) finish(ctx actor.Context, a *messages.PolicySet) {
-	t.reply(ctx, t.waiting[0].sender, a)
-	t.waiting = t.waiting[1:]
-}
-
-func (t *tenant) reply(ctx actor.Context, to *actor.PID, a *messages.PolicySet) {
-	if to != nil {
+	if to := t.waiting[0].sender; to != nil {
 		ctx.Send(to, a)
 	}
+	t.waiting = t.waiting[1:]
 }
 
 // ErrPolicyVersion is returned by SetPolicyIf when the stored policy has another version.

@@ -59,8 +59,8 @@ type (
 	}
 )
 
-func (l *watchLists) handle(ctx actor.Context, msg any, sender *actor.PID) {
-	switch m := msg.(type) {
+func (l *watchLists) handle(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
 	case listLoaded:
 		l.onLoaded(ctx, m)
 	case listStored:
@@ -68,7 +68,7 @@ func (l *watchLists) handle(ctx actor.Context, msg any, sender *actor.PID) {
 	case subscriptionsLoaded:
 		l.onSubscriptionsLoaded(ctx, m)
 	default:
-		l.onRequest(ctx, msg, sender)
+		l.onRequest(ctx, m, ctx.Sender())
 	}
 }
 

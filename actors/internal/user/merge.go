@@ -155,18 +155,18 @@ func (u *user) onOthersAnswered(m othersAnswered) {
 // onAdopt merges the final state from the user's previous owner, and answers once the changes are stored. After a clean
 // handoff the old owner's version stays in force. If both owners have announced a state, the merged state gets a new
 // version.
-func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt, sender *actor.PID) {
+func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	r := &u.record
 	now := u.owner.Now()
 	elements := make([]presence.Element, len(m.Elements))
 	for i, x := range m.Elements {
 		var err error
 		if elements[i], err = messages.ToElement(x); err != nil {
-			reply(ctx, sender, &messages.Adopted{Error: messages.StatusOf(err)})
+			ctx.Respond(&messages.Adopted{Error: messages.StatusOf(err)})
 			return
 		}
 	}
-	f := &pendingCommit{adopted: []*adoption{{sender, m.Registrations}}}
+	f := &pendingCommit{adopted: []*adoption{{ctx.Sender(), m.Registrations}}}
 	alive := u.devices.aliveSessions(elements, m.Hosts, now)
 	r.noteUse()
 	for _, e := range elements {

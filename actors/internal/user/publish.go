@@ -16,19 +16,19 @@ import (
 )
 
 // onRemotePublish handles a publish from another node.
-func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish, sender *actor.PID) {
+func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish) {
 	m, err := write.FromWire(wire)
 	if err != nil {
-		reply(ctx, sender, &messages.Published{Error: write.Status(err)})
+		ctx.Respond(&messages.Published{Error: write.Status(err)})
 		return
 	}
-	u.onPublish(ctx, m, sender)
+	u.onPublish(ctx, m)
 }
 
 // onPublish applies a publish to the record. The sender gets its answer once the change is stored.
-func (u *user) onPublish(ctx actor.Context, m *write.Message, sender *actor.PID) {
+func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	now := u.owner.Now()
-	w := waiter{sender: sender, span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
+	w := waiter{sender: ctx.Sender(), span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
 	if u.devices.outdatedUpkeep(m, now) {
 		u.unchanged(ctx, m, w)
 		return
@@ -256,19 +256,19 @@ func blocksOf(changed []presence.Element) (blocks []presence.Element) {
 
 // onErase clears the record. For an unknown user it stores only the erasure marker, which rejects older writes that are
 // still in flight.
-func (u *user) onErase(ctx actor.Context, m *messages.Erase, sender *actor.PID) {
+func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 	r := &u.record
 	marker, erasedBefore := r.Get(presence.ErasedKey)
 	at, _, err := r.checkWrite(m.Write, write.Stored{Stamp: marker.Stamp, Floor: max(r.clock.Last(), r.Newest()), HoldsWrite: func() bool {
 		return r.Newest() == marker.Stamp.Version
 	}})
 	if err != nil {
-		reply(ctx, sender, &messages.Published{Error: write.Status(err)})
+		ctx.Respond(&messages.Published{Error: write.Status(err)})
 		return
 	}
 	elements := len(r.Elements())
 	known := r.version != 0 || elements > 1 || elements == 1 && !erasedBefore || u.watchers.blocksUnknown
-	f := &pendingCommit{waiters: []waiter{{sender: sender}}, replaced: slices.Clone(r.Kind(presence.KindBlock))}
+	f := &pendingCommit{waiters: []waiter{{sender: ctx.Sender()}}, replaced: slices.Clone(r.Kind(presence.KindBlock))}
 	if known {
 		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
 	}

@@ -38,10 +38,11 @@ type user struct {
 	watchers watchers
 	lists    *watchLists // nil while no list request is in progress
 
-	loading *loading // nil when loaded
-	timer   wheel.Timer
-	handoff chan<- handoff.State // receives the final state; nil unless the shard is moving
-	stalls  uint32               // the process's stall count when the user was last read
+	behavior actor.Behavior // whileLoading or whenLoaded
+	loading  *loading       // nil when loaded
+	timer    wheel.Timer
+	handoff  chan<- handoff.State // receives the final state; nil unless the shard is moving
+	stalls   uint32               // the process's stall count when the user was last read
 }
 
 // loading is the state of a read from the store, with the messages that wait for it.
@@ -88,7 +89,7 @@ func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
 // Fire implements wheel.Target. The timer is set for the next time-driven change, or for a retry.
 func (u *user) Fire(*wheel.Timer, time.Time) { u.mailbox.PostOwn(tick{}) }
 
-// Receive implements actor.Actor. While the record is loading, messages that need it are queued.
+// Receive implements actor.Actor. It handles the lifecycle messages and passes all others to the current behavior.
 func (u *user) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
@@ -106,18 +107,17 @@ func (u *user) Receive(ctx actor.Context) {
 		if awaitsRefresh(ctx.Message()) {
 			u.refresh()
 		}
-		if u.loading == nil || !u.waits(ctx) {
-			u.handle(ctx, ctx.Message(), ctx.Sender())
-		}
+		u.behavior.Receive(ctx)
 	}
 }
 
-func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
-	switch m := msg.(type) {
+// whenLoaded is the behavior of a user whose record is in memory.
+func (u *user) whenLoaded(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
 	case *write.Message:
-		u.onPublish(ctx, m, sender)
+		u.onPublish(ctx, m)
 	case *messages.Publish:
-		u.onRemotePublish(ctx, m, sender)
+		u.onRemotePublish(ctx, m)
 	case commitDone:
 		u.onCommitted(ctx, m)
 	case *messages.Register:
@@ -125,22 +125,22 @@ func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
 	case *messages.Unregister:
 		u.watchers.onUnregister(m)
 	case *messages.Read:
-		reply(ctx, sender, u.watchers.read(m))
+		ctx.Respond(u.watchers.read(m))
 	case *messages.ListWatchers:
-		reply(ctx, sender, u.watchers.list(m.Gateway))
+		ctx.Respond(u.watchers.list(m.Gateway))
 	case *messages.Subscribe, listLoaded, listStored,
 		*messages.KeepSubscription, *messages.RenewSubscription, *messages.ListSubscriptions, subscriptionsLoaded:
-		u.handleList(ctx, msg, sender)
+		u.handleList(ctx)
 	case *messages.ListBlocks:
-		reply(ctx, sender, u.record.listBlocks(m))
+		ctx.Respond(u.record.listBlocks(m))
 	case *messages.ReadSources:
-		reply(ctx, sender, u.sources(m))
+		ctx.Respond(u.sources(m))
 	case *messages.Erase:
-		u.onErase(ctx, m, sender)
+		u.onErase(ctx, m)
 	case *messages.Recheck:
 		u.onRecheck(m)
 	case *messages.Adopt:
-		u.onAdopt(ctx, m, sender)
+		u.onAdopt(ctx, m)
 	case replicatedCommit:
 		u.onReplicated(m.commit)
 	case askOthers:
@@ -166,11 +166,11 @@ func (u *user) handle(ctx actor.Context, msg any, sender *actor.PID) {
 }
 
 // handleList passes a message to the watch lists, which exist only while a request is in progress.
-func (u *user) handleList(ctx actor.Context, msg any, sender *actor.PID) {
+func (u *user) handleList(ctx actor.Context) {
 	if u.lists == nil {
 		u.lists = &watchLists{record: &u.record, devices: &u.devices, mailbox: u.mailbox, disk: u.owner.Store, host: u.owner.HostSubscription}
 	}
-	u.lists.handle(ctx, msg, sender)
+	u.lists.handle(ctx)
 	if len(u.lists.changes) == 0 {
 		u.lists = nil
 	}
@@ -221,17 +221,19 @@ func (u *user) onRecheck(m *messages.Recheck) {
 
 func (u *user) load(l loading) {
 	u.loading = &l
+	u.behavior.Become(u.whileLoading)
 	u.owner.load(u.record.id, func(l persistence.Loaded, err error) {
 		u.mailbox.PostOwn(loadDone{l, err})
 	})
 }
 
-// waits queues or discards the current message while the user is loading. It returns false for messages that can be
-// handled without the record.
-func (u *user) waits(ctx actor.Context) bool {
+// whileLoading is the behavior of a user whose record is being read. It queues the messages that need the record.
+func (u *user) whileLoading(ctx actor.Context) {
 	switch ctx.Message().(type) {
-	case listLoaded, listStored, subscriptionsLoaded, paceTick:
-		return false
+	case listLoaded, listStored, subscriptionsLoaded:
+		u.handleList(ctx)
+	case paceTick:
+		u.watchers.onPaceTick()
 	case commitDone: // from a commit that began before the refresh; at most one is in flight, so it needs no limit
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case cluster.Idle, *messages.Recheck: // discarded, because loading checks for changes anyway
@@ -247,7 +249,6 @@ func (u *user) waits(ctx actor.Context) bool {
 		}
 		u.loading.waiting = append(u.loading.waiting, a)
 	}
-	return true
 }
 
 func (u *user) onLoaded(ctx actor.Context, m loadDone) {
@@ -258,6 +259,7 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 	}
 	l := u.loading
 	u.loading = nil
+	u.behavior.Become(u.whenLoaded)
 	if l.refresh {
 		u.refreshed(m.user, now)
 	} else {
@@ -273,7 +275,7 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		u.record.catchUp()
 	}
 	for _, a := range l.waiting {
-		u.handle(ctx, a.msg, a.sender)
+		ctx.Receive(&actor.MessageEnvelope{Message: a.msg, Sender: a.sender})
 	}
 	u.tryHandoff()
 }
@@ -398,6 +400,7 @@ func (u *user) stopTimers() {
 	}
 }
 
+// reply answers a request of an earlier turn. The current request is answered with ctx.Respond.
 func reply(ctx actor.Context, to *actor.PID, msg any) {
 	if to != nil {
 		ctx.Send(to, msg)

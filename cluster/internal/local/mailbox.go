@@ -275,8 +275,7 @@ func (m *Mailbox) start(msg any) {
 	defer func() {
 		if r := recover(); r != nil {
 			m.runtime.config.Metrics.Dropped.Add(float64(len(m.close())))
-			m.runtime.panicked(r, msg)
-			m.stopActor()
+			m.invoker.EscalateFailure(r, msg)
 		}
 	}()
 	m.invoker.InvokeSystemMessage(msg)
@@ -296,7 +295,7 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			m.runtime.panicked(r, msg)
+			m.invoker.EscalateFailure(r, msg)
 			ok = false
 		}
 	}()
@@ -310,7 +309,7 @@ func (m *Mailbox) invoke(msg any) (ok bool) {
 func (m *Mailbox) guard(f func(TurnHooks)) {
 	defer func() {
 		if r := recover(); r != nil {
-			m.runtime.panicked(r, nil)
+			m.invoker.EscalateFailure(r, nil)
 			m.abandon(nil)
 		}
 	}()
@@ -419,7 +418,6 @@ func (m *Mailbox) abandon(rest []any) {
 	} else {
 		m.close()
 	}
-	m.stopActor()
 }
 
 // close makes the mailbox refuse further messages, and returns the messages that were waiting.

@@ -75,7 +75,8 @@ func Start(c Config) *Runtime {
 	r.polls = startPollQueue(c.Panics, r.Go)
 	r.props = actor.PropsFromProducer(
 		func() actor.Actor { return r.nextActor },
-		actor.WithMailbox(func() actor.Mailbox { return r.next }))
+		actor.WithMailbox(func() actor.Mailbox { return r.next }),
+		actor.WithGuardian(supervisor{&r.config}))
 	r.dir = newDirectory(r)
 	return r
 }
@@ -104,10 +105,16 @@ func (r *Runtime) Close() {
 	r.run.close()
 }
 
-func (r *Runtime) panicked(reason, msg any) {
-	r.config.Metrics.Panics.Inc()
-	r.config.Log.Error("an actor panicked and was ended", "reason", reason,
+// supervisor is protoactor's supervision strategy for all actors. It stops a failed actor and never restarts it in
+// place, because the restarted actor would receive the store replies and timer ticks that were meant for the old one.
+type supervisor struct{ config *Config }
+
+// HandleFailure runs in the goroutine that recovered the panic, so the logged stack shows where the panic began.
+func (s supervisor) HandleFailure(_ *actor.ActorSystem, parent actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, msg any) {
+	s.config.Metrics.Panics.Inc()
+	s.config.Log.Error("an actor panicked and was ended", "reason", reason,
 		"message", messageName(msg), "stack", string(debug.Stack()))
+	parent.StopChildren(child)
 }
 
 func messageName(msg any) string {
@@ -222,7 +229,8 @@ func newDirectory(r *Runtime) *directory {
 		s.mailboxes = map[Address]*Mailbox{}
 		s.props = actor.PropsFromProducer(
 			func() actor.Actor { return r.config.Spawn[s.next.addr.Kind](s.next.addr, s.next) },
-			actor.WithMailbox(func() actor.Mailbox { return s.next }))
+			actor.WithMailbox(func() actor.Mailbox { return s.next }),
+			actor.WithGuardian(supervisor{&r.config}))
 	}
 	d.sweep.Target = d
 	r.config.Wheel.Schedule(&d.sweep, r.config.Now().Add(sweepEvery/slots))
