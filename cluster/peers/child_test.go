@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	proto "github.com/asynkron/protoactor-go/cluster"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
@@ -77,9 +76,6 @@ func runChild() {
 	leak := goleak.IgnoreCurrent()
 	quiet := slog.New(slog.DiscardHandler)
 	c.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
-	c.system.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
-		return &virtualEcho{c.system}, pid.Address == VirtualSpace
-	})
 	w := wheel.New(time.Millisecond, 4096)
 	ctx, cancel := contextOfProcess()
 	defer cancel()
@@ -176,16 +172,6 @@ func (c *child) show(n *messages.Notify) {
 	}
 }
 
-// virtualEcho answers every message to a virtual actor.
-type virtualEcho struct{ system *actor.ActorSystem }
-
-func (v *virtualEcho) SendUserMessage(pid *actor.PID, envelope any) {
-	_, _, sender := actor.UnwrapEnvelope(envelope)
-	v.system.Root.Send(sender, &messages.Presence{Version: 42, User: &messages.User{Mri: pid.Id}})
-}
-func (v *virtualEcho) SendSystemMessage(*actor.PID, any) {}
-func (v *virtualEcho) Stop(*actor.PID)                   {}
-
 func (c *child) command(words []string) string {
 	number := func(i int) int {
 		n, err := strconv.Atoi(words[i])
@@ -218,9 +204,6 @@ func (c *child) command(words []string) string {
 		runtime.GC()
 		runtime.ReadMemStats(&m)
 		return fmt.Sprint(m.HeapAlloc >> 10)
-	case "request":
-		got, err := proto.GetCluster(c.system).Request("tenant/8:x", "user", &messages.Read{})
-		return fmt.Sprint(got, " ", err)
 	case "raw": // a message that is not a frame, to any actor of the address
 		c.system.Root.Send(actor.NewPID(words[1], words[2]), &messages.Read{})
 		return "ok"
@@ -242,8 +225,6 @@ func (c *child) command(words []string) string {
 	case "stopactor":
 		c.system.Root.Stop(actor.NewPID(words[1], words[2]))
 		return "ok"
-	case "protomembers":
-		return fmt.Sprint(proto.GetCluster(c.system).MemberList.Length())
 	case "profile":
 		f, _ := os.Create(words[1])
 		_ = pprof.StartCPUProfile(f)

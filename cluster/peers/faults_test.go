@@ -108,12 +108,12 @@ func TestDepartedMembersLeaveNothingBehind(t *testing.T) {
 	gone.kill()
 	for range 10 {
 		a.members(b, gone)
-		if got := a.do("protomembers"); got != "3" {
-			t.Fatalf("protoactor knows %s members", got)
+		if got := a.report().Status; len(got) != 2 {
+			t.Fatalf("the peers are %+v", got)
 		}
 		a.members()
-		if got := a.do("protomembers"); got != "1" {
-			t.Fatalf("protoactor knows %s members", got)
+		if got := a.report().Status; len(got) != 0 {
+			t.Fatalf("the peers are %+v", got)
 		}
 	}
 	if r := a.report(); len(r.Status) != 0 || r.Metrics["rollcall_peer_connected"] != 0 {
@@ -122,8 +122,8 @@ func TestDepartedMembersLeaveNothingBehind(t *testing.T) {
 	meet(a, b)
 	a.do("send b 10 100 drop")
 	b.eventually("a member that came back gets messages", routed(10))
-	if got := a.do("protomembers"); got != "2" {
-		t.Errorf("protoactor knows %s members", got)
+	if got := a.report().Status; len(got) != 1 {
+		t.Errorf("the peers are %+v", got)
 	}
 	a.members(b, gone)
 	t.Log("closed while connecting:", a.do("close"))

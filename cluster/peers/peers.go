@@ -123,7 +123,7 @@ type Status struct {
 	Lost        uint64 `json:"lost"`
 }
 
-// Start opens the data port and makes this process the only member of protoactor's cluster until SetMembers is called.
+// Start opens the data port of a node that has no peers until SetMembers is called.
 // Call it only once in a process, because protoactor's remote sets gRPC's global logger.
 func Start(c Config) (*Peers, error) {
 	if err := c.validate(); err != nil {
@@ -157,8 +157,8 @@ func newPeers(c Config) *Peers {
 func (p *Peers) Addr() string { return p.config.Self.Addr }
 
 // SetMembers replaces the list of live members. New members get an outbox, and the messages queued for members that are
-// gone are passed to Node.Undelivered before the call returns. A list that lacks this node is ignored, since protoactor
-// would block the node permanently. SetMembers must not be called concurrently.
+// gone are passed to Node.Undelivered before the call returns. A list that lacks this node is ignored.
+// SetMembers must not be called concurrently.
 func (p *Peers) SetMembers(list []topology.Member) {
 	if p.closing.Load() {
 		return
@@ -172,7 +172,7 @@ func (p *Peers) SetMembers(list []topology.Member) {
 	now, fresh := p.nextRoster(old, list)
 	p.roster.Store(now)
 	if p.transport != nil {
-		p.transport.setMembers(now, list)
+		p.transport.setMembers(now)
 	}
 	close(old.changed)
 	for id, was := range old.byID {

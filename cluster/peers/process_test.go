@@ -184,11 +184,11 @@ func TestTwoNodesExchangeMessages(t *testing.T) {
 	if failed := a.do("send b 20000 100 wait"); failed != "0" {
 		t.Fatalf("%s messages were refused", failed)
 	}
-	b.do("send a 10 100 bounce")
 	r := b.eventually("20,000 messages arrive", routed(20_000))
 	if r.Disorder != 0 || r.Routed != 20_000 {
 		t.Errorf("%d arrived, %d out of order", r.Routed, r.Disorder)
 	}
+	b.do("send a 10 100 bounce") // only now, because a full outbox refuses returned messages too
 	b.eventually("10 come back", func(r childReport) bool { return r.Returned == 10 })
 	r = a.eventually("everything is acknowledged", func(r childReport) bool { return r.Status[0].InFlight == 0 })
 	if s := r.Status[0]; s.State != "connected" || s.Sent < 20_010 || s.Lost != 0 || s.Queued != 0 {
@@ -196,12 +196,4 @@ func TestTwoNodesExchangeMessages(t *testing.T) {
 	}
 	t.Log("start took", a.started, b.started)
 	t.Log(a.do("close"), b.do("close"))
-}
-
-func TestRequestOfProtoactorsCluster(t *testing.T) {
-	t.Parallel()
-	a := startProcess(t, childSettings{ID: "a"})
-	if got := a.do("request"); !strings.Contains(got, "8:x") || !strings.Contains(got, "42") || !strings.HasSuffix(got, "<nil>") {
-		t.Errorf("an operator's request got %s", got)
-	}
 }

@@ -15,7 +15,6 @@ import (
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/peers/internal/remoting"
 	"rollcall/cluster/ratelog"
-	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
 )
 
@@ -34,7 +33,7 @@ const (
 const linkProtocol = 7
 
 // VirtualSpace is the address part of a virtual actor's PID. Such a PID names the same actor on every node.
-const VirtualSpace = remoting.VirtualSpace
+const VirtualSpace = "v"
 
 const (
 	sweepEvery  = time.Second
@@ -67,7 +66,7 @@ func newTransport(p *Peers) *transport {
 func (t *transport) open() (err error) {
 	c := &t.peers.config
 	t.port, err = remoting.Open(remoting.Config{
-		System: c.System, Cluster: c.Cluster, Self: c.Self, Bind: c.Bind, Advertise: c.Advertise,
+		System: c.System, Bind: c.Bind, Advertise: c.Advertise,
 		Version: Protocol, Window: maxUnacked, RetryMin: retryMin, RetryMax: retryMax,
 		Credentials: t.handshaker, Owner: t, Log: c.Log, Warnings: t.peers.warnings,
 	})
@@ -137,12 +136,12 @@ func (t *transport) Broken(addr string) {
 	}
 }
 
-func (t *transport) setMembers(r *roster, list []topology.Member) {
+func (t *transport) setMembers(r *roster) {
 	wanted := make(map[string]string, len(r.byAddr))
 	for addr, n := range r.byAddr {
 		wanted[addr] = n.member.Name()
 	}
-	t.port.SetMembers(list, wanted)
+	t.port.SetPeers(wanted)
 }
 
 // sweep periodically ends unused gRPC writers and reloads the certificates.

@@ -13,7 +13,7 @@ import (
 	"log/slog"
 	"net"
 	"regexp"
-	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -29,7 +29,6 @@ import (
 
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/ratelog"
-	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
 	"rollcall/messages"
 )
@@ -46,8 +45,6 @@ const (
 // Config configures a Port. Only Advertise is optional.
 type Config struct {
 	System             *actor.ActorSystem
-	Cluster            string
-	Self               topology.Member
 	Bind, Advertise    string
 	Version            int           // the protocol version that this node writes
 	Window             int           // the maximum number of unacknowledged frames for one peer
@@ -79,7 +76,7 @@ type Owner interface {
 type Port struct {
 	config      Config
 	system      *actor.ActorSystem
-	cluster     *protoCluster
+	remote      *remote.Remote
 	streams     *streams
 	credentials *firstUse
 	events      *eventstream.Subscription
@@ -87,7 +84,7 @@ type Port struct {
 
 // Open starts to listen, and returns once the port has answered a test connection.
 func Open(c Config) (*Port, error) {
-	host, port, err := hostPort(c.Bind)
+	host, port, err := splitAddress(c.Bind)
 	if err != nil {
 		return nil, fmt.Errorf("peers: the data port's address %q is not host:port: %w", c.Bind, err)
 	}
@@ -95,12 +92,11 @@ func Open(c Config) (*Port, error) {
 	p.streams = &streams{version: c.Version, open: map[*clientStream]struct{}{}, opened: c.Owner.Opened, failed: c.Owner.Failed}
 	p.credentials = &firstUse{TransportCredentials: c.Credentials, warnings: c.Warnings, used: make(chan struct{})}
 	c.System.ProcessRegistry.Add(ingress{c.Owner}, ingressName)
-	rc := p.remoteConfig(host, int(port))
+	rc := p.remoteConfig(host, port)
 	rc.AdvertisedHost = c.Advertise
-	if p.cluster, err = startProtoCluster(c.System, c.Cluster, rc); err != nil {
+	if err := p.start(rc); err != nil {
 		return nil, err
 	}
-	p.SetMembers([]topology.Member{c.Self}, nil)
 	p.events = c.System.EventStream.Subscribe(func(e any) {
 		if gone, ok := e.(*remote.EndpointTerminatedEvent); ok {
 			c.Owner.Broken(gone.Address)
@@ -111,6 +107,31 @@ func Open(c Config) (*Port, error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// splitAddress splits host:port. It keeps the brackets of an IPv6 host, so that protoactor can join the parts again.
+func splitAddress(addr string) (host string, port int, err error) {
+	_, p, err := net.SplitHostPort(addr)
+	if err != nil {
+		return "", 0, err
+	}
+	n, err := strconv.ParseUint(p, 10, 16)
+	if err != nil {
+		return "", 0, fmt.Errorf("peers: port of %q: %w", addr, err)
+	}
+	return addr[:len(addr)-len(p)-1], int(n), nil
+}
+
+// start starts protoactor's remote, which panics if it cannot listen.
+func (p *Port) start(c *remote.Config) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("peers: open the data port %s: %v", c.Address(), r)
+		}
+	}()
+	p.remote = remote.NewRemote(p.system, c)
+	p.remote.Start()
+	return nil
 }
 
 // Addr returns the host:port at which other members reach the port.
@@ -166,17 +187,14 @@ func (f *firstUse) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 
 func (f *firstUse) Clone() credentials.TransportCredentials { return f }
 
-// SetMembers passes the member list to protoactor. wanted maps each peer's address to the name of its
-// process; streams to any other address or process are ended.
-func (p *Port) SetMembers(list []topology.Member, wanted map[string]string) {
-	p.streams.want(wanted)
-	list = slices.Clone(list)
-	for i := range list {
-		if list[i].ID == p.config.Self.ID {
-			list[i].Addr = p.Addr()
+// SetPeers sets the name of the process that is expected at each peer's address. Streams to any other address or
+// process are ended.
+func (p *Port) SetPeers(names map[string]string) {
+	for addr, name := range p.streams.want(names) {
+		if names[addr] != name {
+			p.terminate(addr) // a new process at this address needs a new writer
 		}
 	}
-	p.cluster.update(list)
 }
 
 // Sweep ends protoactor's writers for addresses that are no longer wanted. It returns the number of
@@ -246,7 +264,9 @@ func (p *Port) Close() {
 		}
 	}
 	p.system.EventStream.Unsubscribe(p.events)
-	if err := p.cluster.close(); err != nil {
+	p.remote.Shutdown(false) // returns after the server's readers
+	// The writers close their connections before their supervisor ends.
+	if err := p.system.Root.StopFuture(actor.NewPID(p.Addr(), "EndpointSupervisor")).Wait(); err != nil {
 		p.config.Log.Warn("connections to other nodes did not end in time", "err", err)
 	}
 	p.system.ProcessRegistry.Remove(actor.NewPID(p.Addr(), ingressName))

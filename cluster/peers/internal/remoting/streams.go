@@ -73,8 +73,9 @@ func (s *streams) begin(st *clientStream) (name string) {
 	return name
 }
 
-// want sets the process that is expected at each address, and ends the streams to all other processes.
-func (s *streams) want(wanted map[string]string) {
+// want sets the process that is expected at each address, and ends the streams to all other processes. It returns the
+// processes that were expected before.
+func (s *streams) want(wanted map[string]string) (before map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for st := range s.open {
@@ -82,7 +83,8 @@ func (s *streams) want(wanted map[string]string) {
 			st.end()
 		}
 	}
-	s.wanted = wanted
+	before, s.wanted = s.wanted, wanted
+	return before
 }
 
 // cut ends the streams to an address and reports whether one of them was connected.
