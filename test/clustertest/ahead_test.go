@@ -61,7 +61,7 @@ func buildAhead(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dirOfPeers, "protocol.go")
+	path := filepath.Join(dirOfPeers, "transport.go")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return "", err
