@@ -64,7 +64,7 @@ linters:
             rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/persistence]
         # From here on each rule lists the layers above it.
         replication:
-          files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,directory,directories,replicated,policy,revocation,histories}/**", "!$test"]
+          files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,cookiekeys,directory,directories,replicated,policy,revocation,histories}/**", "!$test"]
           deny:
             - {pkg: rollcall/actors, desc: imports only point down}
             - {pkg: rollcall/changefeed, desc: imports only point down}
@@ -135,7 +135,7 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/node,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/company,internal/node,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
           files: [$all, "!${base-path}/{cmd,load/view}/**", "!$test"]
@@ -158,6 +158,9 @@ linters:
         websocket-client:
           files: [$all, "!${base-path}/client/**", "!$test"]
           deny: [{pkg: github.com/coder/websocket}]
+        oidc:
+          files: [$all, "!${base-path}/internal/signin/**", "!$test"]
+          deny: [{pkg: github.com/coreos/go-oidc}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
           deny: [{pkg: github.com/go-jose}]

@@ -23,6 +23,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/apikey"
 	"rollcall/internal/backlog"
+	"rollcall/internal/cookiekeys"
 	"rollcall/internal/histories"
 	"rollcall/internal/replicated"
 	"rollcall/internal/revocation"
@@ -91,6 +92,7 @@ type System struct {
 	subscriptions subscription.Service
 	tables        *replicated.Sync
 	revocations   *revocation.Revocations
+	cookieKeys    *cookiekeys.Keys
 	keys          *apikey.Keys
 	histories     *histories.Service
 	gained        chan struct{}

@@ -61,6 +61,16 @@ func TestChart(t *testing.T) {
 	}
 }
 
+func TestChartGivesThePageItsSecret(t *testing.T) {
+	begin(t)
+	objects := render(t, "config.page=true,config.page-client-id=rollcall,pageSecret=client")
+	pod := objects["StatefulSet/rollcall"].at("spec.template.spec")
+	has(t, pod.at("volumes").named("page").text("secret.secretName"), "client")
+	folder := pod.at("containers").named("rollcall").at("volumeMounts").named("page").text("mountPath")
+	has(t, objects["ConfigMap/rollcall"].at("data").fields()["rollcall.yaml"].(string),
+		"page: true\n", `page-client-secret-file: "`+folder+`/client-secret"`)
+}
+
 func selects(selector, set doc) bool {
 	for label, value := range selector.fields() {
 		if set.at("template.metadata.labels").fields()[label] != value {

@@ -2746,9 +2746,10 @@ func (x *PolicyDigest) GetAfter() []byte {
 type Policies struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policies      []*Policy              `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                // more pages follow
-	Revocations   uint64                 `protobuf:"fixed64,3,opt,name=revocations,proto3" json:"revocations,omitempty"`                 // checksum of the revocations that the sender knows; 0 if it has none
-	ApiKeys       []uint64               `protobuf:"fixed64,110,rep,packed,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"` // checksum of each partition of the API keys; empty if the sender has none
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                  // more pages follow
+	Revocations   uint64                 `protobuf:"fixed64,3,opt,name=revocations,proto3" json:"revocations,omitempty"`                   // checksum of the revocations that the sender knows; 0 if it has none
+	ApiKeys       []uint64               `protobuf:"fixed64,110,rep,packed,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`   // checksum of each partition of the API keys; empty if the sender has none
+	CookieKeys    uint64                 `protobuf:"fixed64,150,opt,name=cookie_keys,json=cookieKeys,proto3" json:"cookie_keys,omitempty"` // checksum of the keys of the page's cookies; 0 if the sender has none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2809,6 +2810,13 @@ func (x *Policies) GetApiKeys() []uint64 {
 		return x.ApiKeys
 	}
 	return nil
+}
+
+func (x *Policies) GetCookieKeys() uint64 {
+	if x != nil {
+		return x.CookieKeys
+	}
+	return 0
 }
 
 // PoliciesStored acknowledges Policies that were pushed to a node.
@@ -3667,12 +3675,14 @@ const file_node_proto_rawDesc = "" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\"6\n" +
 	"\fPolicyDigest\x12\x10\n" +
 	"\x03sum\x18\x01 \x01(\x06R\x03sum\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\fR\x05after\"\x8c\x01\n" +
+	"\x05after\x18\x02 \x01(\fR\x05after\"\xae\x01\n" +
 	"\bPolicies\x12/\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x13.rollcall.v1.PolicyR\bpolicies\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
 	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\x12\x19\n" +
-	"\bapi_keys\x18n \x03(\x06R\aapiKeys\";\n" +
+	"\bapi_keys\x18n \x03(\x06R\aapiKeys\x12 \n" +
+	"\vcookie_keys\x18\x96\x01 \x01(\x06R\n" +
+	"cookieKeys\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xf7\x01\n" +
 	"\rEndpointWatch\x12%\n" +

@@ -2553,6 +2553,14 @@ func (m *Policies) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CookieKeys != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.CookieKeys))
+		i--
+		dAtA[i] = 0x9
+		i--
+		dAtA[i] = 0xb1
+	}
 	if len(m.ApiKeys) > 0 {
 		for iNdEx := len(m.ApiKeys) - 1; iNdEx >= 0; iNdEx-- {
 			i -= 8
@@ -4188,6 +4196,9 @@ func (m *Policies) SizeVT() (n int) {
 	}
 	if len(m.ApiKeys) > 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.ApiKeys)*8)) + len(m.ApiKeys)*8
+	}
+	if m.CookieKeys != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10642,6 +10653,16 @@ func (m *Policies) UnmarshalVT(dAtA []byte) error {
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field ApiKeys", wireType)
 			}
+		case 150:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CookieKeys", wireType)
+			}
+			m.CookieKeys = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.CookieKeys = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

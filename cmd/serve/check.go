@@ -28,6 +28,7 @@ func (s *Flags) Verify(ctx context.Context) error {
 		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		s.checkTLS(), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
+		s.checkPage(),
 	)
 	all := []error{s.mistakes}
 	for _, err := range unjoin(found) {
@@ -184,7 +185,7 @@ func (s *Flags) wasMember() bool { return len(gossip.Met(gateway.MetFile(s.Data)
 // Warnings returns warnings about settings that are valid but probably unintended.
 func (s *Flags) Warnings() []string {
 	warnings := slices.Concat(s.settings.Typos(s.input.Environ), s.blankWarnings(), s.modeWarnings(), s.clusterWarnings(),
-		s.notifyWarnings(), s.issuerWarnings(), s.userIDWarnings())
+		s.notifyWarnings(), s.issuerWarnings(), s.userIDWarnings(), s.pageWarnings())
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}

@@ -51,6 +51,7 @@ type Flags struct {
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`
 	IssuerFlags  `embed:"" group:"Tokens"`
+	PageFlags    `embed:"" group:"Page"`
 	ProxyFlags   `embed:"" group:"Proxies"`
 	ClusterFlags `embed:"" group:"Cluster"`
 

@@ -161,8 +161,10 @@ func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err er
 		if err != nil {
 			return err
 		}
-		c.Verifier, err = auth.New(ctx, trust)
-		return err
+		if c.Verifier, err = auth.New(ctx, trust); err != nil {
+			return err
+		}
+		return s.page(c)
 	}
 	c.Page = web.Handler()
 	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: gateway.Audience}

@@ -184,6 +184,9 @@ func (m *Main) announce(w io.Writer) {
 	default:
 		fmt.Fprintf(&b, "rollcall serves %s\n", m.URL)
 	}
+	if serves && m.page != "" {
+		fmt.Fprintf(&b, "  Page     %[1]s/, with the redirect URI %[1]s/session/callback\n", m.page)
+	}
 	if clustered {
 		fmt.Fprintf(&b, "  Node     %s of cluster %s, gossip %s, peers %s\n", member.ID, member.Cluster, member.Gossip, member.Peer)
 		fmt.Fprintf(&b, "  Another  %s --join %s%s\n", Program(), member.Gossip, m.joinFlags())

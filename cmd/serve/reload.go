@@ -58,7 +58,7 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 		return r, next.settings.Locate(err)
 	}
 	_ = m.log.set(next.LogFlags) // Verify has checked these flags
-	m.node.Reconfigure(next.limits(), next.Origin)
+	m.node.Reconfigure(next.limits(), withOrigin(next.Origin, m.page))
 	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
 	m.warn(next.Warnings())
 	if !m.dev && len(next.Issuer) > 0 {

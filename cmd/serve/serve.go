@@ -35,6 +35,7 @@ type Main struct {
 	log     *nodeLog
 	live    live
 	userIDs *userIDFile
+	page    string // the address of the page in production, or "" if it is off
 	dev     bool
 	drains  bool // the node drains before it stops
 }
@@ -88,6 +89,10 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		return nil, errors.Join(err, closeAll(&c.Server))
 	}
 	m := &Main{URL: c.Base, Failed: failed, log: logs, userIDs: userIDs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0}
+	if c.SignIn != nil {
+		m.page = c.SignIn.URL
+		c.Origins = withOrigin(c.Origins, m.page)
+	}
 	if c.Server.Admin != nil {
 		m.Admin = "http://" + c.Server.Admin.Addr().String()
 	}

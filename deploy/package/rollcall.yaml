@@ -15,6 +15,13 @@ listen: 0.0.0.0:8443
 #tls-cert: /etc/rollcall/tls/chain.pem
 #tls-key: /etc/rollcall/tls/key.pem
 
+# The page on which people sign in and see their colleagues. Register a web application at the identity provider, with
+# the redirect URI <page-url>/session/callback. page-url defaults to public-url, and is the same on all nodes.
+#page: true
+#page-url: https://presence.example.com
+#page-client-id: rollcall
+#page-client-secret-file: /etc/rollcall/page-secret
+
 # For a cluster: this machine's address, the addresses of all nodes, and this node's files from "rollcall certs".
 #gossip-listen: 10.0.0.1:7946
 #peer-listen: 10.0.0.1:7947

@@ -42,6 +42,7 @@ import (
 	"rollcall/internal/admin"
 	"rollcall/internal/directories"
 	"rollcall/internal/node/guard"
+	"rollcall/internal/signin"
 	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/replication"
@@ -57,7 +58,8 @@ type Config struct {
 	Verifier *auth.Verifier     // if nil, only tokens of Issuer are accepted
 	Issuer   *devissuer.Issuer  // enables development mode, which hands out tokens under /dev
 	Graph    func(*front.Front) http.Handler
-	Page     http.Handler // serves the web page at /; may be nil
+	Page     http.Handler   // serves the web page at /; may be nil
+	SignIn   *signin.Config // signs the page's users in; nil in development mode
 	Limits   front.Limits
 	Origins  []string       // origins of other web pages that may use the public listener
 	Cluster  *ClusterConfig // nil for a standalone node
@@ -116,6 +118,7 @@ type Node struct {
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
 	admin      *admin.API
+	page       page
 	server     *server
 	registry   *prometheus.Registry
 	tracer     *tracing.Tracer
@@ -223,6 +226,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	})
 	n.feed.Register(n.actors.Cluster())
 	n.native = native.New(n.Front, n.feed)
+	n.page = n.newPage(c)
 	n.drain = n.newDrain(c)
 	n.admin = n.newAdmin(c)
 	n.observe()
@@ -379,6 +383,7 @@ func (n *Node) Close() error {
 		if n.server != nil {
 			n.err = n.server.close()
 		}
+		n.page.close()
 		if n.admin != nil {
 			n.admin.Close()
 		}

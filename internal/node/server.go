@@ -89,9 +89,7 @@ func (n *Node) publicRoutes(c *Config) http.Handler {
 	if c.Issuer != nil {
 		mux.Handle("/dev/", c.Issuer.Handler())
 	}
-	if c.Page != nil {
-		mux.Handle("/", c.Page)
-	}
+	n.page.addRoutes(mux, c)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { front.Route(mux, w, r) })
 }
 

@@ -1,4 +1,5 @@
-// oidc-provider with two clients: "page" signs users in, "service" acts for itself.
+// oidc-provider with these clients: "page" signs users in, "service" acts for itself, and "rollcall" is a node's page.
+// The last exists only with --redirect-uri. Its refresh tokens rotate, and one that is used twice ends its grant.
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -8,7 +9,10 @@ import { parseArgs } from 'node:util';
 import Provider, { type AsymmetricSigningAlgorithm, type JWKS } from 'oidc-provider';
 
 const { values: options } = parseArgs({
-  options: { port: { type: 'string', default: '0' }, alg: { type: 'string', default: 'RS256' }, keys: { type: 'string' } },
+  options: {
+    port: { type: 'string', default: '0' }, alg: { type: 'string', default: 'RS256' }, keys: { type: 'string' },
+    'redirect-uri': { type: 'string' }, 'token-life': { type: 'string', default: '3600' },
+  },
 });
 const audience = 'api://rollcall';
 const userScopes = 'Presence.Read Presence.Read.All Presence.ReadWrite';
@@ -32,6 +36,10 @@ const server = createServer().listen(Number(options.port), '127.0.0.1');
 await once(server, 'listening');
 const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 const page = { client_id: 'page', redirect_uri: `${issuer}/signed-in` };
+const nodeRedirect = options['redirect-uri'];
+const nodeClients = nodeRedirect
+  ? [{ client_id: 'rollcall', client_secret: 'secret', grant_types: ['authorization_code', 'refresh_token'], redirect_uris: [nodeRedirect] }]
+  : [];
 
 const provider = new Provider(issuer, {
   jwks,
@@ -39,18 +47,24 @@ const provider = new Provider(issuer, {
   clients: [
     { client_id: page.client_id, token_endpoint_auth_method: 'none', redirect_uris: [page.redirect_uri] },
     { client_id: 'service', client_secret: 'secret', grant_types: ['client_credentials'], response_types: [], redirect_uris: [] },
+    ...nodeClients,
   ],
-  findAccount: (_, accountId) => ({ accountId, claims: () => ({ sub: accountId }) }),
-  ttl: { AccessToken: 3600, ClientCredentials: 3600, Grant: 3600, IdToken: 3600, Interaction: 600, Session: 3600 },
+  findAccount: (_, accountId) => ({ accountId, claims: () => ({ sub: accountId, name: `${accountId} Example` }) }),
+  claims: { openid: ['sub'], profile: ['name'] },
+  rotateRefreshToken: true,
+  ttl: {
+    AccessToken: Number(options['token-life']), ClientCredentials: 3600, Grant: 86400, IdToken: 3600, Interaction: 600, RefreshToken: 86400, Session: 3600,
+  },
   features: {
     devInteractions: { enabled: false },
     clientCredentials: { enabled: true },
+    revocation: { enabled: true },
     resourceIndicators: {
       defaultResource: () => audience,
       useGrantedResource: () => true,
       getResourceServerInfo: (_, resource, client) => ({
         audience: resource,
-        scope: client.clientId === page.client_id ? userScopes : serviceScopes,
+        scope: client.clientId === 'service' ? serviceScopes : userScopes,
         accessTokenFormat: 'jwt',
         jwt: { sign: { alg: options.alg as AsymmetricSigningAlgorithm } },
       }),
@@ -58,12 +72,12 @@ const provider = new Provider(issuer, {
   },
 });
 
-/** Replaces the login and consent forms: it signs in the user named by login_hint. */
+/** Replaces the login and consent forms: it signs in the user named by login_hint, or alice. */
 async function approve(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { params } = await provider.interactionDetails(request, response);
-  const accountId = String(params.login_hint);
-  const grant = new provider.Grant({ accountId, clientId: page.client_id });
-  grant.addOIDCScope('openid');
+  const accountId = String(params.login_hint ?? 'alice');
+  const grant = new provider.Grant({ accountId, clientId: String(params.client_id) });
+  grant.addOIDCScope('openid profile offline_access');
   grant.addResourceScope(String(params.resource), userScopes);
   await provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
 }

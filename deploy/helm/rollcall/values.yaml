@@ -17,6 +17,9 @@ config:
 clusterSecret: rollcall
 # Secret of type kubernetes.io/tls. Without it, nodes serve plain HTTP, for use behind an ingress.
 tlsSecret: ""
+# Secret whose key client-secret holds the secret of the page's client. The page itself is turned on in config:
+# page: true and page-client-id.
+pageSecret: ""
 # ConfigMap with additional CA certificates in PEM, for an issuer or a webhook receiver that has a private certificate.
 caConfigMap: ""
 

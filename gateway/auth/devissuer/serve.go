@@ -27,8 +27,11 @@ func (i *Issuer) Handler() http.Handler {
 		mux.HandleFunc("GET "+base+"/token", i.serveToken)
 		mux.HandleFunc("POST "+base+"/token", i.serveToken)
 	}
-	return nearOnly(mux, i.host)
+	return i.Protect(mux)
 }
+
+// Protect gives another route of development mode the issuer's protection against pages of other sites.
+func (i *Issuer) Protect(next http.Handler) http.Handler { return nearOnly(next, i.host) }
 
 // nearOnly refuses requests that another site's page could make a browser send: cross-site requests, and requests to a
 // name that was rebound to this machine. Besides loopback names it accepts own, the host of the issuer's URL, which a

@@ -10,9 +10,9 @@
   "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
   "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
 }}
-{{- $reserved := concat (keys $own) (list "data" "name" "gossip-listen" "peer-listen" "tls-cert" "tls-key") }}
+{{- $reserved := concat (keys $own) (list "data" "name" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "page-client-secret-file") }}
 {{- $numbers := list "ack" "expect" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
-{{- $switches := list "dev" "fsync" "log-requests" "proxy-protocol" "reset-data" }}
+{{- $switches := list "dev" "fsync" "log-requests" "page" "proxy-protocol" "reset-data" }}
 {{- $config := dict }}
 {{- range $key, $value := .Values.config }}
   {{- $name := $key | trim | lower | replace "_" "-" }}
@@ -29,6 +29,9 @@
 {{- end }}
 {{- if .Values.tlsSecret }}
   {{- $own = merge $own (dict "tls-cert" "/etc/rollcall/tls/tls.crt" "tls-key" "/etc/rollcall/tls/tls.key") }}
+{{- end }}
+{{- if .Values.pageSecret }}
+  {{- $own = set $own "page-client-secret-file" "/etc/rollcall/page/client-secret" }}
 {{- end }}
 {{- $replicas := int .Values.replicas }}
 {{- if and (ge $replicas 3) (not (hasKey $config "expect")) }}

@@ -95,6 +95,9 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /etc/rollcall/tls, readOnly: true}
             {{- end }}
+            {{- if .Values.pageSecret }}
+            - {name: page, mountPath: /etc/rollcall/page, readOnly: true}
+            {{- end }}
             {{- if .Values.caConfigMap }}
             - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
             {{- end }}
@@ -105,6 +108,10 @@ spec:
           secret: {secretName: {{ .Values.clusterSecret | quote }}}
         {{- with .Values.tlsSecret }}
         - name: tls
+          secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with .Values.pageSecret }}
+        - name: page
           secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- with .Values.caConfigMap }}

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"net/http"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/company"
+	"rollcall/internal/signin"
+)
+
+// page holds the web page and the services that only the page uses. It is empty if the node serves no page.
+type page struct {
+	files   http.Handler
+	signIn  *signin.Service  // nil in development mode
+	company *company.Company // nil in production
+}
+
+func (n *Node) newPage(c *Config) (p page) {
+	if c.Page == nil || n.self.Roles&topology.Gateway == 0 {
+		return p
+	}
+	p.files = c.Page
+	switch {
+	case c.SignIn != nil:
+		p.signIn = signin.New(*c.SignIn, n.Front)
+	case c.Issuer != nil:
+		p.company = company.New(n.Front)
+	}
+	return p
+}
+
+func (p page) addRoutes(mux *http.ServeMux, c *Config) {
+	if p.files != nil {
+		mux.Handle("/", p.files)
+	}
+	if p.signIn != nil {
+		mux.Handle("/session/", p.signIn)
+	}
+	if p.company != nil {
+		mux.Handle("GET /session/config", signin.DevelopmentConfig())
+		mux.Handle("POST /dev/company", c.Issuer.Protect(p.company))
+	}
+}
+
+// simulateCompany runs the fictional company of development mode until ctx is done.
+func (n *Node) simulateCompany(ctx context.Context) {
+	defer n.panics.One("the fictional company")
+	if n.page.company != nil {
+		n.page.company.Run(ctx)
+	}
+}
+
+func (p page) close() {
+	if p.signIn != nil {
+		p.signIn.Close()
+	}
+}

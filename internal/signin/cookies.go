@@ -1,0 +1,153 @@
+package signin
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/internal/cookiekeys"
+	"rollcall/messages"
+)
+
+const (
+	// Browsers drop a cookie of more than 4,096 bytes, so a session is split into parts.
+	partSize = 3900
+	maxParts = 3
+	// maxRefreshToken is the size of the largest refresh token that fits into the parts with the rest of its session.
+	maxRefreshToken = 8 << 10
+
+	// loginTime is how long a user may take at the provider.
+	loginTime = 30 * time.Minute
+	// maxLogins is the number of sign-ins that one browser can have in progress, in different tabs.
+	maxLogins = 4
+)
+
+// sealer is the part of *cookiekeys.Keys that cookies uses.
+type sealer interface {
+	Seal(purpose string, value []byte) []byte
+	Open(purpose string, sealed []byte) ([]byte, error)
+}
+
+// cookies reads and writes the sealed cookies of one page.
+type cookies struct {
+	keys  sealer
+	name  string // the beginning of every cookie's name
+	scope string // sealed with each value, so that a refresh token is never sent to another provider than its own
+}
+
+func (c cookies) seal(kind string, m proto.Message) (string, error) {
+	value, err := proto.Marshal(m)
+	if err != nil {
+		return "", err
+	}
+	return base64.RawURLEncoding.EncodeToString(c.keys.Seal(kind+" "+c.scope, value)), nil
+}
+
+// open decodes a sealed value into m. It returns errSignedOut unless the value is valid or may be so at a later time.
+func (c cookies) open(kind, text string, m proto.Message) error {
+	sealed, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return errSignedOut
+	}
+	value, err := c.keys.Open(kind+" "+c.scope, sealed)
+	if errors.Is(err, cookiekeys.ErrPending) {
+		return errUnavailable.With("this node has not received the cookie's key yet")
+	}
+	if err != nil || proto.Unmarshal(value, m) != nil {
+		return errSignedOut
+	}
+	return nil
+}
+
+// setCookie sets a cookie, or deletes it if value is empty. SameSite cannot be strict, because the provider's redirect
+// to the callback is a navigation from another site.
+func setCookie(w http.ResponseWriter, name, value string, life time.Duration) {
+	if value == "" {
+		life = -time.Second
+	}
+	http.SetCookie(w, &http.Cookie{
+		Name: name, Value: value, Path: "/", MaxAge: int(life.Seconds()), Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	})
+}
+
+func (c cookies) partName(i int) string { return c.name + "-" + strconv.Itoa(i) }
+
+func (c cookies) session(r *http.Request) (*messages.PageSession, error) {
+	var text strings.Builder
+	for i := range maxParts {
+		if part, err := r.Cookie(c.partName(i)); err == nil {
+			text.WriteString(part.Value)
+		}
+	}
+	session := new(messages.PageSession)
+	return session, c.open("session", text.String(), session)
+}
+
+func (c cookies) setSession(w http.ResponseWriter, session *messages.PageSession) error {
+	text, err := c.seal("session", session)
+	if err != nil {
+		return err
+	}
+	if len(session.RefreshToken) > maxRefreshToken || len(text) > maxParts*partSize {
+		return errSignedOut.With(fmt.Sprintf("the provider's refresh token has %d bytes, and the cookies hold at most %d: "+
+			"have the provider leave out groups, or ask for fewer scopes", len(session.RefreshToken), maxRefreshToken))
+	}
+	c.setParts(w, text)
+	return nil
+}
+
+func (c cookies) clearSession(w http.ResponseWriter) { c.setParts(w, "") }
+
+// setParts also deletes the parts that text does not need, because an earlier value may have been longer.
+func (c cookies) setParts(w http.ResponseWriter, text string) {
+	for i := range maxParts {
+		n := min(len(text), partSize)
+		setCookie(w, c.partName(i), text[:n], cookiekeys.Lifetime)
+		text = text[n:]
+	}
+}
+
+func (c cookies) loginName(state string) string { return c.name + "-login-" + state }
+
+// addLogin sets the cookie of a new sign-in. It deletes those of the oldest, which browsers send first, so that
+// abandoned sign-ins cannot fill the request's header.
+func (c cookies) addLogin(w http.ResponseWriter, r *http.Request, login *messages.PageLogin) error {
+	text, err := c.seal("login", login)
+	if err != nil {
+		return err
+	}
+	var earlier []string
+	for _, cookie := range r.Cookies() {
+		if strings.HasPrefix(cookie.Name, c.loginName("")) {
+			earlier = append(earlier, cookie.Name)
+		}
+	}
+	for _, name := range earlier[:max(0, len(earlier)+1-maxLogins)] {
+		setCookie(w, name, "", 0)
+	}
+	setCookie(w, c.loginName(login.State), text, loginTime)
+	return nil
+}
+
+// takeLogin returns the sign-in that this browser has begun with state, and deletes its cookie.
+func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, state string, now time.Time) (*messages.PageLogin, error) {
+	cookie, err := r.Cookie(c.loginName(state))
+	if err != nil {
+		return nil, errSignedOut
+	}
+	login := new(messages.PageLogin)
+	if err := c.open("login", cookie.Value, login); err != nil {
+		return nil, err
+	}
+	setCookie(w, cookie.Name, "", 0)
+	if login.State != state || now.UnixMilli() > login.ExpiresMs {
+		return nil, errSignedOut
+	}
+	return login, nil
+}

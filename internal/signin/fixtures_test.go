@@ -1,0 +1,370 @@
+package signin_test
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"html"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/auth/signer"
+	"rollcall/internal/node"
+	"rollcall/internal/signin"
+	"rollcall/persistence"
+	"rollcall/presence"
+	"rollcall/web"
+)
+
+const (
+	pageURL  = "https://presence.example/people" // a load balancer's; no test connects to it
+	clientID = "page"
+	audience = "api://rollcall"
+	tenantID = "5c0a7a10-9d3e-4b61-8f21-0000000000aa"
+	adaID    = "ada00000-6c1f-4f0e-a9be-000000000001"
+)
+
+var ada = func() presence.UserID {
+	tenant, _ := presence.ParseTenant(tenantID)
+	return presence.UserID{Tenant: tenant, MRI: "8:orgid:" + adaID}
+}()
+
+// quirks are the ways in which providers differ and fail.
+type quirks struct {
+	life        time.Duration  // of tokens
+	refreshSize int            // the least size of a refresh token; negative for none
+	access      map[string]any // replaces claims of access tokens
+	id          map[string]any // replaces claims of ID tokens
+	opaque      bool           // access tokens are no JWTs
+	status      int            // if set, the token endpoint answers with it and with refusal
+	refusal     string
+}
+
+// provider signs ada in without asking. It rotates refresh tokens, and revokes all of them if one is used twice.
+type provider struct {
+	*httptest.Server
+	signer *signer.Signer
+	ahead  atomic.Int64 // how far the clock of the provider and the nodes is ahead
+
+	mu sync.Mutex
+	quirks
+	codes     map[string]url.Values // the authorization requests
+	refresh   map[string]bool       // whether a refresh token is unused
+	refreshes int
+}
+
+func newProvider(t *testing.T, q quirks) *provider {
+	_, key, _ := ed25519.GenerateKey(nil)
+	p := &provider{quirks: q, codes: map[string]url.Values{}, refresh: map[string]bool{}}
+	p.life = cmp.Or(p.life, time.Hour)
+	p.signer, _ = signer.New(key, "")
+	mux := http.NewServeMux()
+	p.Server = httptest.NewServer(mux)
+	t.Cleanup(p.Close)
+	p.signer.Documents(mux, "", p.URL, p.URL, map[string]any{
+		"authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
+		"revocation_endpoint": p.URL + "/revoke", "userinfo_endpoint": p.URL + "/userinfo",
+		"scopes_supported": []string{"openid", "profile", "offline_access"},
+	})
+	mux.HandleFunc("POST /token", p.token)
+	mux.HandleFunc("POST /revoke", func(_ http.ResponseWriter, r *http.Request) {
+		p.change(func(*quirks) { delete(p.refresh, r.FormValue("token")) })
+	})
+	mux.HandleFunc("GET /userinfo", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"sub":"ada","name":"Ada of Userinfo"}`)
+	})
+	return p
+}
+
+func (p *provider) now() time.Time { return time.Now().Add(time.Duration(p.ahead.Load())) }
+
+func (p *provider) wait(d time.Duration) { p.ahead.Add(int64(d)) }
+
+func (p *provider) change(f func(*quirks)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f(&p.quirks)
+}
+
+// count returns the number of refreshes so far, and of refresh tokens that can still be used.
+func (p *provider) count() (refreshes, usable int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, unused := range p.refresh {
+		if unused {
+			usable++
+		}
+	}
+	return p.refreshes, usable
+}
+
+// authorize returns the query of the callback for an authorization request.
+func (p *provider) authorize(request url.Values) string {
+	code := rand.Text()
+	p.change(func(*quirks) { p.codes[code] = request })
+	return url.Values{"code": {code}, "state": {request.Get("state")}}.Encode()
+}
+
+func (p *provider) token(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w.Header().Set("Content-Type", "application/json")
+	request, old := p.codes[r.FormValue("code")], r.FormValue("refresh_token")
+	delete(p.codes, r.FormValue("code"))
+	status, refusal := p.status, p.refusal
+	switch id, secret, _ := r.BasicAuth(); {
+	case status != 0:
+	case id != clientID || secret != "secret":
+		status, refusal = http.StatusUnauthorized, `{"error":"invalid_client"}`
+	case old != "" && p.refresh[old]:
+		p.refresh[old] = false
+		p.refreshes++
+	case old != "":
+		clear(p.refresh)
+		fallthrough
+	case request.Get("code_challenge") != oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")), request.Get("redirect_uri") != r.FormValue("redirect_uri"):
+		status, refusal = http.StatusBadRequest, `{"error":"invalid_grant"}`
+	}
+	if status != 0 {
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, refusal)
+		return
+	}
+	answer := map[string]string{
+		"token_type":   "Bearer",
+		"access_token": p.sign(audience, map[string]any{"scp": "Presence.Read.All Presence.ReadWrite"}, p.access),
+		"id_token":     p.sign(clientID, map[string]any{"nonce": request.Get("nonce"), "name": "Ada Lovelace"}, p.id),
+	}
+	if p.opaque {
+		answer["access_token"] = rand.Text()
+	}
+	if p.refreshSize >= 0 {
+		answer["refresh_token"] = rand.Text() + strings.Repeat("x", max(0, p.refreshSize-26))
+		p.refresh[answer["refresh_token"]] = true
+	}
+	_ = json.NewEncoder(w).Encode(answer)
+}
+
+func (p *provider) sign(audience string, claims, replaced map[string]any) string {
+	maps.Copy(claims, map[string]any{"sub": "ada", "oid": adaID, "tid": tenantID, "jti": rand.Text()})
+	maps.Copy(claims, replaced)
+	token, _ := p.signer.Sign(signer.Token{Issuer: p.URL, Audience: audience, Issued: p.now(), Life: p.life}, claims)
+	return token
+}
+
+// member is a production node.
+type member struct {
+	*node.Node
+	url string
+}
+
+// setup has what differs between the nodes of the tests.
+type setup struct {
+	dir     string
+	cluster *node.ClusterConfig
+	access  auth.Access
+	noPage  bool
+}
+
+func start(t *testing.T, p *provider, s setup) *member {
+	t.Helper()
+	public, err := node.Listen("127.0.0.1:0")
+	must(t, err)
+	verifier, err := auth.New(t.Context(), auth.Config{
+		Issuers: []string{p.URL}, Audiences: []string{audience, clientID}, Access: map[string]auth.Access{p.URL: s.access}, Now: p.now,
+	})
+	must(t, err)
+	c := node.Config{
+		Server: node.ServerConfig{Public: public}, Base: "http://" + public.Addr().String(), Verifier: verifier, Cluster: s.cluster,
+		Store: persistence.Config{Dir: cmp.Or(s.dir, t.TempDir()), NoSync: true, Ballast: -1},
+		Log:   slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+	}
+	if s.cluster == nil {
+		c.Now = p.now
+	}
+	if !s.noPage {
+		c.Page, c.SignIn = web.Handler(), &signin.Config{
+			URL: pageURL, Issuer: p.URL, ClientID: clientID, Secret: func() (string, error) { return "secret", nil },
+			Scopes: []string{"Presence.Read.All", "openid"}, Parameters: url.Values{"audience": {audience}},
+		}
+	}
+	n, err := node.Start(t.Context(), c)
+	must(t, err)
+	t.Cleanup(func() { must(t, n.Close()) })
+	return &member{n, c.Base}
+}
+
+// join adds a node to a cluster, which may be empty, and waits until all members are ready and know each other.
+func join(t *testing.T, p *provider, members []*member, s setup) []*member {
+	t.Helper()
+	s.cluster = &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"}
+	if len(members) > 0 {
+		seed, _ := members[0].Membership()
+		s.cluster.Join = []string{seed.Gossip}
+	}
+	members = append(members, start(t, p, s))
+	settle(t, members)
+	return members
+}
+
+func settle(t *testing.T, members []*member) {
+	t.Helper()
+	for _, m := range members {
+		eventually(t, "the cluster is ready", func() bool {
+			return len(m.Front.Actors.Table().Members) == len(members) && newBrowser(t).do("GET", m.url+"/readyz", nil).status == http.StatusOK
+		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("never true:", what)
+		}
+	}
+}
+
+// browser keeps cookies under the rules of browsers for __Host- cookies, and follows no redirect.
+type browser struct {
+	t       *testing.T
+	cookies []*http.Cookie
+}
+
+func newBrowser(t *testing.T) *browser { return &browser{t: t} }
+
+// copy returns a browser with the same cookies, which does not get the later ones.
+func (b *browser) copy() *browser { return &browser{b.t, append([]*http.Cookie(nil), b.cookies...)} }
+
+type answer struct {
+	status         int
+	location, body string
+}
+
+var client = &http.Client{
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	Transport:     &http.Transport{DisableKeepAlives: true},
+}
+
+func (b *browser) do(method, address string, header http.Header) answer {
+	r, _ := http.NewRequest(method, address, nil)
+	maps.Copy(r.Header, header)
+	for _, c := range b.cookies {
+		r.AddCookie(c)
+	}
+	response, err := client.Do(r)
+	if err != nil {
+		b.t.Error(err)
+		return answer{}
+	}
+	defer func() { _ = response.Body.Close() }()
+	for _, c := range response.Cookies() {
+		b.store(c)
+	}
+	body, _ := io.ReadAll(response.Body)
+	return answer{response.StatusCode, response.Header.Get("Location"), string(body)}
+}
+
+func (b *browser) store(c *http.Cookie) {
+	if !strings.HasPrefix(c.Name, "__Host-") || !c.Secure || !c.HttpOnly || c.Path != "/" || c.Domain != "" ||
+		c.SameSite != http.SameSiteLaxMode || c.MaxAge == 0 || len(c.String()) > 4096 {
+		b.t.Errorf("a browser would drop or expose the cookie %.200s", c)
+	}
+	var kept []*http.Cookie
+	for _, old := range b.cookies {
+		if old.Name != c.Name {
+			kept = append(kept, old)
+		}
+	}
+	if b.cookies = kept; c.MaxAge > 0 {
+		b.cookies = append(kept, c)
+	}
+}
+
+// begin starts a sign-in and returns the authorization request.
+func (b *browser) begin(m *member, view string) url.Values {
+	b.t.Helper()
+	a := b.do("GET", m.url+"/session/sign-in?return="+url.QueryEscape(view), nil)
+	to, err := url.Parse(a.location)
+	if err != nil || to.Path != "/authorize" {
+		b.t.Fatalf("the sign-in begins with %+v", a)
+	}
+	return to.Query()
+}
+
+func (b *browser) callback(m *member, query string) answer {
+	return b.do("GET", m.url+"/session/callback?"+query, nil)
+}
+
+// signIn returns a browser that has begun its sign-in at one node and finished it at another.
+func signIn(t *testing.T, p *provider, first, second *member) *browser {
+	t.Helper()
+	b := newBrowser(t)
+	if a := b.callback(second, p.authorize(b.begin(first, ""))); a.location != pageURL+"/" {
+		t.Fatalf("the sign-in ends with %+v", a)
+	}
+	return b
+}
+
+var ownPage = http.Header{"Rollcall-Page": {"1"}, "Sec-Fetch-Site": {"same-origin"}}
+
+// ask returns a token that the node's API accepts, or else the status and the code of the refusal.
+func (b *browser) ask(m *member) (token, refusal string) {
+	a := b.do("POST", m.url+"/session/token", ownPage)
+	var body struct {
+		Token string
+		Error struct{ Code string }
+	}
+	if err := json.Unmarshal([]byte(a.body), &body); err != nil || a.status != http.StatusOK {
+		return "", fmt.Sprint(a.status, " ", body.Error.Code)
+	}
+	if id, err := m.Front.Identify(b.t.Context(), body.Token); err != nil || id.User != ada {
+		b.t.Errorf("the node has handed out a token of %v: %v", id, err)
+	}
+	return body.Token, ""
+}
+
+func (b *browser) token(m *member) string {
+	b.t.Helper()
+	token, refusal := b.ask(m)
+	if refusal != "" {
+		b.t.Errorf("no token: %s", refusal)
+	}
+	return token
+}
+
+func (b *browser) wantRefusal(m *member, want string) {
+	b.t.Helper()
+	if _, refusal := b.ask(m); refusal != want {
+		b.t.Errorf("the refusal is %q, want %q", refusal, want)
+	}
+}
+
+// wantFailure checks that a sign-in has ended on a page that names the cause.
+func wantFailure(t *testing.T, a answer, cause string) {
+	t.Helper()
+	if a.status < 400 || !strings.Contains(html.UnescapeString(a.body), cause) || strings.Contains(a.body, "<script") {
+		t.Errorf("got %+v, want a failure with %q", a, cause)
+	}
+}

@@ -1,0 +1,129 @@
+package signin
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"html"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"golang.org/x/oauth2"
+
+	"rollcall/messages"
+)
+
+// maxView limits the query and fragment that a sign-in returns to, in bytes.
+const maxView = 512
+
+// view returns text if it is the query or fragment of a URL, and "" otherwise. Appended to the page's address, the
+// result cannot lead to another host or path.
+func view(text string) string {
+	plain := !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
+	if plain && len(text) <= maxView && strings.IndexAny(text, "?#") == 0 {
+		return text
+	}
+	return ""
+}
+
+func (s *Service) signIn(w http.ResponseWriter, r *http.Request) {
+	login := &messages.PageLogin{
+		State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
+		View: view(r.URL.Query().Get("return")), ExpiresMs: s.front.Now().Add(loginTime).UnixMilli(),
+	}
+	address, err := s.provider.authorizationURL(r.Context(), login)
+	if err == nil {
+		err = s.cookies.addLogin(w, r, login)
+	}
+	if err != nil {
+		s.showFailure(w, login.View, err)
+		return
+	}
+	redirect(w, address)
+}
+
+// redirect differs from http.Redirect in leaving the address as it is.
+func redirect(w http.ResponseWriter, address string) {
+	w.Header().Set("Location", address)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+func (s *Service) callback(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	login, err := s.cookies.takeLogin(w, r, query.Get("state"), s.front.Now())
+	if errors.Is(err, errSignedOut) {
+		if _, err := s.cookies.session(r); err == nil { // the user has gone back in the browser's history
+			redirect(w, s.config.URL+"/")
+			return
+		}
+		err = errSignedOut.With(fmt.Sprintf("the browser has no cookie of this sign-in: it refuses cookies, took more than %.0f minutes, "+
+			"or began at another address than %s (--page-url)", loginTime.Minutes(), s.config.URL))
+	}
+	var session *messages.PageSession
+	if err == nil {
+		session, err = s.begin(r.Context(), login, query)
+	}
+	if err == nil {
+		err = s.cookies.setSession(w, session)
+	}
+	if err != nil {
+		s.showFailure(w, login.GetView(), err)
+		return
+	}
+	redirect(w, s.config.URL+"/"+login.View)
+}
+
+// begin returns a new session for the provider's answer to a sign-in.
+func (s *Service) begin(ctx context.Context, login *messages.PageLogin, answer url.Values) (*messages.PageSession, error) {
+	if code := answer.Get("error"); code != "" {
+		return nil, errSignedOut.With(s.provider.explain(code, answer.Get("error_description")))
+	}
+	granted, err := s.provider.exchange(ctx, answer.Get("code"), login)
+	if err != nil {
+		return nil, err
+	}
+	token, err := s.choose(ctx, granted)
+	if err != nil {
+		return nil, err
+	}
+	if granted.refresh == "" {
+		return nil, errSignedOut.With("the provider gave no refresh token: allow the client the grant type refresh_token and the scope offline_access. " +
+			"Some providers also need --page-parameter prompt=consent, and Google access_type=offline too")
+	}
+	session := &messages.PageSession{Id: rand.Text(), RefreshToken: granted.refresh, User: token.id.User.String(), SignedInMs: token.id.IssuedMS}
+	// The page's first token comes from a renewal. If the provider refuses renewals, the cause is shown now.
+	renewed := s.renewer.ask(ctx, &messages.UsePageSession{Session: session})
+	if renewed.Session == nil {
+		return nil, renewed.Failure.Err()
+	}
+	return renewed.Session, nil
+}
+
+const failurePage = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>Sign-in failed</title>
+<link rel="stylesheet" href="../assets/style.css">
+<main class="notice">
+<h1>Sign-in failed</h1>
+<p><a href="%s">Try again</a>. If it fails again, send this to your administrator:</p>
+<p><code>%s</code></p>
+</main>
+</html>
+`
+
+// showFailure logs why a sign-in has failed, and shows the same text to the user.
+func (s *Service) showFailure(w http.ResponseWriter, view string, err error) {
+	e := failure(err)
+	s.warnings.Warn("clients", "a sign-in to the page has failed: "+e.Code, "error", e.Text)
+	h := w.Header()
+	h.Set("Content-Type", "text/html; charset=utf-8")
+	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(statusOf(e))
+	again := s.config.URL + "/session/sign-in?" + url.Values{"return": {view}}.Encode()
+	_, _ = fmt.Fprintf(w, failurePage, html.EscapeString(again), html.EscapeString(e.Text)) // an error means that the client has disconnected
+}

@@ -1,0 +1,172 @@
+package signin
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/messages"
+	"rollcall/panics"
+)
+
+const (
+	// askTimeout is how long a request waits for its session's node. A renewal goes on after that, and the next request
+	// gets its result.
+	askTimeout = 10 * time.Second
+	// closeTimeout is how long a closing node waits for its renewals.
+	closeTimeout = 2 * time.Second
+	// maxRunning limits the sessions that a node works on at once, and maxQueued the waiting requests of each.
+	maxRunning = 256
+	maxQueued  = 32
+	// generation is the least number of recently used sessions whose state a node remembers. It keeps twice as many at
+	// most, of about 4 KiB each.
+	generation = 5000
+)
+
+// renewer passes the requests of each session to one node, and runs them there one after another.
+type renewer struct {
+	node   *cluster.Node
+	panics *panics.Log
+	use    func(context.Context, *state, *messages.UsePageSession) *messages.PageToken
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	workers sync.WaitGroup
+
+	mu         sync.Mutex
+	closed     bool
+	queues     map[string][]request // by session id; a session has an entry while its worker runs
+	young, old map[string]state
+}
+
+type request struct {
+	*messages.UsePageSession
+	reply func(proto.Message) // does not block
+}
+
+func newRenewer(node *cluster.Node, p *panics.Log, use func(context.Context, *state, *messages.UsePageSession) *messages.PageToken) *renewer {
+	r := &renewer{node: node, panics: p, use: use, queues: map[string][]request{}, young: map[string]state{}}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	cluster.Handle(node, func(_ string, m *messages.UsePageSession, reply func(proto.Message)) { r.enqueue(request{m, reply}) })
+	return r
+}
+
+// ask returns the answer of the session's node. It passes over members that serve no page or are closing, but not over
+// one that is silent, because that one may be using the refresh token.
+func (r *renewer) ask(ctx context.Context, m *messages.UsePageSession) *messages.PageToken {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var answer any
+	err := error(messages.ErrClosing)
+	for _, id := range candidates(r.node.Table().Members, m.Session.Id) {
+		if answer, err = r.node.RequestNode(ctx, id, m); !errors.Is(err, messages.ErrClosing) {
+			break
+		}
+	}
+	if token, ok := answer.(*messages.PageToken); ok && err == nil {
+		return token
+	}
+	return &messages.PageToken{Session: m.Session, Failure: messages.StatusOf(errUnavailable)}
+}
+
+// candidates returns the gateways in the order in which they are asked for a session. The order is the same at all
+// nodes, and a member that joins or leaves moves only its own sessions (rendezvous hashing).
+func candidates(members []topology.Member, session string) (ids []string) {
+	for _, m := range members {
+		if m.Roles&topology.Gateway != 0 && m.Protocol >= cluster.DirectoryProtocol {
+			ids = append(ids, m.ID)
+		}
+	}
+	slices.SortFunc(ids, func(a, b string) int {
+		x, y := sha256.Sum256([]byte(a+session)), sha256.Sum256([]byte(b+session))
+		return bytes.Compare(x[:], y[:])
+	})
+	return ids
+}
+
+// enqueue adds a request to its session's queue. It does not block.
+func (r *renewer) enqueue(q request) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	id := q.Session.GetId()
+	queue, running := r.queues[id]
+	switch {
+	case id == "":
+		q.reply(messages.StatusOf(messages.ErrBadRequest))
+	case r.closed && !running:
+		q.reply(messages.StatusOf(messages.ErrClosing))
+	case len(queue) >= maxQueued || !running && len(r.queues) >= maxRunning:
+		q.reply(messages.StatusOf(messages.ErrOverloaded))
+	default:
+		r.queues[id] = append(queue, q)
+		if !running {
+			r.workers.Go(func() {
+				defer r.panics.One("the renewal of a session")
+				r.work(id)
+			})
+		}
+	}
+}
+
+// work answers a session's requests until its queue is empty.
+func (r *renewer) work(id string) {
+	for {
+		q, st, ok := r.next(id)
+		if !ok {
+			return
+		}
+		answer := r.run(&st, q)
+		r.remember(id, st)
+		q.reply(answer)
+	}
+}
+
+// run has its own panic guard, so that the session's queue is served further.
+func (r *renewer) run(st *state, q request) (answer proto.Message) {
+	answer = messages.StatusOf(messages.ErrInternal)
+	defer r.panics.One("the renewal of a session")
+	return r.use(r.ctx, st, q.UsePageSession)
+}
+
+// next takes a session's next request, or removes its queue if that is empty.
+func (r *renewer) next(id string) (q request, st state, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	queue := r.queues[id]
+	if len(queue) == 0 {
+		delete(r.queues, id)
+		return q, st, false
+	}
+	r.queues[id] = queue[1:]
+	if st, ok = r.young[id]; !ok {
+		st = r.old[id]
+	}
+	return queue[0], st, true
+}
+
+func (r *renewer) remember(id string, st state) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.young) >= generation {
+		r.old, r.young = r.young, map[string]state{}
+	}
+	r.young[id] = st
+}
+
+func (r *renewer) close() {
+	r.mu.Lock()
+	r.closed = true
+	r.mu.Unlock()
+	timer := time.AfterFunc(closeTimeout, r.cancel)
+	r.workers.Wait()
+	timer.Stop()
+	r.cancel()
+}

@@ -1,0 +1,158 @@
+package signin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/gateway/auth"
+	"rollcall/messages"
+)
+
+const (
+	// renewAhead is how long before its expiry a token is replaced, but at most half of its lifetime. The page asks for
+	// the next token later than that, and so never gets the one that it has.
+	renewAhead = 5 * time.Minute
+	// leeway is how long after its expiry the verifier still accepts a token.
+	leeway = time.Minute
+)
+
+// state is what the renewing node remembers of a session.
+type state struct {
+	session *messages.PageSession // the latest that the node has seen
+	token   string
+	renewAt time.Time
+	ended   *messages.Error // not nil once the session has ended
+}
+
+// pageToken is a token that the node accepts.
+type pageToken struct {
+	text string
+	id   auth.Identity
+}
+
+func (t pageToken) expires() time.Time { return t.id.Expires.Add(-leeway) }
+
+// use answers one request of a session and updates its state. Calls for the same session do not overlap.
+func (s *Service) use(ctx context.Context, st *state, m *messages.UsePageSession) *messages.PageToken {
+	if st.session == nil || m.Session.Renewals > st.session.Renewals {
+		st.session = m.Session
+	}
+	var token pageToken
+	err := error(errSignedOut)
+	switch {
+	case st.ended != nil:
+		return &messages.PageToken{Failure: messages.StatusOf(st.ended)}
+	case !m.End:
+		token, err = s.currentToken(ctx, st)
+	}
+	if err == nil {
+		return &messages.PageToken{Session: st.session, Token: token.text, ExpiresMs: token.expires().UnixMilli()}
+	}
+	e := failure(err)
+	if e.Code == errUnavailable.Code {
+		return &messages.PageToken{Session: st.session, Failure: messages.StatusOf(e)}
+	}
+	refreshToken := st.session.RefreshToken
+	*st = state{ended: e}
+	ctx, cancel := context.WithTimeout(ctx, profileTimeout)
+	defer cancel()
+	if err := s.provider.revoke(ctx, refreshToken); err != nil {
+		s.warnings.Warn("provider", "the refresh token of an ended session could not be revoked at the provider", "error", err)
+	}
+	return &messages.PageToken{Failure: messages.StatusOf(e)}
+}
+
+// currentToken returns the session's token, and renews it when it is due. While the provider is unavailable, it returns
+// the old token until that expires.
+func (s *Service) currentToken(ctx context.Context, st *state) (pageToken, error) {
+	old, errOld := s.accept(ctx, st.token)
+	if errOld == nil {
+		errOld = s.checkUser(st.session, old)
+	}
+	if errors.Is(errOld, errRefused) || errOld == nil && s.front.Now().Before(st.renewAt) {
+		return old, errOld
+	}
+	token, err := s.renew(ctx, st)
+	if err == nil {
+		return token, nil
+	}
+	e := failure(err)
+	s.warnings.Warn("provider", "a session of the page could not be renewed: "+e.Code, "error", e.Text)
+	if e.Code == errUnavailable.Code && errOld == nil && s.front.Now().Before(old.expires()) {
+		return old, nil
+	}
+	return token, e
+}
+
+func (s *Service) renew(ctx context.Context, st *state) (pageToken, error) {
+	granted, err := s.provider.refresh(ctx, st.session.RefreshToken)
+	if err != nil {
+		return pageToken{}, err
+	}
+	// The old refresh token may be used up, so the new one is kept whatever follows. Earlier answers share the old state.
+	st.session = proto.CloneOf(st.session)
+	st.session.Renewals++
+	st.session.RefreshToken = granted.refresh
+	token, err := s.choose(ctx, granted)
+	if err == nil {
+		err = s.checkUser(st.session, token)
+	}
+	if err != nil {
+		return token, err
+	}
+	st.token, st.renewAt = token.text, token.expires().Add(-min(renewAhead, token.expires().Sub(s.front.Now())/2))
+	return token, nil
+}
+
+// checkUser returns an error unless the token is that of the session's user, whose sign-in has not been revoked. A
+// revocation of the tokens issued before some time must also end the sessions that could get newer ones.
+func (s *Service) checkUser(session *messages.PageSession, t pageToken) error {
+	if t.id.User.String() != session.User {
+		return errSignedOut.With("the renewed token names another user than the sign-in did")
+	}
+	if s.front.Verifier.Revoked(&t.id) != nil {
+		return errRefused
+	}
+	if t.id.IssuedMS = session.SignedInMs; s.front.Verifier.Revoked(&t.id) != nil {
+		return errRefused.With("an operator has ended this session")
+	}
+	return nil
+}
+
+// choose returns the access token if the page can work with it, and otherwise the ID token. Some providers' access
+// tokens are opaque, or are meant for the provider's own API.
+func (s *Service) choose(ctx context.Context, g grant) (pageToken, error) {
+	var reasons []string
+	for _, candidate := range [][2]string{{"access token", g.access}, {"ID token", g.id}} {
+		token, err := s.accept(ctx, candidate[1])
+		if err == nil || errors.Is(err, errRefused) || errors.Is(err, errUnavailable) {
+			return token, err
+		}
+		reasons = append(reasons, fmt.Sprintf("The %s: %v.", candidate[0], err))
+	}
+	return pageToken{}, errSignedOut.With("the node accepts neither of the provider's tokens. " + strings.Join(reasons, " "))
+}
+
+// accept verifies a token. It returns errRefused or errUnavailable if another token of the user would fail too.
+func (s *Service) accept(ctx context.Context, text string) (pageToken, error) {
+	id, err := s.front.Verifier.Verify(ctx, text)
+	switch {
+	case text == "":
+		err = errors.New("there is none")
+	case errors.Is(err, auth.ErrUnavailable):
+		err = errUnavailable.With(err.Error())
+	case err != nil && auth.ReasonOf(err) == auth.ReasonRevoked:
+		err = errRefused
+	case err != nil:
+	case id.Application || id.IsKey():
+		err = errors.New("it is not a person's")
+	case !id.Scopes.Any(auth.PresenceReadAll):
+		err = errors.New("it lacks the permission Presence.Read.All: ask for it with --page-scope, or give it with --user-permissions or --grant")
+	}
+	return pageToken{text, id}, err
+}
