@@ -90,6 +90,11 @@ func (s *System) Blocks(ctx context.Context, u presence.UserID) ([]presence.User
 	return s.users.Blocks(ctx, u)
 }
 
+// Favourites returns the favourites of u. To change the list, publish with presence.FavouriteKey.
+func (s *System) Favourites(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
+	return s.users.Favourites(ctx, u)
+}
+
 // ShowsLastSeen reports whether u lets others see when u was last online; the tenant's policy may still
 // hide it. To change the setting, publish with presence.LastSeenKey.
 func (s *System) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {

@@ -49,7 +49,7 @@ var (
 	ErrWatchLimit    = &Error{"subscription_limit", "the endpoint has reached its limit of watched users", 0}
 	ErrPublisherFull = &Error{"publisher_full", "the user has reached the limit of watching endpoints", 0}
 	ErrEndpoints     = &Error{"too_many_endpoints", "the user has reached the limit of endpoints, close one first", 0}
-	ErrBlocks        = &Error{"too_many_blocks", "the user has reached the limit of blocked people, unblock somebody first", 0}
+	ErrBlocks        = &Error{"too_many_blocks", "the user has reached the limit of blocked people and favourites, remove somebody first", 0}
 	ErrSubscriptions = &Error{"too_many_subscriptions", "the caller has reached the limit of subscriptions, delete one first", 0}
 	ErrNotSubscribed = &Error{"not_found", "there is no such subscription, or it has expired", 0}
 	ErrOldMember     = &Error{"older_member", "a node of the cluster is of a release that cannot keep subscriptions: upgrade all nodes first", 30 * time.Second}

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"net/http"
 
 	"rollcall/actors"
@@ -14,6 +15,11 @@ import (
 
 // serveBlocks lists the users whom the caller has blocked.
 func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
+	a.serveUserList(w, r, a.front.Actors.Blocks)
+}
+
+// serveUserList answers with the users that list returns for the caller.
+func (a *API) serveUserList(w http.ResponseWriter, r *http.Request, list func(context.Context, presence.UserID) ([]presence.UserID, error)) {
 	id, err := a.user(r, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
 	if err != nil {
 		front.WriteError(w, err)
@@ -21,7 +27,7 @@ func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
-	users, err := a.front.Actors.Blocks(ctx, id.User)
+	users, err := list(ctx, id.User)
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
@@ -64,26 +70,24 @@ func (a *API) mayLookUp(id *auth.Identity, u presence.UserID) bool {
 }
 
 func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, err error) {
-	users, err := front.ParseTargets(id, []string{r.PathValue("user")}, 1, messages.ErrBadRequest)
+	u, err := pathUser(r, id)
 	switch {
 	case err != nil:
 		return none, err
-	case len(users) == 0:
-		return none, messages.ErrBadID.With("name a user")
-	case users[0] == id.User:
+	case u == id.User:
 		return none, messages.ErrBadRequest.With("users cannot block themselves")
 	}
-	m := presence.Mutation{Op: presence.Put, Key: presence.BlockKey(users[0]), Value: presence.Block{}}
+	m := presence.Mutation{Op: presence.Put, Key: presence.BlockKey(u), Value: presence.Block{}}
 	if r.Method == http.MethodDelete {
 		m = presence.Mutation{Op: presence.Clear, Key: m.Key}
-	} else if users[0].Application() {
+	} else if u.Application() {
 		return none, messages.ErrBadID.With("applications cannot be blocked: an administrator controls their access")
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
 	p := actors.Publish{Device: "blocks", Mutations: []presence.Mutation{m}, Received: a.front.Now()}
 	_, err = a.front.Actors.Publish(ctx, id.User, p)
-	return users[0], err
+	return u, err
 }
 
 // user authenticates a request that requires a user's token, not an application's or a key, with one of the scopes.

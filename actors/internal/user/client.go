@@ -82,7 +82,21 @@ func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 // Blocks returns the users whom u has blocked.
 func (c *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
 	all, err := c.blocks(ctx, u)
-	return slices.DeleteFunc(all, hidesLastSeen), err
+	return slices.DeleteFunc(all, func(blocked presence.UserID) bool {
+		_, favourite := presence.FavouriteOf(blocked)
+		return favourite || hidesLastSeen(blocked)
+	}), err
+}
+
+// Favourites returns the favourites of u.
+func (c *Client) Favourites(ctx context.Context, u presence.UserID) (favourites []presence.UserID, err error) {
+	all, err := c.blocks(ctx, u)
+	for _, blocked := range all {
+		if favourite, ok := presence.FavouriteOf(blocked); ok {
+			favourites = append(favourites, favourite)
+		}
+	}
+	return favourites, err
 }
 
 // ShowsLastSeen reports whether u lets others see when u was last online.

@@ -26,6 +26,7 @@ var stories = []struct {
 	{"socket", webSocket},
 	{"feed", feed},
 	{"blocks and settings", blocksAndSettings},
+	{"favourites", favourites},
 	{"personal key", personalKey},
 	{"policy", policy},
 	{"Graph's directory", graphDirectory},
@@ -188,6 +189,13 @@ func blocksAndSettings(c *client) {
 	c.find(c.guid, c.call(200, "user", "POST", "/v1/ids", `{"users":["`+c.guid+`"]}`))
 	c.find(c.note(), c.call(200, "user", "POST", "/v1/presence", `{"users":["`+c.guid+`"]}`))
 	c.find(`"summary"`, c.call(200, "user", "GET", "/v1/explain", ""))
+}
+
+func favourites(c *client) {
+	c.call(204, "user", "PUT", "/v1/me/favourites/"+c.guid, "")
+	c.find(c.guid, c.call(200, "user", "GET", "/v1/me/favourites", ""))
+	c.call(204, "user", "DELETE", "/v1/me/favourites/"+c.guid, "")
+	c.find(`"users":\[\]`, c.call(200, "user", "GET", "/v1/me/favourites", ""))
 }
 
 func personalKey(c *client) {

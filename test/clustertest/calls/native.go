@@ -40,6 +40,9 @@ var native = []func(*maker) Call{
 	},
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
+	func(m *maker) Call { return m.favourites("GET", "") },
+	func(m *maker) Call { return m.favourites("PUT", "/"+url.PathEscape(MRI(m.IntN(m.users)))) },
+	func(m *maker) Call { return m.favourites("DELETE", "/"+url.PathEscape(MRI(m.IntN(m.users)))) },
 	func(m *maker) Call {
 		path := "/v1/changes"
 		q := url.Values{}
@@ -107,6 +110,10 @@ var kinds = func() []string {
 	at := slices.Index(all, "client")
 	return append([]string{"client"}, slices.Delete(all, at, at+1)...)
 }()
+
+func (m *maker) favourites(method, path string) Call {
+	return Call{Transport: HTTP, User: m.IntN(m.users), Method: method, Path: "/v1/me/favourites" + path}
+}
 
 func (m *maker) block(method, keeps string) Call {
 	whom := m.somebody()

@@ -193,6 +193,29 @@ paths:
       summary: Remove a block.
       parameters: *userWrite
       responses: *blocked
+  /v1/me/favourites:
+    get:
+      operationId: listFavourites
+      tags: [me]
+      summary: List the caller's favourites.
+      responses:
+        "200": {description: Their ids., content: {application/json: {schema: {$ref: "#/components/schemas/UserList"}}}}
+        default: *error
+  /v1/me/favourites/{user}:
+    put:
+      operationId: addFavourite
+      tags: [me]
+      summary: Add a user to the caller's favourites.
+      parameters: *userWrite
+      responses: &favouriteStored
+        "204": {description: The change is stored.}
+        default: *error
+    delete:
+      operationId: removeFavourite
+      tags: [me]
+      summary: Remove a user from the caller's favourites.
+      parameters: *userWrite
+      responses: *favouriteStored
   /v1/me/settings:
     get:
       operationId: getSettings

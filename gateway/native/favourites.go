@@ -1,0 +1,56 @@
+package native
+
+import (
+	"net/http"
+
+	"rollcall/actors"
+	"rollcall/gateway/auth"
+	"rollcall/gateway/front"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// serveFavourites lists the caller's favourites.
+func (a *API) serveFavourites(w http.ResponseWriter, r *http.Request) {
+	a.serveUserList(w, r, a.front.Actors.Favourites)
+}
+
+// serveFavourite adds a user to the caller's favourites, or removes one. It does not tell whether that user exists.
+func (a *API) serveFavourite(w http.ResponseWriter, r *http.Request) {
+	if err := a.favourite(r); err != nil {
+		front.WriteError(w, a.front.Actor(err))
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (a *API) favourite(r *http.Request) error {
+	id, err := a.user(r, auth.PresenceReadWrite)
+	if err != nil {
+		return err
+	}
+	u, err := pathUser(r, id)
+	if err != nil {
+		return err
+	}
+	m := presence.Mutation{Op: presence.Put, Key: presence.FavouriteKey(u), Value: presence.Block{}}
+	if r.Method == http.MethodDelete {
+		m = presence.Mutation{Op: presence.Clear, Key: m.Key}
+	}
+	ctx, cancel := a.context(r)
+	defer cancel()
+	_, err = a.front.Actors.Publish(ctx, id.User, actors.Publish{Device: "favourites", Mutations: []presence.Mutation{m}, Received: a.front.Now()})
+	return err
+}
+
+// pathUser returns the user whom the request's path names.
+func pathUser(r *http.Request, id *auth.Identity) (presence.UserID, error) {
+	users, err := front.ParseTargets(id, []string{r.PathValue("user")}, 1, messages.ErrBadRequest)
+	if err != nil {
+		return presence.UserID{}, err
+	}
+	if len(users) == 0 {
+		return presence.UserID{}, messages.ErrBadID.With("name a user")
+	}
+	return users[0], nil
+}
