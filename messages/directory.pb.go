@@ -458,7 +458,7 @@ func (x *DirectoryRoots) GetRoots() []uint64 {
 }
 
 // DirectoryPush carries one change. Without rows, it asks the receiver to fetch what it lacks from the sender.
-// The answer is a Status, which is empty once the receiver has stored and applied the change.
+// The answer is DirectoryPushed, or a Status.
 type DirectoryPush struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        []byte                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -511,6 +511,43 @@ func (x *DirectoryPush) GetRows() []*Row {
 	return nil
 }
 
+// DirectoryPushed says that a change is stored and visible.
+type DirectoryPushed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectoryPushed) Reset() {
+	*x = DirectoryPushed{}
+	mi := &file_directory_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectoryPushed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectoryPushed) ProtoMessage() {}
+
+func (x *DirectoryPushed) ProtoReflect() protoreflect.Message {
+	mi := &file_directory_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectoryPushed.ProtoReflect.Descriptor instead.
+func (*DirectoryPushed) Descriptor() ([]byte, []int) {
+	return file_directory_proto_rawDescGZIP(), []int{6}
+}
+
 // ListDirectoryBuckets asks for the checksums of a tenant's buckets. The answer is DirectoryBuckets, or a Status.
 type ListDirectoryBuckets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -521,7 +558,7 @@ type ListDirectoryBuckets struct {
 
 func (x *ListDirectoryBuckets) Reset() {
 	*x = ListDirectoryBuckets{}
-	mi := &file_directory_proto_msgTypes[6]
+	mi := &file_directory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +570,7 @@ func (x *ListDirectoryBuckets) String() string {
 func (*ListDirectoryBuckets) ProtoMessage() {}
 
 func (x *ListDirectoryBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_directory_proto_msgTypes[6]
+	mi := &file_directory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +583,7 @@ func (x *ListDirectoryBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirectoryBuckets.ProtoReflect.Descriptor instead.
 func (*ListDirectoryBuckets) Descriptor() ([]byte, []int) {
-	return file_directory_proto_rawDescGZIP(), []int{6}
+	return file_directory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListDirectoryBuckets) GetTenant() []byte {
@@ -566,7 +603,7 @@ type DirectoryBuckets struct {
 
 func (x *DirectoryBuckets) Reset() {
 	*x = DirectoryBuckets{}
-	mi := &file_directory_proto_msgTypes[7]
+	mi := &file_directory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +615,7 @@ func (x *DirectoryBuckets) String() string {
 func (*DirectoryBuckets) ProtoMessage() {}
 
 func (x *DirectoryBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_directory_proto_msgTypes[7]
+	mi := &file_directory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +628,7 @@ func (x *DirectoryBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryBuckets.ProtoReflect.Descriptor instead.
 func (*DirectoryBuckets) Descriptor() ([]byte, []int) {
-	return file_directory_proto_rawDescGZIP(), []int{7}
+	return file_directory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DirectoryBuckets) GetSums() map[uint32]uint64 {
@@ -612,7 +649,7 @@ type FetchDirectoryRows struct {
 
 func (x *FetchDirectoryRows) Reset() {
 	*x = FetchDirectoryRows{}
-	mi := &file_directory_proto_msgTypes[8]
+	mi := &file_directory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +661,7 @@ func (x *FetchDirectoryRows) String() string {
 func (*FetchDirectoryRows) ProtoMessage() {}
 
 func (x *FetchDirectoryRows) ProtoReflect() protoreflect.Message {
-	mi := &file_directory_proto_msgTypes[8]
+	mi := &file_directory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +674,7 @@ func (x *FetchDirectoryRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchDirectoryRows.ProtoReflect.Descriptor instead.
 func (*FetchDirectoryRows) Descriptor() ([]byte, []int) {
-	return file_directory_proto_rawDescGZIP(), []int{8}
+	return file_directory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FetchDirectoryRows) GetTenant() []byte {
@@ -665,7 +702,7 @@ type DirectoryRows struct {
 
 func (x *DirectoryRows) Reset() {
 	*x = DirectoryRows{}
-	mi := &file_directory_proto_msgTypes[9]
+	mi := &file_directory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +714,7 @@ func (x *DirectoryRows) String() string {
 func (*DirectoryRows) ProtoMessage() {}
 
 func (x *DirectoryRows) ProtoReflect() protoreflect.Message {
-	mi := &file_directory_proto_msgTypes[9]
+	mi := &file_directory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +727,7 @@ func (x *DirectoryRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRows.ProtoReflect.Descriptor instead.
 func (*DirectoryRows) Descriptor() ([]byte, []int) {
-	return file_directory_proto_rawDescGZIP(), []int{9}
+	return file_directory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DirectoryRows) GetRows() []*Row {
@@ -717,7 +754,7 @@ type FetchDirectoryRows_Bucket struct {
 
 func (x *FetchDirectoryRows_Bucket) Reset() {
 	*x = FetchDirectoryRows_Bucket{}
-	mi := &file_directory_proto_msgTypes[11]
+	mi := &file_directory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +766,7 @@ func (x *FetchDirectoryRows_Bucket) String() string {
 func (*FetchDirectoryRows_Bucket) ProtoMessage() {}
 
 func (x *FetchDirectoryRows_Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_directory_proto_msgTypes[11]
+	mi := &file_directory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +779,7 @@ func (x *FetchDirectoryRows_Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchDirectoryRows_Bucket.ProtoReflect.Descriptor instead.
 func (*FetchDirectoryRows_Bucket) Descriptor() ([]byte, []int) {
-	return file_directory_proto_rawDescGZIP(), []int{8, 0}
+	return file_directory_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *FetchDirectoryRows_Bucket) GetNumber() uint32 {
@@ -811,7 +848,8 @@ const file_directory_proto_rawDesc = "" +
 	"\x05roots\x18\x02 \x03(\x06R\x05roots\"M\n" +
 	"\rDirectoryPush\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12$\n" +
-	"\x04rows\x18\x02 \x03(\v2\x10.rollcall.v1.RowR\x04rows\".\n" +
+	"\x04rows\x18\x02 \x03(\v2\x10.rollcall.v1.RowR\x04rows\"\x11\n" +
+	"\x0fDirectoryPushed\".\n" +
 	"\x14ListDirectoryBuckets\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\"\x88\x01\n" +
 	"\x10DirectoryBuckets\x12;\n" +
@@ -841,7 +879,7 @@ func file_directory_proto_rawDescGZIP() []byte {
 	return file_directory_proto_rawDescData
 }
 
-var file_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_directory_proto_goTypes = []any{
 	(*Row)(nil),                       // 0: rollcall.v1.Row
 	(*Rows)(nil),                      // 1: rollcall.v1.Rows
@@ -849,18 +887,19 @@ var file_directory_proto_goTypes = []any{
 	(*DirectoryGroup)(nil),            // 3: rollcall.v1.DirectoryGroup
 	(*DirectoryRoots)(nil),            // 4: rollcall.v1.DirectoryRoots
 	(*DirectoryPush)(nil),             // 5: rollcall.v1.DirectoryPush
-	(*ListDirectoryBuckets)(nil),      // 6: rollcall.v1.ListDirectoryBuckets
-	(*DirectoryBuckets)(nil),          // 7: rollcall.v1.DirectoryBuckets
-	(*FetchDirectoryRows)(nil),        // 8: rollcall.v1.FetchDirectoryRows
-	(*DirectoryRows)(nil),             // 9: rollcall.v1.DirectoryRows
-	nil,                               // 10: rollcall.v1.DirectoryBuckets.SumsEntry
-	(*FetchDirectoryRows_Bucket)(nil), // 11: rollcall.v1.FetchDirectoryRows.Bucket
+	(*DirectoryPushed)(nil),           // 6: rollcall.v1.DirectoryPushed
+	(*ListDirectoryBuckets)(nil),      // 7: rollcall.v1.ListDirectoryBuckets
+	(*DirectoryBuckets)(nil),          // 8: rollcall.v1.DirectoryBuckets
+	(*FetchDirectoryRows)(nil),        // 9: rollcall.v1.FetchDirectoryRows
+	(*DirectoryRows)(nil),             // 10: rollcall.v1.DirectoryRows
+	nil,                               // 11: rollcall.v1.DirectoryBuckets.SumsEntry
+	(*FetchDirectoryRows_Bucket)(nil), // 12: rollcall.v1.FetchDirectoryRows.Bucket
 }
 var file_directory_proto_depIdxs = []int32{
 	0,  // 0: rollcall.v1.Rows.rows:type_name -> rollcall.v1.Row
 	0,  // 1: rollcall.v1.DirectoryPush.rows:type_name -> rollcall.v1.Row
-	10, // 2: rollcall.v1.DirectoryBuckets.sums:type_name -> rollcall.v1.DirectoryBuckets.SumsEntry
-	11, // 3: rollcall.v1.FetchDirectoryRows.buckets:type_name -> rollcall.v1.FetchDirectoryRows.Bucket
+	11, // 2: rollcall.v1.DirectoryBuckets.sums:type_name -> rollcall.v1.DirectoryBuckets.SumsEntry
+	12, // 3: rollcall.v1.FetchDirectoryRows.buckets:type_name -> rollcall.v1.FetchDirectoryRows.Bucket
 	0,  // 4: rollcall.v1.DirectoryRows.rows:type_name -> rollcall.v1.Row
 	5,  // [5:5] is the sub-list for method output_type
 	5,  // [5:5] is the sub-list for method input_type
@@ -880,7 +919,7 @@ func file_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_directory_proto_rawDesc), len(file_directory_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

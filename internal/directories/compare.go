@@ -84,7 +84,7 @@ func (s *Service) compare() (complete bool) {
 	for _, id := range others {
 		s.cfg.Node.AskNode(id, own, requestTimeout, func(answer any, err error) {
 			roots, _ := answer.(*messages.DirectoryRoots)
-			answers <- rootsAnswer{id, roots, failure(answer, err)}
+			answers <- rootsAnswer{id, roots, err}
 		})
 	}
 	failures, agreeing := 0, map[*tenant]int{}

@@ -126,7 +126,13 @@ func (m *member) AskNode(id string, msg proto.Message, _ time.Duration, done fun
 		if drop != nil && drop(to, msg) {
 			done(nil, messages.ErrTimeout)
 		} else {
-			to.handle(m.id, n.carry(msg), func(answer proto.Message) { done(n.carry(answer), nil) })
+			to.handle(m.id, n.carry(msg), func(answer proto.Message) {
+				if status, refused := answer.(*messages.Status); refused { // as cluster.Node does
+					done(nil, status.Err())
+				} else {
+					done(n.carry(answer), nil)
+				}
+			})
 		}
 		return
 	}

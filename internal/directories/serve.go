@@ -61,12 +61,12 @@ func (s *Service) serve(from string, msg proto.Message) (proto.Message, error) {
 	t := s.obtain(presence.TenantID(id))
 	push, pushed := msg.(*messages.DirectoryPush)
 	if pushed && len(push.Rows) == 0 {
-		return &messages.Status{}, s.catchUp(t, from)
+		return &messages.DirectoryPushed{}, s.catchUp(t, from)
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 	defer cancel()
 	if pushed {
-		return &messages.Status{}, s.receive(ctx, t, push.Rows)
+		return &messages.DirectoryPushed{}, s.receive(ctx, t, push.Rows)
 	}
 	if err := t.writing.lock(ctx); err != nil { // so that the answer has no half of a change
 		return nil, err
@@ -150,14 +150,6 @@ func (s *Service) addRow(answer *messages.DirectoryRows, room *limit.Page, r *me
 	return nil
 }
 
-// failure returns the error of a request to another member, including one that the member has reported.
-func failure(answer any, err error) error {
-	if status, ok := answer.(*messages.Status); ok && err == nil && status.Code != "" {
-		return status.Err()
-	}
-	return err
-}
-
 // ask sends a request to a member and waits for an answer of type A.
 func ask[A proto.Message](s *Service, member string, request proto.Message) (A, error) {
 	type result struct {
@@ -166,7 +158,7 @@ func ask[A proto.Message](s *Service, member string, request proto.Message) (A, 
 	}
 	var none A
 	done := make(chan result, 1)
-	s.cfg.Node.AskNode(member, request, requestTimeout, func(answer any, err error) { done <- result{answer, failure(answer, err)} })
+	s.cfg.Node.AskNode(member, request, requestTimeout, func(answer any, err error) { done <- result{answer, err} })
 	select {
 	case r := <-done:
 		if answer, ok := r.answer.(A); ok || r.err != nil {

@@ -175,7 +175,7 @@ func (s *Service) push(ctx context.Context, push *messages.DirectoryPush, timeou
 	answers := make(chan error, len(others))
 	began := time.Now()
 	for _, id := range others {
-		s.cfg.Node.AskNode(id, push, timeout, func(answer any, err error) { answers <- failure(answer, err) })
+		s.cfg.Node.AskNode(id, push, timeout, func(_ any, err error) { answers <- err })
 	}
 	for range others {
 		select {

@@ -136,6 +136,22 @@ func TestPagesSurviveChanges(t *testing.T) {
 	}
 }
 
+func TestPagesOfALongList(t *testing.T) {
+	people := make([]Person, 300)
+	for i := range people {
+		people[i].DisplayName = fmt.Sprintf("%s %03d", "abcdefghij"[:i/30], i)
+	}
+	s := listOf(t, people...)
+	var got []Person
+	for q := (Query{Limit: 7}); len(got) == 0 || q.Cursor != ""; {
+		page, _ := s.People(q)
+		got, q.Cursor = append(got, page.Items...), page.Next
+	}
+	if !slices.EqualFunc(got, people, func(a, b Person) bool { return a.User == b.User }) {
+		t.Errorf("got %d people, or another order", len(got))
+	}
+}
+
 func TestAnAddressNamesOnePersonOrNobody(t *testing.T) {
 	s := listOf(t,
 		Person{Mail: "Ann@x.org", Addresses: []string{"bob@x.org", "desk@x.org"}, UserName: "Ann"},

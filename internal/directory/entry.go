@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"strings"
@@ -32,6 +33,7 @@ const (
 
 // entry is an immutable Person, packed into one string to save memory.
 type entry struct {
+	head     uint64 // the first bytes of sortName, which decide most comparisons
 	data     string
 	bounds   [partCount + 1]uint16
 	nameSize uint16
@@ -56,6 +58,9 @@ func (e *entry) addresses() []string {
 
 // before orders entries by name, and then by id.
 func (e *entry) before(o *entry) bool {
+	if e.head != o.head {
+		return e.head < o.head
+	}
 	if c := strings.Compare(e.sortName(), o.sortName()); c != 0 {
 		return c < 0
 	}
@@ -68,6 +73,9 @@ func pack(parts *[partCount]string, nameSize int) *entry {
 	if len(e.data) > math.MaxUint16 {
 		return nil
 	}
+	var head [8]byte
+	copy(head[:], strings.TrimPrefix(e.sortName(), " "))
+	e.head = binary.BigEndian.Uint64(head[:])
 	for i, part := range parts {
 		e.bounds[i+1] = e.bounds[i] + uint16(len(part))
 	}

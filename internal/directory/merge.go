@@ -47,9 +47,12 @@ func (b *Builder) Add(r *Record) {
 	default:
 		if r.mri != b.user.mri {
 			b.storeUser()
-			b.old = b.next.user(b.next.id(r.mri))
+			b.old = newUser(r.mri)
+			if stored, found := b.next.users.Get(b.old); found {
+				b.old = stored
+			}
 			b.user = b.old
-			b.user.mri, b.user.groups = r.mri, slices.Clone(b.old.groups)
+			b.user.groups = slices.Clone(b.old.groups)
 		}
 		b.user.apply(r)
 	}

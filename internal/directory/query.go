@@ -140,8 +140,13 @@ func (s *Snapshot) People(q Query) (Page[Person], error) {
 	from := p.from()
 	pivot := pack(&[partCount]string{partWords: from.name, partMRI: from.id}, len(from.name))
 	if q.Group == "" {
-		s.names.Ascend(named{entry: pivot}, func(n named) bool {
-			return !text.mayMatch(&n.bits) || unwanted(n.source, n.inactive) || visit(n.entry)
+		s.walkNames(pivot, func(run []named) bool {
+			for i := range run {
+				if n := &run[i]; text.mayMatch(&n.bits) && !unwanted(n.source, n.inactive) && !visit(n.entry) {
+					return false
+				}
+			}
+			return true
 		})
 	} else if t, ok := s.teamByText(q.Group); ok {
 		t.members.Ascend(pivot, func(e *entry) bool { return unwanted(e.source, e.inactive) || visit(e) })
@@ -149,6 +154,16 @@ func (s *Snapshot) People(q Query) (Page[Person], error) {
 		return Page[Person]{}, ErrNotFound
 	}
 	return pageOf(p, s.person), nil
+}
+
+// walkNames passes the list of all people to each in runs, which is faster than one by one. The first run may begin
+// before pivot.
+func (s *Snapshot) walkNames(pivot *entry, each func([]named) bool) {
+	begun := false
+	s.names.Walk(func(run []named) bool {
+		begun = begun || len(run) > 0 && !run[len(run)-1].entry.before(pivot)
+		return !begun || each(run)
+	})
 }
 
 // Groups returns a page of groups.

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"hash/maphash"
 	"iter"
 	"slices"
 
@@ -25,11 +26,14 @@ type Snapshot struct {
 
 // user holds all records of one user. Any of them may be missing.
 type user struct {
+	hash            uint64 // of mri; sorting by it saves reading the MRIs
 	mri             string
 	listed, claimed *entry
 	groups          []guid // sorted
 	photo           uint64 // a hash of the photo, or 0
 }
+
+func newUser(mri string) user { return user{hash: maphash.String(keySeed, mri), mri: mri} }
 
 // shown returns the entry that readers see, or nil.
 func (u *user) shown() *entry {
@@ -72,7 +76,7 @@ func fork[T any](t *btree.BTreeG[T]) *btree.BTreeG[T] {
 }
 
 var empty = Snapshot{
-	users:      newTree(func(a, b user) bool { return a.mri < b.mri }),
+	users:      newTree(func(a, b user) bool { return a.hash < b.hash || a.hash == b.hash && a.mri < b.mri }),
 	names:      newTree(func(a, b named) bool { return a.entry.before(b.entry) }),
 	keys:       newKeyTree((*entry).mri),
 	teams:      newTree(func(a, b team) bool { return compareGUIDs(a.id, b.id) < 0 }),
@@ -110,7 +114,7 @@ func (s *Snapshot) id(mri string) presence.UserID { return presence.UserID{Tenan
 // user returns the zero value for a user who is unknown or of another tenant.
 func (s *Snapshot) user(id presence.UserID) (u user) {
 	if id.Tenant == s.tenant {
-		u, _ = s.users.Get(user{mri: id.MRI})
+		u, _ = s.users.Get(newUser(id.MRI))
 	}
 	return u
 }
