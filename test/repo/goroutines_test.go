@@ -14,7 +14,7 @@ import (
 var guards = []string{"One", "All", "caught", "endDrain"}
 
 // guarded are the folders whose goroutines run in nodes and in programs of others.
-var guarded = []string{"cmd/serve", "internal/node", "internal/admin", "internal/histories", "internal/directories", "gateway", "changefeed", "actors", "cluster", "replication", "persistence", "wheel", "client"}
+var guarded = []string{"cmd/serve", "internal/node", "internal/admin", "internal/histories", "internal/directories", "internal/signin", "gateway", "changefeed", "actors", "cluster", "replication", "persistence", "wheel", "client"}
 
 // unguarded are the functions that start goroutines without a guard, with the reason.
 var unguarded = map[string]string{

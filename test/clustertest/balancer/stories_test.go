@@ -34,6 +34,7 @@ var stories = []struct {
 	{"Graph's subscriptions", graphSubscriptions},
 	{"erasure", erasure},
 	{"revocation", revocation},
+	{"fictional company", fictionalCompany}, // last, because its people publish from then on
 }
 
 // note publishes a new note of the story's user, and returns it.
@@ -48,6 +49,11 @@ func (c *client) note() string {
 func (c *client) shows(pattern string) {
 	c.t.Helper()
 	c.find(pattern, c.call(200, "user", "GET", "/v1/presence?user="+c.guid, ""))
+}
+
+func fictionalCompany(c *client) {
+	c.find(`"login":"alice"`, c.call(200, "", "GET", "/session/config", ""))
+	c.call(204, "", "POST", "/dev/company", "")
 }
 
 func page(c *client) {
