@@ -126,6 +126,11 @@ export class Api {
     return this.#json('PUT', '/v1/me/settings', { body: settings });
   }
 
+  /** Sends a request like those of the other methods, and returns its JSON. Writes with one `target`, by default the path, keep their order. */
+  call<T>(method: string, path: string, body?: object, target?: string): Promise<T> {
+    return this.#json(method, path, { body, target });
+  }
+
   /**
    * Yields every visible presence change of the tenant, or only of `users`. It needs an application's token. It starts
    * now, after the token `after`, or at the oldest stored change with `after: 'start'`. It reconnects by itself, and

@@ -31,7 +31,7 @@ export interface Explanation {
   since?: string;
   presence: Presence;
   /** The rule that won. */
-  rule: 'noSession' | 'preferred' | 'call' | 'focus' | 'meeting' | 'session' | 'idle';
+  rule: 'noSession' | 'preferred' | 'call' | 'focus' | 'meeting' | 'session' | 'idle' | 'notAgreed';
   sources: ExplainedSource[];
   /** The next change if nothing more is published. For a past moment, the change that followed it. */
   next?: Transition;
@@ -51,7 +51,7 @@ export interface Explanation {
 
 export interface ExplainedSource {
   key: string;
-  kind: 'device' | 'app' | 'calendar' | 'call' | 'preferred' | 'location' | 'note';
+  kind: 'device' | 'app' | 'calendar' | 'call' | 'preferred' | 'location' | 'note' | 'plan';
   name: string;
   said: string;
   saidAt: string;

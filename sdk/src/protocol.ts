@@ -30,6 +30,8 @@ export interface Presence {
   /** When the user last used a device, in RFC 3339. */
   lastActive?: string;
   outOfOffice?: { message?: string };
+  /** The user has set working hours, and the time is outside them. */
+  outsideWorkingHours?: true;
   /** `published` and `expiry` are set only when users read their own presence over HTTP. */
   note?: { content: string; pinned?: boolean; published?: string; expiry?: string };
   location?: { type: 'Unspecified' | 'Office' | 'Remote' | 'TimeOff'; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
@@ -58,8 +60,8 @@ export type AppSession = { source: 'app'; key: string; duration?: string } & (
   | { availability: 'DoNotDisturb'; activity: 'Presenting' }
 );
 
-/** The status that the user has chosen. It overrides the states of the devices. */
-export type Preferred = { source: 'preferred'; duration?: string } & (
+/** The status that the user has chosen. It overrides the states of the devices. With `showEnd`, viewers learn when it ends. */
+export type Preferred = { source: 'preferred'; duration?: string; showEnd?: boolean } & (
   | Plain<'Available' | 'Busy' | 'DoNotDisturb' | 'BeRightBack' | 'Away'>
   | { availability: 'Offline'; activity?: 'OffWork' }
 );

@@ -1,0 +1,98 @@
+// The user's plans, working hours and privacy, and the times of somebody's status. This is an entry point of its own, so
+// that apps that only show presence do not load it.
+
+import { Api, type ApiOptions } from './index.js';
+
+/** A status, a note, or both, for a period. Times are RFC 3339. */
+export interface Plan {
+  /** Chosen by the app: 1 to 40 characters of a-z, 0-9 and `-`, such as `crypto.randomUUID()`. */
+  id: string;
+  start: string;
+  end: string;
+  availability?: 'Available' | 'Busy' | 'DoNotDisturb' | 'BeRightBack' | 'Away' | 'Offline';
+  /** Viewers get the end of the status as `freeAt`, and so learn that it was chosen. */
+  showEnd?: boolean;
+  note?: string;
+}
+
+export type Day = 'monday' | 'tuesday' | 'wednesday' | 'thursday' | 'friday' | 'saturday' | 'sunday';
+
+export interface WorkingHours {
+  /** An IANA name such as `Europe/Berlin`. It is needed if there are periods. */
+  timeZone?: string;
+  /** Times such as `09:00`. An end before the start is on the next day. */
+  periods: { days: Day[]; start: string; end: string }[];
+}
+
+export interface Privacy {
+  /** Whether others can see when the user was last active, and since when the status holds. */
+  lastSeen: boolean;
+  /** The user has agreed to be shown. */
+  agreed?: boolean;
+  /** The tenant shows only users who have agreed. */
+  optIn?: boolean;
+  /** In the tenant, a user who appears offline or has not agreed sees nobody else. */
+  mutualHiding?: boolean;
+  /** Mutual hiding applies to the user now. */
+  seesNobody?: boolean;
+}
+
+/** A time is undefined if it is unknown or hidden from the viewer. */
+export interface Times {
+  since?: string;
+  freeAt?: string;
+}
+
+export class Schedule {
+  #api: Api;
+
+  /** Takes the options of an `Api`, or an existing one such as `client.api`. */
+  constructor(api: Api | ApiOptions) {
+    this.#api = 'server' in api ? new Api(api) : api;
+  }
+
+  /** Returns the plans that have not ended, ordered by their start. */
+  async plans(): Promise<Plan[]> {
+    return (await this.#api.call<{ plans: Plan[] }>('GET', '/v1/me/plans')).plans;
+  }
+
+  /** Stores a plan, or replaces the one with the same id. */
+  plan(plan: Plan): Promise<Plan> {
+    return this.#api.call('PUT', planPath(plan.id), plan);
+  }
+
+  async cancel(id: string): Promise<void> {
+    await this.#api.call('DELETE', planPath(id));
+  }
+
+  workingHours(): Promise<WorkingHours> {
+    return this.#api.call('GET', '/v1/me/working-hours');
+  }
+
+  /** Replaces the working hours. Without periods it removes them. */
+  setWorkingHours(hours: WorkingHours): Promise<WorkingHours> {
+    return this.#api.call('PUT', '/v1/me/working-hours', hours);
+  }
+
+  privacy(): Promise<Privacy> {
+    return this.#api.call('GET', '/v1/me/settings');
+  }
+
+  /** Changes the given settings, and returns all. */
+  async setPrivacy({ agreed, lastSeen }: { agreed?: boolean; lastSeen?: boolean }): Promise<Privacy> {
+    // A write supersedes an earlier one with the same target, so each setting is sent by itself.
+    let privacy: Privacy | undefined;
+    if (agreed !== undefined) privacy = await this.#api.call('PUT', '/v1/me/settings', { agreed }, 'agreed');
+    if (lastSeen !== undefined) privacy = await this.#api.call('PUT', '/v1/me/settings', { lastSeen });
+    return privacy ?? this.privacy();
+  }
+
+  /** Returns since when a user's status holds, and when the user will be free. Watches do not carry these times. */
+  async times(user: string): Promise<Times> {
+    const { items } = await this.#api.call<{ items: Times[] }>('GET', `/v1/presence?${new URLSearchParams({ times: 'true', user })}`);
+    const { since, freeAt } = items[0] ?? {};
+    return { since, freeAt };
+  }
+}
+
+const planPath = (id: string): string => `/v1/me/plans/${encodeURIComponent(id)}`;
