@@ -46,3 +46,13 @@ func Application(text string, home presence.TenantID) (id string, tenant presenc
 	}
 	return strings.TrimPrefix(id, "28:"), home
 }
+
+// ClaimedUser returns the user who signs in with value in the user claim of their token. names reports whether the
+// tenant's issuer identifies users by name, in which case a GUID of version 5 counts as a name too.
+func ClaimedUser(tenant presence.TenantID, value string, names bool) (presence.UserID, error) {
+	guid, err := presence.ParseTenant(value)
+	if err == nil && strings.EqualFold(guid.String(), value) && !(names && presence.IsNameGUID(guid)) {
+		return presence.UserID{Tenant: tenant, MRI: presence.OrgMRI(guid)}, nil
+	}
+	return presence.NamedUser(tenant, value)
+}

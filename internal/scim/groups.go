@@ -1,0 +1,245 @@
+package scim
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// maxListedMembers is the number of members after which a page of groups ends early.
+const maxListedMembers = 100_000
+
+func findGroup(s *directory.Snapshot, id string) (directory.Group, error) {
+	g, ok := s.Group(id)
+	if !ok || g.Source != directory.SCIM {
+		return directory.Group{}, refuse(http.StatusNotFound, "", "there is no group with the id %.100q", id)
+	}
+	return g, nil
+}
+
+// groupResource returns the Group resource without members and meta.
+func groupResource(g *directory.Group) object {
+	resource := object{"schemas": []string{groupSchema}, "id": g.ID, "displayName": g.Name}
+	if g.ExternalID != "" {
+		resource["externalId"] = g.ExternalID
+	}
+	return resource
+}
+
+// members returns the value of a group's members attribute. It is never nil, because Authentik adds nobody to a group
+// that lacks the attribute.
+func members(s *directory.Snapshot, group string) []any {
+	list := []any{}
+	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // a group that is gone has none
+	for i := range page.Items {
+		list = append(list, object{"value": page.Items[i].SourceID, "display": page.Items[i].Name()})
+	}
+	return list
+}
+
+func (r *request) presentGroup(s *directory.Snapshot, g *directory.Group) object {
+	resource := groupResource(g)
+	if r.wants("members") {
+		resource["members"] = members(s, g.ID)
+	}
+	return r.present(resource, "Group")
+}
+
+func getGroup(r *request) (int, any, error) {
+	s := r.snapshot()
+	g, err := findGroup(s, r.PathValue("id"))
+	if err != nil {
+		return 0, nil, err
+	}
+	return http.StatusOK, r.presentGroup(s, &g), nil
+}
+
+func listGroups(r *request) (int, any, error) {
+	q, err := r.listQuery()
+	if err != nil {
+		return 0, nil, err
+	}
+	s := r.snapshot()
+	groups, err := selectGroups(s, q)
+	if err != nil {
+		return 0, nil, err
+	}
+	var resources []object
+	listed := 0
+	for _, g := range pageOf(q, groups) {
+		resource := r.presentGroup(s, &g)
+		resources = append(resources, resource)
+		if listed += len(asList(resource["members"])); listed > maxListedMembers {
+			break
+		}
+	}
+	return q.response(resources, len(groups))
+}
+
+// selectGroups returns all groups that match the filter. Of a group's members the filter sees only one that it names
+// by eq, which is how senders check a membership.
+func selectGroups(s *directory.Snapshot, q listQuery) ([]directory.Group, error) {
+	equal := equalities(q.filter)
+	member, asksMember := s.BySourceID(directory.SCIM, cmp.Or(equal.text("members"), equal.text("members.value")))
+	var groupsOfMember []string
+	if asksMember {
+		groupsOfMember = s.GroupIDsOf(member.User)
+	}
+	selected := func(g directory.Group) bool {
+		resource := groupResource(&g)
+		if slices.Contains(groupsOfMember, g.ID) {
+			resource["members"] = object{"value": member.SourceID}
+		}
+		return g.Source == directory.SCIM && matches(q.filter, resource)
+	}
+	for attribute, field := range map[string]directory.Field{"displayName": directory.FieldName, "externalId": directory.FieldExternalID} {
+		if value := equal.text(attribute); value != "" {
+			return slices.DeleteFunc(s.FindGroups(field, value), func(g directory.Group) bool { return !selected(g) }), nil
+		}
+	}
+	page, err := s.Groups(directory.GroupQuery{Source: directory.SCIM, Match: selected})
+	return page.Items, err
+}
+
+func createGroup(r *request) (int, any, error) {
+	return r.putGroup(http.StatusCreated, func(s *directory.Snapshot) (string, error) {
+		external := r.body.text("externalId")
+		if slices.ContainsFunc(s.FindGroups(directory.FieldExternalID, external), isSCIM) {
+			return "", conflict("externalId: another group has %.100q", external)
+		}
+		// If externalId is a GUID, as with Entra, the group gets the same id here as at the provider.
+		key := cmp.Or(external, r.body.text("displayName"))
+		return newID(r.tenant, key, func(id string) bool { _, err := findGroup(s, id); return err == nil }), nil
+	})
+}
+
+func isSCIM(g directory.Group) bool { return g.Source == directory.SCIM }
+
+func replaceGroup(r *request) (int, any, error) {
+	return r.putGroup(http.StatusOK, func(s *directory.Snapshot) (string, error) {
+		g, err := findGroup(s, r.PathValue("id"))
+		return g.ID, err
+	})
+}
+
+// putGroup stores the request's body as the group with the given id. Without a members attribute, the members stay.
+func (r *request) putGroup(status int, id func(*directory.Snapshot) (string, error)) (int, any, error) {
+	var g directory.Group
+	err := r.update(func(s *directory.Snapshot) (change directory.Change, err error) {
+		if g.ID, err = id(s); err != nil {
+			return change, err
+		}
+		if g, err = group(s, g.ID, r.body); err != nil {
+			return change, err
+		}
+		list := roster{snapshot: s, wanted: map[presence.UserID]bool{}}
+		if value := r.body.get("members"); value != nil {
+			err = list.apply(&operation{op: "replace", value: value})
+		}
+		return list.change(g), err
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	return status, r.presentGroup(r.snapshot(), &g), nil
+}
+
+// group converts a Group resource to a directory entry. Senders find groups by name, so names are unique.
+func group(s *directory.Snapshot, id string, resource object) (directory.Group, error) {
+	if err := conform(resource, []attribute{{Name: "displayName"}, {Name: "externalId"}}, ""); err != nil {
+		return directory.Group{}, err
+	}
+	g, err := directory.Group{ID: id, Source: directory.SCIM, Name: resource.text("displayName"), ExternalID: resource.text("externalId")}.Clean()
+	if err != nil {
+		return g, err
+	}
+	old, _ := findGroup(s, id) // zero for a new group
+	taken := slices.ContainsFunc(s.FindGroups(directory.FieldName, g.Name), func(o directory.Group) bool { return isSCIM(o) && o.ID != id })
+	if taken && !strings.EqualFold(old.Name, g.Name) {
+		return g, conflict("displayName: another group is called %q", g.Name)
+	}
+	return g, nil
+}
+
+// patchGroup answers without a body, so that adding one member costs the same in a group of any size.
+func patchGroup(r *request) (int, any, error) {
+	steps, err := operations(r.body)
+	if err != nil {
+		return 0, nil, err
+	}
+	return http.StatusNoContent, nil, r.update(func(s *directory.Snapshot) (change directory.Change, err error) {
+		g, err := findGroup(s, r.PathValue("id"))
+		if err != nil {
+			return change, err
+		}
+		resource, list := groupResource(&g), roster{snapshot: s, wanted: map[presence.UserID]bool{}}
+		for i := range steps {
+			switch strings.ToLower(steps[i].path.AttributePath.AttributeName) {
+			case "members":
+				if err := list.apply(&steps[i]); err != nil {
+					return change, err
+				}
+			case "displayname", "externalid":
+				steps[i].apply(resource)
+			}
+		}
+		g, err = group(s, g.ID, resource)
+		return list.change(g), err
+	})
+}
+
+// roster collects the effect of operations on a group's members.
+type roster struct {
+	snapshot *directory.Snapshot
+	replace  bool                     // the former members are removed, unless they are wanted
+	wanted   map[presence.UserID]bool // false for a member to remove
+}
+
+func (l *roster) apply(o *operation) error {
+	entries := asList(o.value)
+	if o.path.ValueExpression != nil {
+		named := equalities(o.path.ValueExpression)
+		if named.text("value") == "" || o.op != "remove" {
+			return refuse(http.StatusBadRequest, "invalidPath", `members: the only supported filter is [value eq "id"], with remove`)
+		}
+		entries = []any{named}
+	} else if o.op == "replace" || o.op == "remove" && o.value == nil {
+		l.replace, l.wanted = true, map[presence.UserID]bool{}
+	}
+	for i, v := range entries {
+		entry, _ := asObject(v)
+		id := entry.text("value")
+		if id == "" {
+			return invalid("members[%d].value: is required", i)
+		}
+		if p, ok := l.snapshot.BySourceID(directory.SCIM, id); ok {
+			l.wanted[p.User] = o.op != "remove"
+		} else if _, isGroup := l.snapshot.Group(id); !isGroup && o.op != "remove" { // groups within groups are ignored
+			return invalid("members[%d].value: there is no user with the id %.100q", i, id)
+		}
+	}
+	return nil
+}
+
+func (l *roster) change(g directory.Group) directory.Change {
+	m := directory.Members{Group: g.ID, Replace: l.replace}
+	for u, wanted := range l.wanted {
+		if wanted {
+			m.Add = append(m.Add, u)
+		} else {
+			m.Remove = append(m.Remove, u)
+		}
+	}
+	return directory.Change{Groups: []directory.Group{g}, Members: []directory.Members{m}}
+}
+
+func deleteGroup(r *request) (int, any, error) {
+	return http.StatusNoContent, nil, r.update(func(s *directory.Snapshot) (directory.Change, error) {
+		g, err := findGroup(s, r.PathValue("id"))
+		return directory.Change{DeleteGroups: []string{g.ID}}, err
+	})
+}

@@ -1,0 +1,253 @@
+// Package scim serves SCIM 2.0 (RFC 7643 and RFC 7644), by which an identity provider fills a tenant's directory.
+//
+// It accepts the dialects of Entra ID, Okta, Authentik and Keycloak's plug-in, which all deviate from the RFCs. It
+// keeps no state of its own: each request is one change of the directory, applied whole or not at all. It shows and
+// changes only the entries whose source is SCIM, never stores a password, and never fetches a URL.
+package scim
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/gateway/auth"
+	"rollcall/gateway/front"
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// Prefix is the path under which the server must be mounted.
+const Prefix = "/scim/v2"
+
+// Directory is the part of the directory service that the server uses.
+type Directory interface {
+	Of(presence.TenantID) *directory.Snapshot
+	Update(context.Context, presence.TenantID, func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error)
+}
+
+// Config configures a server. All fields are required.
+type Config struct {
+	Base         string // the node's public URL
+	Directory    Directory
+	Authenticate func(*http.Request) (*auth.Identity, error)
+	HasNames     func(presence.TenantID) bool // reports whether the tenant's tokens may identify users by name
+}
+
+// bodyLimit bounds a request body. Decoded JSON takes memory for each value, so values are limited as well as bytes.
+type bodyLimit struct{ bytes, values int }
+
+var (
+	userBody  = bodyLimit{bytes: 512 << 10, values: 4000} // room for a photo as a data URI
+	groupBody = bodyLimit{bytes: 32 << 20, values: 1_500_000}
+)
+
+const (
+	maxLargeBodies = 2               // bodies above front.MaxBody that are handled at once
+	largeBodyTime  = 2 * time.Minute // the time in which such a body must arrive
+)
+
+type server struct {
+	Config
+	large chan struct{} // holds a value for each large body in progress
+}
+
+// request is an authorized request.
+type request struct {
+	*http.Request
+	directory Directory
+	tenant    presence.TenantID
+	hasNames  bool
+	base      string // the URL of the SCIM service, as the sender uses it
+	userKey   string // the attribute from which a person's user id is derived
+	body      object
+}
+
+// handler returns the status and the body of the response. The body may be nil.
+type handler func(*request) (int, any, error)
+
+// userKeys maps a segment after Prefix to the attribute that has the same value as the user claim of the tokens.
+var userKeys = map[string]string{"": "externalId", "/by-username": "userName", "/by-email": "emails"}
+
+// New returns the handler for all paths under Prefix.
+func New(c Config) http.Handler {
+	s := &server{Config: c, large: make(chan struct{}, maxLargeBodies)}
+	mux := http.NewServeMux()
+	for segment := range userKeys {
+		for pattern, h := range map[string]handler{
+			"GET /Users": listUsers, "POST /Users": createUser,
+			"GET /Users/{id}": getUser, "PUT /Users/{id}": replaceUser, "PATCH /Users/{id}": patchUser, "DELETE /Users/{id}": deleteUser,
+			"GET /Groups": listGroups, "POST /Groups": createGroup,
+			"GET /Groups/{id}": getGroup, "PUT /Groups/{id}": replaceGroup, "PATCH /Groups/{id}": patchGroup, "DELETE /Groups/{id}": deleteGroup,
+			"GET /ServiceProviderConfig": getProviderConfig,
+			"GET /ResourceTypes":         listed(resourceTypes), "GET /ResourceTypes/{id}": oneOf(resourceTypes),
+			"GET /Schemas": listed(schemas), "GET /Schemas/{id}": oneOf(schemas),
+		} {
+			method, path, _ := strings.Cut(pattern, " ")
+			mux.Handle(method+" "+Prefix+segment+path, s.serve(segment, h))
+		}
+	}
+	mux.Handle("/", s.serve("", func(*request) (int, any, error) {
+		return 0, nil, refuse(http.StatusNotFound, "", "no such route: the service is at %s%s, and has /Users and /Groups", c.Base, Prefix)
+	}))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Senders append "/Users" to an address that was typed with or without a final slash.
+		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), ""
+		mux.ServeHTTP(w, r)
+	})
+}
+
+func (s *server) serve(segment string, h handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, body, err := s.handle(w, r, segment, h)
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		if created, ok := body.(object); ok && status == http.StatusCreated {
+			w.Header().Set("Location", created.object("meta").text("location"))
+		}
+		write(w, status, body)
+	})
+}
+
+func (s *server) handle(w http.ResponseWriter, r *http.Request, segment string, h handler) (int, any, error) {
+	id, err := s.Authenticate(r)
+	if err != nil {
+		return 0, nil, err
+	}
+	if err := front.Require(id, auth.DirectoryWrite); err != nil {
+		return 0, nil, err
+	}
+	if !s.Directory.Of(id.Tenant).Enabled() {
+		return 0, nil, directory.ErrOff
+	}
+	req := &request{
+		Request: r, directory: s.Directory, tenant: id.Tenant, hasNames: s.HasNames(id.Tenant),
+		base: s.Base + Prefix + segment, userKey: userKeys[segment],
+	}
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodDelete || r.Pattern == "/" {
+		return h(req)
+	}
+	limit := userBody
+	if strings.Contains(r.Pattern, "/Groups") {
+		limit = groupBody
+	}
+	text, err := io.ReadAll(io.LimitReader(r.Body, front.MaxBody+1))
+	if err == nil && len(text) > front.MaxBody && r.ContentLength <= int64(limit.bytes) {
+		select {
+		case s.large <- struct{}{}:
+			defer func() { <-s.large }()
+		default:
+			return 0, nil, front.ErrRate.With("other large SCIM requests are in progress")
+		}
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(largeBodyTime)) // otherwise the server's deadline holds
+		all := bytes.NewBuffer(text)
+		_, err = all.ReadFrom(io.LimitReader(r.Body, int64(limit.bytes-len(text))+1))
+		text = all.Bytes()
+	}
+	if err != nil {
+		return 0, nil, front.ErrTooSlow
+	}
+	if req.body, err = limit.decode(text, r.ContentLength); err != nil {
+		return 0, nil, err
+	}
+	return h(req)
+}
+
+func (l bodyLimit) decode(text []byte, declared int64) (object, error) {
+	// Commas and brackets in strings count too, so this overestimates.
+	values := bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("{")) + bytes.Count(text, []byte("["))
+	if len(text) > l.bytes || declared > int64(l.bytes) || values > l.values {
+		return nil, refuse(http.StatusRequestEntityTooLarge, "", "the body has more than %d KiB or %d values", l.bytes>>10, l.values)
+	}
+	var body object
+	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &body); err != nil || body == nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			return nil, refuse(http.StatusBadRequest, "invalidSyntax", "the body is not JSON: %v at byte %d", err, syntax.Offset)
+		}
+		return nil, refuse(http.StatusBadRequest, "invalidSyntax", "the body is not a JSON object")
+	}
+	return body, nil
+}
+
+func (r *request) snapshot() *directory.Snapshot { return r.directory.Of(r.tenant) }
+
+// update applies the change that plan derives from the current directory.
+func (r *request) update(plan func(*directory.Snapshot) (directory.Change, error)) error {
+	_, err := r.directory.Update(r.Context(), r.tenant, plan)
+	return err
+}
+
+// refusal is an error in the terms of RFC 7644, section 3.12.
+type refusal struct {
+	status       int
+	kind, detail string
+}
+
+func (e *refusal) Error() string { return e.detail }
+
+func refuse(status int, kind, format string, args ...any) error {
+	return &refusal{status, kind, fmt.Sprintf(format, args...)}
+}
+
+func invalid(format string, args ...any) error {
+	return refuse(http.StatusBadRequest, "invalidValue", format, args...)
+}
+
+func conflict(format string, args ...any) error {
+	return refuse(http.StatusConflict, "uniqueness", format, args...)
+}
+
+// attributeOf maps the directory's fields to SCIM's attributes, where the names differ.
+var attributeOf = map[string]string{
+	"givenName": "name.givenName", "familyName": "name.familyName", "mail": "emails", "addresses": "emails", "phone": "phoneNumbers",
+	"timeZone": "timezone", "office": "addresses", "name": "displayName", "extra": "the other attributes",
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	e, known := errors.AsType[*refusal](err)
+	field, ofField := errors.AsType[*directory.Error](err)
+	switch {
+	case known:
+	case ofField:
+		e = &refusal{http.StatusBadRequest, "invalidValue", field.Field + ": " + field.Reason}
+		if name, ok := attributeOf[field.Field]; ok {
+			e.detail = name + ": " + field.Reason
+		}
+		if errors.Is(err, directory.ErrConflict) {
+			e.status, e.kind = http.StatusConflict, "uniqueness"
+		}
+	case errors.Is(err, directory.ErrLimit):
+		e = &refusal{http.StatusBadRequest, "invalidValue", err.Error()}
+	case errors.Is(err, directory.ErrOff): // not 404, which senders take to mean that a user is gone
+		e = &refusal{http.StatusForbidden, "", err.Error()}
+	default:
+		other := front.Refusal(err)
+		front.Head(w, other)
+		e = &refusal{front.Status(other.Code), "", other.Text}
+	}
+	body := object{"schemas": []string{errorSchema}, "status": strconv.Itoa(e.status), "detail": e.detail}
+	if e.kind != "" {
+		body["scimType"] = e.kind
+	}
+	write(w, e.status, body)
+}
+
+func write(w http.ResponseWriter, status int, body any) {
+	if body == nil {
+		w.WriteHeader(status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/scim+json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // an error means that the client has disconnected
+}
