@@ -56,7 +56,7 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
-quick: build lint bin/dex ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
+quick: build lint bin/dex bin/slapd ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
@@ -64,7 +64,7 @@ test: build ## all tests: Go with the race detector, browser, Graph client, SDK;
 	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
-test-go: bin/dex ## the Go tests alone
+test-go: bin/dex bin/slapd ## the Go tests alone
 	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
 		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
@@ -247,6 +247,10 @@ bin/golangci-lint: tools/golangci
 
 bin/dex: tools/dex/go.mod tools/dex/go.sum
 	@$(STEP) dex tools/dex/build
+
+# Without it the tests of LDAP are skipped, or fail in CI.
+bin/slapd:
+	@$(STEP) slapd tools/unpack $@ slapd libltdl7 libodbc2 libwrap0 || true
 
 bin/centrifugo:
 	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1

@@ -28,7 +28,7 @@ func (s *Flags) Verify(ctx context.Context) error {
 		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		s.checkTLS(), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
-		s.checkPage(),
+		s.checkPage(), s.checkLDAP(),
 	)
 	all := []error{s.mistakes}
 	for _, err := range unjoin(found) {

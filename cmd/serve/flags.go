@@ -53,6 +53,7 @@ type Flags struct {
 	IssuerFlags  `embed:"" group:"Tokens"`
 	PageFlags    `embed:"" group:"Page"`
 	ProxyFlags   `embed:"" group:"Proxies"`
+	LDAPFlags    `embed:"" group:"LDAP"`
 	ClusterFlags `embed:"" group:"Cluster"`
 
 	input    settings.Input    // kept for reloads

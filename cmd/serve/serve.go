@@ -72,6 +72,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	c := gateway.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
+		LDAP: s.ldap(),
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }

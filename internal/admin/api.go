@@ -25,6 +25,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
+	"rollcall/internal/ldapsync"
 	"rollcall/internal/parse"
 	"rollcall/internal/unread"
 	"rollcall/messages"
@@ -40,6 +41,7 @@ type Config struct {
 	Registry *prometheus.Registry
 	Panics   *panics.Log
 	Member   Member
+	LDAP     *ldapsync.Syncer // may be nil
 
 	Program string       // the line that --version prints
 	Demo    bool         // the development issuer's users can sign in
@@ -120,6 +122,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/keys", withQuery(a, a.listKeys))
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
+	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, a.syncLDAP))
 	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))

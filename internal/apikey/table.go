@@ -169,7 +169,9 @@ func (k *Keys) servePage(_ string, m *messages.ListAPIKeys, reply func(proto.Mes
 // receive merges the keys that another member has pushed.
 func (k *Keys) receive(_ string, m *messages.APIKeys, reply func(proto.Message)) {
 	k.cfg.Node.Go(func() {
-		k.keep(m.Keys, func(err error) { reply(&messages.APIKeysStored{Error: messages.StatusOf(persistence.ClientError(err))}) })
+		k.keep(m.Keys, func(err error) {
+			reply(&messages.APIKeysStored{Error: messages.StatusOf(persistence.ClientError(err))})
+		})
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 )
 
 func (p *planner) deletePeople(c *Change) error {
@@ -138,6 +139,20 @@ func (p *planner) checkUnique(was, is *entry) *Error {
 	return nil
 }
 
+// photoHash never returns 0, which means no photo.
+func photoHash(data []byte) uint64 {
+	sum := sha256.Sum256(data)
+	return binary.BigEndian.Uint64(sum[:]) | 1
+}
+
+// PhotoTag returns the value that Person.Photo has while data is the person's photo.
+func PhotoTag(data []byte) string {
+	if len(data) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%016x", photoHash(data))
+}
+
 func (p *planner) setPhotos(c *Change) error {
 	seen := map[string]bool{}
 	for i, photo := range c.Photos {
@@ -154,8 +169,7 @@ func (p *planner) setPhotos(c *Change) error {
 			if _, err := photoType(photo.Data); err != nil {
 				return err.at("photos", i)
 			}
-			sum := sha256.Sum256(photo.Data)
-			hash = binary.BigEndian.Uint64(sum[:]) | 1 // 0 means no photo
+			hash = photoHash(photo.Data)
 			r.Value = binary.BigEndian.AppendUint64(nil, hash)
 		}
 		if hash != u.photo {

@@ -41,6 +41,7 @@ import (
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
 	"rollcall/internal/directories"
+	"rollcall/internal/ldapsync"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/signin"
 	"rollcall/panics"
@@ -70,6 +71,8 @@ type Config struct {
 	Log      *slog.Logger
 	Now      func() time.Time // defaults to time.Now
 	Fatal    func(error)      // starts an orderly shutdown after a fatal error and must not block; if nil, the process exits at once
+
+	LDAP *ldapsync.Config // the server from which the directory is filled; may be nil
 
 	DrainDelay time.Duration // time at the start of a drain during which the node reports not ready but still serves
 
@@ -114,6 +117,7 @@ type Node struct {
 	replicator *replication.Replicator
 	actors     *actors.System
 	directory  *directories.Service
+	ldap       *ldapsync.Syncer // nil without an LDAP server
 	native     *native.API
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
@@ -251,9 +255,10 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 	if c.Cluster != nil {
 		m.Cluster, m.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }
 	}
+	n.ldap = n.newLDAP(c)
 	return admin.New(admin.Config{
 		Front: n.Front, Clients: n.native, Store: n.store, Drain: n.drain, Registry: n.registry, Panics: n.panics,
-		Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients,
+		Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients, LDAP: n.ldap,
 		Tokens: c.Server.AdminTokens, Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
 	})
 }

@@ -81,6 +81,7 @@ func (n *Node) publicRoutes(c *Config) http.Handler {
 	n.admin.AddTenantRoutes(mux)
 	mux.Handle("/v1/", n.native)
 	mux.Handle("/trouter/", n.native)
+	mux.Handle("/scim/", n.scimRoutes(c))
 	if c.Graph != nil {
 		graph := c.Graph(n.Front)
 		mux.Handle("/v1.0/", graph)

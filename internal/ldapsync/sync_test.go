@@ -1,0 +1,321 @@
+package ldapsync
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-ldap/ldap/v3"
+
+	"rollcall/cluster/devca"
+	"rollcall/internal/directory"
+	"rollcall/internal/skip"
+	"rollcall/presence"
+)
+
+var tenant = presence.TenantID{1}
+
+const (
+	base    = "dc=example,dc=com"
+	manager = "cn=manager," + base
+	reader  = "cn=reader," + base
+)
+
+// memory is a Directory whose updates come from one goroutine at a time.
+type memory struct {
+	*directory.Snapshot
+	updated chan struct{}
+}
+
+func (m *memory) Of(presence.TenantID) *directory.Snapshot { return m.Snapshot }
+
+func (m *memory) Update(_ context.Context, _ presence.TenantID, f func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
+	change, _ := f(m.Snapshot)
+	plan, err := m.Plan(change)
+	if err != nil {
+		return directory.Summary{}, err
+	}
+	m.Snapshot = plan.Result
+	if m.updated != nil {
+		m.updated <- struct{}{}
+	}
+	return plan.Summary, nil
+}
+
+// site is a running slapd and a directory to fill from it.
+type site struct {
+	*testing.T
+	config Config
+	memory *memory
+	admin  *ldap.Conn
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func personLDIF(uid string, more ...string) string {
+	return fmt.Sprintf("dn: uid=%s,%s\nobjectClass: inetOrgPerson\nuid: %[1]s\ncn: %[1]s\nsn: %[1]s\n%[3]s\n\n", uid, base, strings.Join(more, "\n"))
+}
+
+func crowd(n int) (ldif string) {
+	for i := range n {
+		ldif += personLDIF(fmt.Sprint("p", i))
+	}
+	return ldif
+}
+
+// startSite runs Debian's slapd, which "make bin/slapd" unpacks. settings are further lines of its configuration.
+func startSite(t *testing.T, settings, ldif string) *site {
+	root, _ := filepath.Abs("../../bin/slapd")
+	program := filepath.Join(root, "usr/sbin/slapd")
+	if _, err := os.Stat(program); err != nil {
+		skip.OutsideCI(t, "slapd is missing: make bin/slapd")
+	}
+	dir := t.TempDir()
+	must(t, devca.Write(devca.Request{Dir: dir + "/tls", Cluster: "test", Now: time.Now(), Valid: time.Hour, Nodes: []devca.Node{{Name: "ldap", Hosts: []string{"127.0.0.1"}}}}))
+	settings = strings.NewReplacer("ROOT", root, "DIR", dir).Replace(`include ROOT/etc/ldap/schema/core.schema
+include ROOT/etc/ldap/schema/cosine.schema
+include ROOT/etc/ldap/schema/inetorgperson.schema
+include ROOT/etc/ldap/schema/nis.schema
+modulepath ROOT/usr/lib/ldap
+moduleload back_mdb
+TLSCertificateFile DIR/tls/ldap/node.pem
+TLSCertificateKeyFile DIR/tls/ldap/node.key
+database mdb
+dbnosync
+directory DIR
+suffix ` + base + "\nrootdn " + manager + "\nrootpw secret\n" + settings + "\n")
+	ldif = "dn: " + base + "\nobjectClass: domain\ndc: example\n\n" + "dn: " + reader +
+		"\nobjectClass: organizationalRole\nobjectClass: simpleSecurityObject\ncn: reader\nuserPassword: p(a)ss*\n\n" + ldif
+	for name, text := range map[string]string{"slapd.conf": settings, "data.ldif": ldif, "password": "\ufeffp(a)ss*\r\n"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	libraries, _ := filepath.Glob(root + "/usr/lib/*-linux-*")
+	slapd := func(args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), program, append(args, "-f", dir+"/slapd.conf")...)
+		cmd.Env, cmd.Stderr = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}, t.Output()
+		return cmd
+	}
+	must(t, slapd("-T", "add", "-q", "-l", dir+"/data.ldif").Run())
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, errors.Join(err, free.Close()))
+	s := &site{T: t, memory: &memory{Snapshot: directory.New(tenant, true)}, config: Config{
+		URL: "ldap://" + free.Addr().String(), StartTLS: true, CAFile: dir + "/tls/ldap/ca.pem", BindDN: reader, PasswordFile: dir + "/password",
+		Base: base, UserAttribute: "uid", Interval: time.Hour,
+		PeopleFilter: "(objectClass=person)", GroupsFilter: "(|(objectClass=groupOfNames)(objectClass=posixGroup))",
+	}}
+	server := slapd("-d", "0", "-h", s.config.URL)
+	must(t, server.Start())
+	t.Cleanup(func() { _ = server.Wait() }) // the test's context has killed it
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		if s.admin, err = ldap.DialURL(s.config.URL); err == nil || time.Now().After(deadline) {
+			break
+		}
+	}
+	must(t, err)
+	t.Cleanup(func() { _ = s.admin.Close() })
+	must(t, errors.Join(s.admin.Bind(manager, "secret"), s.config.Check()))
+	return s
+}
+
+func (s *site) syncer() *Syncer {
+	return New(s.config, s.memory, func(string) (presence.TenantID, bool, error) { return tenant, true, nil })
+}
+
+func (s *site) sync(o Options) Report {
+	s.Helper()
+	report, err := s.syncer().Sync(s.Context(), o)
+	must(s, err)
+	return report
+}
+
+func (s *site) person(uid string) directory.Person {
+	u, _ := presence.NamedUser(tenant, uid)
+	p, _ := s.memory.Person(u)
+	return p
+}
+
+func (s *site) members(group string) (names []string) {
+	for u := range s.memory.Members(s.memory.FindGroups(directory.FieldName, group)[0].ID) {
+		p, _ := s.memory.Person(u)
+		names = append(names, p.UserName)
+	}
+	return slices.Sorted(slices.Values(names))
+}
+
+func (s *site) remove(uids ...string) {
+	for _, uid := range uids {
+		must(s, s.admin.Del(&ldap.DelRequest{DN: "uid=" + uid + "," + base}))
+	}
+}
+
+func TestPeopleGroupsAndPhotosAreCopied(t *testing.T) {
+	encoded := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+	s := startSite(t, "", personLDIF("ada", "displayName:: "+encoded("Ada (Löve) *"), "mail: Ada@example.com", "mail: al@example.com",
+		"title: Engineer", "ou: Research", "telephoneNumber: +49 30 1", "jpegPhoto:: "+encoded("\xff\xd8\xffphoto"))+
+		personLDIF("bob", "mail: not an address")+personLDIF("eve")+
+		"dn: cn=printer,"+base+"\nobjectClass: person\ncn: printer\nsn: printer\n\n"+
+		"dn: cn=outer,"+base+"\nobjectClass: groupOfNames\ncn: outer\nmember: UID=Ada, DC=example, DC=com\nmember: cn=inner,"+base+"\n\n"+
+		"dn: cn=inner,"+base+"\nobjectClass: groupOfNames\ncn: inner\nmember: uid=bob,"+base+"\nmember: cn=outer,"+base+"\nmember: uid=gone,"+base+"\n\n"+
+		"dn: cn=posix,"+base+"\nobjectClass: posixGroup\ncn: posix\ngidNumber: 1\nmemberUid: eve\n\n")
+	if r := s.sync(Options{DryRun: true}); r.Added != 3 || s.memory.Counts().People != 0 {
+		t.Errorf("a dry run reports %+v and stores %+v", r, s.memory.Counts())
+	}
+	r := s.sync(Options{})
+	ada := s.person("ada")
+	got := []string{ada.DisplayName, ada.Mail, strings.Join(ada.Addresses, " "), ada.Title, ada.Department, ada.Phone, ada.Photo, s.person("bob").DisplayName}
+	want := []string{"Ada (Löve) *", "Ada@example.com", "al@example.com", "Engineer", "Research", "+49 30 1", directory.PhotoTag([]byte("\xff\xd8\xffphoto")), "bob"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if warnings := strings.Join(r.Warnings, "\n"); r.Problems != 2 || !strings.Contains(warnings, `uid=bob,`+base+`": left out mail`) || !strings.Contains(warnings, "no usable uid") {
+		t.Errorf("warnings: %s", warnings)
+	}
+	if outer, posix := s.members("outer"), s.members("posix"); !slices.Equal(outer, []string{"ada", "bob"}) || !slices.Equal(posix, []string{"eve"}) {
+		t.Errorf("members: %v and %v", outer, posix)
+	}
+	if r := s.sync(Options{}); r.Added+r.Updated+r.Joined+r.Left != 0 {
+		t.Errorf("a second sync changes %+v", r)
+	}
+
+	s.remove("bob")
+	must(t, s.admin.ModifyDN(ldap.NewModifyDNRequest("uid=ada,"+base, "uid=bob", true, "")))
+	s.sync(Options{})
+	if bob := s.person("bob"); bob.SourceID != ada.SourceID || bob.Photo != ada.Photo || s.person("ada").SourceID != "" {
+		t.Errorf("after a rename to a leaver's uid: %+v", bob)
+	}
+}
+
+func TestFailedOrShortReadChangesNothing(t *testing.T) {
+	s := startSite(t, `limits dn.exact="`+reader+`" size=unlimited`, crowd(2*pageSize+1))
+	if r := s.sync(Options{}); r.Added != 2*pageSize+1 {
+		t.Fatalf("got %+v", r)
+	}
+	s.remove("p0")
+	good, before := s.config, s.memory.Snapshot
+	for want, spoil := range map[string]func(*Config){
+		"size limit":          func(c *Config) { c.BindDN, c.PasswordFile = "", "" }, // slapd gives others 500 entries
+		"Invalid Credentials": func(c *Config) { c.BindDN = manager },
+		"No Such Object":      func(c *Config) { c.Base = "dc=other" },
+		"--ldap-ca-file":      func(c *Config) { c.CAFile = "" },
+	} {
+		s.config = good
+		spoil(&s.config)
+		syncer := s.syncer()
+		_, err := syncer.Sync(t.Context(), Options{RemoveMissing: true})
+		if !errors.Is(err, ErrSource) || !strings.Contains(err.Error(), want) || !syncer.Failing() || s.memory.Snapshot != before {
+			t.Errorf("got %v, want an error about %s and no change", err, want)
+		}
+	}
+}
+
+func TestLeaversAreDeactivatedUnlessTooManyAreMissing(t *testing.T) {
+	s := startSite(t, "", crowd(20)+"dn: cn=team,"+base+"\nobjectClass: posixGroup\ncn: team\ngidNumber: 1\nmemberUid: p1\nmemberUid: p2\n\n")
+	s.sync(Options{})
+	s.remove("p0")
+	if r := s.sync(Options{}); r.HeldBack || !s.person("p0").Inactive {
+		t.Errorf("one leaver: %+v, %+v", r, s.person("p0"))
+	}
+	for _, filter := range []string{"(uid=p1*)", "(uid=nobody)"} {
+		s.config.PeopleFilter = filter
+		if r := s.sync(Options{}); !r.HeldBack || s.memory.Counts().People != 19 || len(s.members("team")) != 2 {
+			t.Errorf("%s: %+v, %+v", filter, r, s.memory.Counts())
+		}
+	}
+	s.config.PeopleFilter = "(uid=p1*)"
+	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.memory.Counts() != (directory.Counts{People: 11, Groups: 1, Memberships: 1}) {
+		t.Errorf("on request: %+v, %+v", r, s.memory.Counts())
+	}
+}
+
+func TestRunSyncsOnceTheNodeIsReady(t *testing.T) {
+	s := startSite(t, "", crowd(1))
+	s.memory.updated = make(chan struct{})
+	ctx, stop := context.WithCancel(t.Context())
+	done, asked := make(chan struct{}), 0
+	go func() {
+		defer close(done)
+		s.syncer().Run(ctx, func() error {
+			if asked++; asked == 1 {
+				return errors.New("not yet")
+			}
+			return nil
+		}, slog.New(slog.DiscardHandler))
+	}()
+	<-s.memory.updated
+	stop()
+	if <-done; asked != 2 || s.person("p0").UserName != "p0" {
+		t.Errorf("readiness was checked %d times, and the directory has %+v", asked, s.memory.Counts())
+	}
+}
+
+// ranges answers like Active Directory, by the attribute that is asked for.
+type ranges map[string]*ldap.Entry
+
+func (r ranges) Search(q *ldap.SearchRequest) (*ldap.SearchResult, error) {
+	if e := r[q.Attributes[0]]; e != nil {
+		return &ldap.SearchResult{Entries: []*ldap.Entry{e}}, nil
+	}
+	return &ldap.SearchResult{}, nil
+}
+
+func TestActiveDirectoryForms(t *testing.T) {
+	entry := func(name string, values ...string) *ldap.Entry {
+		return ldap.NewEntry("cn=g", map[string][]string{name: values})
+	}
+	first := entry("member;range=0-1", "a", "b")
+	server := ranges{"member;range=2-*": entry("member;range=2-3", "c", "d"), "member;range=4-*": entry("member;range=4-*", "e")}
+	if got, err := allMembers(server, first); err != nil || strings.Join(got, "") != "abcde" {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if got, err := allMembers(ranges{}, first); err == nil {
+		t.Errorf("a missing range gives %v and no error", got)
+	}
+
+	l := newListing(directory.New(tenant, true), "objectGUID", false)
+	must(t, l.addPerson(ldap.NewEntry("CN=Ada", map[string][]string{
+		"objectGUID": {"\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"}, "userAccountControl": {"514"},
+		"mail": {"ada@example.com"}, "proxyAddresses": {"SMTP:ada@example.com", "smtp:al@example.com", "X500:/o=x"},
+	})))
+	if p := l.people[0]; p.User.MRI != "8:orgid:00112233-4455-6677-8899-aabbccddeeff" || !p.Inactive || !slices.Equal(p.Addresses, []string{"al@example.com"}) {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestCheckNamesEachWrongSetting(t *testing.T) {
+	err := (&Config{URL: "ldap.example.com", Base: "example.com", PeopleFilter: "objectClass=person", BindDN: "x", CAFile: "missing"}).Check()
+	for _, flag := range []string{"url", "base", "user-attribute", "people-filter", "groups-filter", "password-file", "interval", "ca-file"} {
+		if !strings.Contains(fmt.Sprint(err), "--ldap-"+flag) {
+			t.Errorf("--ldap-%s is not named in: %v", flag, err)
+		}
+	}
+}
+
+func FuzzEntries(f *testing.F) {
+	f.Add("uid=a,dc=b", "a", "a@b", "member;range=0-1")
+	f.Add(`cn=a\,b`, "\x00", "\xff\xd8\xff", "member")
+	f.Fuzz(func(t *testing.T, dn, uid, value, attribute string) {
+		s := directory.New(tenant, true)
+		l := newListing(s, "uid", true)
+		e := ldap.NewEntry(dn, map[string][]string{"uid": {uid}, "cn": {value}, "mail": {value}, "jpegPhoto": {value}, attribute: {dn}})
+		members, _ := allMembers(ranges{}, e)
+		must(t, errors.Join(l.addPerson(e), l.addGroup(e, members)))
+		if _, err := s.Plan(l.change(s, false)); err != nil {
+			t.Errorf("one entry stops the whole sync: %v", err)
+		}
+	})
+}

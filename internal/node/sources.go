@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/ldapsync"
+	"rollcall/internal/scim"
+	"rollcall/presence"
+)
+
+// scimRoutes returns the handler through which identity providers fill the directory.
+func (n *Node) scimRoutes(c *Config) http.Handler {
+	return scim.New(scim.Config{Base: c.Base, Directory: n.directory, Authenticate: n.Front.Authenticate, HasNames: c.Verifier.HasNames})
+}
+
+// newLDAP returns nil if the node has no LDAP server.
+func (n *Node) newLDAP(c *Config) (s *ldapsync.Syncer) {
+	if c.LDAP != nil {
+		s = ldapsync.New(*c.LDAP, n.directory, func(name string) (presence.TenantID, bool, error) {
+			t, ok := c.Verifier.FindTenant(name)
+			if !ok && name == "" && c.Issuer != nil {
+				t, ok = devissuer.HomeTenant, true
+			}
+			if !ok {
+				return t, false, errors.New("--ldap-tenant must name one of the node's tenants")
+			}
+			return t, c.Verifier.HasNames(t), nil
+		})
+	}
+	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "rollcall", Name: "ldap_sync_failing",
+		Help: "1 if this node's last sync from LDAP failed, or kept people because too many were missing.",
+	}, func() float64 {
+		if s.Failing() {
+			return 1
+		}
+		return 0
+	}))
+	return s
+}
+
+func (n *Node) syncLDAP(ctx context.Context) {
+	defer n.panics.One("the sync from LDAP")
+	if n.ldap != nil {
+		n.ldap.Run(ctx, n.joined, n.log)
+	}
+}
