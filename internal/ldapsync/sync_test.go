@@ -94,7 +94,7 @@ include ROOT/etc/ldap/schema/nis.schema
 modulepath ROOT/usr/lib/ldap
 moduleload back_mdb
 TLSCertificateFile DIR/tls/ldap/node.pem
-TLSCertificateKeyFile DIR/tls/ldap/node.key
+TLSCertificateKeyFile DIR/tls/ldap/node-key.pem
 database mdb
 dbnosync
 directory DIR
@@ -237,7 +237,7 @@ func TestLeaversAreDeactivatedUnlessTooManyAreMissing(t *testing.T) {
 		}
 	}
 	s.config.PeopleFilter = "(uid=p1*)"
-	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.memory.Counts() != (directory.Counts{People: 11, Groups: 1, Memberships: 1}) {
+	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.memory.Counts().People != 11 || s.memory.Counts().Inactive != 0 || len(s.members("team")) != 1 {
 		t.Errorf("on request: %+v, %+v", r, s.memory.Counts())
 	}
 }
