@@ -28,6 +28,7 @@ var stories = []struct {
 	{"blocks and settings", blocksAndSettings},
 	{"favourites", favourites},
 	{"personal key", personalKey},
+	{"SCIM", provisioning},
 	{"policy", policy},
 	{"Graph's directory", graphDirectory},
 	{"Graph's presence", graphPresence},
@@ -141,12 +142,14 @@ func ticket(c *client) {
 }
 
 // operate sends a request to the admin listener of the story's first node.
-func (c *client) operate(method, path string) {
+func (c *client) operate(method, path string) string {
 	c.t.Helper()
 	res := c.send("", method, c.nodes[c.home].admin+path, "")
-	if text := readAll(res); res.StatusCode != http.StatusOK {
+	text := readAll(res)
+	if res.StatusCode != http.StatusOK {
 		c.t.Fatalf("%s %s: %s %s", method, path, res.Status, text)
 	}
+	return text
 }
 
 // webSocket ends with two reconnects at other nodes. It begins again if one of them was too slow for
@@ -211,6 +214,23 @@ func personalKey(c *client) {
 	c.find(id, c.call(200, "user", "GET", "/v1/me/keys", ""))
 	c.call(204, "user", "DELETE", "/v1/me/keys/"+id, "")
 	c.call(401, "", "GET", "/v1/presence?user="+c.guid, "", "Authorization", bearer)
+}
+
+// provisioning sends each request to the next node, which must already know the result of the one before.
+func provisioning(c *client) {
+	name := rand.Text()
+	key := c.field("secret", c.operate("POST", "/admin/v1/keys?scope=scim&name="+name))
+	send := func(status int, method, path, body string) string {
+		return c.call(status, "", method, "/scim/v2"+path, body, "Authorization", "Bearer "+key)
+	}
+	user := c.field("id", send(201, "POST", "/Users", `{"userName":"`+name+`"}`))
+	send(409, "POST", "/Users", `{"userName":"`+name+`"}`)
+	group := "/Groups/" + c.field("id", send(201, "POST", "/Groups", `{"displayName":"`+name+`"}`))
+	send(204, "PATCH", group, `{"Operations":[{"op":"Add","path":"members","value":[{"value":"`+user+`"}]}]}`)
+	c.find(user, send(200, "GET", group, ""))
+	send(204, "DELETE", "/Users/"+user, "")
+	c.find(`"members":\[\]`, send(200, "GET", group, ""))
+	send(204, "DELETE", group, "")
 }
 
 func policy(c *client) {

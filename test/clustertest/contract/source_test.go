@@ -71,7 +71,7 @@ func expectEqual(t *testing.T, what string, described, actual []string) {
 }
 
 // foreignRoutes are the page and those that only it uses, Microsoft Graph's API and Go's profiler.
-var foreignRoutes = regexp.MustCompile(`^/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/debug/pprof/`)
+var foreignRoutes = regexp.MustCompile(`^/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/scim/|^/debug/pprof/`)
 
 func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 	norace.Only(t)

@@ -207,6 +207,17 @@ paths:
       <<: *admin
       parameters: [*user, *application, *tenant, *sentAt]
       responses: *revoked
+  /admin/v1/directory/sync:
+    post:
+      operationId: syncDirectory
+      summary: Read this node's LDAP server now, and update the directory.
+      <<: *admin
+      parameters:
+        - {name: dryRun, in: query, description: Report the changes without applying them., schema: *boolean}
+        - {name: removeMissing, in: query, description: "Delete the people and groups that LDAP no longer lists, however many.", schema: *boolean}
+      responses:
+        "200": {description: The result., content: {application/json: {schema: {$ref: "#/components/schemas/SyncReport"}}}}
+        default: *error
   /admin/v1/keys:
     get:
       operationId: listKeys

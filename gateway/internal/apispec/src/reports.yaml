@@ -302,6 +302,21 @@ components:
       type: object
       required: [total, keys]
       properties: {total: *int, keys: {type: array, items: &apiKey {$ref: "#/components/schemas/KeyReport"}}}
+    SyncReport:
+      type: object
+      required: [people, groups, added, updated, deleted, joined, left, missing, heldBack, problems, warnings]
+      properties:
+        people: {type: integer, description: The number of people that were read.}
+        groups: {type: integer, description: The number of groups that were read.}
+        added: {type: integer}
+        updated: {type: integer}
+        deleted: {type: integer}
+        joined: {type: integer, description: The number of new memberships.}
+        left: {type: integer, description: The number of ended memberships.}
+        missing: {type: integer, description: The number of people in the directory whom LDAP no longer lists.}
+        heldBack: {type: boolean, description: "Too many people or groups are missing, so all of them were kept."}
+        problems: {type: integer, description: The number of entries and attributes that were skipped.}
+        warnings: {type: array, items: {type: string}, description: The first problems.}
     KeyChangeReport:
       type: object
       required: [key, nodes, closed, missing]
