@@ -195,7 +195,8 @@ type request struct {
 
 func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.readOnly }
 
-// call sends a request, with retries, and decodes the JSON response into into, unless that is nil.
+// call sends a request, with retries, and decodes the JSON response into into, unless that is nil. A *[]byte gets
+// the response as it is.
 func (a *API) call(ctx context.Context, r request, into any) error {
 	return a.retry(ctx, func(to *gateway, token string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -213,6 +214,10 @@ func (a *API) call(ctx context.Context, r request, into any) error {
 		text, err := io.ReadAll(io.LimitReader(body, maxAnswer))
 		if err != nil {
 			return unreached(to.server, err)
+		}
+		if raw, ok := into.(*[]byte); ok {
+			*raw = text
+			return nil
 		}
 		if into == nil || r.mayBeEmpty && len(text) == 0 {
 			return nil

@@ -176,6 +176,9 @@ func (c *Client) settle(k *call, a *answer) {
 			c.session.inherits = c.session.inherits || len(f.Watch.Remove) > 0 || perhapsDone(a.err)
 			return
 		}
+		for address, id := range a.done.GetIds() {
+			c.learnID(address, id)
+		}
 		c.session.synced = c.session.synced || k.syncs
 		c.session.inherits = c.session.inherits && !f.Watch.Replace
 		if refused := c.asked(a.done.Refused); len(refused) > 0 {

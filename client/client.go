@@ -77,6 +77,7 @@ type Client struct {
 	session  session
 	watched  map[string]userRef  // the users to watch, by id
 	latest   map[string]Presence // the newest presence of each watched user, by id
+	aliases  map[string]string   // maps the id derived from a watched mail address to the id that the directory has for it
 	capacity int                 // the number of users that the node lets this endpoint watch
 	calls    []*call             // unanswered requests, oldest first
 	lastCall uint64
@@ -204,11 +205,7 @@ func (c *Client) Presence(user string) (Presence, bool) {
 func (c *Client) newest(user string) (Presence, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	name, err := canonical(user, c.home)
-	if err != nil {
-		return Presence{}, false
-	}
-	p, ok := c.latest[name]
+	p, ok := c.latest[c.idOf(user)]
 	p.Stale = ok && c.state.Status != Connected
 	return p, ok
 }

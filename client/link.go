@@ -272,6 +272,9 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 		return
 	}
 	for _, it := range b.Items {
+		if _, ok := c.watched[it.User]; !ok && it.UserName != "" { // the batch may arrive before the answer to the watch
+			c.learnID(it.UserName, it.User)
+		}
 		u, watched := c.watched[it.User]
 		if !watched || !r.Apply(it.User, it.Version) {
 			continue

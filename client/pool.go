@@ -105,7 +105,7 @@ func (c *Client) split(users []string) (own, others []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, u := range users {
-		if id, _ := canonical(u, c.home); c.watched[id].id != "" {
+		if c.watched[c.idOf(u)].id != "" {
 			c.want(u)
 			own = append(own, u)
 		} else {

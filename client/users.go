@@ -82,7 +82,7 @@ func isName(user string) bool {
 
 func badUser(user string) error {
 	return messages.ErrBadID.With(fmt.Sprintf(
-		"%.64q names no user: use 8:orgid:<guid>, a GUID, <tenant>/8:orgid:<guid>, or a name where the identity provider has names", user))
+		"%.64q names no user: use 8:orgid:<guid>, a GUID, <tenant>/8:orgid:<guid>, a mail address in the directory, or a name where the identity provider has names", user))
 }
 
 // chunks splits users into parts with at most most entries, whose JSON takes at most bytes.
@@ -104,7 +104,8 @@ func chunks(users []string, most, bytes int) [][]string {
 }
 
 // IDs returns the id of each user, in the same order and in the form of Presence.User. Nodes do not store names, so an
-// application needs these ids to recognise its users in the feed of a whole tenant. The id of a name never changes.
+// application needs these ids to recognise its users in the feed of a whole tenant. The id of a name never changes; that of a
+// mail address is looked up in the directory.
 func (a *API) IDs(ctx context.Context, users ...string) ([]string, error) {
 	items, err := a.items(ctx, "/v1/ids", users)
 	if err != nil {

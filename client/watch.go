@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,8 +23,8 @@ const (
 // who are already watched are not affected. To watch more than 1,000 users, set Config.Connections.
 //
 // A user is given as an MRI (8:orgid:<guid>), as a bare GUID, or as <tenant>/<mri> for another tenant. If the identity
-// provider uses names such as auth0|123, a name can replace the MRI and is returned in Presence.UserName. Config.Log
-// gets a warning about names that the cluster has never seen.
+// provider uses names such as auth0|123, a name can replace the MRI and is returned in Presence.UserName. So can a
+// mail address that is in the tenant's directory. Config.Log gets a warning about names that the cluster has never seen.
 //
 // Watch returns when the node has stored the list. The error names invalid and refused users, and wraps [Refused] if
 // the list is full; the other users are still watched. [Client.Watching] returns the resulting list. If ctx is done
@@ -67,6 +68,7 @@ func (c *Client) addUsers(users []string, w *watchCalls) {
 // want adds a valid user to c.watched. It keeps a name that is already known. c.mu must be held.
 func (c *Client) want(user string) {
 	u, _ := parseUser(user, c.home)
+	u.id = cmp.Or(c.aliases[u.id], u.id)
 	if c.watched[u.id].name != "" {
 		return
 	}
@@ -75,6 +77,27 @@ func (c *Client) want(user string) {
 		p.UserName = u.name
 		c.latest[u.id] = p
 	}
+}
+
+// idOf returns the id under which a user is watched, or "" for an invalid user. c.mu must be held.
+func (c *Client) idOf(user string) string {
+	id, _ := canonical(user, c.home)
+	return cmp.Or(c.aliases[id], id)
+}
+
+// learnID records the id that the node has found for a watched mail address. c.mu must be held.
+func (c *Client) learnID(address, id string) {
+	derived, _ := canonical(address, c.home)
+	u, watched := c.watched[derived]
+	if !watched || derived == id {
+		return
+	}
+	if c.aliases == nil {
+		c.aliases = map[string]string{}
+	}
+	c.aliases[derived] = id
+	delete(c.watched, derived)
+	c.want(u.text)
 }
 
 // asked converts the ids of watched users to the form in which the caller gave them. c.mu must be held.
@@ -108,6 +131,11 @@ func (c *Client) Unwatch(ctx context.Context, users ...string) error {
 func (c *Client) removeUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for i, user := range users {
+		if id, _ := canonical(user, c.home); c.aliases[id] != "" { // by now the address may name somebody else, or nobody
+			users[i] = c.aliases[id]
+		}
+	}
 	calls, err := c.addAll(users, func(part []string) *call {
 		return &call{frame: watchFrame(&messages.WatchRequest{Remove: part})}
 	})
@@ -182,14 +210,13 @@ func (c *Client) addAll(users []string, make func([]string) *call) ([]*call, err
 // forget removes users from the client's own state, without notifying the node. c.mu must be held.
 func (c *Client) forget(users []string) {
 	for _, u := range users {
-		if name, err := canonical(u, c.home); err == nil {
-			u = name
-		}
+		u = cmp.Or(c.idOf(u), u)
 		delete(c.watched, u)
 		delete(c.latest, u)
 		c.session.receiver.Forget(u)
 		c.feed.drop(u)
 	}
+	maps.DeleteFunc(c.aliases, func(_, id string) bool { return c.watched[id].id == "" })
 }
 
 // parts splits users into lists that each fit into one watch frame.

@@ -193,8 +193,7 @@ func (c *Client) sync(waiting []*call) {
 	told := map[string]bool{}
 	for _, k := range waiting {
 		for _, u := range k.wish {
-			id, _ := canonical(u, c.home)
-			told[id] = true
+			told[c.idOf(u)] = true
 		}
 	}
 	users := make([]string, 0, len(c.watched))

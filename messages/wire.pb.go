@@ -996,9 +996,10 @@ type Done struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"fixed64,1,opt,name=version,proto3" json:"version,omitempty"`
 	Refused       []string               `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
-	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`     // for a watch: the number of users now on the list
-	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"` // for a publish: the number of nodes that had stored it
-	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"`        // names in the request whose users the cluster has never seen
+	Watching      uint32                 `protobuf:"varint,3,opt,name=watching,proto3" json:"watching,omitempty"`                                                                  // for a watch: the number of users now on the list
+	Durability    uint32                 `protobuf:"varint,4,opt,name=durability,proto3" json:"durability,omitempty"`                                                              // for a publish: the number of nodes that had stored it
+	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"`                                                                     // names in the request whose users the cluster has never seen
+	Ids           map[string]string      `protobuf:"bytes,120,rep,name=ids,proto3" json:"ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // for a watch: the id of each user that it named by mail address
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1064,6 +1065,13 @@ func (x *Done) GetDurability() uint32 {
 func (x *Done) GetUnknown() []string {
 	if x != nil {
 		return x.Unknown
+	}
+	return nil
+}
+
+func (x *Done) GetIds() map[string]string {
+	if x != nil {
+		return x.Ids
 	}
 	return nil
 }
@@ -1513,7 +1521,7 @@ const file_wire_proto_rawDesc = "" +
 	"\bwatching\x18\b \x01(\rR\bwatching\x12\x1b\n" +
 	"\tuser_name\x18\t \x01(\tR\buserName\x12\x1b\n" +
 	"\tlazy_acks\x18\n" +
-	" \x01(\bR\blazyAcks\"\x90\x01\n" +
+	" \x01(\bR\blazyAcks\"\xf6\x01\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +
@@ -1521,7 +1529,11 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"durability\x18\x04 \x01(\rR\n" +
 	"durability\x12\x18\n" +
-	"\aunknown\x18\x05 \x03(\tR\aunknown\"m\n" +
+	"\aunknown\x18\x05 \x03(\tR\aunknown\x12,\n" +
+	"\x03ids\x18x \x03(\v2\x1a.rollcall.v1.Done.IdsEntryR\x03ids\x1a6\n" +
+	"\bIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12$\n" +
@@ -1565,7 +1577,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),   // 0: rollcall.v1.ClientFrame
 	(*Hello)(nil),         // 1: rollcall.v1.Hello
@@ -1584,9 +1596,10 @@ var file_wire_proto_goTypes = []any{
 	(*PresenceItem)(nil),  // 14: rollcall.v1.PresenceItem
 	(*Pong)(nil),          // 15: rollcall.v1.Pong
 	(*Notice)(nil),        // 16: rollcall.v1.Notice
-	(*Note)(nil),          // 17: rollcall.v1.Note
-	(*Calendar)(nil),      // 18: rollcall.v1.Calendar
-	(*Call)(nil),          // 19: rollcall.v1.Call
+	nil,                   // 17: rollcall.v1.Done.IdsEntry
+	(*Note)(nil),          // 18: rollcall.v1.Note
+	(*Calendar)(nil),      // 19: rollcall.v1.Calendar
+	(*Call)(nil),          // 20: rollcall.v1.Call
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: rollcall.v1.ClientFrame.hello:type_name -> rollcall.v1.Hello
@@ -1597,22 +1610,23 @@ var file_wire_proto_depIdxs = []int32{
 	6,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
 	7,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
 	8,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
-	17, // 8: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
-	18, // 9: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
-	19, // 10: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
+	18, // 8: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
+	19, // 9: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
+	20, // 10: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
 	10, // 11: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
 	11, // 12: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
 	12, // 13: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
 	13, // 14: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
 	15, // 15: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
 	16, // 16: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
-	14, // 17: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
-	17, // 18: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	17, // 17: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
+	14, // 18: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
+	18, // 19: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1646,7 +1660,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -72,6 +72,7 @@ func (v *Verifier) verifyKey(secret string) (Identity, error) {
 		return Identity{}, fmt.Errorf("API key %s: %w", key.Id, err)
 	}
 	(*v.apiKeys.Load()).NoteUse(key)
+	v.Adopt(&id)
 	return id, nil
 }
 

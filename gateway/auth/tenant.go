@@ -161,11 +161,15 @@ func (v *Verifier) FindTenant(name string) (presence.TenantID, bool) {
 // HasNames reports whether an issuer may derive the ids of a tenant's users from their names.
 func (v *Verifier) HasNames(t presence.TenantID) bool {
 	for _, i := range v.trusted.Load().issuers {
-		if i.mapped() && (i.pinned == t || i.pinned == noTenant || i.TenantClaim != "") {
+		if i.hasNames(t) {
 			return true
 		}
 	}
 	return false
+}
+
+func (i *issuer) hasNames(t presence.TenantID) bool {
+	return i.mapped() && (i.pinned == t || i.pinned == noTenant || i.TenantClaim != "")
 }
 
 func (i *issuer) namedTenant(name string) presence.TenantID {

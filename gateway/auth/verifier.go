@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -29,6 +30,8 @@ type Identity struct {
 	UserName    string    // the name from which User's GUID is derived; empty if the token has a GUID
 	ByName      bool      // the issuer has a Mapping, so the caller may refer to users by name
 	IssuedMS    int64     // the iat claim in Unix milliseconds; set only after UseRevocations
+
+	verifier *Verifier // resolves mail addresses; set only after UseDirectory
 }
 
 // Verifier checks tokens. It is safe for concurrent use.
@@ -38,6 +41,7 @@ type Verifier struct {
 
 	revocations atomic.Pointer[Revocations]
 	apiKeys     atomic.Pointer[APIKeys]
+	directories atomic.Pointer[directories]
 }
 
 // trusted is one validated configuration, with the cache of the tokens accepted under it.
@@ -129,10 +133,10 @@ type Revocations func(u presence.UserID, application string, issued time.Time) *
 // UseRevocations makes the Verifier refuse the tokens that find matches. Call it before the first token is verified.
 func (v *Verifier) UseRevocations(find Revocations) { v.revocations.Store(&find) }
 
-// Revoked returns an error that wraps ErrRevoked if the token of id has been revoked. Verify calls it for every token;
-// a caller that keeps an Identity must call it again later.
+// Revoked returns an error that wraps ErrRevoked if the token of id has been revoked or its user is deactivated. Verify
+// calls it for every token; a caller that keeps an Identity must call it again later.
 func (v *Verifier) Revoked(id *Identity) error {
-	if err := v.keyRevoked(id); err != nil {
+	if err := cmp.Or(v.keyRevoked(id), v.deactivated(id)); err != nil {
 		return err
 	}
 	find := v.revocations.Load()
@@ -165,6 +169,7 @@ func (v *Verifier) unlessRevoked(id Identity, hash tokenHash) (Identity, error) 
 	if err := v.Revoked(&id); err != nil {
 		return Identity{}, fmt.Errorf("token %x: %w", [4]byte(hash[:4]), err)
 	}
+	v.Adopt(&id)
 	return id, nil
 }
 

@@ -3,6 +3,7 @@ package front
 import (
 	"fmt"
 	"hash/maphash"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +26,7 @@ type callerKey = presence.UserID
 // caller holds the rate limit state of one user or application.
 type caller struct {
 	queries   limit.Bucket
+	directory limit.Bucket
 	evictions limit.Bucket
 	hour, day limit.Window
 }
@@ -77,13 +79,17 @@ func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Er
 	}
 	if len(invalid) > 0 {
 		text := fmt.Sprintf("%.64q is not a valid user id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", names[invalid[0]])
+		if strings.Contains(names[invalid[0]], "@") {
+			text += ", or a mail address that one person in the directory has"
+		}
 		return nil, AboutUsers(messages.ErrBadID.With(text), names, invalid)
 	}
 	return users, nil
 }
 
 // TakeTargets counts users against the caller's quota of distinct users, and returns ErrEnumeration if the quota is
-// exceeded. An application has access to its whole tenant, so only users of other tenants count for it.
+// exceeded. An application has access to its whole tenant, so only users of other tenants count for it. Colleagues in
+// the directory do not count either, since the caller can list them.
 func (f *Front) TakeTargets(id *auth.Identity, users []presence.UserID) error {
 	_, err := f.takeTargets(id, users)
 	return err
@@ -95,10 +101,10 @@ func (f *Front) takeTargets(id *auth.Identity, users []presence.UserID) (refused
 	policy := f.Actors.Policy(id.Tenant)
 	hour := limit.Quota{Max: policy.Quotas.TargetsHour, Per: time.Hour}
 	day := limit.Quota{Max: policy.Quotas.TargetsDay, Per: 24 * time.Hour}
-	retryAfter := time.Second
+	retryAfter, colleagues := time.Second, f.Directory.Of(id.Tenant)
 	f.callers.with(Viewer(id), now, func(c *caller) {
 		for i, u := range users {
-			if u == id.User || id.Application && u.Tenant == id.Tenant {
+			if u == id.User || id.Application && u.Tenant == id.Tenant || colleagues.Active(u) {
 				continue
 			}
 			h := maphash.Comparable(f.seed, u)

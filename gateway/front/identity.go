@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"rollcall/actors"
@@ -40,6 +41,7 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 	if !id.IsPersonalKey() { // there may be one for each user, which would fill the set
 		f.Applications.Add(id.Tenant, id.App)
 	}
+	f.SignIns.Token(&id, raw)
 	return &id, nil
 }
 
@@ -53,17 +55,17 @@ func (f *Front) refuseToken(err error) {
 	}
 }
 
-// ParseUser parses a user that the caller has named. It accepts a name instead of an id only if the caller's issuer
-// identifies users by name.
+// ParseUser parses a user that the caller has named. It accepts a mail address that is in the caller's directory, and any
+// other name only if the caller's issuer identifies users by name.
 func ParseUser(id *auth.Identity, text string) (presence.UserID, error) {
-	u, _, err := parse.User(text, id.Tenant, id.ByName)
+	u, _, err := id.ParseUser(text)
 	return u, err
 }
 
-// UserNames maps the users in list that are given by name, and the caller, to their names. It returns nil if the
-// caller's issuer does not use names.
+// UserNames maps the users in list that are given by name or address, and the caller, to their names. It returns nil if
+// the caller can use neither.
 func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
-	if !id.ByName {
+	if !id.MayName() {
 		return nil
 	}
 	names := make(map[presence.UserID]string)
@@ -71,11 +73,28 @@ func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
 		names[id.User] = id.UserName
 	}
 	for _, text := range parse.List(list...) {
-		if u, name, err := parse.User(text, id.Tenant, true); err == nil && name != "" {
+		if u, name, err := id.ParseUser(text); err == nil && name != "" {
 			names[u] = name
 		}
 	}
 	return names
+}
+
+// AddressedUsers maps the mail addresses in list that the directory has resolved to the ids of their users. Unlike the id of
+// a name, a client cannot compute these.
+func AddressedUsers(id *auth.Identity, list []string) (ids map[string]string) {
+	for _, text := range list {
+		if !strings.Contains(text, "@") {
+			continue
+		}
+		if u, address, ok := id.FindUser(text); ok {
+			if ids == nil {
+				ids = map[string]string{}
+			}
+			ids[address] = u.MRI
+		}
+	}
+	return ids
 }
 
 // Require returns ErrForbidden unless id has at least one of the scopes.

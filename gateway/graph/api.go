@@ -20,7 +20,7 @@ import (
 // Config configures an API.
 type Config struct {
 	Front *front.Front // required
-	// Demo serves /me and /users from the demo directory. Without it, a node has no user profiles, only presence.
+	// Demo adds the demo users to what the tenants' directories have.
 	Demo bool
 }
 
@@ -52,6 +52,7 @@ type trace struct{ request, client string }
 type call struct {
 	context.Context
 	caller  *auth.Identity
+	request *http.Request // the request that carried the token
 	trace   trace
 	now     time.Time
 	version string
@@ -59,6 +60,7 @@ type call struct {
 	method  string
 	name    string        // the route's key in API.routes
 	id      string        // the {id} in the path, or "" if there is none
+	path    string        // the percent-encoded path after the version
 	query   string        // the raw query string
 	options odata.Options // parsed from query once the route is known
 	ignored []string      // parts of the request that have no effect
@@ -71,7 +73,7 @@ type call struct {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := &call{Context: r.Context(), trace: traceOf(w, r), now: a.front.Now(), method: r.Method, query: r.URL.RawQuery, bounds: front.Usual}
+	c := &call{Context: r.Context(), request: r, trace: traceOf(w, r), now: a.front.Now(), method: r.Method, query: r.URL.RawQuery, bounds: front.Usual}
 	c.prefer = strings.Join(r.Header.Values("Prefer"), ",")
 	c.decode = func(into any) error { return c.lenient(c.bounds).DecodeOptional(w, r, into) }
 	defer func() {
@@ -95,6 +97,7 @@ func (a *API) admit(c *call, r *http.Request) error {
 		return noSegment(r.URL.Path)
 	}
 	c.version, c.base = version, a.front.Base+"/"+version
+	c.path = path
 	c.name, c.id = resolve(path)
 	if _, known := a.routes[c.name]; known {
 		r.Pattern = "/v1.0/" + c.name // the route label in metrics, the same for both versions

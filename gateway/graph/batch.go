@@ -151,7 +151,7 @@ func ready(done []int, before [][]int) int {
 
 func (a *API) serveItem(c *call, it *item, blocked bool) itemAnswer {
 	sub := &call{
-		Context: c.Context, caller: c.caller, trace: c.trace, now: a.front.Now(),
+		Context: c.Context, caller: c.caller, request: c.request, trace: c.trace, now: a.front.Now(),
 		version: c.version, base: c.base, method: strings.ToUpper(it.Method), batched: true,
 		prefer: c.prefer,
 	}
@@ -196,7 +196,7 @@ func (it *item) prepare(sub *call, blocked bool) error {
 	if err != nil || u.IsAbs() || u.Host != "" || it.URL == "" {
 		return bad("url", "want an address relative to the version, such as /me/presence")
 	}
-	sub.query = u.RawQuery
+	sub.path, sub.query = u.EscapedPath(), u.RawQuery
 	sub.name, sub.id = resolve(u.EscapedPath())
 	return nil
 }

@@ -6,15 +6,14 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 // user parses a user id. The user must be in the caller's tenant and have a GUID, as all Graph users do. A name is
-// accepted only if the caller's issuer identifies users by name.
+// accepted if it is a mail address in the directory, or if the caller's issuer identifies users by name.
 func (c *call) user(id string) (presence.UserID, error) {
-	u, _, err := parse.User(id, c.caller.Tenant, c.caller.ByName)
+	u, _, err := c.caller.ParseUser(id)
 	if _, hasGUID := u.GUID(); err == nil && (!hasGUID || u.Tenant != c.caller.Tenant) {
 		return presence.UserID{}, presence.ErrBadID
 	}
@@ -44,7 +43,7 @@ func (c *call) me() bool { return strings.HasPrefix(c.name, "me") }
 func noUser(id string) error {
 	return &problem{
 		status: http.StatusNotFound, code: codeNoResource, detail: front.ErrNotFound.Code,
-		text: "Resource '" + clip(id) + "' does not exist, or is not given by its GUID.",
+		text: "Resource '" + clip(id) + "' does not exist, or is given neither by its GUID nor by a mail address in the directory.",
 	}
 }
 

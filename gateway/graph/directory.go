@@ -1,106 +1,227 @@
 package graph
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 
-	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/internal/directory"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
-// person is Graph's user resource, with the properties that Graph returns by default.
-type person struct {
-	Context           string   `json:"@odata.context,omitempty"`
-	BusinessPhones    []string `json:"businessPhones"`
-	DisplayName       string   `json:"displayName"`
-	GivenName         string   `json:"givenName"`
-	JobTitle          string   `json:"jobTitle"`
-	Mail              string   `json:"mail"`
-	MobilePhone       *string  `json:"mobilePhone"`
-	OfficeLocation    *string  `json:"officeLocation"`
-	PreferredLanguage *string  `json:"preferredLanguage"`
-	Surname           string   `json:"surname"`
-	PrincipalName     string   `json:"userPrincipalName"`
-	ID                string   `json:"id"`
+// directoryCall is a request that reads the directory of the caller's tenant.
+type directoryCall struct {
+	*call
+	front  *front.Front
+	stored *directory.Snapshot
+	demo   *directory.Snapshot // nil outside development mode
 }
 
-func personOf(p devissuer.Person) person {
-	return person{
-		BusinessPhones: []string{}, DisplayName: p.DisplayName, GivenName: p.GivenName, JobTitle: p.JobTitle,
-		Mail: p.Mail, Surname: p.Surname, PrincipalName: p.Mail, ID: p.ID,
+// directoryRoute is a route of the directory. All of them are GET.
+type directoryRoute struct {
+	read    func(*directoryCall) (answer, error)
+	options []string
+}
+
+var listOptions = []string{"$select", "$filter", "$search", "$orderby", "$top", "$skip", "$skiptoken", "$count"}
+
+func directoryRoutes() map[string]directoryRoute {
+	all := map[string]directoryRoute{
+		"users":       {(*directoryCall).listUsers, listOptions},
+		"me/people":   {(*directoryCall).listPeople, listOptions},
+		"groups":      {(*directoryCall).listGroups, listOptions},
+		"groups/{id}": {(*directoryCall).getGroup, entityOptions},
 	}
+	for _, user := range []string{"me", "users/{id}"} {
+		all[user] = directoryRoute{(*directoryCall).getUser, entityOptions}
+		for _, photo := range []string{"/photo", "/photos/{size}"} {
+			all[user+photo] = directoryRoute{read: (*directoryCall).describePhoto}
+			all[user+photo+"/$value"] = directoryRoute{read: (*directoryCall).getPhoto}
+		}
+	}
+	for _, members := range []string{"groups/{id}/members", "groups/{id}/transitivemembers"} {
+		all[members] = directoryRoute{(*directoryCall).listMembers, listOptions}
+		all[members+"/user"] = all[members]
+		all[members+"/group"] = directoryRoute{(*directoryCall).listMemberGroups, listOptions}
+	}
+	return all
 }
 
-// directory returns an error unless the demo directory is enabled and the caller may read it. Its people are fictional,
-// so any presence scope is enough.
-func (a *API) directory(c *call) error {
-	if !a.demo {
+// withDirectoryOptions adds the query options of the directory's routes to those of the other routes.
+func withDirectoryOptions(options map[string][]string) map[string][]string {
+	for name, r := range directoryRoutes() {
+		options["GET "+name] = r.options
+	}
+	return options
+}
+
+func (r directoryRoute) serve(a *API, c *call) (_ answer, err error) {
+	d := &directoryCall{call: c, front: a.front, stored: a.front.Directory.Of(c.caller.Tenant)}
+	if a.demo {
+		if d.demo, err = demoDirectory(c.caller.Tenant); err != nil {
+			return answer{}, err
+		}
+	}
+	return r.read(d)
+}
+
+// listed returns the directory that lists show. In development mode these are the demo users until a source has listed
+// others.
+func (c *directoryCall) listed() *directory.Snapshot {
+	if c.demo != nil && c.stored.Counts().Listed() == 0 {
+		return c.demo
+	}
+	return c.stored
+}
+
+// admit returns an error unless the directory is on and the caller may read it. The demo users are fictional, so any scope
+// is enough for them.
+func (c *directoryCall) admit() error {
+	s := c.listed()
+	if !s.Enabled() {
 		return &problem{
 			status: http.StatusNotImplemented, code: codeNotImplemented, detail: front.ErrNotFound.Code,
-			text: "This node has no directory of users: it serves their presence alone.",
+			text: "The tenant's directory is off, so this node serves only presence and /me. An operator turns it on with rollcall directory on.",
 		}
 	}
-	if c.caller.Scopes == 0 {
-		return &problem{
-			status: http.StatusForbidden, code: codeDenied, detail: messages.ErrForbidden.Code,
-			text: "Insufficient privileges to complete the operation.",
-		}
+	err := front.MayReadDirectory(c.caller)
+	if err == nil || c.demo != nil && c.caller.Scopes != 0 {
+		return nil
 	}
-	return nil
+	return &problem{
+		status: http.StatusForbidden, code: codeDenied, detail: messages.ErrForbidden.Code,
+		text: "Insufficient privileges to complete the operation: " + front.Refusal(err).Text + ".",
+	}
 }
 
-func (a *API) getMe(c *call) (answer, error) {
-	u, err := c.subject()
+// findUser implements userFinder.
+func (c *directoryCall) findUser(text string) presence.UserID {
+	if c.demo != nil {
+		if p, ok := c.demo.ByMail(text); ok {
+			return p.User
+		}
+	}
+	u, _ := c.user(text) // zero on error
+	return u
+}
+
+// entry returns the active entry of u.
+func (c *directoryCall) entry(u presence.UserID) (directory.Person, bool) {
+	p, ok := c.stored.Person(u)
+	if c.demo != nil && !(ok && p.Source.Listed()) {
+		if demo, found := c.demo.Person(u); found {
+			return demo, true
+		}
+	}
+	return p, ok && !p.Inactive
+}
+
+// subjectEntry returns the person that the path refers to, and how to find users by that person's addresses. The caller's own
+// entry needs no permission, and comes from the token if none is stored.
+func (c *directoryCall) subjectEntry() (p directory.Person, find userFinder, err error) {
+	u := c.findUser(c.id)
+	if c.me() {
+		if u, err = c.subject(); err != nil {
+			return p, nil, err
+		}
+	}
+	own := !c.caller.Application && u == c.caller.User
+	if !own || c.demo != nil {
+		if err := c.admit(); err != nil {
+			return p, nil, err
+		}
+	}
+	p, ok := c.entry(u)
+	switch {
+	case ok:
+		return p, c.findUser, nil
+	case !own:
+		return p, nil, noUser(c.id)
+	}
+	p, _ = c.front.OwnEntry(c.caller, c.request)
+	return p, func(string) presence.UserID { return u }, nil
+}
+
+func (c *directoryCall) getUser() (answer, error) {
+	p, find, err := c.subjectEntry()
 	if err != nil {
-		return answer{}, err
-	}
-	id, _ := u.GUID()
-	return a.person(c, id)
-}
-
-func (a *API) getUser(c *call) (answer, error) { return a.person(c, c.id) }
-
-// person returns the profile of a user in the caller's tenant, found by id or user principal name.
-func (a *API) person(c *call, id string) (answer, error) {
-	if err := a.directory(c); err != nil {
 		return answer{}, err
 	}
 	selected, err := c.selection(userProperties)
 	if err != nil {
 		return answer{}, err
 	}
-	for _, p := range devissuer.Demo {
-		if p.Tenant == c.caller.Tenant && (strings.EqualFold(p.ID, id) || strings.EqualFold(p.Mail, id)) {
-			found := personOf(p)
-			found.Context = c.base + "/$metadata#users/$entity"
-			return answer{status: http.StatusOK, body: selected.of(found)}, nil
-		}
-	}
-	return answer{}, noUser(id)
+	u := userOf(find, &p)
+	u.Context = c.base + "/$metadata#users/$entity"
+	return answer{status: http.StatusOK, body: u.selectFrom(selected)}, nil
 }
 
-func (a *API) listUsers(c *call) (answer, error) {
-	if err := a.directory(c); err != nil {
-		return answer{}, err
+func noPhoto() error {
+	return &problem{status: http.StatusNotFound, code: codeNoImage, detail: front.ErrNotFound.Code, text: "There is no photo of this user."}
+}
+
+// photo reads the photo of the person in the path. Every size is the same photo. Nobody has one while the directory is off.
+func (c *directoryCall) photo() (p directory.Person, data []byte, contentType string, err error) {
+	if !c.stored.Enabled() {
+		return p, nil, "", noPhoto()
 	}
-	selected, err := c.selection(userProperties)
+	if p, _, err = c.subjectEntry(); err != nil {
+		return p, nil, "", err
+	}
+	data, contentType, err = c.front.Directory.Photo(p.User)
+	if errors.Is(err, directory.ErrNotFound) {
+		return p, nil, "", noPhoto()
+	}
+	return p, data, contentType, c.front.Actor(err)
+}
+
+func (c *directoryCall) describePhoto() (answer, error) {
+	p, _, contentType, err := c.photo()
+	return answer{status: http.StatusOK, body: map[string]string{
+		"@odata.context":          c.base + "/$metadata#users('" + guidOf(&p) + "')/photo/$entity",
+		"@odata.mediaContentType": contentType, "@odata.mediaEtag": `"` + p.Photo + `"`, "id": "default",
+	}}, err
+}
+
+func (c *directoryCall) getPhoto() (answer, error) {
+	p, data, contentType, err := c.photo()
 	if err != nil {
 		return answer{}, err
 	}
-	people := []any{}
-	for _, p := range devissuer.Demo {
-		if p.Tenant == c.caller.Tenant {
-			people = append(people, selected.of(personOf(p)))
-		}
+	ans := answer{status: http.StatusOK, header: front.PhotoHeaders(&p, contentType), body: encoded{data}}
+	switch {
+	case c.batched:
+		ans.body = data // a batch carries a non-JSON body as base64
+	case strings.Contains(c.request.Header.Get("If-None-Match"), ans.header["ETag"]):
+		ans.status, ans.body = http.StatusNotModified, nil
 	}
-	return c.list("users", people)
+	return ans, nil
 }
 
-// getPhoto always returns ImageNotFound: no user has a photo.
-func (a *API) getPhoto(*call) (answer, error) {
-	return answer{}, &problem{
-		status: http.StatusNotFound, code: codeNoImage, detail: front.ErrNotFound.Code,
-		text: "There is no photo of this user.",
+// subjectGroup returns the group in the path.
+func (c *directoryCall) subjectGroup() (g directory.Group, err error) {
+	if err := c.admit(); err != nil {
+		return g, err
 	}
+	g, ok := c.listed().Group(strings.ToLower(c.id))
+	if !ok {
+		return g, &problem{
+			status: http.StatusNotFound, code: codeNoResource, detail: front.ErrNotFound.Code,
+			text: "Resource '" + clip(c.id) + "' does not exist, or is not given by its GUID.",
+		}
+	}
+	return g, nil
+}
+
+func (c *directoryCall) getGroup() (answer, error) {
+	g, err := c.subjectGroup()
+	if err != nil {
+		return answer{}, err
+	}
+	selected, err := c.selection(groupProperties)
+	out := groupOf(&g)
+	out.Context = c.base + "/$metadata#groups/$entity"
+	return answer{status: http.StatusOK, body: selected.of(out)}, err
 }

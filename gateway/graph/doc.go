@@ -1,5 +1,6 @@
 // Package graph serves the presence part of Microsoft Graph, so that clients
-// written for Graph can read and write Rollcall's presence.
+// written for Graph can read and write Rollcall's presence. It also serves the
+// users, groups and photos that such clients look up.
 //
 // It owns the wire format of that API: paths, bodies, status codes, error objects,
 // $batch and Graph's limits. It never decides what a presence is or who may see

@@ -28,8 +28,57 @@
         <Property Name="preferredLanguage" Type="Edm.String"/>
         <Property Name="surname" Type="Edm.String"/>
         <Property Name="userPrincipalName" Type="Edm.String"/>
+        <Property Name="accountEnabled" Type="Edm.Boolean"/>
+        <Property Name="department" Type="Edm.String"/>
+        <Property Name="proxyAddresses" Type="Collection(Edm.String)"/>
+        <Property Name="userType" Type="Edm.String"/>
         <NavigationProperty Name="presence" Type="graph.presence" ContainsTarget="true"/>
+        <NavigationProperty Name="photo" Type="graph.profilePhoto" ContainsTarget="true"/>
+        <NavigationProperty Name="photos" Type="Collection(graph.profilePhoto)" ContainsTarget="true"/>
+        <NavigationProperty Name="people" Type="Collection(graph.person)" ContainsTarget="true"/>
       </EntityType>
+      <EntityType Name="group">
+        <Key><PropertyRef Name="id"/></Key>
+        <Property Name="id" Type="Edm.String" Nullable="false"/>
+        <Property Name="description" Type="Edm.String"/>
+        <Property Name="displayName" Type="Edm.String"/>
+        <Property Name="groupTypes" Type="Collection(Edm.String)"/>
+        <Property Name="mail" Type="Edm.String"/>
+        <Property Name="mailEnabled" Type="Edm.Boolean"/>
+        <Property Name="mailNickname" Type="Edm.String"/>
+        <Property Name="securityEnabled" Type="Edm.Boolean"/>
+        <NavigationProperty Name="members" Type="Collection(graph.user)"/>
+        <NavigationProperty Name="transitiveMembers" Type="Collection(graph.user)"/>
+      </EntityType>
+      <EntityType Name="profilePhoto" HasStream="true">
+        <Key><PropertyRef Name="id"/></Key>
+        <Property Name="id" Type="Edm.String" Nullable="false"/>
+      </EntityType>
+      <EntityType Name="person">
+        <Key><PropertyRef Name="id"/></Key>
+        <Property Name="id" Type="Edm.String" Nullable="false"/>
+        <Property Name="department" Type="Edm.String"/>
+        <Property Name="displayName" Type="Edm.String"/>
+        <Property Name="givenName" Type="Edm.String"/>
+        <Property Name="jobTitle" Type="Edm.String"/>
+        <Property Name="officeLocation" Type="Edm.String"/>
+        <Property Name="surname" Type="Edm.String"/>
+        <Property Name="userPrincipalName" Type="Edm.String"/>
+        <Property Name="personType" Type="graph.personType"/>
+        <Property Name="phones" Type="Collection(graph.phone)"/>
+        <Property Name="scoredEmailAddresses" Type="Collection(graph.scoredEmailAddress)"/>
+      </EntityType>
+      <ComplexType Name="personType">
+        <Property Name="class" Type="Edm.String"/>
+        <Property Name="subclass" Type="Edm.String"/>
+      </ComplexType>
+      <ComplexType Name="phone">
+        <Property Name="number" Type="Edm.String"/>
+        <Property Name="type" Type="Edm.String"/>
+      </ComplexType>
+      <ComplexType Name="scoredEmailAddress">
+        <Property Name="address" Type="Edm.String"/>
+      </ComplexType>
       <EntityType Name="subscription">
         <Key><PropertyRef Name="id"/></Key>
         <Property Name="id" Type="Edm.String" Nullable="false"/>
@@ -134,6 +183,7 @@
       <EntityContainer Name="GraphService">
         <EntitySet Name="subscriptions" EntityType="graph.subscription"/>
         <EntitySet Name="users" EntityType="graph.user"/>
+        <EntitySet Name="groups" EntityType="graph.group"/>
         <Singleton Name="me" Type="graph.user"/>
         <Singleton Name="communications" Type="graph.cloudCommunications"/>
       </EntityContainer>

@@ -78,7 +78,6 @@ type properties struct {
 var (
 	presenceProperties     = properties{noun: "a presence", fields: fieldsOf[resource]()}
 	subscriptionProperties = properties{noun: "a subscription", fields: fieldsOf[subscription]()}
-	userProperties         = properties{noun: "a user", fields: fieldsOf[person](), partial: true}
 )
 
 func fieldsOf[T any]() map[string][]int {
@@ -116,14 +115,14 @@ func (c *call) selection(of properties) (selection, error) {
 	return s, nil
 }
 
-// of returns the selected properties of entity, a struct whose first field must be its @odata.context.
+// of returns the selected properties of entity, a struct with its @odata.context in the field Context.
 func (s selection) of(entity any) any {
 	if s == nil {
 		return entity
 	}
 	v := reflect.ValueOf(entity)
 	out := make(map[string]any, len(s)+1)
-	if context := v.Field(0).String(); context != "" {
+	if context := v.FieldByName("Context").String(); context != "" {
 		out["@odata.context"] = context
 	}
 	for name, index := range s {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/gateway/auth"
 	"rollcall/gateway/graph/internal/odata"
 	"rollcall/internal/parse"
 	"rollcall/presence"
@@ -66,10 +67,23 @@ func resourceIDs(tenant presence.TenantID, resource string) ([]string, error) {
 
 // UserNames returns the users that a subscription's resource refers to by name, with those names.
 func UserNames(tenant presence.TenantID, resource string) map[presence.UserID]string {
+	return UserNamesBy(nil)(tenant, resource)
+}
+
+// UserNamesBy returns a function like UserNames that also knows the mail addresses in the directories of v.
+func UserNamesBy(v *auth.Verifier) func(presence.TenantID, string) map[presence.UserID]string {
+	return func(tenant presence.TenantID, resource string) map[presence.UserID]string {
+		return userNames(v, tenant, resource)
+	}
+}
+
+func userNames(v *auth.Verifier, tenant presence.TenantID, resource string) map[presence.UserID]string {
 	ids, _ := resourceIDs(tenant, resource) // fails for me/presence, which contains no names
 	names := make(map[presence.UserID]string)
 	for _, id := range ids {
-		if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {
+		if u, name, ok := v.FindUser(tenant, id); ok {
+			names[u] = name
+		} else if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {
 			names[u] = name
 		}
 	}

@@ -2,6 +2,7 @@ package graph
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"rollcall/gateway/graph/internal/odata"
@@ -27,13 +28,6 @@ func table() map[string]route {
 		batchRoute:                            {http.MethodPost: (*API).batch},
 		metadataRoute:                         {http.MethodGet: (*API).getMetadata},
 		"communications/getpresencesbyuserid": {http.MethodPost: (*API).getPresencesByUserID},
-		"me":                                  {http.MethodGet: (*API).getMe},
-		"me/photo":                            {http.MethodGet: (*API).getPhoto},
-		"me/photo/$value":                     {http.MethodGet: (*API).getPhoto},
-		"users":                               {http.MethodGet: (*API).listUsers},
-		"users/{id}":                          {http.MethodGet: (*API).getUser},
-		"users/{id}/photo":                    {http.MethodGet: (*API).getPhoto},
-		"users/{id}/photo/$value":             {http.MethodGet: (*API).getPhoto},
 		"me/presence":                         {http.MethodGet: (*API).getPresence},
 		"users/{id}/presence":                 {http.MethodGet: (*API).getPresence},
 		"communications/presences/{id}":       {http.MethodGet: (*API).getPresence},
@@ -59,6 +53,9 @@ func table() map[string]route {
 			t[presence+name] = route{http.MethodPost: h}
 		}
 	}
+	for name, r := range directoryRoutes() {
+		t[name] = route{http.MethodGet: r.serve}
+	}
 	return t
 }
 
@@ -69,20 +66,17 @@ var (
 )
 
 // supportedOptions lists the query options that each route supports in addition to $format.
-var supportedOptions = map[string][]string{
+var supportedOptions = withDirectoryOptions(map[string][]string{
 	"GET me/presence":                          entityOptions,
 	"GET users/{id}/presence":                  entityOptions,
 	"GET communications/presences/{id}":        entityOptions,
 	"GET communications/presences":             append([]string{"$filter"}, collectionOptions...),
 	"POST communications/getpresencesbyuserid": {"$select", "$count"},
-	"GET me":                   entityOptions,
-	"GET users/{id}":           entityOptions,
-	"GET users":                collectionOptions,
-	"GET subscriptions":        collectionOptions,
-	"POST subscriptions":       entityOptions,
-	"GET subscriptions/{id}":   entityOptions,
-	"PATCH subscriptions/{id}": entityOptions,
-}
+	"GET subscriptions":                        collectionOptions,
+	"POST subscriptions":                       entityOptions,
+	"GET subscriptions/{id}":                   entityOptions,
+	"PATCH subscriptions/{id}":                 entityOptions,
+})
 
 // versions are the accepted API versions. They behave identically.
 var versions = []string{"v1.0", "beta"}
@@ -127,6 +121,9 @@ func resolve(path string) (name, id string) {
 	if last := len(key) - 1; last > 0 {
 		key[last] = strings.TrimPrefix(key[last], qualifier)
 	}
+	if at := slices.Index(key, "photos"); at >= 0 && at+1 < len(key) {
+		key[at+1] = "{size}"
+	}
 	return strings.Join(key, "/"), id
 }
 
@@ -134,7 +131,7 @@ func resolve(path string) (name, id string) {
 func isID(key []string) bool {
 	switch len(key) {
 	case 1:
-		return key[0] == "users" || key[0] == "subscriptions"
+		return key[0] == "users" || key[0] == "groups" || key[0] == "subscriptions"
 	case 2:
 		return key[0] == "communications" && key[1] == "presences"
 	}

@@ -265,7 +265,7 @@ func (c *call) watched(resource string) ([]presence.UserID, error) {
 	targets := make([]presence.UserID, len(ids))
 	for i, id := range ids {
 		if targets[i], err = c.user(id); err != nil {
-			return nil, bad("resource", "%q is not a user's GUID", clip(id))
+			return nil, bad("resource", "%q is not a user's GUID, nor a mail address in the directory", clip(id))
 		}
 	}
 	return presence.NewWatch(targets).Targets, nil

@@ -73,6 +73,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("DELETE /v1/me/keys/{id}", a.serveKeyRevocation)
 	a.mux.HandleFunc("GET /v1/changes", a.serveChanges)
 	a.mux.HandleFunc("POST /v1/changes", a.serveChanges)
+	routeDirectory(a.mux, f)
 	return a
 }
 

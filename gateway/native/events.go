@@ -130,6 +130,7 @@ func (e *events) authenticate(r *http.Request, ticket, last string) (err error) 
 		return err
 	}
 	e.id = e.ticket.Holder
+	f.Verifier.Adopt(e.id)
 	return f.Verifier.Revoked(e.id)
 }
 

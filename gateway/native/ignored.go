@@ -27,6 +27,11 @@ var routeReads = map[string][]string{
 	"POST /v1/me/keys":    {unread.Body},
 	"GET /v1/changes":     {"client", "after", "follow", "checkpoints", "user..."},
 	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", unread.Body},
+
+	"GET /v1/people":              {"q", "group", "cursor", "limit", "user..."},
+	"GET /v1/people/{user}/photo": {"v"},
+	"GET /v1/groups":              {"q", "cursor", "limit"},
+	"GET /v1/groups/{id}/members": {"q", "cursor", "limit"},
 }
 
 // reportIgnored sets a response header that lists the parts of the request that the route ignores. It rejects a
@@ -53,6 +58,8 @@ type remarks struct {
 	Ignored  []string `json:"ignored,omitempty"` // fields without an effect
 	Unknown  []string `json:"unknown,omitempty"` // names of users that were never seen
 	Warnings []string `json:"warnings,omitempty"`
+
+	IDs map[string]string `json:"ids,omitempty"` // the users that a watch has named by mail address
 }
 
 // remarksOn returns the ignored parts of a request, and the names among users that the service has never seen. Call it
@@ -63,7 +70,7 @@ func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identit
 
 // appendTo adds the remarks to the JSON object at the end of b. It leaves a binary frame unchanged.
 func (r remarks) appendTo(b []byte, op wsconn.Op) []byte {
-	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown)+len(r.Warnings) == 0 {
+	if op != wsconn.Text || len(r.Ignored)+len(r.Unknown)+len(r.Warnings)+len(r.IDs) == 0 {
 		return b
 	}
 	return append(append(b[:len(b)-1], ','), plain(r)[1:]...)
@@ -79,12 +86,15 @@ const welcomeID = 0
 // add stores remarks for the frame with the given id. Only the connection's reader calls it, before it passes the frame
 // to the endpoint.
 func (p *pendingRemarks) add(id uint64, more remarks) {
-	if len(more.refused)+len(more.Ignored)+len(more.Unknown)+len(more.Warnings) == 0 {
+	if len(more.refused)+len(more.Ignored)+len(more.Unknown)+len(more.Warnings)+len(more.IDs) == 0 {
 		return
 	}
 	r := p.take(id)
 	r.refused, r.Ignored, r.Unknown = append(r.refused, more.refused...), append(r.Ignored, more.Ignored...), append(r.Unknown, more.Unknown...)
 	r.Warnings = append(r.Warnings, more.Warnings...)
+	if more.IDs != nil {
+		r.IDs = more.IDs
+	}
 	p.byID.CompareAndSwap(nil, new(sync.Map))
 	p.byID.Load().Store(id, r)
 }

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"net/http"
 
 	"rollcall/gateway/auth"
@@ -56,6 +57,10 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	for i, s := range snapshots {
 		items[i] = readItem{messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), unknown[s.User] != ""}
 		items[i].UserName = names[s.User]
+		if names[s.User] != "" { // the list may have several addresses of one user
+			_, written, _ := id.ParseUser(list[i])
+			items[i].UserName = cmp.Or(written, names[s.User])
+		}
 	}
 	return items, nil
 }

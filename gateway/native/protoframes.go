@@ -113,7 +113,7 @@ func (c protoCodec) batch(b []byte, seq uint64, viewer presence.TenantID, update
 
 func (protoCodec) done(b []byte, id, now uint64, a *actors.Answer, r remarks) []byte {
 	return appendFrame(b, &messages.ServerFrame{Id: id, Time: now, Frame: &messages.ServerFrame_Done{Done: &messages.Done{
-		Version: a.Version, Refused: a.Refused, Watching: uint32(a.Watching), Durability: uint32(a.Copies), Unknown: r.Unknown,
+		Version: a.Version, Refused: a.Refused, Watching: uint32(a.Watching), Durability: uint32(a.Copies), Unknown: r.Unknown, Ids: r.IDs,
 	}}})
 }
 

@@ -216,6 +216,14 @@ func (s *stream) unknownNames(f *frame, list ...string) []string {
 	return unseen.List(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)
 }
 
+// addressedUsers returns the ids of the listed mail addresses. It returns nil if f gets no answer.
+func (s *stream) addressedUsers(f *frame, list []string) map[string]string {
+	if f.ID == 0 {
+		return nil
+	}
+	return front.AddressedUsers(s.lease.identity(), list)
+}
+
 // publishFor passes a publish for the connection's own user to the endpoint. An application publishes for other users;
 // publishFor then waits for the result, which keeps its publishes in order.
 func (s *stream) publishFor(user presence.UserID, id uint64, w order.Write, p actors.Publish) error {
@@ -238,7 +246,8 @@ func (s *stream) watch(f *frame, w order.Write) error {
 		return err
 	}
 	s.names.watch(s.lease.identity(), c, f.Add)
-	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, parse.List(f.Add...)...)})
+	added := parse.List(f.Add...)
+	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, added...), IDs: s.addressedUsers(f, added)})
 	return s.link.Stamped(w).Watch(f.ID, c)
 }
 

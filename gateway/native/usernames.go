@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -26,7 +27,8 @@ type namedUser struct {
 	UserName string `json:"userName,omitempty"`
 }
 
-// serveIDs returns the user id for each name in the request. It reads no user's data, so it needs no scope.
+// serveIDs returns the user id for each name in the request. It needs no scope, except to look up the mail addresses
+// of others.
 func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
 	items, warnings, err := a.ids(w, r)
 	if err != nil {
@@ -69,7 +71,10 @@ func namedUsers(id *auth.Identity, texts []string) ([]namedUser, error) {
 	var invalid []int
 	var first error
 	for i, text := range texts {
-		u, name, err := parse.User(text, id.Tenant, id.ByName)
+		u, name, err := id.ParseUser(text)
+		if u != id.User && !actsOnOthers(id) {
+			u, name, err = parse.User(text, id.Tenant, id.ByName)
+		}
 		switch {
 		case parse.Empty(text): // leave the item empty, so that the other items keep their positions
 		case err != nil:
@@ -84,8 +89,16 @@ func namedUsers(id *auth.Identity, texts []string) ([]namedUser, error) {
 	why := fmt.Sprintf("is neither an id nor a name of up to %d bytes", presence.MaxUserName)
 	if errors.Is(first, parse.ErrNoNames) {
 		why = "is not a user id: this token's issuer identifies users by GUID, not by name"
+		if strings.Contains(texts[invalid[0]], "@") {
+			why += ", and the directory does not have one person with this mail address"
+		}
 	}
 	return nil, front.AboutUsers(messages.ErrBadID.With(fmt.Sprintf("%.64q %s", texts[invalid[0]], why)), texts, invalid)
+}
+
+// actsOnOthers reports whether the token has any permission that goes beyond its own user.
+func actsOnOthers(id *auth.Identity) bool {
+	return id.Scopes&^(auth.PresenceRead|auth.PresenceReadWrite) != 0
 }
 
 // maxUserNames limits the names stored per connection. It allows for a full watch list plus names whose watch was
@@ -99,7 +112,7 @@ type userNames struct {
 }
 
 func newUserNames(id *auth.Identity, named []string) *userNames {
-	if !id.ByName {
+	if !id.MayName() {
 		return nil
 	}
 	n := &userNames{}
@@ -109,7 +122,7 @@ func newUserNames(id *auth.Identity, named []string) *userNames {
 
 // watch updates the names after a change of the watch list. added is c.Add as the client wrote it.
 func (n *userNames) watch(id *auth.Identity, c actors.WatchChange, added []string) {
-	if !id.ByName {
+	if !id.MayName() {
 		return
 	}
 	names := make(map[presence.UserID]string)
@@ -124,7 +137,9 @@ func (n *userNames) watch(id *auth.Identity, c actors.WatchChange, added []strin
 			names[u] = name
 		}
 	}
-	n.names.Store(&names)
+	if len(names) > 0 || n.current() != nil { // most connections name nobody, and keep no map
+		n.names.Store(&names)
+	}
 }
 
 func (n *userNames) current() map[presence.UserID]string {

@@ -81,6 +81,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) 
 		return actors.Answer{}, err
 	}
 	*said = a.remarksOn(w, r, id, parse.List(body.Add...)...)
+	said.IDs = front.AddressedUsers(id, parse.List(body.Add...))
 	ctx, cancel := a.context(r)
 	defer cancel()
 	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)
@@ -164,8 +165,8 @@ func (a *API) ack(w http.ResponseWriter, r *http.Request) error {
 // starts with snapshots instead of resuming.
 type watching struct {
 	users   []presence.UserID
-	refused []string      // users who did not fit in the watch list
-	unknown []string      // names of users that were never seen
+	refused []string // users who did not fit in the watch list
+	remarks remarks
 	sent    atomic.Uint64 // sequence number of the newest batch
 	wrote   chan struct{} // capacity 1; signals that there is a batch to acknowledge
 }
@@ -182,7 +183,8 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &watching{users: users, unknown: unseen.List(a.ctx, a.front.Actors, id, named...), wrote: make(chan struct{}, 1)}, nil
+	said := remarks{Unknown: unseen.List(a.ctx, a.front.Actors, id, named...), IDs: front.AddressedUsers(id, named)}
+	return &watching{users: users, remarks: said, wrote: make(chan struct{}, 1)}, nil
 }
 
 // retry returns the line that sets EventSource's reconnect delay. The delay is random, so that clients do not all
@@ -218,7 +220,7 @@ func (w *watching) answered(e *events, left uint64, a actors.Answer) {
 		Watching int      `json:"watching"`
 		Refused  []string `json:"refused,omitempty"`
 		remarks
-	}{a.Watching, w.refused, remarks{Unknown: w.unknown}}))
+	}{a.Watching, w.refused, w.remarks}))
 }
 
 // note records the sequence number of a queued batch, to be acknowledged after the next flush.

@@ -29,20 +29,23 @@ type Config struct {
 	// UserNames returns the users that a subscription's resource refers to by name. If it is nil, notifications contain
 	// only ids.
 	UserNames func(tenant presence.TenantID, resource string) map[presence.UserID]string
+	// Deactivated reports whether a user is deactivated, which ends the user's subscriptions. It may be nil.
+	Deactivated func(presence.UserID) bool
 }
 
 // Notifier calls the receivers of the subscriptions hosted on this node. It is safe for concurrent use.
 type Notifier struct {
-	actors    *actors.System
-	addresses addressPolicy
-	client    *http.Client
-	slots     callSlots
-	usage     *usage.Ledger
-	panics    *panics.Log
-	log       *slog.Logger
-	now       func() time.Time
-	metrics   *metrics
-	userNames func(presence.TenantID, string) map[presence.UserID]string
+	actors      *actors.System
+	deactivated func(presence.UserID) bool
+	addresses   addressPolicy
+	client      *http.Client
+	slots       callSlots
+	usage       *usage.Ledger
+	panics      *panics.Log
+	log         *slog.Logger
+	now         func() time.Time
+	metrics     *metrics
+	userNames   func(presence.TenantID, string) map[presence.UserID]string
 
 	running context.Context
 	stop    context.CancelFunc
@@ -57,7 +60,7 @@ type Notifier struct {
 func New(c Config) *Notifier {
 	n := &Notifier{
 		actors: c.Actors, addresses: addressPolicy{near: c.Near}, panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
-		subscriptions: map[actors.EndpointKey]*subscription{}, usage: c.Usage, userNames: c.UserNames,
+		subscriptions: map[actors.EndpointKey]*subscription{}, usage: c.Usage, userNames: c.UserNames, deactivated: c.Deactivated,
 	}
 	for _, host := range c.Hosts {
 		n.addresses.hosts = append(n.addresses.hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), ".")))

@@ -9,7 +9,8 @@ import (
 	"rollcall/presence"
 )
 
-// EndRevoked deletes, in the background, the subscriptions that were created with a token that is now revoked.
+// EndRevoked deletes, in the background, the subscriptions that were created with a token that is now revoked, or by a
+// user who is now deactivated.
 func (n *Notifier) EndRevoked() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -26,7 +27,8 @@ func (n *Notifier) EndRevoked() {
 func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
 	stored, maker := subscriptionOf(s), s.Key.User
 	ends := func(u presence.UserID) bool {
-		return n.actors.Revocations().EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
+		return n.deactivated != nil && n.deactivated(u) ||
+			n.actors.Revocations().EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
 	}
 	if n.actors.Keys().Find(stored.Application).GetRevoked() != 0 {
 		return true

@@ -265,7 +265,8 @@ func (r resolver) tenant(name string) (presence.TenantID, error) {
 	return t, messages.ErrBadID.With("the node serves several tenants: name the tenant too")
 }
 
-// user resolves a GUID, an MRI or the name in a user's tokens. Each may be prefixed with the tenant's GUID and a slash.
+// user resolves a GUID, an MRI, a mail address in the directory or the name in a user's tokens. Each may be prefixed with
+// the tenant's GUID and a slash.
 func (r resolver) user(user, tenant string) (presence.UserID, error) {
 	home, noTenant := r.tenant(tenant)
 	if noTenant != nil && tenant != "" {
@@ -275,11 +276,14 @@ func (r resolver) user(user, tenant string) (presence.UserID, error) {
 		return presence.OrgUser(p.Tenant, p.ID)
 	}
 	u, name, err := parse.User(user, home, true)
+	if found, _, ok := r.verifier.FindUser(u.Tenant, user); ok {
+		return found, nil
+	}
 	switch {
 	case err != nil && noTenant != nil:
 		return u, noTenant
 	case err == nil && name != "" && !r.verifier.HasNames(u.Tenant):
-		return u, messages.ErrBadID.With(fmt.Sprintf("the issuer's tokens have GUIDs, not names as %.64q: give the user's GUID", name))
+		return u, messages.ErrBadID.With(fmt.Sprintf("the issuer's tokens have GUIDs, not names as %.64q: give the user's GUID, or a mail address in the directory", name))
 	}
 	return u, err
 }

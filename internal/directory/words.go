@@ -66,6 +66,9 @@ func split(list []string, text string) []string {
 	return list
 }
 
+// Words returns the words of a text as searches compare them: in lower case and without accents.
+func Words(text string) []string { return split(nil, Fold(text)) }
+
 // maxWords bounds the searchable text of an entry, in bytes. Folding can make a text many times longer.
 const maxWords = 4 << 10
 

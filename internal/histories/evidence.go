@@ -50,12 +50,7 @@ func (s *Service) Evidence(ctx context.Context, u, viewer presence.UserID) (*Evi
 			e.Older = append(e.Older, m.ID)
 		}
 	}
-	var erased presence.Version
-	for _, element := range e.Now.Elements {
-		if element.Key == string(presence.ErasedKey) {
-			erased = presence.Version(element.Version)
-		}
-	}
+	erased := erasureOf(e.Now)
 	var records []history.Record
 	records, e.Silent = s.readHistory(u)
 	for _, r := range records {
@@ -64,6 +59,21 @@ func (s *Service) Evidence(ctx context.Context, u, viewer presence.UserID) (*Evi
 		}
 	}
 	return e, nil
+}
+
+// Erased returns the version of the user's latest erasure, or 0 if there was none.
+func (s *Service) Erased(ctx context.Context, u presence.UserID) (presence.Version, error) {
+	now, err := s.readSources(ctx, u, presence.UserID{})
+	return erasureOf(now), err
+}
+
+func erasureOf(m *messages.Sources) presence.Version {
+	for _, element := range m.GetElements() {
+		if element.Key == string(presence.ErasedKey) {
+			return presence.Version(element.Version)
+		}
+	}
+	return 0
 }
 
 // readSources asks the user's actor. If that fails, it returns the newest copy that a replica has stored.

@@ -44,6 +44,7 @@ import (
 	"rollcall/internal/ldapsync"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/signin"
+	"rollcall/internal/signins"
 	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/replication"
@@ -118,6 +119,7 @@ type Node struct {
 	actors     *actors.System
 	directory  *directories.Service
 	ldap       *ldapsync.Syncer // nil without an LDAP server
+	signIns    *signins.Recorder
 	native     *native.API
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
@@ -137,6 +139,8 @@ type Node struct {
 	wg    sync.WaitGroup // counts the goroutines of startTasks
 	once  sync.Once
 	err   error // the result of Close
+
+	deactivations chan struct{} // capacity 1; signals that a person was deactivated
 
 	closing    atomic.Bool
 	files      int // the process's limit of open files
@@ -213,13 +217,14 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	ledger := usage.NewLedger(c.Now, n.actors.EachWatched)
 	c.Verifier.UseRevocations(n.actors.Revocations().OfToken)
 	c.Verifier.UseAPIKeys(n.actors.Keys())
+	n.connectSignIns(c)
 	n.webhooks = webhooks.New(webhooks.Config{
 		Usage:  ledger,
 		Actors: n.actors, Panics: n.panics, Hosts: c.Notify, Near: c.Issuer != nil, Log: c.Log, Now: c.Now, Registerer: n.registry,
-		UserNames: graph.UserNames,
+		UserNames: graph.UserNamesBy(c.Verifier), Deactivated: n.deactivated,
 	})
 	n.Front = front.New(front.Config{
-		Webhooks: n.webhooks, Usage: ledger, Directory: n.directory,
+		Webhooks: n.webhooks, Usage: ledger, Directory: n.directory, SignIns: n.signIns,
 		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
 		Unreachable: n.unreachableGateways,

@@ -29,6 +29,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.wg.Go(func() { n.collectUsage(ctx) })
 	n.wg.Go(func() { n.simulateCompany(ctx) })
 	n.wg.Go(func() { n.enforceRevocations(ctx) })
+	n.wg.Go(func() { n.recordSignIns(ctx) })
 	n.wg.Go(func() { n.enforceRevokedKeys(ctx) })
 	n.wg.Go(func() {
 		defer n.panics.One("the last use of API keys")
@@ -60,7 +61,7 @@ func (n *Node) collectUsage(ctx context.Context) {
 }
 
 // enforceRevocations closes the connections and subscriptions of revoked tokens whenever a revocation arrives or takes
-// effect.
+// effect, or a person is deactivated.
 func (n *Node) enforceRevocations(ctx context.Context) {
 	defer n.panics.All("the revocation of tokens")
 	for {
@@ -73,6 +74,7 @@ func (n *Node) enforceRevocations(ctx context.Context) {
 		n.revokePersonalKeys()
 		select {
 		case <-n.actors.Revocations().Changed():
+		case <-n.deactivations:
 		case <-due:
 		case <-ctx.Done():
 			return

@@ -43,14 +43,17 @@ func Among(ctx context.Context, sys *actors.System, tenant presence.TenantID, us
 }
 
 // Names returns the unseen users in list that the client gave by name instead of by id, mapped to those names. Each
-// element of list is one user. It leaves out the client itself, users of other tenants, and users who have a version in
-// known. The caller must have checked that the client may read or write the users.
+// element of list is one user. It leaves out the client itself, users of other tenants, people in the directory, and users
+// who have a version in known. The caller must have checked that the client may read or write the users.
 func Names(ctx context.Context, sys *actors.System, id *auth.Identity, list []string, known ...actors.Snapshot) map[presence.UserID]string {
 	if !id.ByName {
 		return nil
 	}
 	names := map[presence.UserID]string{}
 	for _, text := range list {
+		if _, _, ok := id.FindUser(text); ok {
+			continue
+		}
 		if u, name, err := parse.User(text, id.Tenant, true); err == nil && name != "" && u != id.User && u.Tenant == id.Tenant {
 			names[u] = name
 		}

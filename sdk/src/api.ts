@@ -164,6 +164,11 @@ export class Api {
     }
   }
 
+  /** Sends a GET for a path of the node, with the token and the retries of the other methods. */
+  get(path: string, signal?: AbortSignal): Promise<Response> {
+    return this.#request('GET', path, { signal });
+  }
+
   // Returns a map from the id of each requested user to the user's name.
   async #feedUsers(users: string[]): Promise<Map<string, string | undefined>> {
     const ids: UserId[] = [...users.filter(isId).map((user) => ({ user })), ...(await this.ids(users.filter((user) => !isId(user))))];

@@ -104,6 +104,8 @@ func (i *Issuer) UserToken(login string, life time.Duration) (string, error) {
 		"scp":                userScopes.String(),
 		"name":               p.DisplayName,
 		"preferred_username": p.Mail,
+		"email":              p.Mail,
+		"email_verified":     true,
 		"azp":                DemoApp,
 		"idtyp":              "user",
 	})

@@ -19,7 +19,7 @@ func cutLiteral(text string) (value, rest string, ok bool) {
 	for i := 1; i < len(text); i++ {
 		switch {
 		case text[i] != mark:
-		case i+1 == len(text) || strings.IndexByte(",)"+blanks, text[i+1]) >= 0:
+		case i+1 == len(text) || strings.IndexByte(",)"+blanks, text[i+1]) >= 0 || startsWithOperator(text[i+1:]):
 			return b.String(), text[i+1:], true
 		case text[i+1] == mark:
 			i++
@@ -28,6 +28,9 @@ func cutLiteral(text string) (value, rest string, ok bool) {
 	}
 	return "", text, false
 }
+
+// startsWithOperator recognizes the "and" that the Graph Toolkit writes directly after a literal.
+func startsWithOperator(text string) bool { return strings.HasPrefix(text, "and ") }
 
 // Key returns an id as the key of a collection in a URL, with its brackets.
 func Key(id string) string {

@@ -185,6 +185,7 @@ components:
       properties:
         watching: &watching {type: integer, description: The length of the list after the change.}
         refused: &refusedUsers {<<: *strings, description: Users that were not added.}
+        ids: &ids {type: object, additionalProperties: {type: string}, description: The id of each user that a watch has named by mail address.}
         <<: *remarks
     Acknowledgement:
       type: object
@@ -292,7 +293,7 @@ components:
       type: object
       description: The list of the parameter watch is stored.
       required: [watching]
-      properties: {watching: *watching, refused: *refusedUsers, unknown: *unknown}
+      properties: {watching: *watching, refused: *refusedUsers, unknown: *unknown, ids: *ids}
     NoticeEvent:
       type: object
       required: [code, afterMs]
@@ -344,6 +345,7 @@ components:
         durability: {<<: *durability, description: The number of nodes that have stored the write so far. Missing if nothing had to be stored.}
         watching: {type: integer, description: Of watch and unwatch. The length of the list after the change.}
         refused: {<<: *strings, description: "Of watch: users that were not added. Of a calendar: entries that were skipped."}
+        ids: *ids
         time: &answerTime {<<: *micros, description: Present once the client has sent a sentAt.}
         <<: *remarks
     ErrorFrame:

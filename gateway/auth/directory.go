@@ -1,0 +1,113 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"rollcall/internal/addresses"
+	"rollcall/internal/directory"
+	"rollcall/internal/parse"
+	"rollcall/presence"
+)
+
+// directories returns the current directory of a tenant.
+type directories = func(presence.TenantID) *directory.Snapshot
+
+// UseDirectory makes the Verifier refuse deactivated people, and lets callers name users by mail address. Call it before
+// the first token is verified.
+func (v *Verifier) UseDirectory(of directories) { v.directories.Store(&of) }
+
+// directory returns the directory of a tenant, or nil if it is off. v may be nil.
+func (v *Verifier) directory(t presence.TenantID) *directory.Snapshot {
+	if v == nil {
+		return nil
+	}
+	if of := v.directories.Load(); of != nil {
+		if s := (*of)(t); s.Enabled() {
+			return s
+		}
+	}
+	return nil
+}
+
+// Adopt lets id name users by mail address. Verify does this by itself; an Identity from another node needs the call.
+func (v *Verifier) Adopt(id *Identity) {
+	if v.directories.Load() != nil {
+		id.verifier = v
+	}
+}
+
+// deactivated returns an error that wraps ErrRevoked if the caller is deactivated. As with a revocation, the entry of a
+// mail address covers every letter case of it.
+func (v *Verifier) deactivated(id *Identity) error {
+	s := v.directory(id.Tenant)
+	if s == nil || id.Application {
+		return nil
+	}
+	off := s.Deactivated(id.User)
+	if u, ok := parse.LowerCaseAddress(id.Tenant, id.UserName); ok && !off {
+		off = s.Deactivated(u)
+	}
+	if !off {
+		return nil
+	}
+	return refuse(ReasonRevoked, fmt.Errorf("%w: %s is deactivated in the directory", ErrRevoked, id.User.MRI))
+}
+
+// mailClaims are the user claims whose value is a mail address.
+var mailClaims = []string{"email", "mail", "emailaddress", "upn", "unique_name"}
+
+// naming returns how the tokens of a tenant identify its users.
+func (v *Verifier) naming(t presence.TenantID) addresses.Naming {
+	naming := addresses.ByGUID
+	for _, i := range v.trusted.Load().issuers {
+		if !i.hasNames(t) {
+			continue
+		}
+		claim := i.UserClaim[strings.LastIndexAny(i.UserClaim, "/.")+1:] // without a namespace or a path
+		if slices.Contains(mailClaims, strings.ToLower(claim)) {
+			return addresses.ByMail
+		}
+		naming = addresses.ByName
+	}
+	return naming
+}
+
+// FindUser returns the user whom text, a name or a mail address, means in the directory of tenant t. It reports false
+// for an id, for a user of another tenant, and for a name with the prefix "name:", which is never looked up. name is text
+// without a tenant. v may be nil.
+func (v *Verifier) FindUser(t presence.TenantID, text string) (u presence.UserID, name string, ok bool) {
+	s := v.directory(t)
+	if s == nil {
+		return u, "", false
+	}
+	named, name, err := parse.User(text, t, true)
+	if err != nil || name == "" || named.Tenant != t || strings.Contains(text, "name:"+name) {
+		return u, "", false
+	}
+	u, ok = addresses.User(s, name, v.naming(t))
+	return u, name, ok
+}
+
+// MayName reports whether the caller can refer to users by anything but their ids.
+func (id *Identity) MayName() bool { return id.ByName || id.verifier.directory(id.Tenant) != nil }
+
+// FindUser is like Verifier.FindUser for the caller's tenant. A caller's own name always means the caller, and a personal
+// key finds only its owner.
+func (id *Identity) FindUser(text string) (u presence.UserID, name string, ok bool) {
+	u, name, ok = id.verifier.FindUser(id.Tenant, text)
+	if ok && u != id.User && (name == id.UserName || id.IsPersonalKey()) {
+		return presence.UserID{}, "", false
+	}
+	return u, name, ok
+}
+
+// ParseUser parses a user whom the caller has named: by id, by a mail address in the caller's directory or, if the
+// caller's issuer uses names, by name. name is empty for an id.
+func (id *Identity) ParseUser(text string) (u presence.UserID, name string, err error) {
+	if u, name, ok := id.FindUser(text); ok {
+		return u, name, nil
+	}
+	return parse.User(text, id.Tenant, id.ByName)
+}

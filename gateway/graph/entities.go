@@ -1,0 +1,192 @@
+package graph
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// basicUser is Graph's user resource, with the properties that Graph returns by default.
+type basicUser struct {
+	Context           string   `json:"@odata.context,omitempty"`
+	Type              string   `json:"@odata.type,omitempty"` // set in collections of directory objects
+	BusinessPhones    []string `json:"businessPhones"`
+	DisplayName       string   `json:"displayName"`
+	GivenName         *string  `json:"givenName"`
+	JobTitle          *string  `json:"jobTitle"`
+	Mail              *string  `json:"mail"`
+	MobilePhone       *string  `json:"mobilePhone"`
+	OfficeLocation    *string  `json:"officeLocation"`
+	PreferredLanguage *string  `json:"preferredLanguage"`
+	Surname           *string  `json:"surname"`
+	PrincipalName     string   `json:"userPrincipalName"`
+	ID                string   `json:"id"`
+}
+
+// user adds the properties that Graph returns only if $select names them.
+type user struct {
+	basicUser
+	AccountEnabled bool     `json:"accountEnabled"`
+	Department     *string  `json:"department"`
+	ProxyAddresses []string `json:"proxyAddresses"`
+	UserType       string   `json:"userType"`
+}
+
+// group is Graph's group resource. Every group is a security group.
+type group struct {
+	Context         string   `json:"@odata.context,omitempty"`
+	ID              string   `json:"id"`
+	Description     *string  `json:"description"`
+	DisplayName     string   `json:"displayName"`
+	GroupTypes      []string `json:"groupTypes"`
+	Mail            *string  `json:"mail"`
+	MailEnabled     bool     `json:"mailEnabled"`
+	MailNickname    *string  `json:"mailNickname"`
+	SecurityEnabled bool     `json:"securityEnabled"`
+}
+
+// person is Graph's person resource, which /me/people returns.
+type person struct {
+	Context        string              `json:"@odata.context,omitempty"`
+	ID             string              `json:"id"`
+	DisplayName    string              `json:"displayName"`
+	GivenName      *string             `json:"givenName"`
+	Surname        *string             `json:"surname"`
+	JobTitle       *string             `json:"jobTitle"`
+	Department     *string             `json:"department"`
+	OfficeLocation *string             `json:"officeLocation"`
+	PrincipalName  string              `json:"userPrincipalName"`
+	Addresses      []map[string]string `json:"scoredEmailAddresses"`
+	Phones         []map[string]string `json:"phones"`
+	Type           map[string]string   `json:"personType"`
+}
+
+var (
+	userProperties   = properties{noun: "a user", fields: fieldsOf[user](), partial: true}
+	groupProperties  = properties{noun: "a group", fields: fieldsOf[group](), partial: true}
+	personProperties = properties{noun: "a person", fields: fieldsOf[person](), partial: true}
+)
+
+// userFinder returns the user whom an id or an address names, or the zero value.
+type userFinder func(string) presence.UserID
+
+func userOf(find userFinder, p *directory.Person) user {
+	u := user{AccountEnabled: true, Department: present(p.Department), ProxyAddresses: proxyAddresses(p), UserType: "Member"}
+	u.basicUser = basicUser{
+		BusinessPhones: []string{}, DisplayName: p.Name(), GivenName: present(p.GivenName), JobTitle: present(p.Title),
+		Mail: present(p.Mail), OfficeLocation: present(p.Office), Surname: present(p.FamilyName),
+		PrincipalName: principalName(find, p), ID: guidOf(p),
+	}
+	if p.Phone != "" {
+		u.BusinessPhones = []string{p.Phone}
+	}
+	return u
+}
+
+// selectFrom returns the selected properties of u, or the default ones.
+func (u user) selectFrom(s selection) any {
+	if s == nil {
+		return u.basicUser
+	}
+	out := s.of(u).(map[string]any)
+	if u.Type != "" {
+		out["@odata.type"] = u.Type
+	}
+	return out
+}
+
+func guidOf(p *directory.Person) string {
+	id, _ := p.User.GUID()
+	return id
+}
+
+// principalName returns the userPrincipalName of p. Clients use it in place of the id, so it is an address only if that
+// leads back to p.
+func principalName(find userFinder, p *directory.Person) string {
+	for _, name := range []string{p.UserName, p.Mail} {
+		if strings.Contains(name, "@") && find(name) == p.User {
+			return name
+		}
+	}
+	return guidOf(p)
+}
+
+func proxyAddresses(p *directory.Person) []string {
+	list := []string{}
+	if p.Mail != "" {
+		list = append(list, "SMTP:"+p.Mail)
+	}
+	for _, address := range p.Addresses {
+		list = append(list, "smtp:"+address)
+	}
+	return list
+}
+
+func groupOf(g *directory.Group) group {
+	return group{
+		ID: g.ID, Description: present(g.Description), DisplayName: g.Name, GroupTypes: []string{},
+		Mail: present(g.Mail), MailEnabled: g.Mail != "", MailNickname: present(nickname(g.Mail)), SecurityEnabled: true,
+	}
+}
+
+func nickname(address string) string {
+	name, _, _ := strings.Cut(address, "@")
+	return name
+}
+
+func personOf(find userFinder, p *directory.Person) person {
+	out := person{
+		ID: guidOf(p), DisplayName: p.Name(), GivenName: present(p.GivenName), Surname: present(p.FamilyName),
+		JobTitle: present(p.Title), Department: present(p.Department), OfficeLocation: present(p.Office),
+		PrincipalName: principalName(find, p), Addresses: []map[string]string{}, Phones: []map[string]string{},
+		Type: map[string]string{"class": "Person", "subclass": "OrganizationUser"},
+	}
+	if p.Mail != "" {
+		out.Addresses = append(out.Addresses, map[string]string{"address": p.Mail})
+	}
+	if p.Phone != "" {
+		out.Phones = append(out.Phones, map[string]string{"type": "business", "number": p.Phone})
+	}
+	return out
+}
+
+// userAttributes are the comparable properties of users and persons.
+var userAttributes = attributes[directory.Person]{
+	"":                    indexed(func(p *directory.Person) string { return p.Name() + " " + p.Mail + " " + p.UserName }),
+	"id":                  unindexed(guidOf),
+	"displayName":         indexed(func(p *directory.Person) string { return p.Name() }),
+	"givenName":           indexed(func(p *directory.Person) string { return p.GivenName }),
+	"surname":             indexed(func(p *directory.Person) string { return p.FamilyName }),
+	"mail":                indexed(func(p *directory.Person) string { return p.Mail }),
+	"mailNickname":        indexed(func(p *directory.Person) string { return nickname(cmp.Or(p.Mail, p.UserName)) }),
+	"jobTitle":            indexed(func(p *directory.Person) string { return p.Title }),
+	"department":          indexed(func(p *directory.Person) string { return p.Department }),
+	"officeLocation":      indexed(func(p *directory.Person) string { return p.Office }),
+	"businessPhones":      unindexed(func(p *directory.Person) string { return p.Phone }),
+	"accountEnabled":      constant[directory.Person]("true"),
+	"userType":            constant[directory.Person]("Member"),
+	"personType/class":    constant[directory.Person]("Person"),
+	"personType/subclass": constant[directory.Person]("OrganizationUser"),
+	"userPrincipalName": {indexed: true, holds: func(p *directory.Person, test func(string) bool) bool {
+		return strings.Contains(p.UserName, "@") && test(p.UserName) || p.Mail != "" && test(p.Mail)
+	}},
+	"proxyAddresses": {holds: func(p *directory.Person, test func(string) bool) bool {
+		return slices.ContainsFunc(proxyAddresses(p), test)
+	}},
+}
+
+var groupAttributes = attributes[directory.Group]{
+	"":                indexed(func(g *directory.Group) string { return g.Name + " " + g.Mail }),
+	"id":              unindexed(func(g *directory.Group) string { return g.ID }),
+	"displayName":     indexed(func(g *directory.Group) string { return g.Name }),
+	"description":     unindexed(func(g *directory.Group) string { return g.Description }),
+	"mail":            indexed(func(g *directory.Group) string { return g.Mail }),
+	"mailNickname":    indexed(func(g *directory.Group) string { return nickname(g.Mail) }),
+	"mailEnabled":     unindexed(func(g *directory.Group) string { return strconv.FormatBool(g.Mail != "") }),
+	"securityEnabled": constant[directory.Group]("true"),
+	"groupTypes":      {holds: func(*directory.Group, func(string) bool) bool { return false }},
+}

@@ -1,0 +1,157 @@
+package graph
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/http"
+	"strings"
+
+	"rollcall/internal/directories"
+	"rollcall/internal/directory"
+	"rollcall/internal/parse"
+)
+
+// Graph's default and maximum number of directory objects in a page.
+const (
+	defaultTop = 100
+	maxTop     = 999
+)
+
+// largeDirectory is the number of people from which a filter that the index cannot serve counts as a read of presence,
+// which has a lower rate limit.
+const largeDirectory = 10_000
+
+// listing holds the query options of a request for a collection of T.
+type listing[T any] struct {
+	matcher[T]
+	selected  selection
+	top, skip int
+	cursor    string
+	count     bool
+}
+
+func readListing[T any](c *directoryCall, of properties, compared attributes[T]) (l listing[T], err error) {
+	if err := c.admit(); err != nil {
+		return l, err
+	}
+	if l.matcher, err = matcherOf(c.options, compared); err != nil {
+		return l, err
+	}
+	if l.selected, err = c.selection(of); err != nil {
+		return l, err
+	}
+	if l.top, err = c.number("$top", defaultTop); err != nil {
+		return l, err
+	}
+	if l.skip, err = c.number("$skip", 0); err != nil {
+		return l, err
+	}
+	if l.count, err = parse.Bool(cmp.Or(c.options["$count"], "false")); err != nil {
+		return l, bad("$count", "want true or false")
+	}
+	if order := strings.ToLower(c.options["$orderby"]); order != "" && strings.TrimSuffix(order, " asc") != "displayname" {
+		c.ignore("$orderby")
+	}
+	l.top, l.cursor = min(l.top, maxTop), c.options["$skiptoken"]
+	return l, nil
+}
+
+// limit returns the Limit of the directory's query, in which 0 would mean all.
+func (l *listing[T]) limit() int { return max(l.top, 1) }
+
+// answer returns a page as a collection, or the error of its query. kind is the collection's name in the OData metadata.
+func (l *listing[T]) answer(c *directoryCall, kind string, page directory.Page[T], err error, entity func(*T) any) (answer, error) {
+	switch {
+	case errors.Is(err, directory.ErrCursor):
+		return answer{}, bad("$skiptoken", "was not issued by this service")
+	case err != nil:
+		return answer{}, directories.ClientError(err)
+	}
+	out := collection{Context: c.base + "/$metadata#" + kind, Value: make([]any, min(len(page.Items), l.top))}
+	for i := range out.Value {
+		out.Value[i] = entity(&page.Items[i])
+	}
+	if l.count {
+		out.Count = &page.Total
+	}
+	if l.top > 0 && page.Next != "" {
+		next := maps.Clone(c.options)
+		delete(next, "$skip")
+		next["$skiptoken"] = page.Next
+		out.Next = c.base + "/" + strings.Trim(c.path, "/") + "?" + next.Encode()
+	}
+	return answer{status: http.StatusOK, body: out}, nil
+}
+
+// people returns a page of a group's members or, if group is empty, of all people.
+func (c *directoryCall) people(l *listing[directory.Person], group string) (page directory.Page[directory.Person], err error) {
+	s := c.listed()
+	if l.matches != nil && l.words == "" && s.Counts().People >= largeDirectory {
+		if err := c.front.TakeQuery(c.caller); err != nil {
+			return page, err
+		}
+	}
+	return s.People(directory.Query{
+		Text: l.words, Group: group, Match: l.predicate(), Cursor: l.cursor, Offset: l.skip, Limit: l.limit(), Count: l.count,
+	})
+}
+
+func (c *directoryCall) listUsers() (answer, error) { return c.usersOf("", "users", "") }
+
+func (c *directoryCall) listMembers() (answer, error) {
+	g, err := c.subjectGroup()
+	if err != nil {
+		return answer{}, err
+	}
+	if strings.HasSuffix(c.name, "/user") {
+		return c.usersOf(g.ID, "users", "")
+	}
+	return c.usersOf(g.ID, "directoryObjects", "#microsoft.graph.user")
+}
+
+func (c *directoryCall) usersOf(group, kind, odataType string) (answer, error) {
+	l, err := readListing(c, userProperties, userAttributes)
+	if err != nil {
+		return answer{}, err
+	}
+	page, err := c.people(&l, group)
+	return l.answer(c, kind, page, err, func(p *directory.Person) any {
+		u := userOf(c.findUser, p)
+		u.Type = odataType
+		return u.selectFrom(l.selected)
+	})
+}
+
+// listPeople serves /me/people. Graph sorts it by relevance; a node knows none, and sorts by name.
+func (c *directoryCall) listPeople() (answer, error) {
+	if _, err := c.subject(); err != nil {
+		return answer{}, err
+	}
+	l, err := readListing(c, personProperties, userAttributes)
+	if err != nil {
+		return answer{}, err
+	}
+	page, err := c.people(&l, "")
+	return l.answer(c, "me/people", page, err, func(p *directory.Person) any { return l.selected.of(personOf(c.findUser, p)) })
+}
+
+func (c *directoryCall) listGroups() (answer, error) {
+	l, err := readListing(c, groupProperties, groupAttributes)
+	if err != nil {
+		return answer{}, err
+	}
+	page, err := c.listed().Groups(directory.GroupQuery{
+		Text: l.words, Match: l.predicate(), Cursor: l.cursor, Offset: l.skip, Limit: l.limit(), Count: l.count,
+	})
+	return l.answer(c, "groups", page, err, func(g *directory.Group) any { return l.selected.of(groupOf(g)) })
+}
+
+// listMemberGroups returns the groups in a group. There are none, because the directory stores nested groups flattened.
+func (c *directoryCall) listMemberGroups() (answer, error) {
+	if _, err := c.subjectGroup(); err != nil {
+		return answer{}, err
+	}
+	l, err := readListing(c, groupProperties, groupAttributes)
+	return l.answer(c, "groups", directory.Page[directory.Group]{}, err, nil)
+}

@@ -1,0 +1,75 @@
+// Package addresses decides which user a mail address names in a tenant's directory.
+//
+// A wrong answer would publish one person's presence for another. So only addresses that a listed source or the identity
+// provider vouches for are keys, and an address that two people share names nobody.
+package addresses
+
+import (
+	"slices"
+	"strings"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// Naming says how the tokens of a tenant identify its users.
+type Naming uint8
+
+// The values of Naming.
+const (
+	ByGUID Naming = iota // every token has a GUID
+	ByName               // an id may be derived from a name
+	ByMail               // an id is derived from a mail address
+)
+
+// User returns the user whom text names, or false if the directory does not know. The user may be deactivated.
+//
+// Where ids are derived from names, text already names a user without a directory. That meaning stays if the user has an
+// entry. If the names are mail addresses, it also stays otherwise, and the directory only corrects the letter case.
+func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, bool) {
+	if !s.Enabled() {
+		return presence.UserID{}, false
+	}
+	if naming != ByGUID {
+		if u, err := presence.NamedUser(s.Tenant(), text); err == nil && has(s, u) {
+			return u, true
+		}
+	}
+	if !strings.Contains(text, "@") {
+		return presence.UserID{}, false
+	}
+	if naming != ByGUID {
+		if u, ok := inOtherCase(s, text); ok || naming == ByMail {
+			return u, ok
+		}
+	}
+	if p, ok := s.ByMail(text); ok {
+		return p.User, true
+	}
+	// At many providers people choose their own user name, so one from a token's claims is not a key.
+	if p, ok := s.ByUserName(text); ok && p.Source.Listed() && len(s.Find(directory.FieldMail, text)) == 0 {
+		return p.User, true
+	}
+	return presence.UserID{}, false
+}
+
+func has(s *directory.Snapshot, u presence.UserID) bool { return s.Active(u) || s.Deactivated(u) }
+
+// inOtherCase returns the only user whose id is derived from address in some letter case.
+func inOtherCase(s *directory.Snapshot, address string) (presence.UserID, bool) {
+	var found []presence.UserID
+	for _, p := range append(s.Find(directory.FieldMail, address), s.Find(directory.FieldUserName, address)...) {
+		isSource := func(spelling string) bool {
+			u, err := presence.NamedUser(s.Tenant(), spelling)
+			return err == nil && u == p.User && strings.EqualFold(spelling, address)
+		}
+		spellings := append([]string{strings.ToLower(address), p.Mail, p.UserName, p.ExternalID}, p.Addresses...)
+		if slices.ContainsFunc(spellings, isSource) && !slices.Contains(found, p.User) {
+			found = append(found, p.User)
+		}
+	}
+	if len(found) != 1 {
+		return presence.UserID{}, false
+	}
+	return found[0], true
+}

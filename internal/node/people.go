@@ -1,0 +1,32 @@
+package node
+
+import (
+	"context"
+
+	"rollcall/internal/directory"
+	"rollcall/internal/signins"
+	"rollcall/presence"
+)
+
+// connectSignIns joins tokens and directories: claims fill a directory, and a directory refuses its deactivated people.
+func (n *Node) connectSignIns(c *Config) {
+	c.Verifier.UseDirectory(n.directory.Of)
+	n.signIns = signins.New(signins.Config{Directory: n.directory, Erased: n.actors.Erased, Log: c.Log, Now: c.Now})
+	n.deactivations = make(chan struct{}, 1)
+	n.directory.OnChange(func(e directory.Event) {
+		if len(e.Deactivated()) == 0 {
+			return
+		}
+		select {
+		case n.deactivations <- struct{}{}:
+		default: // a signal is already pending
+		}
+	})
+}
+
+func (n *Node) deactivated(u presence.UserID) bool { return n.directory.Of(u.Tenant).Deactivated(u) }
+
+func (n *Node) recordSignIns(ctx context.Context) {
+	defer n.panics.All("the record of sign-ins")
+	n.signIns.Run(ctx)
+}

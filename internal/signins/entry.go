@@ -1,0 +1,131 @@
+package signins
+
+import (
+	"cmp"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+
+	"rollcall/gateway/auth"
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// extra is the content of Person.Extra in an entry that was made from claims.
+type extra struct {
+	Issued         int64  `json:"issued"`                   // of the token that last changed the entry, in Unix ms
+	UnverifiedMail string `json:"unverifiedMail,omitempty"` // only for the report of unmatched sign-ins
+}
+
+// maxMail is the length of the longest mail address, in bytes (RFC 5321).
+const maxMail = 254
+
+func extraOf(p *directory.Person) (e extra) {
+	_ = json.Unmarshal([]byte(p.Extra), &e) // a new entry has none
+	return e
+}
+
+// Entry returns the entry of the caller: the stored one or, if there is none, what the claims of raw say. raw must be the
+// token that id was verified from.
+func Entry(s *directory.Snapshot, id *auth.Identity, raw string) (p directory.Person, stored bool) {
+	if p, ok := s.Person(id.User); ok {
+		return p, true
+	}
+	return withProfile(newEntry(id.User), auth.TokenProfile(id, raw)), false
+}
+
+func newEntry(u presence.UserID) directory.Person {
+	return directory.Person{User: u, Source: directory.Claims}
+}
+
+// withProfile returns p with every valid claim of the profile. A missing claim changes nothing, because a user's tokens
+// for different applications have different claims.
+func withProfile(p directory.Person, from auth.Profile) directory.Person {
+	if from.MailRefuted {
+		p.Mail = ""
+	}
+	for _, claim := range []struct {
+		field *string
+		value string
+	}{
+		{&p.DisplayName, from.Name}, {&p.GivenName, from.GivenName}, {&p.FamilyName, from.FamilyName}, {&p.Mail, from.Mail},
+		{&p.UserName, from.UserName}, {&p.Title, from.Title}, {&p.Department, from.Department}, {&p.Phone, from.Phone},
+		{&p.TimeZone, from.TimeZone},
+	} {
+		old := *claim.field
+		if claim.value == "" || claim.value == old {
+			continue
+		}
+		*claim.field = claim.value
+		if clean, err := p.Clean(); err == nil {
+			p = clean
+		} else {
+			*claim.field = old
+		}
+	}
+	return p
+}
+
+// changedEntries returns the entries that the sign-ins add to s or change in it.
+func changedEntries(s *directory.Snapshot, list []signIn) (changed []directory.Person) {
+	for _, in := range list {
+		old, known := s.Person(in.user)
+		at := slices.IndexFunc(changed, func(p directory.Person) bool { return p.User == in.user })
+		switch {
+		case at >= 0:
+			old, known = changed[at], true
+		case !known:
+			old = newEntry(in.user)
+		}
+		if old.Source.Listed() {
+			continue
+		}
+		p := in.applyTo(old, func(name string) bool { return userNameTaken(s, changed, in.user, name) })
+		switch same := reflect.DeepEqual(p, old); {
+		case same && (known || !anyListed(s)): // a token without names is stored only so that it can be reported as unmatched
+		case at >= 0:
+			changed[at] = p
+		default:
+			changed = append(changed, p)
+		}
+	}
+	return changed
+}
+
+// applyTo returns the entry after the sign-in. A token that is older than the entry only fills its empty fields.
+func (in *signIn) applyTo(old directory.Person, taken func(userName string) bool) directory.Person {
+	before := extraOf(&old)
+	p, after := withProfile(old, in.profile), before
+	if in.issued < before.Issued {
+		p = withProfile(p, auth.Profile{
+			Name: old.DisplayName, GivenName: old.GivenName, FamilyName: old.FamilyName, UserName: old.UserName,
+			Title: old.Title, Department: old.Department, Phone: old.Phone, TimeZone: old.TimeZone,
+		})
+		if p.Mail = old.Mail; old.Mail == "" && before.UnverifiedMail == "" {
+			p.Mail = withProfile(old, in.profile).Mail
+		}
+	} else if mail := in.profile.UnverifiedMail; len(mail) <= maxMail {
+		after.UnverifiedMail = cmp.Or(mail, before.UnverifiedMail)
+	}
+	if p.Mail != "" {
+		after.UnverifiedMail = ""
+	}
+	if p.UserName != "" && taken(p.UserName) {
+		p.UserName = ""
+	}
+	if after == before && reflect.DeepEqual(p, old) {
+		return old
+	}
+	after.Issued = max(in.issued, before.Issued)
+	text, _ := json.Marshal(after) // cannot fail for a number and a string
+	p.Extra = string(text)
+	return p
+}
+
+// userNameTaken reports whether another entry from claims has the user name. A directory refuses such a pair.
+func userNameTaken(s *directory.Snapshot, changed []directory.Person, u presence.UserID, name string) bool {
+	other := func(p directory.Person) bool { return p.User != u && !p.Source.Listed() }
+	return slices.ContainsFunc(s.Find(directory.FieldUserName, name), other) ||
+		slices.ContainsFunc(changed, func(p directory.Person) bool { return other(p) && strings.EqualFold(p.UserName, name) })
+}

@@ -1,0 +1,78 @@
+package signins
+
+import (
+	"cmp"
+	"slices"
+
+	"rollcall/internal/directory"
+)
+
+// maxStrangers is the number of people that a Report lists.
+const maxStrangers = 100
+
+// Report lists the people who have signed in but are in no listed source.
+type Report struct {
+	Total  int        `json:"total"`
+	People []Stranger `json:"people"` // the first 100 by name
+}
+
+// Stranger is a person whose token has an id that no listed source has. The other ids are a guess for the operator, and
+// may rest on claims that the provider has not verified.
+type Stranger struct {
+	User           string `json:"user"` // the id in the person's tokens
+	Name           string `json:"name"`
+	Mail           string `json:"mail,omitempty"`
+	Probably       string `json:"probably,omitempty"` // the id of the listed entry that is probably meant
+	ProbablyName   string `json:"probablyName,omitempty"`
+	ProbablySource string `json:"probablySource,omitempty"`
+	Why            string `json:"why,omitempty"` // what the two have in common: mail, userName or name
+}
+
+// Unmatched returns the report for a directory. It is empty while the directory has no listed source.
+func Unmatched(s *directory.Snapshot) Report {
+	report := Report{People: []Stranger{}}
+	if !anyListed(s) {
+		return report
+	}
+	page, _ := s.People(directory.Query{Source: directory.Claims, Limit: maxStrangers, Count: true}) // only a cursor, group or text can fail
+	report.Total = page.Total
+	for _, p := range page.Items {
+		one := Stranger{User: p.User.MRI, Name: p.Name(), Mail: cmp.Or(p.Mail, extraOf(&p).UnverifiedMail)}
+		if meant, why := probably(s, &p, one.Mail); why != "" {
+			one.Probably, one.ProbablyName, one.ProbablySource, one.Why = meant.User.MRI, meant.Name(), meant.Source.String(), why
+		}
+		report.People = append(report.People, one)
+	}
+	return report
+}
+
+// probably returns the listed entry that resembles p, and the field in which it does. why is empty if there is none.
+func probably(s *directory.Snapshot, p *directory.Person, mail string) (meant directory.Person, why string) {
+	for _, clue := range []struct {
+		why   string
+		field directory.Field
+		value string
+	}{
+		{"mail", directory.FieldMail, mail}, {"mail", directory.FieldUserName, mail},
+		{"userName", directory.FieldUserName, p.UserName}, {"userName", directory.FieldMail, p.UserName},
+		{"userName", directory.FieldExternalID, p.UserName},
+	} {
+		if clue.value == "" {
+			continue
+		}
+		found := s.Find(clue.field, clue.value)
+		if i := slices.IndexFunc(found, func(q directory.Person) bool { return q.Source.Listed() }); i >= 0 {
+			return found[i], clue.why
+		}
+	}
+	name := directory.Fold(p.Name())
+	page, err := s.People(directory.Query{Text: p.Name(), Inactive: true, Limit: 2, Match: func(q directory.Person) bool {
+		return q.Source.Listed() && directory.Fold(q.Name()) == name
+	}})
+	if err != nil || len(page.Items) != 1 {
+		return meant, ""
+	}
+	return page.Items[0], "name"
+}
+
+func anyListed(s *directory.Snapshot) bool { return s.Counts().Listed() > 0 }
