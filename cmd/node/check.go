@@ -168,6 +168,8 @@ type Comparison struct {
 	Leftover int               `json:"leftover"`          // copies on nodes that no longer need to hold them
 	Settled  bool              `json:"settled"`           // no shard is being moved
 	Tables   map[string]string `json:"tables,omitempty"`  // each node's shard table hash; set only if they differ
+
+	Directories map[string]string `json:"directories,omitempty"` // each node's hash of the directories; set only if they differ
 }
 
 // ShardDifference describes a shard whose replicas differ.
@@ -176,7 +178,9 @@ type ShardDifference struct {
 	Roots map[string]string `json:"roots"` // each node's digest of the shard
 }
 
-func (c *Comparison) wrong() bool { return len(c.Differ)+len(c.Unknown)+len(c.Tables) > 0 }
+func (c *Comparison) wrong() bool {
+	return len(c.Differ)+len(c.Unknown)+len(c.Tables)+len(c.Directories) > 0
+}
 
 // A comparison is repeated, because replicas differ briefly while a write is in flight.
 const (
@@ -233,7 +237,7 @@ func digests(ctx context.Context, sources []source) ([]gateway.DigestReport, err
 
 // compareDigests compares the digests of one round.
 func compareDigests(reports []gateway.DigestReport) *Comparison {
-	c := &Comparison{Nodes: len(reports), Settled: true}
+	c := &Comparison{Nodes: len(reports), Settled: true, Directories: differingDirectories(reports)}
 	tables := map[string]string{}
 	same := true
 	shards := map[int][]holding{}
@@ -261,6 +265,20 @@ func compareDigests(reports []gateway.DigestReport) *Comparison {
 	slices.SortFunc(c.Differ, func(a, b ShardDifference) int { return cmp.Compare(a.Shard, b.Shard) })
 	slices.Sort(c.Unknown)
 	return c
+}
+
+// differingDirectories returns each node's hash of the directories, or nil if they agree. It ignores earlier releases.
+func differingDirectories(reports []gateway.DigestReport) map[string]string {
+	byNode, distinct := map[string]string{}, map[string]bool{}
+	for i := range reports {
+		if r := &reports[i]; r.Directories != "" {
+			byNode[r.Self], distinct[r.Directories] = r.Directories, true
+		}
+	}
+	if len(distinct) < 2 {
+		return nil
+	}
+	return byNode
 }
 
 // holding is one replica's digest (root) of a shard, and the number of replicas that the shard should have.
@@ -295,8 +313,11 @@ func (c *Comparison) shard(shard int, holders []holding) {
 	}
 }
 
-// since drops the differing and unknown shards that were fine in the previous round, and returns c.
+// since drops the differences that were absent in the previous round, and returns c.
 func (c *Comparison) since(before *Comparison) *Comparison {
+	if before != nil && before.Directories == nil {
+		c.Directories = nil
+	}
 	if before == nil || len(before.Tables) > 0 {
 		return c
 	}
@@ -381,6 +402,9 @@ func (c *Comparison) text(b *strings.Builder) {
 		for _, id := range slices.Sorted(maps.Keys(c.Tables)) {
 			fmt.Fprintf(b, "    %s: table %s\n", display.Plain(id), display.Plain(c.Tables[id]))
 		}
+	}
+	if len(c.Directories) > 0 {
+		b.WriteString("! the nodes' directories of people differ: they compare them every 5 s, and a large import takes longer to spread; if it stays so, report it\n")
 	}
 	if n := len(c.Unknown); n > 0 {
 		fmt.Fprintf(b, "! %d shards are still being read by a holder after its start: run the check again later\n", n)

@@ -73,6 +73,23 @@ func told(t *testing.T, self string, digests func(round int) string) string {
 	return s.URL
 }
 
+func TestCheckComparesTheDirectories(t *testing.T) {
+	round := func(hashes ...string) *Comparison {
+		var reports []gateway.DigestReport
+		for i, hash := range hashes {
+			reports = append(reports, gateway.DigestReport{Self: fmt.Sprint("n", i), Directories: hash})
+		}
+		return compareDigests(reports)
+	}
+	if round("a", "", "a").wrong() || round("a", "b").since(round("a", "a")).wrong() {
+		t.Error("an earlier release, or a change on its way, counts as a difference")
+	}
+	f := Findings{Compare: round("a", "b").since(round("a", "c"))}
+	if !f.Compare.wrong() || !strings.Contains(f.text(), "directories of people differ") {
+		t.Errorf("a difference that stays: %s", f.text())
+	}
+}
+
 func TestCheckIgnoresTransientDifferences(t *testing.T) {
 	shard := func(n int, root string) string {
 		return fmt.Sprintf(`{"shard":%d,"holder":true,"of":2,"root":%q}`, n, root)

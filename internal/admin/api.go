@@ -123,7 +123,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
 	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, a.syncLDAP))
-	store := &storeRoutes{store: a.config.Store, actors: a.actors, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
+	store := &storeRoutes{store: a.config.Store, actors: a.actors, directories: a.front.Directory, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))
 	mux.HandleFunc("GET /admin/v1/digests", accepts(store.digests))

@@ -14,6 +14,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
+	"rollcall/internal/directories"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/shard"
@@ -31,6 +32,7 @@ type Store interface {
 type storeRoutes struct {
 	store       Store
 	actors      *actors.System
+	directories *directories.Service
 	log         *slog.Logger
 	id, cluster string
 	busy        atomic.Bool
@@ -131,6 +133,8 @@ type DigestReport struct {
 	Settled   bool          `json:"settled"` // no shard is being transferred
 	Endpoints int           `json:"endpoints"`
 	Shards    []ShardDigest `json:"shards"` // the shards that the node should hold or has data for
+
+	Directories string `json:"directories,omitempty"` // a hash of all tenants' directories; earlier releases have none
 }
 
 // ShardDigest is a hash of one shard's data. Two replicas have the same Root if they have the same data.
@@ -186,7 +190,7 @@ func (s *storeRoutes) digests(w http.ResponseWriter, _ *http.Request) {
 	c := s.actors.Cluster().Status()
 	report := DigestReport{
 		Cluster: s.cluster, Self: s.id, TableHash: fmt.Sprintf("%016x", c.Table.Hash()), Settled: c.Settled,
-		Endpoints: s.actors.Interest().Endpoints, Shards: []ShardDigest{},
+		Endpoints: s.actors.Interest().Endpoints, Shards: []ShardDigest{}, Directories: fmt.Sprintf("%016x", s.directories.Sum()),
 	}
 	for shard := range uint16(shard.Count) {
 		d := ShardDigest{Shard: int(shard)}

@@ -121,6 +121,8 @@ func BenchmarkCompany(b *testing.B) {
 		}
 		m.close()
 		timed("s/start", m.open)
+		m.close() // the stores' buffers come and go with their compactions
+		joiner.close()
 		with := heap()
 		m.tenants.Store(&map[presence.TenantID]*tenant{})
 		b.ReportMetric((with-heap())/float64(len(c.People)), "B/person")

@@ -89,6 +89,17 @@ func (s *Service) roots() *messages.DirectoryRoots {
 	return m
 }
 
+// Sum returns a checksum that is equal on nodes with the same directories. It is 0 if there are none. s may be nil.
+func (s *Service) Sum() (sum uint64) {
+	if s == nil {
+		return 0
+	}
+	for _, root := range s.roots().Roots {
+		sum += root
+	}
+	return sum
+}
+
 // errPageFull ends the scan of a bucket.
 var errPageFull = errors.New("the page is full")
 

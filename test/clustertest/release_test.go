@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"rollcall/messages"
+	"rollcall/persistence"
 )
 
 // The releases, by their commits.
@@ -39,6 +42,7 @@ func testReleaseData(t *testing.T, commit string) {
 
 	r.stop(t)
 	r.run(t, r.cluster.program, "check", "--data", r.node.data)
+	r.withStore(t, putRows)
 	r.start(t, today)
 	r.has(t, "today's program, in the release's directory,", (*memory).wholeAt, early)
 
@@ -47,12 +51,44 @@ func testReleaseData(t *testing.T, commit string) {
 	r.run(t, releasedProgram(commit, "node"), "check", "--data", r.node.data)
 	r.start(t, commit)
 	r.has(t, "the release, in today's directory,", (*memory).wholeAt, early, late)
+	r.stop(t)
+	r.withStore(t, hasRows)
+	r.start(t, commit)
 
 	r.restore(t, today, earlyBackup)
 	r.has(t, "today's program, in the release's backup,", (*memory).backedUpAt, early)
 
 	r.restore(t, commit, lateBackup)
 	r.has(t, "the release, in today's backup,", (*memory).backedUpAt, early, late)
+}
+
+// newRow is of a kind that no release knows, as the rows of the directory and of API keys are. A release must leave it
+// alone in a data directory, and skip it in a backup.
+var newRow = &messages.Row{Key: []byte("zrow"), Version: 1, Value: []byte("value"), Attachment: []byte("photo")}
+
+func putRows(s *persistence.Store) error {
+	_, err := s.PutRows([]*messages.Row{newRow})
+	return err
+}
+
+func hasRows(s *persistence.Store) error {
+	row, err := s.Row(newRow.Key)
+	if err == nil && !bytes.Equal(row.GetAttachment(), newRow.Attachment) {
+		err = errors.New("a row has not survived the rollback")
+	}
+	return err
+}
+
+// withStore opens the data directory of the stopped node.
+func (r *release) withStore(t *testing.T, use func(*persistence.Store) error) {
+	t.Helper()
+	s, err := persistence.OpenExisting(persistence.Config{Dir: r.node.data, Ballast: -1})
+	if err == nil {
+		err = errors.Join(use(s), s.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // TestReleaseClients runs a release's own cluster test with today's nodes. Its users have the

@@ -344,6 +344,7 @@ components:
         ghostUsers: *strings
         ahead: {type: integer, description: Users with a version from the future.}
         aheadUsers: *strings
+        rows: {type: integer, description: "Records of directories and API keys, including deleted ones."}
         wrongDigests: {type: integer, description: Shards whose digest does not match their content.}
         wrongShards: {type: array, items: *int}
         aside: {type: integer, description: Values that could not be read and were quarantined.}
@@ -352,6 +353,7 @@ components:
       type: object
       required: [self, tableHash, settled, endpoints, shards]
       properties: {cluster: *string, self: *string, tableHash: *string, settled: *bool, endpoints: *int,
+        directories: {type: string, description: Equal on nodes that have the same people and groups.},
         shards: {type: array, items: {$ref: "#/components/schemas/ShardDigest"}}}
     ShardDigest:
       type: object
