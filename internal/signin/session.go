@@ -135,7 +135,8 @@ func (s *Service) choose(ctx context.Context, g grant) (pageToken, error) {
 		}
 		reasons = append(reasons, fmt.Sprintf("The %s: %v.", candidate[0], err))
 	}
-	return pageToken{}, errSignedOut.With("the node accepts neither of the provider's tokens. " + strings.Join(reasons, " "))
+	return pageToken{}, errSignedOut.With("the node accepts neither of the provider's tokens. " + strings.Join(reasons, " ") +
+		" Check --page-scope and --page-parameter against the provider's recipe.")
 }
 
 // accept verifies a token. It returns errRefused or errUnavailable if another token of the user would fail too.
