@@ -98,6 +98,7 @@ func (s *Service) begin(ctx context.Context, login *messages.PageLogin, answer u
 	if renewed.Session == nil {
 		return nil, renewed.Failure.Err()
 	}
+	s.learn(ctx, token, granted)
 	return renewed.Session, nil
 }
 

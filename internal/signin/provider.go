@@ -3,6 +3,7 @@ package signin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -232,6 +233,23 @@ func (p *provider) verify(ctx context.Context, idToken string) (*oidc.IDToken, e
 
 // profileTimeout limits the requests for a user's name, without which a session works too.
 const profileTimeout = 3 * time.Second
+
+// profile returns the claims that describe the user, or nil. They are the ID token's, or the userinfo endpoint's if the
+// ID token has no name.
+func (p *provider) profile(ctx context.Context, g grant) (claims json.RawMessage) {
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, p.client), profileTimeout)
+	defer cancel()
+	id, err := p.verify(ctx, g.id)
+	var named struct{ Name string }
+	if err != nil || id.Claims(&claims) != nil || id.Claims(&named) != nil || named.Name != "" {
+		return claims
+	}
+	info, err := p.discovered.Load().oidc.UserInfo(ctx, oauth2.StaticTokenSource(&oauth2.Token{AccessToken: g.access}))
+	if err == nil && info.Subject == id.Subject {
+		_ = info.Claims(&claims) // UserInfo has parsed this JSON
+	}
+	return claims
+}
 
 // revoke asks the provider to invalidate a refresh token (RFC 7009), if it offers that.
 func (p *provider) revoke(ctx context.Context, token string) error {

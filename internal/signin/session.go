@@ -106,6 +106,9 @@ func (s *Service) renew(ctx context.Context, st *state) (pageToken, error) {
 		return token, err
 	}
 	st.token, st.renewAt = token.text, token.expires().Add(-min(renewAhead, token.expires().Sub(s.front.Now())/2))
+	if st.session.Renewals > 1 { // the first renewal is part of the sign-in
+		s.learn(ctx, token, granted)
+	}
 	return token, nil
 }
 
@@ -156,4 +159,14 @@ func (s *Service) accept(ctx context.Context, text string) (pageToken, error) {
 		err = errors.New("it lacks the permission Presence.Read.All: ask for it with --page-scope, or give it with --user-permissions or --grant")
 	}
 	return pageToken{text, id}, err
+}
+
+// learn passes the user's name and address to the directory. They are often missing from access tokens.
+func (s *Service) learn(ctx context.Context, t pageToken, g grant) {
+	if !s.front.Directory.Of(t.id.Tenant).Enabled() {
+		return
+	}
+	if claims := s.provider.profile(ctx, g); claims != nil {
+		s.front.SignedIn(&t.id, claims)
+	}
 }

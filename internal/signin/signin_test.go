@@ -178,6 +178,7 @@ func TestSessionEnds(t *testing.T) {
 			p.change(func(q *quirks) { q.access = map[string]any{"oid": tenantID} })
 			p.wait(time.Hour)
 		}},
+		{"deactivation", "403 refused", func(*browser) { list(true) }},
 		{"revocation of earlier tokens", "403 refused", func(*browser) {
 			p.wait(2 * time.Hour) // the session's token has expired, and the provider would issue a new one
 			r := &messages.Revocation{Tenant: ada.Tenant[:], Mri: ada.MRI, From: p.now().UnixMilli() - 1000, IssuedBefore: p.now().Add(-time.Minute).UnixMilli()}
@@ -221,6 +222,20 @@ func TestOtherOriginsCannotUseTheSession(t *testing.T) {
 	b.token(m)
 	b.cookies[0].Value = b.cookies[0].Value[:40] + "AAAA" + b.cookies[0].Value[44:]
 	b.wantRefusal(m, "401 signed_out")
+}
+
+func TestNamesReachTheDirectory(t *testing.T) {
+	for want, q := range map[string]quirks{"Ada Lovelace": {}, "Ada of Userinfo": {id: map[string]any{"name": nil}}} {
+		t.Run(want, func(t *testing.T) {
+			p, m := standalone(t, q)
+			must(t, m.Front.Directory.SetEnabled(t.Context(), ada.Tenant, true))
+			signIn(t, p, m, m).token(m)
+			eventually(t, "the entry has the name", func() bool {
+				entry, _ := m.Front.Directory.Of(ada.Tenant).Person(ada)
+				return entry.DisplayName == want
+			})
+		})
+	}
 }
 
 func TestSessionsInACluster(t *testing.T) {
