@@ -3,6 +3,7 @@
 //
 //   - user: the actor that owns one user's presence, watchers and stored watch lists
 //   - endpoint: the actor that serves one client, and the gateway that hosts it
+//   - group: the watches of the directory's groups, counted once per gateway
 //   - tenant: the actor that owns a tenant's policy
 //   - write: the stamps that order writes, and the messages of a publish
 //   - interest: the checksums that detect lost registrations

@@ -13,6 +13,7 @@ import (
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/group"
 	"rollcall/actors/internal/handoff"
 	"rollcall/actors/internal/interest"
 	"rollcall/actors/internal/subscription"
@@ -86,6 +87,7 @@ type System struct {
 	admission     *admission.Control
 	owner         *user.Owner
 	gateway       *endpoint.Gateway
+	groups        *group.Service
 	interest      *interest.Sync
 	users         user.Client
 	tenants       tenant.Client
@@ -165,6 +167,7 @@ func (s *System) startActors(c Config) {
 	s.gateway = endpoint.NewGateway(endpoint.Config{
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
 	})
+	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: group.DefaultLimits})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
 		KeepsHistory: s.histories.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
@@ -189,6 +192,7 @@ func (s *System) Close() {
 		s.interest.Close()
 		s.tables.Close()
 		s.env.Stalls.Close()
+		s.groups.Close()
 		s.gateway.Close()
 		s.node.Close()
 		s.gateway.ReleaseWaiters()

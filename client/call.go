@@ -167,6 +167,8 @@ func (c *Client) settle(k *call, a *answer) {
 			}
 			c.calls = slices.DeleteFunc(c.calls, (*call).repeatsDevice) // queued repetitions carry an older state
 		}
+	case *messages.ClientFrame_WatchGroup:
+		c.settleGroup(k, a.err)
 	case *messages.ClientFrame_Watch:
 		if a.err != nil {
 			if i := slices.IndexFunc(k.wish, isName); i >= 0 && errors.Is(a.err, messages.ErrBadID) {

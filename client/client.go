@@ -85,6 +85,9 @@ type Client struct {
 	used     time.Time               // time of the user's last activity on this device
 	active   time.Time               // time at which activity was last reported to the node
 	signOut  bool
+
+	groups    map[string]*GroupWatch // by the name of the watch
+	lastGroup uint64
 }
 
 // session is the delivery state that survives a reconnect.

@@ -72,6 +72,7 @@ type jsonOut struct {
 	Replace bool     `json:"replace,omitempty"`
 
 	*jsonSource
+	*jsonWatchGroup
 }
 
 type jsonSource struct {
@@ -110,6 +111,11 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 		o.Type, o.jsonSource = "publish", sourceJSON(x.Publish)
 	case *messages.ClientFrame_Watch:
 		o.Type, o.Add, o.Remove, o.Replace = "watch", x.Watch.Add, x.Watch.Remove, x.Watch.Replace
+	case *messages.ClientFrame_WatchGroup:
+		r := x.WatchGroup
+		o.Type, o.jsonWatchGroup = "watchGroup", &jsonWatchGroup{r.Watch, r.Group, r.Offset, r.Size, r.Availabilities, r.Locations}
+	case *messages.ClientFrame_UnwatchGroup:
+		o.Type, o.jsonWatchGroup = "unwatchGroup", &jsonWatchGroup{Watch: x.UnwatchGroup.Watch}
 	case *messages.ClientFrame_Ack:
 		o.Type, o.Seq = "ack", x.Ack.Seq
 	case *messages.ClientFrame_Ping:
@@ -176,6 +182,7 @@ type jsonIn struct {
 	DelayMs      int64               `json:"delayMs"`
 	Seq          uint64              `json:"seq"`
 	Items        []messages.ItemJSON `json:"items"`
+	jsonGroup
 }
 
 func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
@@ -195,6 +202,10 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 		batch := &messages.Batch{Seq: in.Seq}
 		batch.Items, err = in.items()
 		f.Frame = &messages.ServerFrame_Batch{Batch: batch}
+	case "group":
+		group := &messages.ServerFrame_Group{}
+		group.Group, err = in.view()
+		f.Frame = group
 	case "done":
 		done := &messages.Done{Refused: in.Refused, Unknown: in.Unknown, Watching: in.Watching}
 		done.Version, err = version(in.Version)

@@ -233,6 +233,8 @@ func (l *link) handle(f *messages.ServerFrame) {
 	switch x := f.Frame.(type) {
 	case *messages.ServerFrame_Batch:
 		c.receive(x.Batch, now)
+	case *messages.ServerFrame_Group:
+		c.receiveGroup(x.Group, now)
 	case *messages.ServerFrame_Pong:
 		l.reply(now)
 	case *messages.ServerFrame_Done:

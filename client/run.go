@@ -103,6 +103,9 @@ func (c *Client) end(err error) {
 	defer c.mu.Unlock()
 	c.move(State{Status: Ended, Err: err})
 	c.failAll()
+	for _, w := range c.groups {
+		w.end()
+	}
 }
 
 // connect makes one connection and runs it until it ends. It returns how long the connection was up, the node's hint if

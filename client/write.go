@@ -184,6 +184,7 @@ func (c *Client) repeat(device bool) {
 	if device && c.device != nil {
 		_ = c.add(c.deviceCall()) // cannot fail: the client's own calls are not limited
 	}
+	c.repeatGroups()
 	c.calls = append(c.calls, waiting...)
 }
 

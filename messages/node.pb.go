@@ -1566,10 +1566,11 @@ type Notify struct {
 	Version       uint64                 `protobuf:"fixed64,2,opt,name=version,proto3" json:"version,omitempty"`
 	State         []byte                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // an encoded State, rendered once for all gateways
 	Endpoints     []uint32               `protobuf:"varint,4,rep,packed,name=endpoints,proto3" json:"endpoints,omitempty"`
-	Received      int64                  `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"` // arrival of the publish that caused the change, in Unix ns; 0 if a timer caused it
-	Released      bool                   `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"` // carries no state: the owner has dropped these registrations, so register again. Without endpoints it means that the user has changed, so lost registrations must be renewed at once
-	Due           int64                  `protobuf:"varint,8,opt,name=due,proto3" json:"due,omitempty"`           // received plus the delay added by pacing; 0 if unknown
-	Trace         string                 `protobuf:"bytes,9,opt,name=trace,proto3" json:"trace,omitempty"`        // W3C traceparent; empty if not traced
+	Received      int64                  `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"`         // arrival of the publish that caused the change, in Unix ns; 0 if a timer caused it
+	Released      bool                   `protobuf:"varint,7,opt,name=released,proto3" json:"released,omitempty"`         // carries no state: the owner has dropped these registrations, so register again. Without endpoints it means that the user has changed, so lost registrations must be renewed at once
+	Due           int64                  `protobuf:"varint,8,opt,name=due,proto3" json:"due,omitempty"`                   // received plus the delay added by pacing; 0 if unknown
+	Trace         string                 `protobuf:"bytes,9,opt,name=trace,proto3" json:"trace,omitempty"`                // W3C traceparent; empty if not traced
+	Blocked       []uint64               `protobuf:"fixed64,130,rep,packed,name=blocked,proto3" json:"blocked,omitempty"` // for the gateway's observer: hashes of the colleagues whom the publisher has blocked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1658,6 +1659,13 @@ func (x *Notify) GetTrace() string {
 		return x.Trace
 	}
 	return ""
+}
+
+func (x *Notify) GetBlocked() []uint64 {
+	if x != nil {
+		return x.Blocked
+	}
+	return nil
 }
 
 // Routed carries one message to a virtual actor or to a node, or carries an answer back.
@@ -3581,7 +3589,7 @@ const file_node_proto_rawDesc = "" +
 	"\bif_match\x18\x03 \x03(\x06R\aifMatch\"c\n" +
 	"\tPolicySet\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12+\n" +
-	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\xeb\x01\n" +
+	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\x8a\x02\n" +
 	"\x06Notify\x12/\n" +
 	"\tpublisher\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\tpublisher\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x14\n" +
@@ -3590,7 +3598,8 @@ const file_node_proto_rawDesc = "" +
 	"\breceived\x18\x06 \x01(\x03R\breceived\x12\x1a\n" +
 	"\breleased\x18\a \x01(\bR\breleased\x12\x10\n" +
 	"\x03due\x18\b \x01(\x03R\x03due\x12\x14\n" +
-	"\x05trace\x18\t \x01(\tR\x05trace\"\xa6\x02\n" +
+	"\x05trace\x18\t \x01(\tR\x05trace\x12\x1d\n" +
+	"\ablocked\x18\x82\x01 \x03(\x06B\x02\x10\x01R\ablocked\"\xa6\x02\n" +
 	"\x06Routed\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n" +

@@ -36,6 +36,8 @@ type ClientFrame struct {
 	//	*ClientFrame_Activity
 	//	*ClientFrame_Token
 	//	*ClientFrame_Bye
+	//	*ClientFrame_WatchGroup
+	//	*ClientFrame_UnwatchGroup
 	Frame         isClientFrame_Frame `protobuf_oneof:"frame"`
 	SentAt        uint64              `protobuf:"varint,10,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"` // for publish, watch and bye: the cluster's time at sending, in Unix µs; 0 if unknown
 	unknownFields protoimpl.UnknownFields
@@ -158,6 +160,24 @@ func (x *ClientFrame) GetBye() *Bye {
 	return nil
 }
 
+func (x *ClientFrame) GetWatchGroup() *WatchGroup {
+	if x != nil {
+		if x, ok := x.Frame.(*ClientFrame_WatchGroup); ok {
+			return x.WatchGroup
+		}
+	}
+	return nil
+}
+
+func (x *ClientFrame) GetUnwatchGroup() *UnwatchGroup {
+	if x != nil {
+		if x, ok := x.Frame.(*ClientFrame_UnwatchGroup); ok {
+			return x.UnwatchGroup
+		}
+	}
+	return nil
+}
+
 func (x *ClientFrame) GetSentAt() uint64 {
 	if x != nil {
 		return x.SentAt
@@ -201,6 +221,14 @@ type ClientFrame_Bye struct {
 	Bye *Bye `protobuf:"bytes,9,opt,name=bye,proto3,oneof"`
 }
 
+type ClientFrame_WatchGroup struct {
+	WatchGroup *WatchGroup `protobuf:"bytes,130,opt,name=watch_group,json=watchGroup,proto3,oneof"`
+}
+
+type ClientFrame_UnwatchGroup struct {
+	UnwatchGroup *UnwatchGroup `protobuf:"bytes,131,opt,name=unwatch_group,json=unwatchGroup,proto3,oneof"`
+}
+
 func (*ClientFrame_Hello) isClientFrame_Frame() {}
 
 func (*ClientFrame_Publish) isClientFrame_Frame() {}
@@ -216,6 +244,10 @@ func (*ClientFrame_Activity) isClientFrame_Frame() {}
 func (*ClientFrame_Token) isClientFrame_Frame() {}
 
 func (*ClientFrame_Bye) isClientFrame_Frame() {}
+
+func (*ClientFrame_WatchGroup) isClientFrame_Frame() {}
+
+func (*ClientFrame_UnwatchGroup) isClientFrame_Frame() {}
 
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -725,6 +757,7 @@ type ServerFrame struct {
 	//	*ServerFrame_Batch
 	//	*ServerFrame_Pong
 	//	*ServerFrame_Notice
+	//	*ServerFrame_Group
 	Frame         isServerFrame_Frame `protobuf_oneof:"frame"`
 	Time          uint64              `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // the cluster's time, Unix µs: in the welcome, and in answers once the client has sent a sent_at
 	unknownFields protoimpl.UnknownFields
@@ -829,6 +862,15 @@ func (x *ServerFrame) GetNotice() *Notice {
 	return nil
 }
 
+func (x *ServerFrame) GetGroup() *GroupView {
+	if x != nil {
+		if x, ok := x.Frame.(*ServerFrame_Group); ok {
+			return x.Group
+		}
+	}
+	return nil
+}
+
 func (x *ServerFrame) GetTime() uint64 {
 	if x != nil {
 		return x.Time
@@ -864,6 +906,10 @@ type ServerFrame_Notice struct {
 	Notice *Notice `protobuf:"bytes,7,opt,name=notice,proto3,oneof"`
 }
 
+type ServerFrame_Group struct {
+	Group *GroupView `protobuf:"bytes,130,opt,name=group,proto3,oneof"`
+}
+
 func (*ServerFrame_Welcome) isServerFrame_Frame() {}
 
 func (*ServerFrame_Done) isServerFrame_Frame() {}
@@ -875,6 +921,8 @@ func (*ServerFrame_Batch) isServerFrame_Frame() {}
 func (*ServerFrame_Pong) isServerFrame_Frame() {}
 
 func (*ServerFrame_Notice) isServerFrame_Frame() {}
+
+func (*ServerFrame_Group) isServerFrame_Frame() {}
 
 type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1337,6 +1385,301 @@ func (x *PresenceItem) GetUserName() string {
 	return ""
 }
 
+// GroupView is the state of a watched group as the viewer may see it. It has all numbers, but only the members that
+// have changed.
+type GroupView struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Watch         string                 `protobuf:"bytes,1,opt,name=watch,proto3" json:"watch,omitempty"`
+	Error         *Failure               `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`        // the watch has ended; no other field is set
+	Complete      bool                   `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"` // the first frame after a WatchGroup; it depends on no earlier frame
+	Total         uint32                 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	Counts        map[string]uint32      `protobuf:"bytes,5,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`       // by availability
+	Locations     map[string]uint32      `protobuf:"bytes,6,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by location type
+	Matching      uint32                 `protobuf:"varint,7,opt,name=matching,proto3" json:"matching,omitempty"`                                                                             // members that pass the filters
+	Offset        uint32                 `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
+	Pending       uint32                 `protobuf:"varint,9,opt,name=pending,proto3" json:"pending,omitempty"` // members whose state is not known yet
+	Order         *GroupOrder            `protobuf:"bytes,10,opt,name=order,proto3" json:"order,omitempty"`     // not set if the window has the same members in the same order as before
+	Members       []*GroupMember         `protobuf:"bytes,11,rep,name=members,proto3" json:"members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupView) Reset() {
+	*x = GroupView{}
+	mi := &file_wire_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupView) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupView) ProtoMessage() {}
+
+func (x *GroupView) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupView.ProtoReflect.Descriptor instead.
+func (*GroupView) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *GroupView) GetWatch() string {
+	if x != nil {
+		return x.Watch
+	}
+	return ""
+}
+
+func (x *GroupView) GetError() *Failure {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *GroupView) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *GroupView) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *GroupView) GetCounts() map[string]uint32 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *GroupView) GetLocations() map[string]uint32 {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
+func (x *GroupView) GetMatching() uint32 {
+	if x != nil {
+		return x.Matching
+	}
+	return 0
+}
+
+func (x *GroupView) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *GroupView) GetPending() uint32 {
+	if x != nil {
+		return x.Pending
+	}
+	return 0
+}
+
+func (x *GroupView) GetOrder() *GroupOrder {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+func (x *GroupView) GetMembers() []*GroupMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+type GroupOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupOrder) Reset() {
+	*x = GroupOrder{}
+	mi := &file_wire_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupOrder) ProtoMessage() {}
+
+func (x *GroupOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupOrder.ProtoReflect.Descriptor instead.
+func (*GroupOrder) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *GroupOrder) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+// GroupMember is a member's presence, whose version is always 0, and the member's entry in the directory.
+type GroupMember struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Presence      *PresenceItem          `protobuf:"bytes,1,opt,name=presence,proto3" json:"presence,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	GivenName     string                 `protobuf:"bytes,3,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
+	FamilyName    string                 `protobuf:"bytes,4,opt,name=family_name,json=familyName,proto3" json:"family_name,omitempty"`
+	Mail          string                 `protobuf:"bytes,5,opt,name=mail,proto3" json:"mail,omitempty"`
+	Title         string                 `protobuf:"bytes,6,opt,name=title,proto3" json:"title,omitempty"`
+	Department    string                 `protobuf:"bytes,7,opt,name=department,proto3" json:"department,omitempty"`
+	Office        string                 `protobuf:"bytes,8,opt,name=office,proto3" json:"office,omitempty"`
+	Phone         string                 `protobuf:"bytes,9,opt,name=phone,proto3" json:"phone,omitempty"`
+	TimeZone      string                 `protobuf:"bytes,10,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	Photo         string                 `protobuf:"bytes,11,opt,name=photo,proto3" json:"photo,omitempty"` // the photo's ETag; empty if there is none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupMember) Reset() {
+	*x = GroupMember{}
+	mi := &file_wire_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupMember) ProtoMessage() {}
+
+func (x *GroupMember) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
+func (*GroupMember) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *GroupMember) GetPresence() *PresenceItem {
+	if x != nil {
+		return x.Presence
+	}
+	return nil
+}
+
+func (x *GroupMember) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupMember) GetGivenName() string {
+	if x != nil {
+		return x.GivenName
+	}
+	return ""
+}
+
+func (x *GroupMember) GetFamilyName() string {
+	if x != nil {
+		return x.FamilyName
+	}
+	return ""
+}
+
+func (x *GroupMember) GetMail() string {
+	if x != nil {
+		return x.Mail
+	}
+	return ""
+}
+
+func (x *GroupMember) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *GroupMember) GetDepartment() string {
+	if x != nil {
+		return x.Department
+	}
+	return ""
+}
+
+func (x *GroupMember) GetOffice() string {
+	if x != nil {
+		return x.Office
+	}
+	return ""
+}
+
+func (x *GroupMember) GetPhone() string {
+	if x != nil {
+		return x.Phone
+	}
+	return ""
+}
+
+func (x *GroupMember) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
+func (x *GroupMember) GetPhoto() string {
+	if x != nil {
+		return x.Photo
+	}
+	return ""
+}
+
 type Pong struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1345,7 +1688,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1700,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1713,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{15}
+	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
 // Notice warns the client that the connection is about to end.
@@ -1386,7 +1729,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1741,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1754,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{16}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Notice) GetCode() string {
@@ -1447,7 +1790,7 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xb3\x03\n" +
+	"wire.proto\x12\vrollcall.v1\x1a\vgroup.proto\x1a\x0epresence.proto\"\xb3\x04\n" +
 	"\vClientFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
 	"\x05hello\x18\x02 \x01(\v2\x12.rollcall.v1.HelloH\x00R\x05hello\x126\n" +
@@ -1457,7 +1800,10 @@ const file_wire_proto_rawDesc = "" +
 	"\x04ping\x18\x06 \x01(\v2\x11.rollcall.v1.PingH\x00R\x04ping\x123\n" +
 	"\bactivity\x18\a \x01(\v2\x15.rollcall.v1.ActivityH\x00R\bactivity\x121\n" +
 	"\x05token\x18\b \x01(\v2\x19.rollcall.v1.TokenRefreshH\x00R\x05token\x12$\n" +
-	"\x03bye\x18\t \x01(\v2\x10.rollcall.v1.ByeH\x00R\x03bye\x12\x17\n" +
+	"\x03bye\x18\t \x01(\v2\x10.rollcall.v1.ByeH\x00R\x03bye\x12;\n" +
+	"\vwatch_group\x18\x82\x01 \x01(\v2\x17.rollcall.v1.WatchGroupH\x00R\n" +
+	"watchGroup\x12A\n" +
+	"\runwatch_group\x18\x83\x01 \x01(\v2\x19.rollcall.v1.UnwatchGroupH\x00R\funwatchGroup\x12\x17\n" +
 	"\asent_at\x18\n" +
 	" \x01(\x04R\x06sentAtB\a\n" +
 	"\x05frame\"\x9a\x01\n" +
@@ -1498,7 +1844,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
 	"\fTokenRefresh\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x05\n" +
-	"\x03Bye\"\xc7\x02\n" +
+	"\x03Bye\"\xf8\x02\n" +
 	"\vServerFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.rollcall.v1.WelcomeH\x00R\awelcome\x12'\n" +
@@ -1506,7 +1852,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\v2\x14.rollcall.v1.FailureH\x00R\x05error\x12*\n" +
 	"\x05batch\x18\x05 \x01(\v2\x12.rollcall.v1.BatchH\x00R\x05batch\x12'\n" +
 	"\x04pong\x18\x06 \x01(\v2\x11.rollcall.v1.PongH\x00R\x04pong\x12-\n" +
-	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06notice\x12\x12\n" +
+	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06notice\x12/\n" +
+	"\x05group\x18\x82\x01 \x01(\v2\x16.rollcall.v1.GroupViewH\x00R\x05group\x12\x12\n" +
 	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
 	"\x05frame\"\x8f\x02\n" +
 	"\aWelcome\x12\x1a\n" +
@@ -1557,7 +1904,46 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\tR\flocationType\x12'\n" +
 	"\x0flocation_source\x18\v \x01(\tR\x0elocationSource\x12\x19\n" +
 	"\bplace_id\x18\f \x01(\tR\aplaceId\x12\x1b\n" +
-	"\tuser_name\x18\r \x01(\tR\buserName\"\x06\n" +
+	"\tuser_name\x18\r \x01(\tR\buserName\"\xaa\x04\n" +
+	"\tGroupView\x12\x14\n" +
+	"\x05watch\x18\x01 \x01(\tR\x05watch\x12*\n" +
+	"\x05error\x18\x02 \x01(\v2\x14.rollcall.v1.FailureR\x05error\x12\x1a\n" +
+	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\rR\x05total\x12:\n" +
+	"\x06counts\x18\x05 \x03(\v2\".rollcall.v1.GroupView.CountsEntryR\x06counts\x12C\n" +
+	"\tlocations\x18\x06 \x03(\v2%.rollcall.v1.GroupView.LocationsEntryR\tlocations\x12\x1a\n" +
+	"\bmatching\x18\a \x01(\rR\bmatching\x12\x16\n" +
+	"\x06offset\x18\b \x01(\rR\x06offset\x12\x18\n" +
+	"\apending\x18\t \x01(\rR\apending\x12-\n" +
+	"\x05order\x18\n" +
+	" \x01(\v2\x17.rollcall.v1.GroupOrderR\x05order\x122\n" +
+	"\amembers\x18\v \x03(\v2\x18.rollcall.v1.GroupMemberR\amembers\x1a9\n" +
+	"\vCountsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
+	"\x0eLocationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\"\n" +
+	"\n" +
+	"GroupOrder\x12\x14\n" +
+	"\x05users\x18\x01 \x03(\tR\x05users\"\xc3\x02\n" +
+	"\vGroupMember\x125\n" +
+	"\bpresence\x18\x01 \x01(\v2\x19.rollcall.v1.PresenceItemR\bpresence\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"given_name\x18\x03 \x01(\tR\tgivenName\x12\x1f\n" +
+	"\vfamily_name\x18\x04 \x01(\tR\n" +
+	"familyName\x12\x12\n" +
+	"\x04mail\x18\x05 \x01(\tR\x04mail\x12\x14\n" +
+	"\x05title\x18\x06 \x01(\tR\x05title\x12\x1e\n" +
+	"\n" +
+	"department\x18\a \x01(\tR\n" +
+	"department\x12\x16\n" +
+	"\x06office\x18\b \x01(\tR\x06office\x12\x14\n" +
+	"\x05phone\x18\t \x01(\tR\x05phone\x12\x1b\n" +
+	"\ttime_zone\x18\n" +
+	" \x01(\tR\btimeZone\x12\x14\n" +
+	"\x05photo\x18\v \x01(\tR\x05photo\"\x06\n" +
 	"\x04Pong\"d\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x19\n" +
@@ -1577,7 +1963,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),   // 0: rollcall.v1.ClientFrame
 	(*Hello)(nil),         // 1: rollcall.v1.Hello
@@ -1594,12 +1980,19 @@ var file_wire_proto_goTypes = []any{
 	(*Failure)(nil),       // 12: rollcall.v1.Failure
 	(*Batch)(nil),         // 13: rollcall.v1.Batch
 	(*PresenceItem)(nil),  // 14: rollcall.v1.PresenceItem
-	(*Pong)(nil),          // 15: rollcall.v1.Pong
-	(*Notice)(nil),        // 16: rollcall.v1.Notice
-	nil,                   // 17: rollcall.v1.Done.IdsEntry
-	(*Note)(nil),          // 18: rollcall.v1.Note
-	(*Calendar)(nil),      // 19: rollcall.v1.Calendar
-	(*Call)(nil),          // 20: rollcall.v1.Call
+	(*GroupView)(nil),     // 15: rollcall.v1.GroupView
+	(*GroupOrder)(nil),    // 16: rollcall.v1.GroupOrder
+	(*GroupMember)(nil),   // 17: rollcall.v1.GroupMember
+	(*Pong)(nil),          // 18: rollcall.v1.Pong
+	(*Notice)(nil),        // 19: rollcall.v1.Notice
+	nil,                   // 20: rollcall.v1.Done.IdsEntry
+	nil,                   // 21: rollcall.v1.GroupView.CountsEntry
+	nil,                   // 22: rollcall.v1.GroupView.LocationsEntry
+	(*WatchGroup)(nil),    // 23: rollcall.v1.WatchGroup
+	(*UnwatchGroup)(nil),  // 24: rollcall.v1.UnwatchGroup
+	(*Note)(nil),          // 25: rollcall.v1.Note
+	(*Calendar)(nil),      // 26: rollcall.v1.Calendar
+	(*Call)(nil),          // 27: rollcall.v1.Call
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: rollcall.v1.ClientFrame.hello:type_name -> rollcall.v1.Hello
@@ -1610,23 +2003,32 @@ var file_wire_proto_depIdxs = []int32{
 	6,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
 	7,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
 	8,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
-	18, // 8: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
-	19, // 9: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
-	20, // 10: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
-	10, // 11: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
-	11, // 12: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
-	12, // 13: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
-	13, // 14: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
-	15, // 15: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
-	16, // 16: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
-	17, // 17: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
-	14, // 18: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
-	18, // 19: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	23, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
+	24, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
+	25, // 10: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
+	26, // 11: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
+	27, // 12: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
+	10, // 13: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
+	11, // 14: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
+	12, // 15: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
+	13, // 16: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
+	18, // 17: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
+	19, // 18: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
+	15, // 19: rollcall.v1.ServerFrame.group:type_name -> rollcall.v1.GroupView
+	20, // 20: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
+	14, // 21: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
+	25, // 22: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
+	12, // 23: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
+	21, // 24: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
+	22, // 25: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
+	16, // 26: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
+	17, // 27: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
+	14, // 28: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1634,6 +2036,7 @@ func file_wire_proto_init() {
 	if File_wire_proto != nil {
 		return
 	}
+	file_group_proto_init()
 	file_presence_proto_init()
 	file_wire_proto_msgTypes[0].OneofWrappers = []any{
 		(*ClientFrame_Hello)(nil),
@@ -1644,6 +2047,8 @@ func file_wire_proto_init() {
 		(*ClientFrame_Activity)(nil),
 		(*ClientFrame_Token)(nil),
 		(*ClientFrame_Bye)(nil),
+		(*ClientFrame_WatchGroup)(nil),
+		(*ClientFrame_UnwatchGroup)(nil),
 	}
 	file_wire_proto_msgTypes[2].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[9].OneofWrappers = []any{
@@ -1653,6 +2058,7 @@ func file_wire_proto_init() {
 		(*ServerFrame_Batch)(nil),
 		(*ServerFrame_Pong)(nil),
 		(*ServerFrame_Notice)(nil),
+		(*ServerFrame_Group)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1660,7 +2066,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -44,6 +44,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.closes = newCloses(f.Registerer)
 	a.tickets = tickets.New(f.Actors.Cluster(), f.Now)
 	f.Actors.ServeTickets(a.tickets.Serve)
+	f.Actors.UseDirectory(f.Directory.Of)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,

@@ -42,6 +42,7 @@ type message struct {
 	Time     int64               `json:"time"`
 	Users    []string            `json:"users"`
 	Rate     int                 `json:"watchRate"`
+	groupFrame
 }
 
 // client is a socket that speaks JSON.

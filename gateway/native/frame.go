@@ -24,6 +24,9 @@ const (
 	typeToken    = "token"
 	typePing     = "ping"
 	typeBye      = "bye"
+
+	typeWatchGroup   = "watchGroup"
+	typeUnwatchGroup = "unwatchGroup"
 )
 
 // frame is a decoded client frame of any type. Only the fields that belong to its Type are used.
@@ -45,6 +48,7 @@ type frame struct {
 	Asleep   bool     `json:"asleep"`
 	SentAt   uint64   `json:"sentAt"`
 	front.Source
+	groupFields
 
 	misspelled error // set if the frame has a misspelled or misplaced field name
 }
@@ -61,6 +65,10 @@ func (f *frame) Fields() []string {
 		own = "add remove replace"
 	case typeUnwatch:
 		own = "users"
+	case typeWatchGroup:
+		own = "watch group offset size availabilities locations"
+	case typeUnwatchGroup:
+		own = "watch"
 	case typeAck:
 		own = "seq"
 	case typeActivity:
@@ -149,6 +157,8 @@ type codec interface {
 	failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte
 	notice(b []byte, n notice) []byte
 	pong(b []byte) []byte
+	member(p *messages.PersonJSON, s *presence.State) []byte // returns a part of a group's frame
+	group(b []byte, f *actors.GroupFrame) []byte
 }
 
 func newWelcome(f *front.Front, k actors.EndpointKey, a *actors.Attached, userName string) *welcome {

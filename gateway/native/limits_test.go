@@ -55,7 +55,9 @@ func TestLimits(t *testing.T) {
 }
 
 var limitRows = map[string]limitRow{
-	"backlog": {cross: crossBacklog},
+	"backlog":       {cross: crossBacklog},
+	"group-watches": {cross: crossGroupWatches},
+	"group-window":  {cross: crossGroupWindow},
 	"token-size": {cross: func(t *testing.T, n *clocked) {
 		most := strings.Repeat("x", 16<<10)
 		hello(t, n, map[string]any{"token": most, "endpoint": "e"}).refused("token_invalid")

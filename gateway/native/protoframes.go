@@ -35,6 +35,10 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 		f.Type, f.Source = typePublish, source(x.Publish)
 	case *messages.ClientFrame_Watch:
 		f.Type, f.Add, f.Remove, f.Replace = typeWatch, x.Watch.GetAdd(), x.Watch.GetRemove(), x.Watch.GetReplace()
+	case *messages.ClientFrame_WatchGroup:
+		f.Type, f.groupFields = typeWatchGroup, groupFieldsOf(x.WatchGroup)
+	case *messages.ClientFrame_UnwatchGroup:
+		f.Type, f.Watch = typeUnwatchGroup, x.UnwatchGroup.GetWatch()
 	case *messages.ClientFrame_Ack:
 		f.Type, f.Seq = typeAck, x.Ack.GetSeq()
 	case *messages.ClientFrame_Ping:
@@ -133,10 +137,12 @@ func (protoCodec) pong(b []byte) []byte {
 	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
 }
 
-func appendFrame(b []byte, m *messages.ServerFrame) []byte {
-	frame, err := m.MarshalVT()
+func appendFrame(b []byte, m *messages.ServerFrame) []byte { return append(b, encoded(m)...) }
+
+func encoded(m interface{ MarshalVT() ([]byte, error) }) []byte {
+	b, err := m.MarshalVT()
 	if err != nil {
 		panic(err) // a message without required fields cannot fail to encode
 	}
-	return append(b, frame...)
+	return b
 }

@@ -40,9 +40,10 @@ type stream struct {
 
 	// These fields are used only by the goroutine that reads the socket.
 	limits  frameLimits
-	link    *actors.Link // nil until the hello has been accepted
-	opened  int64        // cluster time just before the handshake was answered, in Unix ms
-	greeted func()       // returned by API.awaitTurn; nil after the hello
+	link    *actors.Link        // nil until the hello has been accepted
+	groups  *actors.GroupViewer // nil until the client watches a group
+	opened  int64               // cluster time just before the handshake was answered, in Unix ms
+	greeted func()              // returned by API.awaitTurn; nil after the hello
 
 	key      actors.EndpointKey // set before the connection is attached to the endpoint
 	device   presence.Device
@@ -52,6 +53,8 @@ type stream struct {
 	dated    atomic.Bool  // the client sends sentAt, so answers must include the cluster's time
 	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
 	remarks  pendingRemarks
+
+	seesNobody atomic.Bool // see SetSeesOthers
 }
 
 // serveStream upgrades the request to a WebSocket. It returns at once, so that net/http's goroutine can exit.
@@ -93,6 +96,9 @@ func (s *stream) onEnd(why error) {
 	defer func() {
 		s.endLogin()
 		s.lease.end()
+		if s.groups != nil {
+			s.groups.Close()
+		}
 		if s.link != nil {
 			s.link.Closed()
 		}
@@ -176,6 +182,10 @@ func (s *stream) handle(f *frame) error {
 		return s.watch(f, w)
 	case typeUnwatch:
 		return s.watch(&frame{ID: f.ID, Remove: f.Users}, w)
+	case typeWatchGroup:
+		return s.watchGroup(f)
+	case typeUnwatchGroup:
+		return s.unwatchGroup(f)
 	case typeActivity:
 		return s.active(f, w)
 	case typeToken:
@@ -372,6 +382,9 @@ func (s *stream) refresh(f *frame) error {
 		return messages.ErrForbidden.With("the token is another user's") // the Go SDK matches this text
 	}
 	if err := readsOthers(id); err != nil {
+		return s.refuse(f.ID, err)
+	}
+	if err := front.MayReadDirectory(id); err != nil && s.groups != nil {
 		return s.refuse(f.ID, err)
 	}
 	s.meter.Identify(id)

@@ -183,6 +183,13 @@ func (s *Snapshot) Members(group string) iter.Seq[presence.UserID] {
 	}
 }
 
+// Everybody yields the active people, sorted by name.
+func (s *Snapshot) Everybody() iter.Seq[presence.UserID] {
+	return func(yield func(presence.UserID) bool) {
+		s.names.Scan(func(n named) bool { return n.inactive || yield(s.id(n.entry.mri())) })
+	}
+}
+
 // IsMember reports whether the user is an active member of the group.
 func (s *Snapshot) IsMember(group string, id presence.UserID) bool {
 	t, ok := s.teamByText(group)

@@ -9,7 +9,7 @@ import { deliberate, otherUser, PresenceError, revive } from './errors.js';
 import { Hub, type Memory, type News } from './hub.js';
 import { Ids } from './ids.js';
 import { Lingering } from './lingering.js';
-import type { DeviceKind, Done, Presence, Source } from './protocol.js';
+import type { DeviceKind, Done, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { backoff, Servers } from './servers.js';
 import type { State } from './state.js';
 import { Tabs } from './tabs.js';
@@ -40,12 +40,14 @@ interface Events {
   error: PresenceError;
   presence: Presence;
   stale: undefined;
+  /** For `@rollcall/sdk/groups`. Undefined if another tab has taken over the connection. */
+  group: GroupFrame | undefined;
 }
 
 type MaybeUser = string | null | undefined;
 
 interface Asked {
-  source?: Source; // undefined for a sign-out
+  source?: Source | GroupRequest; // undefined for a sign-out
   resolve: (done: Done) => void;
   reject: (err: PresenceError) => void;
 }
@@ -74,7 +76,7 @@ export class Client {
   #remove = new Set<string>();
   #asked = new Map<number, Asked>();
   #lastId = 0;
-  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set() };
+  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set(), group: new Set() };
   #ends: (() => void)[] = [];
   #user?: string; // tenant and user of the first connection
   #warned = new Set<string>(); // error codes that were already written to the console
@@ -156,6 +158,11 @@ export class Client {
   publish(source: Source): Promise<Done> {
     const ask = () => this.#ask(source);
     return this.#tokens.changed === undefined ? ask() : this.#tokens.forWrite().then(ask);
+  }
+
+  /** Sends a frame for `@rollcall/sdk/groups`. Use `watchGroup` from there instead. */
+  request(frame: GroupRequest): Promise<Done> {
+    return this.#ask(frame);
   }
 
   /**
@@ -280,7 +287,7 @@ export class Client {
     if (state.status === 'waiting' && state.error?.code === 'no_token') this.#tabs?.offer(() => this.#tokens.get());
   }
 
-  #ask(source?: Source): Promise<Done> {
+  #ask(source?: Source | GroupRequest): Promise<Done> {
     if (this.#state.status === 'ended') return Promise.reject(this.#state.error);
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
@@ -289,8 +296,8 @@ export class Client {
     });
   }
 
-  #say(id: number, source?: Source): void {
-    this.#tabs?.send(source ? { do: 'publish', id, source } : { do: 'signOut', id });
+  #say(id: number, source?: Source | GroupRequest): void {
+    this.#tabs?.send(!source ? { do: 'signOut', id } : 'watch' in source ? { do: 'group', id, source } : { do: 'publish', id, source });
   }
 
   // Sends all watch changes made in one turn of the event loop together.
@@ -329,6 +336,10 @@ export class Client {
         this.#markStale();
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
+        this.#emit('group', undefined);
+        break;
+      case 'group':
+        this.#emit('group', news.frame);
         break;
       case 'signOut':
         void this.#signOutGroup();

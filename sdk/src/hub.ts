@@ -4,7 +4,7 @@
 import type { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './current.js';
 import { errorOf, PresenceError } from './errors.js';
-import type { Device, DeviceKind, Done, Failure, Presence, Source } from './protocol.js';
+import type { Device, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';
 import type { State } from './state.js';
 import { Stream } from './stream.js';
@@ -17,6 +17,7 @@ const MOST = 6; // maximum endpoints that the hub uses; a user may have 20 in to
 export type Command = { tab: string } & (
   | { do: 'want'; add: string[]; remove: string[] }
   | { do: 'publish'; id: number; source: Source }
+  | { do: 'group'; id: number; source: GroupRequest }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
   | { do: 'check' | 'offline' | 'ping' }
@@ -28,6 +29,7 @@ export type News = { tab?: string } & (
   | { tell: 'start' }
   | { tell: 'signOut' } // from a tab of another group
   | { tell: 'items'; items: WatchedPresence[] }
+  | { tell: 'group'; frame: GroupFrame }
   | { tell: 'state'; state: State }
   | { tell: 'answer'; id: number; done?: Done; error?: Failure }
   | { tell: 'device'; memory: Memory }
@@ -63,6 +65,7 @@ export class Hub {
   #tabs = new Map<string, Tab>();
   #streams: { stream: Stream; room: number }[] = [];
   #latest = new Map<string, WatchedPresence>();
+  #groups = new Map<string, string>(); // the tab of each group watch
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(options: HubOptions, memory: Memory, tell: (news: News) => void) {
@@ -96,6 +99,9 @@ export class Hub {
       case 'publish':
         this.#answer(tab, command.id, this.#publish(command.source));
         break;
+      case 'group':
+        this.#answer(tab, command.id, this.#group(tab, command.source));
+        break;
       case 'used':
         this.#memory.usedAt = Date.now();
         this.#remember();
@@ -121,6 +127,7 @@ export class Hub {
     const users = this.#tabs.get(tab)?.users ?? [];
     this.#tabs.delete(tab);
     this.#drop(users);
+    this.#groups.forEach((of, watch) => of === tab && this.#group(tab, { type: 'unwatchGroup', watch }).catch(() => {}));
   }
 
   /** Closes the connections and stops messaging the tabs. The device stays present for the tenant's grace period. */
@@ -136,6 +143,12 @@ export class Hub {
     this.#memory.device = this.#first.device;
     this.#remember();
     return done;
+  }
+
+  #group(tab: string, request: GroupRequest): Promise<Done> {
+    if (request.type === 'watchGroup') this.#groups.set(request.watch, tab);
+    else this.#groups.delete(request.watch);
+    return this.#first.request(request);
   }
 
   #remember(): void {
@@ -210,6 +223,7 @@ export class Hub {
           if (!i) this.#tell({ tell: 'state', state });
         },
         items: (items) => this.#arrived(items),
+        group: (frame) => this.#tell({ tell: 'group', tab: this.#groups.get(frame.watch), frame }),
         listed: () => this.#forget(),
         refused: (users, err) => this.#refused(place, users, err),
         error: (err) => this.#error(err.toJSON()),

@@ -1,6 +1,8 @@
 // The types of the protocol in docs/protocol.md. The lists are runtime values, so that programs can iterate over them.
 // Tests compare them with the node's.
 
+import type { Person } from './directory.js';
+
 export const availabilities = [
   'Available', 'AvailableIdle', 'Busy', 'BusyIdle', 'DoNotDisturb', 'BeRightBack', 'Away', 'Offline', 'PresenceUnknown',
 ] as const;
@@ -11,6 +13,8 @@ export const activities = [
   'Inactive', 'OffWork', 'Offline', 'OutOfOffice', 'PresenceUnknown', 'Presenting', 'UrgentInterruptionsOnly',
 ] as const;
 export type Activity = (typeof activities)[number];
+
+export type LocationType = 'Unspecified' | 'Office' | 'Remote' | 'TimeOff';
 
 export type DeviceKind = 'Desktop' | 'Web' | 'Mobile';
 
@@ -34,7 +38,7 @@ export interface Presence {
   outsideWorkingHours?: true;
   /** `published` and `expiry` are set only when users read their own presence over HTTP. */
   note?: { content: string; pinned?: boolean; published?: string; expiry?: string };
-  location?: { type: 'Unspecified' | 'Office' | 'Remote' | 'TimeOff'; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
+  location?: { type: LocationType; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
   /** When the preferred presence expires. Set only when users read their own presence over HTTP. */
   forced?: { until?: string };
 }
@@ -112,6 +116,50 @@ export type Cleared =
 /** `duration` is ISO 8601, `PT30M`; times are RFC 3339. An application names the `user` for whom it publishes. */
 export type Source = (Device | AppSession | Preferred | Note | Calendar | Call | Location | Cleared) & { user?: string };
 
+// Groups.
+
+/** The members of a group that a watch shows: `size` of them from `offset` on, among those that pass both filters. */
+export interface GroupWindow {
+  offset?: number;
+  /** At most 200. The default of 0 asks for counts only. */
+  size?: number;
+  /** An empty filter lets everybody pass. */
+  availability?: readonly Availability[];
+  location?: readonly LocationType[];
+}
+
+export interface GroupMember {
+  person: Person;
+  /** Its `version` is always zero. */
+  presence: Presence;
+}
+
+export type GroupRequest =
+  | {
+    type: 'watchGroup'; id?: number; watch: string; group: string; offset?: number; size?: number;
+    availabilities?: readonly Availability[]; locations?: readonly LocationType[];
+  }
+  | { type: 'unwatchGroup'; id?: number; watch: string };
+
+/** The state of a watched group. With `error` the watch has ended, and the other fields are missing. */
+export interface GroupFrame {
+  type: 'group';
+  watch: string;
+  error?: Failure;
+  /** The frame is the first after a request, and depends on no earlier frame. */
+  complete?: true;
+  total?: number;
+  counts?: Record<Availability, number>;
+  locations?: Record<LocationType, number>;
+  matching?: number;
+  offset?: number;
+  pending?: number;
+  /** The users in the window. Missing if they are the same as before. */
+  order?: string[];
+  /** The members that are new in the window or have changed. */
+  members?: GroupMember[];
+}
+
 // Frames sent by a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
@@ -119,6 +167,7 @@ export type ClientFrame =
   | ({ type: 'publish'; id?: number; sentAt?: number } & Source)
   | { type: 'watch'; id?: number; sentAt?: number; add?: string[]; remove?: string[]; replace?: boolean }
   | { type: 'unwatch'; id?: number; sentAt?: number; users: string[] }
+  | GroupRequest
   | { type: 'ack'; seq: number }
   | { type: 'activity'; id?: number; active: boolean; asleep?: boolean }
   | { type: 'token'; id?: number; token: string }
@@ -174,7 +223,7 @@ export type Notice =
   | { type: 'notice'; code: 'token_expiring'; afterMs: number }
   | { type: 'notice'; code: 'going_away'; afterMs: number; url?: string; delayMs?: number };
 
-export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | { type: 'pong' };
+export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | GroupFrame | { type: 'pong' };
 
 /** The error codes that a node returns. docs/limits.md explains them. */
 export const nodeErrors = [

@@ -8,7 +8,7 @@
 
 import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
-import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
+import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type GroupFrame, type GroupRequest, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
 import { Liveness } from './liveness.js';
 import { Receiver } from './receiver.js';
 import { Requests } from './requests.js';
@@ -43,6 +43,7 @@ export interface StreamOptions {
   on: {
     state(state: State): void;
     items(items: Presence[]): void;
+    group(frame: GroupFrame): void;
     /** Called when the node has accepted a change of the watch list. */
     listed(): void;
     /** Called when the node refuses to watch these users. `err` is undefined if the endpoint is merely full. */
@@ -88,6 +89,13 @@ export class Stream {
       this.#deviceDue = false;
       return done;
     });
+  }
+
+  /** Sends a request that is valid only on the current connection. */
+  request(frame: GroupRequest): Promise<Done> {
+    const asked = this.#requests.add(frame, Infinity);
+    this.#pump();
+    return asked;
   }
 
   /** Reports user activity to the node. */
@@ -206,6 +214,9 @@ export class Stream {
         break;
       case 'batch':
         this.#batch(frame.seq, frame.items, text.length);
+        break;
+      case 'group':
+        this.#o.on.group(frame);
         break;
       case 'done':
         this.#requests.done(frame);

@@ -17,9 +17,9 @@ let folder;
 before(async () => (folder = await mkdtemp(path.join(tmpdir(), 'rollcall-sdk-'))));
 after(() => rm(folder, { recursive: true, force: true }));
 
-test('the client is below 14 KB, minified and packed', async () => {
+test('the client is below 14.5 kB, minified and packed', async () => {
   const size = gzipSync(await readFile(path.join(home, 'dist/index.js')), { level: 9 }).length;
-  assert.ok(size < 14 * 1024, `${size} bytes`);
+  assert.ok(size < 14_500, `${size} bytes`);
 });
 
 const app = `import { connect, PresenceError, type Presence } from '@rollcall/sdk';
@@ -54,6 +54,7 @@ test('a server can import or require every entry, and render without connecting'
   const loaders = [(name) => import(`../dist/${name}.js`), (name) => require(`../dist/cjs/${name}.js`)];
   for (const load of loaders) {
     assert.equal((await load('elements')).words({ availability: 'Busy', stale: true }), 'Last known: Busy');
+    assert.equal((await load('groups')).everybody, '*');
     const { PresenceProvider, useConnection, usePresence } = await load('react');
     const Colleague = () => `${useConnection().status} ${usePresence('bob')} ${usePresence(undefined)}`;
     for (const props of [{}, { server: 'http://127.0.0.1', token: mock.fn() }]) {

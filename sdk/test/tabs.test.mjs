@@ -7,11 +7,13 @@ import { ids, setGrace, until } from './node.mjs';
 
 const page = `<!doctype html><title>tab</title><link rel="icon" href="data:,"><script type="module">
   import { connect } from '/dist/index.js';
+  import { everybody, watchGroup } from '/dist/groups.js';
   const query = new URLSearchParams(location.search);
   const token = () => fetch(query.get('node') + '/dev/token?user=' + query.get('user'));
   window.client = connect({ server: query.get('node'), token });
   window.seen = [];
   client.watch(query.get('watch').split(' '), ({ activity }) => seen.push(activity));
+  window.watchEverybody = () => watchGroup(client, everybody, { size: 200 }, (view) => (window.view = view));
 </script>`;
 
 let at;
@@ -127,5 +129,22 @@ test('input is told to the node at once, then twice a minute at most, and nothin
   assert.equal(await tab.evaluate(() => reports), 1);
   await context.clock.runFor(100_000);
   assert.equal(await tab.evaluate(() => reports), 2);
+  await context.close();
+});
+
+test('a tab watches a group through the leader, and through the next one', async () => {
+  const context = await at.browser.newContext();
+  const tabs = [];
+  for (let i = 0; i < 3; i++) await connected((tabs[i] = await open(context)));
+  const [leader, , watcher] = tabs;
+  const activity = () => watcher.evaluate((user) => !window.view?.stale && window.view?.members.find(({ person }) => person.user === user)?.presence.activity, ids.bob);
+  await watcher.evaluate(() => void watchEverybody());
+  await show('InACall');
+  await until(async () => (await activity()) === 'InACall');
+  assert.equal(watcher.sockets, 0);
+  await leader.close();
+  await show('Presenting');
+  await until(async () => (await activity()) === 'Presenting');
+  assert.deepEqual(watcher.problems, []);
   await context.close();
 });

@@ -90,6 +90,7 @@ type Deliverer struct {
 	endpoints *numbered
 	watched   *watchedUsers
 	pacer     *registrationPacer
+	observer  *Observer
 	relays    relays
 }
 
@@ -113,13 +114,13 @@ func (t *Deliverer) OnNotify(n *messages.Notify) {
 		t.env.Metrics.Dropped.Inc()
 		return
 	}
-	if len(n.Endpoints) == 1 && n.Received == 0 && n.Trace == "" {
+	if len(n.Endpoints) == 1 && n.Endpoints[0] != interest.Observer && n.Received == 0 && n.Trace == "" {
 		t.Snapshot(n.Endpoints[0], publisher, nil, presence.Version(n.Version), messages.ToState(&state))
 		return
 	}
 	t.FanOut(interest.Change{
 		Publisher: publisher, Version: presence.Version(n.Version),
-		State: messages.ToState(&state), Received: n.Received, Due: n.Due, Trace: n.Trace,
+		State: messages.ToState(&state), Received: n.Received, Due: n.Due, Trace: n.Trace, Blocked: n.Blocked,
 	}, n.Endpoints)
 }
 
@@ -131,6 +132,10 @@ func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
 	if c.Trace != "" {
 		u.span = t.env.Tracer.Child(c.Trace, write.SpanDeliver, u.arrived)
 		u.span.SetInt("rollcall.watchers", len(to))
+	}
+	to, observed := interest.CutObserver(to)
+	if observed {
+		t.observer.put(u, c.Blocked)
 	}
 	if len(to) > RelaySize && u.of != nil {
 		t.relay(u, to)
@@ -149,12 +154,17 @@ func (t *Deliverer) Snapshot(endpoint uint32, publisher presence.UserID, h inter
 
 // Release makes endpoints register again with a publisher that has dropped its watchers.
 func (t *Deliverer) Release(publisher presence.UserID, to []uint32) {
+	to, observed := interest.CutObserver(to)
+	if observed {
+		t.observer.repeat(publisher)
+	}
 	t.post(registrationLost{publisher}, publisher, to)
 }
 
 // Alert makes the endpoints that have lost their registration with a user repeat it now.
 func (t *Deliverer) Alert(publisher presence.UserID) {
 	if u := t.watched.find(publisher); u != nil {
+		t.observer.repeat(publisher)
 		t.Release(publisher, t.pacer.changed(u, t.env.Now()))
 	}
 }

@@ -36,6 +36,7 @@ type Config struct {
 type Gateway struct {
 	Config
 	Deliverer Deliverer
+	Observer  Observer
 
 	endpoints  endpoints
 	watched    watchedUsers
@@ -52,9 +53,11 @@ func NewGateway(c Config) *Gateway {
 		byNumber: numbered{all: map[uint32]*endpoint{}},
 	}
 	g.Deliverer = Deliverer{
-		env: c.Env, endpoints: &g.endpoints.byNumber, watched: &g.watched, pacer: &g.pacer, relays: relays{running: map[*watchedUser]*relay{}},
+		env: c.Env, endpoints: &g.endpoints.byNumber, watched: &g.watched, pacer: &g.pacer, observer: &g.Observer,
+		relays: relays{running: map[*watchedUser]*relay{}},
 	}
 	g.reregister = reregistration{env: c.Env, endpoints: &g.endpoints, watched: &g.watched}
+	g.Observer.gw, g.Observer.wake = g, make(chan struct{}, 1)
 	g.watched.init()
 	g.pings.start(c.Env)
 	g.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
@@ -81,10 +84,13 @@ func (g *Gateway) ReleaseWaiters() {
 }
 
 // Reregister makes the endpoints register again with the users of the shards.
-func (g *Gateway) Reregister(shards shard.Set) { g.reregister.add(shards) }
+func (g *Gateway) Reregister(shards shard.Set) {
+	g.Observer.lose(&shards)
+	g.reregister.add(shards)
+}
 
 // Reregistering reports whether endpoints are waiting for their turn to register again.
-func (g *Gateway) Reregistering() bool { return g.pacer.busy() }
+func (g *Gateway) Reregistering() bool { return g.pacer.busy() || g.Observer.behind.Load() }
 
 // Sums returns the checksums of this gateway's registrations.
 func (g *Gateway) Sums() *interest.Sums { return &g.watched.sums }
@@ -260,7 +266,7 @@ func (g *Gateway) open(k EndpointKey) (*endpoint, error) {
 	if !k.isSubscription() && len(t.perUser[k.User]) >= g.Policies.Of(k.User.Tenant).Quotas.Endpoints {
 		return nil, messages.ErrEndpoints
 	}
-	t.last++
+	t.last = t.last%(interest.Observer-1) + 1
 	e := newEndpoint(g, k, t.last)
 	_, err := g.Node.SpawnPlain(func(m *cluster.Mailbox) actor.Actor {
 		e.start(m)

@@ -4,6 +4,7 @@
 package interest
 
 import (
+	"math"
 	"sync/atomic"
 
 	"rollcall/presence"
@@ -18,6 +19,25 @@ type Change struct {
 	Received  int64  // when the front end received the publish, in unix ns; 0 if no publish caused the change
 	Due       int64  // Received plus the delay added by pacing; 0 if unknown
 	Trace     string // W3C traceparent; empty if the change is not traced
+
+	// Blocked is set only for the Observer. It holds the hashes of the colleagues whom the publisher has blocked.
+	Blocked []uint64
+}
+
+// Observer is the endpoint number of a gateway's own watcher, which counts the members of groups for all viewers of the
+// gateway. It is the highest number, so it is the last of a sorted list.
+const Observer = math.MaxUint32
+
+// ObserverID is the viewer of the Observer's registrations. No token can name it. It has no tenant, so an owner of an
+// earlier release, which would not report blocks, shows it nothing.
+var ObserverID = presence.UserID{MRI: "observer"}
+
+// CutObserver returns a sorted list of endpoint numbers without the Observer, and reports whether the list had it.
+func CutObserver(numbers []uint32) (endpoints []uint32, found bool) {
+	if last := len(numbers) - 1; last >= 0 && numbers[last] == Observer {
+		return numbers[:last], true
+	}
+	return numbers, false
 }
 
 // Handle is the local gateway's reference to a watched user. An owner passes it back with the next

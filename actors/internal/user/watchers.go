@@ -32,6 +32,7 @@ type watchers struct {
 	blocksUnknown bool
 	alertedFor    int64 // the time of the shard move for which alertGateways last ran, in unix ms
 	pace          *pacing
+	blocks        *blockList // for observers; nil until one needs it
 }
 
 // gatewayWatchers holds one gateway's watchers of the user, sorted by endpoint number. They are not stored: if they are
@@ -92,7 +93,9 @@ func (g *gatewayWatchers) numbers() []uint32 {
 
 func (w *watchers) count() (n int) {
 	for i := range w.gateways {
-		n += len(w.gateways[i].watchers)
+		if n += len(w.gateways[i].watchers); w.gateways[i].observed() {
+			n--
+		}
 	}
 	return n
 }
@@ -110,7 +113,7 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 	g = w.of(m.Gateway)
 	i, known := g.find(m.Endpoint)
 	if !known {
-		if w.count() >= r.policy().Quotas.Watchers {
+		if m.Endpoint != interest.Observer && w.count() >= r.policy().Quotas.Watchers {
 			r.env.Metrics.PublisherFull.Inc()
 			w.processes.deliver(m.Gateway, &update{Change: interest.Change{Publisher: r.id, Version: 1}}, []uint32{m.Endpoint})
 			w.gateways = slices.DeleteFunc(w.gateways, func(g gatewayWatchers) bool { return len(g.watchers) == 0 })
@@ -124,6 +127,9 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view}
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
+	if have == version && m.Endpoint == interest.Observer && !w.blocksUnknown {
+		have = 0 // an observer always gets an answer, which paces its registrations
+	}
 	if have == version || w.blocksUnknown && have != 0 && viewer != r.id {
 		return nil, 0, 0
 	}
@@ -250,6 +256,9 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 	if w.blocksUnknown {
 		return presence.Unknown
 	}
+	if v == interest.ObserverID {
+		return presence.Full // its gateway applies the blocks
+	}
 	block := w.record.block(v)
 	blocked := block.Value != nil && block.Live(w.record.env.Now()) // test for a value first, since reading the clock is the most expensive step
 	return presence.Decide(v, w.record.id, w.record.env.Policies.Trust(v.Tenant), w.record.env.Policies.Trust(w.record.id.Tenant), blocked)
@@ -276,6 +285,9 @@ func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.
 	if view != presence.Unknown {
 		version = max(version, w.record.block(v).Stamp.Version)
 	}
+	if v == interest.ObserverID && view != presence.Unknown {
+		version = max(version, w.blockList().version)
+	}
 	if view == presence.Full {
 		return max(version, w.record.version)
 	}
@@ -284,6 +296,7 @@ func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.
 
 // recheck decides each watcher's view again, and sends a state to the watchers whose view has changed.
 func (w *watchers) recheck() {
+	w.blocks = nil
 	if w.blocksUnknown {
 		return // no decision is possible until all blocks are known
 	}
@@ -306,6 +319,7 @@ func (w *watchers) recheck() {
 			}
 			w.send(g, one.endpoint, version, w.seen(view))
 		}
+		w.reportBlocks(g)
 	}
 }
 
@@ -329,8 +343,9 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 // send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
-	if g.gateway.name != w.record.env.Node.Name {
-		w.processes.deliver(g.gateway.name, &update{Change: interest.Change{Publisher: w.record.id, Version: v, State: s}}, []uint32{endpoint})
+	if g.gateway.name != w.record.env.Node.Name || endpoint == interest.Observer {
+		c := interest.Change{Publisher: w.record.id, Version: v, State: s, Blocked: w.blockedFor(endpoint)}
+		w.processes.deliver(g.gateway.name, &update{Change: c}, []uint32{endpoint})
 		return
 	}
 	w.local = w.processes.local.Snapshot(endpoint, w.record.id, w.local, v, s)
@@ -364,6 +379,7 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 		}
 		if len(to) > 0 {
 			w.alter(g, g.endpoints, max(g.sent, w.record.version))
+			up.Blocked = w.blockedFor(to[len(to)-1])
 			w.processes.deliver(g.gateway.name, up, to)
 		}
 	}
@@ -392,7 +408,7 @@ func (g *gateways) deliver(name string, u *update, to []uint32) {
 	}
 	g.env.Node.Notify(name, &messages.Notify{
 		Publisher: messages.FromUser(u.Publisher), Version: uint64(u.Version),
-		State: u.state, Endpoints: to, Received: u.Received, Due: u.Due, Trace: u.Trace,
+		State: u.state, Endpoints: to, Received: u.Received, Due: u.Due, Trace: u.Trace, Blocked: u.Blocked,
 	})
 }
 

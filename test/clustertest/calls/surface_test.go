@@ -74,6 +74,14 @@ var unsent = map[string]string{
 }
 
 func init() {
+	for _, name := range []string{
+		"watchGroup", "unwatchGroup", "watch", "group", "offset", "size", "availabilities", "locations",
+		"rollcall.v1.ClientFrame.watch_group", "rollcall.v1.ClientFrame.unwatch_group", "rollcall.v1.UnwatchGroup.watch",
+		"rollcall.v1.WatchGroup.watch", "rollcall.v1.WatchGroup.group", "rollcall.v1.WatchGroup.offset", "rollcall.v1.WatchGroup.size",
+		"rollcall.v1.WatchGroup.availabilities", "rollcall.v1.WatchGroup.locations",
+	} {
+		unsent[name] = "a group needs a directory: TestClusterHidden watches one while nodes fail"
+	}
 	for _, name := range []string{"GET /v1/time", "time", "sentAt", "rollcall.v1.ClientFrame.sent_at"} {
 		unsent[name] = "a plan is made without a clock: the SDKs date their writes in TestClusterOrder"
 	}

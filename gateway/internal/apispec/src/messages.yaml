@@ -199,6 +199,8 @@ components:
         - $ref: "#/components/schemas/PublishFrame"
         - $ref: "#/components/schemas/WatchFrame"
         - $ref: "#/components/schemas/UnwatchFrame"
+        - $ref: "#/components/schemas/WatchGroupFrame"
+        - $ref: "#/components/schemas/UnwatchGroupFrame"
         - $ref: "#/components/schemas/AckFrame"
         - $ref: "#/components/schemas/ActivityFrame"
         - $ref: "#/components/schemas/TokenFrame"
@@ -211,6 +213,8 @@ components:
           publish: "#/components/schemas/PublishFrame"
           watch: "#/components/schemas/WatchFrame"
           unwatch: "#/components/schemas/UnwatchFrame"
+          watchGroup: "#/components/schemas/WatchGroupFrame"
+          unwatchGroup: "#/components/schemas/UnwatchGroupFrame"
           ack: "#/components/schemas/AckFrame"
           activity: "#/components/schemas/ActivityFrame"
           token: "#/components/schemas/TokenFrame"
@@ -244,6 +248,23 @@ components:
       type: object
       required: [type, users]
       properties: {type: {type: string, enum: [unwatch]}, id: *id, sentAt: *sentAt, users: *watchUsers}
+    WatchGroupFrame:
+      type: object
+      description: Watches a group of the directory until the connection ends. It replaces a watch of the same name.
+      required: [type, watch, group]
+      properties:
+        type: {type: string, enum: [watchGroup]}
+        id: *id
+        watch: &watchName {type: string, minLength: 1, maxLength: 64, description: A name that the client chooses for the watch.}
+        group: {type: string, description: "The group's id, or * for everybody in the directory."}
+        offset: &windowOffset {type: integer, minimum: 0, description: "The position of the window among the members that pass the filters, in name order."}
+        size: {type: integer, minimum: 0, maximum: 200, description: The number of members in the window. The default of 0 asks for counts only.}
+        availabilities: {<<: *strings, description: Only members with one of these availabilities are in the window.}
+        locations: {<<: *strings, description: Only members with one of these types of work location are in the window.}
+    UnwatchGroupFrame:
+      type: object
+      required: [type, watch]
+      properties: {type: {type: string, enum: [unwatchGroup]}, id: *id, watch: *watchName}
     AckFrame:
       type: object
       required: [type, seq]
@@ -312,6 +333,7 @@ components:
       oneOf:
         - $ref: "#/components/schemas/WelcomeFrame"
         - $ref: "#/components/schemas/BatchFrame"
+        - $ref: "#/components/schemas/GroupFrame"
         - $ref: "#/components/schemas/DoneFrame"
         - $ref: "#/components/schemas/ErrorFrame"
         - $ref: "#/components/schemas/NoticeFrame"
@@ -321,6 +343,7 @@ components:
         mapping:
           welcome: "#/components/schemas/WelcomeFrame"
           batch: "#/components/schemas/BatchFrame"
+          group: "#/components/schemas/GroupFrame"
           done: "#/components/schemas/DoneFrame"
           error: "#/components/schemas/ErrorFrame"
           notice: "#/components/schemas/NoticeFrame"
@@ -334,6 +357,29 @@ components:
       type: object
       required: [type, seq, items]
       properties: {type: {type: string, enum: [batch]}, <<: *batch}
+    GroupFrame:
+      type: object
+      description: A watched group as the viewer may see it. With error the watch has ended, and the fields after it are missing.
+      required: [type, watch]
+      properties:
+        type: {type: string, enum: [group]}
+        watch: *watchName
+        error: {type: object, required: [code, message], properties: *refusal}
+        complete: {type: boolean, description: "The frame is the first after a watchGroup, and depends on no earlier frame."}
+        total: {type: integer, description: The number of members.}
+        counts: {type: object, additionalProperties: {type: integer}, description: All members by availability.}
+        locations: {type: object, additionalProperties: {type: integer}, description: All members by type of work location.}
+        matching: {type: integer, description: The number of members that pass the filters.}
+        offset: *windowOffset
+        pending: {type: integer, description: The number of members whose state is not known yet. They count as PresenceUnknown.}
+        order: {<<: *strings, description: The users in the window. Missing if they are the same as before.}
+        members: {type: array, items: {$ref: "#/components/schemas/GroupMember"}, description: The members that are new in the window or have changed.}
+    GroupMember:
+      type: object
+      required: [person, presence]
+      properties:
+        person: {$ref: "#/components/schemas/Person"}
+        presence: {$ref: "#/components/schemas/Presence"}
     DoneFrame:
       type: object
       description: The request with this id is carried out.

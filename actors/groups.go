@@ -1,0 +1,25 @@
+package actors
+
+import (
+	"rollcall/actors/internal/group"
+	"rollcall/presence"
+)
+
+// This file is the API for the watches of groups at this gateway.
+
+// The types that front ends exchange with the watches of groups.
+type (
+	GroupViewer  = group.Viewer  // the watches of one connection
+	GroupRequest = group.Request // starts or replaces a watch
+	GroupFrame   = group.Frame   // an update of a watch
+	GroupConn    = group.Conn    // a client's connection, implemented by each front end
+)
+
+// UseDirectory sets the function that returns a tenant's directory. It must be called before NewGroupViewer.
+func (s *System) UseDirectory(d group.Directory) { s.groups.UseDirectory(d) }
+
+// NewGroupViewer returns the handle with which a connection watches the groups of its viewer's tenant. The caller must
+// close it.
+func (s *System) NewGroupViewer(viewer presence.UserID, c GroupConn) *GroupViewer {
+	return s.groups.NewViewer(viewer, c)
+}

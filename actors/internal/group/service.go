@@ -1,0 +1,328 @@
+// Package group serves watches of the directory's groups to the clients of one gateway.
+//
+// One goroutine does all the work. It takes the members of the watched groups from the directory, has the gateway's
+// endpoint.Observer register with each of them once, and counts them in a tally.Tally. At every tick it sends each
+// watch what has changed in its viewer's view.
+//
+// A watch belongs to one connection and is not stored. A frame is sent only if the viewer's view has changed, and its
+// time depends only on the ticks and on that watch's earlier frames. So neither the content nor the timing of frames
+// reveals a member who hides from the viewer. A slow connection gets fewer frames, and ends up with the newest view.
+package group
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/internal/directory"
+	"rollcall/internal/tally"
+	"rollcall/presence"
+)
+
+// Tick is the interval at which watches are brought up to date. Other times are counted in ticks.
+const Tick = 100 * time.Millisecond
+
+const (
+	// lingerTicks is how long a group stays counted after its last watch, for a client that reconnects.
+	lingerTicks = 300
+	// reloadRate is the number of a tenant's memberships that may be read from the directory per tick. It bounds the
+	// cost of a directory that changes all the time.
+	reloadRate = 100_000
+)
+
+// Limits bound the memory of a gateway's group watches.
+type Limits struct {
+	People      int   // distinct members of the watched groups
+	Memberships int   // members of all watched groups together
+	Rows        int64 // members in all windows; see Request.cost
+}
+
+// DefaultLimits admit the largest directory.
+var DefaultLimits = Limits{People: 2 * directory.MaxPeople, Memberships: 3_000_000, Rows: 1_000_000}
+
+// Config lists the dependencies of a Service.
+type Config struct {
+	Env      *env.Env
+	Observer *endpoint.Observer
+	Limits   Limits
+}
+
+// Service serves the group watches of one gateway.
+type Service struct {
+	env      *env.Env
+	observer *endpoint.Observer
+	source   atomic.Pointer[Directory]
+	limits   Limits
+	rows     atomic.Int64 // the sum of the costs of all requests
+	wake     chan struct{}
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+
+	mu        sync.Mutex
+	scheduled map[*Viewer]struct{} // viewers whose requests have changed
+
+	// These fields are used only by the goroutine.
+	tally   tally.Tally
+	tenants map[presence.TenantID]*tenant
+	tick    int64
+	window  []tally.Member // a buffer
+}
+
+// tenant holds the watched groups of one tenant.
+type tenant struct {
+	directory  *directory.Snapshot // from which the groups' members were read
+	edition    int                 // increases when directory is replaced
+	nextReload int64               // a tick
+	groups     map[string]*group
+}
+
+// group is a watched group.
+type group struct {
+	tally.Group
+	id        string
+	tenant    *tenant
+	watches   map[*watch]struct{}
+	grownAt   int64 // the tick at which the group last got pending members after it had none
+	unwatched int64 // the tick at which a watch last ended
+}
+
+// Start starts a Service. Call Close to stop it.
+func Start(c Config) *Service {
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{
+		env: c.Env, observer: c.Observer, limits: c.Limits, wake: make(chan struct{}, 1), stop: stop,
+		tenants: map[presence.TenantID]*tenant{},
+	}
+	s.running.Go(func() {
+		defer s.env.Panics.All("the watches of groups")
+		s.run(ctx)
+	})
+	return s
+}
+
+// Directory returns a tenant's current directory. It must not block.
+type Directory func(presence.TenantID) *directory.Snapshot
+
+// UseDirectory sets the source of the groups. It must be called before NewViewer.
+func (s *Service) UseDirectory(d Directory) { s.source.Store(&d) }
+
+func (s *Service) directory(t presence.TenantID) *directory.Snapshot { return (*s.source.Load())(t) }
+
+// Close stops the Service and waits for its goroutine.
+func (s *Service) Close() {
+	s.stop()
+	s.running.Wait()
+}
+
+func (s *Service) schedule(v *Viewer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.scheduled == nil {
+		s.scheduled = map[*Viewer]struct{}{}
+	}
+	s.scheduled[v] = struct{}{}
+	select {
+	case s.wake <- struct{}{}:
+	default: // a signal is already pending
+	}
+}
+
+// run ticks only while there are groups.
+func (s *Service) run(ctx context.Context) {
+	var ticks <-chan time.Time
+	for {
+		select {
+		case <-s.wake:
+			s.takeRequests()
+		case <-s.observer.Wake():
+			s.poll()
+		case <-ticks:
+			s.onTick()
+		case <-ctx.Done():
+			return
+		}
+		if len(s.tenants) == 0 {
+			ticks = nil
+		} else if ticks == nil {
+			ticks = time.Tick(Tick)
+		}
+	}
+}
+
+func (s *Service) poll() {
+	s.observer.Remove(s.tally.Sweep())
+	s.observer.Poll(time.Now(), s.tally.Set)
+}
+
+func (s *Service) onTick() {
+	s.tick++
+	mixed := s.env.HasMemberBefore(cluster.DirectoryProtocol)
+	for id, t := range s.tenants {
+		s.reload(t, s.directory(id))
+		for _, g := range t.groups {
+			if mixed || len(g.watches) == 0 && s.tick-g.unwatched > lingerTicks {
+				s.drop(g, errOldMember)
+			}
+		}
+		if len(t.groups) == 0 {
+			delete(s.tenants, id)
+		}
+	}
+	s.poll()
+	for _, t := range s.tenants {
+		for _, g := range t.groups {
+			for w := range g.watches {
+				s.update(w)
+			}
+		}
+	}
+}
+
+// takeRequests makes the watches of the scheduled viewers match their requests.
+func (s *Service) takeRequests() {
+	s.mu.Lock()
+	viewers := s.scheduled
+	s.scheduled = nil
+	s.mu.Unlock()
+	var started []*watch
+	for v := range viewers {
+		requests := v.requests()
+		for name, w := range v.watches {
+			if requests[name] != w.request {
+				s.end(w)
+			}
+		}
+		for name, r := range requests {
+			if v.watches[name] == nil {
+				started = append(started, s.begin(v, r))
+			}
+		}
+	}
+	s.poll()
+	for _, w := range started {
+		if w.group != nil {
+			s.update(w)
+		}
+	}
+}
+
+// begin starts a watch. If that fails, it tells the client, and the watch has no group.
+func (s *Service) begin(v *Viewer, r *Request) *watch {
+	w := &watch{viewer: v, request: r}
+	g, err := s.open(v.id.Tenant, r.Group)
+	if err != nil {
+		w.fail(err)
+		return w
+	}
+	w.group, v.watches[r.Name], g.watches[w] = g, w, struct{}{}
+	return w
+}
+
+func (s *Service) end(w *watch) {
+	delete(w.viewer.watches, w.request.Name)
+	delete(w.group.watches, w)
+	w.group.unwatched, w.group = s.tick, nil
+}
+
+// open returns a group, and starts to count it if necessary.
+func (s *Service) open(tenantID presence.TenantID, id string) (*group, error) {
+	t := s.tenants[tenantID]
+	if t == nil {
+		t = &tenant{groups: map[string]*group{}}
+		s.tenants[tenantID] = t
+	}
+	if g := t.groups[id]; g != nil {
+		return g, nil
+	}
+	s.reload(t, s.directory(tenantID))
+	if _, err := findGroup(t.directory, id); err != nil { // the group may be newer than the last reload
+		t.nextReload = 0
+		s.reload(t, s.directory(tenantID))
+	}
+	g := &group{id: id, tenant: t, watches: map[*watch]struct{}{}}
+	if err := s.load(g); err != nil {
+		return nil, err
+	}
+	t.groups[id] = g
+	return g, nil
+}
+
+// reload reads the members of a tenant's groups again if its directory has changed.
+func (s *Service) reload(t *tenant, d *directory.Snapshot) {
+	if d == t.directory || s.tick < t.nextReload {
+		return
+	}
+	t.directory, t.edition = d, t.edition+1
+	memberships := 0
+	for _, g := range t.groups {
+		if err := s.load(g); err != nil {
+			s.drop(g, err)
+		}
+		memberships += g.Len()
+	}
+	t.nextReload = s.tick + int64(memberships/reloadRate)
+}
+
+// load reads a group's members from its tenant's directory.
+func (s *Service) load(g *group) error {
+	members, err := membersOf(g.tenant.directory, g.id)
+	if err != nil {
+		return err
+	}
+	if !s.fits(g, members) {
+		if s.dropUnwatched(g); !s.fits(g, members) {
+			return errFull
+		}
+	}
+	if g.Pending() == 0 {
+		g.grownAt = s.tick
+	}
+	s.observer.Add(s.tally.SetMembers(&g.Group, members))
+	return nil
+}
+
+func membersOf(d *directory.Snapshot, id string) ([]presence.UserID, error) {
+	if _, err := findGroup(d, id); err != nil {
+		return nil, err
+	}
+	if id == Everybody {
+		return slices.Collect(d.Everybody()), nil
+	}
+	return slices.Collect(d.Members(id)), nil
+}
+
+// fits reports whether the limits allow g to have these members.
+func (s *Service) fits(g *group, members []presence.UserID) bool {
+	people, memberships := s.tally.Size()
+	if memberships-g.Len()+len(members) > s.limits.Memberships {
+		return false
+	}
+	return people+len(members) <= s.limits.People || people+s.tally.Strangers(members) <= s.limits.People
+}
+
+// dropUnwatched makes room by dropping the groups that only linger, other than keep.
+func (s *Service) dropUnwatched(keep *group) {
+	for _, t := range s.tenants {
+		for _, g := range t.groups {
+			if len(g.watches) == 0 && g != keep {
+				s.drop(g, nil)
+			}
+		}
+	}
+	s.observer.Remove(s.tally.Sweep())
+}
+
+// drop stops counting a group, and ends its watches with err.
+func (s *Service) drop(g *group, err error) {
+	for w := range g.watches {
+		s.end(w)
+		w.fail(err)
+	}
+	s.tally.SetMembers(&g.Group, nil)
+	delete(g.tenant.groups, g.id)
+}

@@ -1,0 +1,188 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/internal/directory"
+	"rollcall/internal/tally"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Everybody is the ID of the group of all active people in a tenant's directory.
+const Everybody = "*"
+
+// The limits of one connection.
+const (
+	MaxWatches = 128
+	MaxWindow  = 200   // members in one window
+	MaxShown   = 2_000 // members in all windows
+	MaxName    = 64    // bytes in the name of a watch
+)
+
+// Request starts a watch, or replaces the watch of the same name.
+type Request struct {
+	Name   string
+	Group  string // a group's ID, or Everybody
+	Window tally.Window
+}
+
+// Frame is one update of a watch.
+type Frame struct {
+	Name string
+	Err  error // if not nil, the watch has ended and the fields below are not set
+
+	tally.Summary
+	Complete bool // the frame is the first of its request
+	Offset   int
+	Order    []string // the MRIs in the window; nil if they have not changed
+	Members  [][]byte // the new and changed members, from Conn.EncodeMember
+}
+
+// Conn is a client's connection. Only the Service's goroutine calls its methods, which must not block.
+type Conn interface {
+	// Ready reports whether the connection has room for a frame with MaxFrameBytes of members.
+	Ready() bool
+	// SeesNobody reports whether mutual hiding hides all others from the viewer.
+	SeesNobody() bool
+	// EncodeMember returns a member in the connection's encoding.
+	EncodeMember(p *messages.PersonJSON, s *presence.State) []byte
+	// SendGroup writes a frame.
+	SendGroup(f *Frame)
+}
+
+// Viewer holds the watches of one connection. Its methods are safe for concurrent use.
+type Viewer struct {
+	service *Service
+	id      presence.UserID
+	conn    Conn
+
+	mu     sync.Mutex
+	wanted map[string]*Request // by name
+
+	watches map[string]*watch // by name; used only by the Service's goroutine
+}
+
+// NewViewer returns a Viewer without watches. Call Close when the connection has ended.
+func (s *Service) NewViewer(id presence.UserID, c Conn) *Viewer {
+	return &Viewer{service: s, id: id, conn: c, wanted: map[string]*Request{}, watches: map[string]*watch{}}
+}
+
+var (
+	errNoGroup   = &messages.Error{Code: "not_found", Text: "group: the directory has no group with this id"}
+	errOff       = errNoGroup.With("this tenant has no directory: the operator turns it on with `rollcall directory on`")
+	errOldMember = messages.ErrOldMember.With("a node of the cluster is of a release that cannot count groups: upgrade all nodes first")
+	errFull      = messages.ErrOverloaded.With("this node watches as many group members as it can").After(10 * time.Second)
+)
+
+// Watch checks a request and schedules it. An error leaves an earlier watch of the same name as it is. The first frame
+// may be sent before Watch returns.
+func (v *Viewer) Watch(r Request) error {
+	s := v.service
+	if err := r.check(); err != nil {
+		return err
+	}
+	if s.env.HasMemberBefore(cluster.DirectoryProtocol) {
+		return errOldMember
+	}
+	var err error
+	if r.Group, err = findGroup(s.directory(v.id.Tenant), r.Group); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err := v.admit(&r); err != nil {
+		return err
+	}
+	v.wanted[r.Name] = &r
+	s.schedule(v)
+	return nil
+}
+
+func (r *Request) check() error {
+	switch {
+	case r.Name == "" || len(r.Name) > MaxName:
+		return messages.ErrBadRequest.With(fmt.Sprintf("watch: give the watch a name of 1 to %d bytes", MaxName))
+	case r.Group == "":
+		return messages.ErrBadRequest.With(`group: name a group by its id, or everybody by "*"`)
+	case r.Window.Size < 0 || r.Window.Size > MaxWindow:
+		return messages.ErrBadRequest.With(fmt.Sprintf("size: a window has 0 to %d members", MaxWindow))
+	case r.Window.Offset < 0 || r.Window.Offset > directory.MaxPeople:
+		return messages.ErrBadRequest.With(fmt.Sprintf("offset: must be 0 to %d", directory.MaxPeople))
+	}
+	return nil
+}
+
+// findGroup returns a group's ID as the directory spells it.
+func findGroup(d *directory.Snapshot, id string) (string, error) {
+	switch g, ok := d.Group(id); {
+	case !d.Enabled():
+		return "", errOff
+	case ok:
+		return g.ID, nil
+	case id == Everybody:
+		return id, nil
+	}
+	return "", errNoGroup
+}
+
+// cost returns a request's share of Limits.Rows. The watch itself takes about as much memory as eight rows.
+func (r *Request) cost() int64 {
+	if r == nil {
+		return 0
+	}
+	return int64(r.Window.Size) + 8
+}
+
+// admit counts a request against the limits of the connection and of the gateway. v.mu must be held.
+func (v *Viewer) admit(r *Request) error {
+	old, shown := v.wanted[r.Name], r.Window.Size
+	for _, other := range v.wanted {
+		if other != old {
+			shown += other.Window.Size
+		}
+	}
+	if old == nil && len(v.wanted) == MaxWatches {
+		return messages.ErrWatchLimit.With(fmt.Sprintf("a connection can have %d watches of groups, end one first", MaxWatches))
+	}
+	if shown > MaxShown {
+		return messages.ErrWatchLimit.With(fmt.Sprintf("size: the windows of a connection can have %d members together", MaxShown))
+	}
+	if more := r.cost() - old.cost(); v.service.rows.Add(more) > v.service.limits.Rows && more > 0 {
+		v.service.rows.Add(-more)
+		return errFull
+	}
+	return nil
+}
+
+// Unwatch ends a watch. An unknown name is ignored.
+func (v *Viewer) Unwatch(name string) {
+	v.forget(func(r *Request) bool { return r.Name == name })
+}
+
+// Close ends all watches.
+func (v *Viewer) Close() {
+	v.forget(func(*Request) bool { return true })
+}
+
+func (v *Viewer) forget(match func(*Request) bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for name, r := range v.wanted {
+		if match(r) {
+			delete(v.wanted, name)
+			v.service.rows.Add(-r.cost())
+			v.service.schedule(v)
+		}
+	}
+}
+
+func (v *Viewer) requests() map[string]*Request {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return maps.Clone(v.wanted)
+}

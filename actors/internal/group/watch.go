@@ -1,0 +1,126 @@
+package group
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"rollcall/internal/directory/wire"
+	"rollcall/internal/tally"
+	"rollcall/presence"
+)
+
+const (
+	// PaceTicks is the minimum time between two frames that report changes of state.
+	PaceTicks = 10
+	// patienceTicks is how long frames wait for the states of a group's new members.
+	patienceTicks = 3
+	// MaxFrameBytes is the size of encoded members at which a frame is full. The rest follows at the next tick.
+	MaxFrameBytes = 96 << 10
+)
+
+// watch is a running request, with the view that its client has.
+type watch struct {
+	viewer  *Viewer
+	request *Request
+	group   *group // nil when the watch has ended
+
+	started    bool // the first frame was sent
+	partial    bool // the last frame was full
+	seesNobody bool
+	summary    tally.Summary
+	rows       []row
+	sentAt     int64  // the tick of the last frame
+	revision   uint64 // of the group, when the view was last compared
+	edition    int    // of the tenant, when the view was last compared
+}
+
+// row is a member as the client has it.
+type row struct {
+	mri     string
+	state   *presence.State
+	profile uint64 // the hash of what the client was sent of the directory's entry
+}
+
+var profileSeed = maphash.MakeSeed()
+
+// fail tells the client that the watch has ended.
+func (w *watch) fail(err error) {
+	w.viewer.forget(func(r *Request) bool { return r == w.request })
+	w.viewer.conn.SendGroup(&Frame{Name: w.request.Name, Err: err})
+}
+
+// due reports whether the view may have changed and a frame may be sent now. Only changes of state are paced.
+func (w *watch) due(tick int64) bool {
+	g := w.group
+	switch {
+	case g.Pending() > 0 && tick-g.grownAt < patienceTicks:
+		return false
+	case !w.started, w.partial, w.edition != g.tenant.edition, w.summary.Pending > 0 && g.Pending() == 0,
+		w.seesNobody != w.viewer.conn.SeesNobody():
+		return true
+	}
+	return w.revision != g.Revision() && tick-w.sentAt >= PaceTicks
+}
+
+// update sends a frame if one is due and the viewer's view has changed.
+func (s *Service) update(w *watch) {
+	if !w.due(s.tick) || !w.viewer.conn.Ready() {
+		return
+	}
+	g := w.group
+	f := &Frame{Name: w.request.Name, Complete: !w.started, Offset: w.request.Window.Offset}
+	w.seesNobody = w.viewer.conn.SeesNobody()
+	f.Summary, s.window = s.tally.View(&g.Group, tally.Viewer{ID: w.viewer.id, SeesNobody: w.seesNobody}, &w.request.Window, s.window[:0])
+	rows := w.compare(s.window, f)
+	if !w.started || !slices.EqualFunc(rows, w.rows, func(a, b row) bool { return a.mri == b.mri }) {
+		f.Order = make([]string, len(rows))
+		for i := range rows {
+			f.Order[i] = rows[i].mri
+		}
+	}
+	if f.Order != nil || len(f.Members) > 0 || f.Summary != w.summary {
+		w.viewer.conn.SendGroup(f)
+		w.sentAt = s.tick
+	}
+	w.started, w.summary, w.rows, w.revision, w.edition = true, f.Summary, rows, g.Revision(), g.tenant.edition
+}
+
+// compare adds the new and changed members of a window to f, and returns the rows that the client will have. If the
+// frame gets full, the window ends before the next new member, and changed members stay as they are.
+func (w *watch) compare(window []tally.Member, f *Frame) []row {
+	t, rows, size := w.group.tenant, make([]row, 0, len(window)), 0
+	w.partial = false
+	for i, m := range window {
+		r, known := w.find(m.User.MRI, i)
+		same := known && (r.state == m.State || *r.state == *m.State)
+		if same && w.edition == t.edition && r.profile != 0 {
+			rows = append(rows, r)
+			continue
+		}
+		entry, _ := t.directory.Person(m.User)
+		p := wire.Person(entry)
+		switch profile := maphash.Comparable(profileSeed, p); {
+		case same && profile == r.profile:
+		case size < MaxFrameBytes:
+			encoded := w.viewer.conn.EncodeMember(&p, m.State)
+			f.Members, size, r = append(f.Members, encoded), size+len(encoded), row{m.User.MRI, m.State, profile}
+		case known:
+			w.partial, r.profile = true, 0 // makes the next comparison send it
+		default:
+			w.partial = true
+			return rows
+		}
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+// find returns the client's row of a member. The search begins at the position where the member is now.
+func (w *watch) find(mri string, near int) (row, bool) {
+	for i := range w.rows {
+		if r := w.rows[(max(near-1, 0)+i)%len(w.rows)]; r.mri == mri {
+			return r, true
+		}
+	}
+	return row{}, false
+}

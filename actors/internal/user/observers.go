@@ -1,0 +1,68 @@
+package user
+
+import (
+	"rollcall/actors/internal/interest"
+	"rollcall/presence"
+)
+
+// An observer is a gateway's own watcher (interest.Observer). It stands for all viewers of the gateway, so it gets the
+// state that a colleague sees, and the user's blocks in the same message. A gateway therefore never has a state without
+// the blocks that were in force when it was committed.
+
+// blockList is the user's committed blocks in the form that observers get. It is immutable.
+type blockList struct {
+	hashes  []uint64         // of the blocked users of the same tenant
+	version presence.Version // of the newest block or unblock
+}
+
+var noBlocks blockList
+
+// blockList returns the user's blocks. The result is cached until the next recheck.
+func (w *watchers) blockList() *blockList {
+	r := w.record
+	elements := r.Kind(presence.KindBlock)
+	if len(elements) == 0 {
+		return &noBlocks
+	}
+	if w.blocks != nil {
+		return w.blocks
+	}
+	w.blocks = &blockList{}
+	now := r.env.Now()
+	for i := range elements {
+		_, name := elements[i].Key.Split()
+		viewer, err := presence.ParseTarget(name, r.id.Tenant)
+		if err != nil || viewer.Tenant != r.id.Tenant {
+			continue
+		}
+		block := r.block(viewer)
+		w.blocks.version = max(w.blocks.version, block.Stamp.Version)
+		if block.Value != nil && block.Live(now) {
+			w.blocks.hashes = append(w.blocks.hashes, viewer.Hash())
+		}
+	}
+	return w.blocks
+}
+
+// blockedFor returns the value of interest.Change.Blocked for an endpoint.
+func (w *watchers) blockedFor(endpoint uint32) []uint64 {
+	if endpoint != interest.Observer {
+		return nil
+	}
+	return w.blockList().hashes
+}
+
+// observed reports whether the gateway's observer is registered.
+func (g *gatewayWatchers) observed() bool {
+	return len(g.watchers) > 0 && g.watchers[len(g.watchers)-1].endpoint == interest.Observer
+}
+
+// reportBlocks sends the blocks, which may have changed, to the gateway's observer. While an announcement is deferred
+// the state may be wrong, and the announcement will have the blocks.
+func (w *watchers) reportBlocks(g *gatewayWatchers) {
+	if !g.observed() || w.deferred != 0 {
+		return
+	}
+	view := g.watchers[len(g.watchers)-1].view
+	w.send(g, interest.Observer, max(g.sent, w.shownVersion(interest.ObserverID, view)), w.seen(view))
+}
