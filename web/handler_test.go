@@ -1,8 +1,10 @@
 package web_test
 
 import (
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -28,7 +30,7 @@ func TestContentTypes(t *testing.T) {
 		"/assets/app.js":       "text/javascript; charset=utf-8",
 		"/assets/style.css":    "text/css; charset=utf-8",
 		"/assets/icon.svg":     "image/svg+xml",
-		"/assets/people.json?": "application/json",
+		"/assets/icon-192.png": "image/png",
 	} {
 		answer := get(t, http.MethodGet, path, nil)
 		if answer.Code != http.StatusOK || answer.Header().Get("Content-Type") != want {
@@ -119,7 +121,7 @@ func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
 }
 
 var (
-	reference = regexp.MustCompile(` (?:src|href)="([^"]*)"`)
+	reference = regexp.MustCompile(`(?: (?:src|href)=|"src": |createScriptURL:\(\)=>)"([^"]*)"`)
 	elsewhere = regexp.MustCompile(`(?i)(?:src|href|from|import|url)\s*[=(:]?\s*["']?(?:https?:)?//[a-z]`)
 )
 
@@ -164,10 +166,28 @@ func TestPageLoadsNothingFromOtherOrigins(t *testing.T) {
 		if m := elsewhere.FindString(text); m != "" {
 			t.Errorf("%s loads from elsewhere: %s", path, m)
 		}
-		for _, never := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", " style=\"", " onclick=\""} {
+		for _, never := range []string{"outerHTML", "insertAdjacentHTML", "document.write", "eval(", " style=\"", " onclick=\""} {
 			if strings.Contains(text, never) {
 				t.Errorf("%s has %s, which the policy forbids", path, never)
 			}
 		}
+	}
+}
+
+// The bundle cannot be searched for this, because Preact implements dangerouslySetInnerHTML.
+func TestSourcesSetNoMarkup(t *testing.T) {
+	sources := os.DirFS("src")
+	err := fs.WalkDir(sources, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(sources, name)
+		if strings.Contains(strings.ToLower(string(text)), "innerhtml") {
+			t.Errorf("%s sets markup, which the policy forbids", name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ test('the panel explains now, a viewer, and a moment of the timeline', async ({ 
   const { page } = alice;
   const summary = page.locator('#why-summary');
   await expect(alice.status).toHaveText('Available');
+  await alice.openDeveloperTools();
   for (const [button, status] of [['Call', 'In a call'], ['Appear away', 'Away']]) {
     await alice.button(button).click();
     await expect(alice.status).toHaveText(status);
@@ -16,15 +17,18 @@ test('the panel explains now, a viewer, and a moment of the timeline', async ({ 
   await alice.button('Block').click();
   await expect(alice.button('Unblock')).toBeVisible();
   await alice.button('What they see of you').click();
-  await expect(summary).toHaveText(/shown as Away/);
+  await expect(summary).toHaveText(/^You are shown as “Away”. You chose this status. This lasts until/);
   await expect(page.locator('[data-outcome=won]')).toContainText('Away');
-  await expect(page.locator('[data-outcome=lost]')).toContainText([/^LostCall/, /^LostThis browser/]);
+  await expect(page.locator('[data-outcome=lost]')).toContainText([/^A call.*Overruled$/, /^This browser Available.*Overruled$/]);
   await expect(page.locator('#why-view')).toContainText(/Offline.*block/);
-  await expect(page.getByRole('radiogroup')).toContainText('blocks Bob Baker');
+  expect(await page.locator('#why').innerText(), 'ids and jargon stay behind the details').not.toMatch(/web-\d|page-call|8:orgid|the user|InACall/);
+  await page.getByText('Details').click();
+  await expect(page.locator('#why-details')).toContainText(/call page-call.*blocks 8:orgid:b0b00000/);
+  await page.getByText('Details').click();
   await shoot(page, 'why-light');
 
   await page.locator('#why-entries label', { hasText: 'In a call' }).last().click();
-  await expect(summary).toContainText('Busy');
+  await expect(summary).toContainText('you were shown as “In a call”. You were in a call.');
   await expect(page.locator('#why-next')).toContainText('Away at');
   await page.keyboard.press('ArrowDown');
   await expect(summary).toContainText('Available');
@@ -34,7 +38,7 @@ test('the panel explains now, a viewer, and a moment of the timeline', async ({ 
   await accessible(page);
   expect(await page.locator('#why').evaluate((panel) => panel.scrollWidth - panel.clientWidth)).toBe(0);
   await page.getByRole('slider').press('End');
-  await expect(summary).toHaveText(/shown as Away/);
+  await expect(summary).toHaveText(/^You are shown as “Away”/);
 });
 
 test('a bug report has clock, connection and messages, no token and no note, and needs no node', async ({ node, open }) => {

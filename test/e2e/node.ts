@@ -1,10 +1,12 @@
 // The program under test: bin/node on a free port with a data directory of its own.
-import { ChildProcess, spawn } from 'node:child_process';
+import { ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { promisify } from 'node:util';
+import type { Sample } from './samples';
 
 const START_TIME = 30_000;
 
@@ -43,6 +45,20 @@ export class Node {
       await new Promise((resolve) => setTimeout(resolve, 25));
     }
     throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.output}`);
+  }
+
+  /** Runs a command of the program against this node, and returns its output. */
+  async command(...args: string[]): Promise<string> {
+    const env = { ...process.env, ROLLCALL_ADMIN: `http://${this.args[this.args.indexOf('--admin-listen') + 1]}` };
+    return (await promisify(execFile)(process.env.ROLLCALL_NODE!, args, { env })).stdout.trim();
+  }
+
+  /** Adds people to the directory of the home tenant. */
+  async import(people: Sample[]): Promise<void> {
+    const file = path.join(this.directory, 'people.csv');
+    const lines = people.map(({ id, name, title }) => [id, name, title].map((cell) => `"${cell.replaceAll('"', '""')}"`).join());
+    await writeFile(file, ['objectId,displayName,jobTitle', ...lines].join('\n'));
+    await this.command('directory', 'import', file);
   }
 
   /** SIGKILL: nothing is written, nobody is told. */

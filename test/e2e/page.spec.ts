@@ -1,4 +1,5 @@
 // Two windows, two people: what one sets, the other sees.
+import type { Locator } from '@playwright/test';
 import { Window, connected, expect, test } from './windows';
 
 test.describe('two people', () => {
@@ -30,8 +31,8 @@ test.describe('two people', () => {
     }
     expect(icons.size, 'the two kinds of away look the same').toBe(4);
     await expect(bob.page.locator('#changes li').first()).toContainText('Alice Archer Offline');
-    const near = [118, 119, 120].map((m) => new Date(Date.now() + m * 60_000).toLocaleTimeString('en-GB', { hour: 'numeric', minute: '2-digit' }));
-    await expect(alice.page.locator('.until')).toHaveText(new RegExp(`^Set by you until 0?(${near.map((t) => t.replace(/^0/, '')).join('|')})$`));
+    const near = [118, 119, 120].map((m) => new Date(Date.now() + m * 60_000).toLocaleTimeString('en-GB', { timeStyle: 'short' }));
+    await expect(alice.page.locator('#status-until')).toHaveText(new RegExp(`^Set by you until (\\w+ )?(${near.join('|')})$`));
     await alice.button('Automatic').click();
     await expect(alice.button('Automatic')).toHaveAttribute('aria-pressed', 'true');
     await expect(bob.statusOf('alice')).toHaveText('Available');
@@ -41,21 +42,22 @@ test.describe('two people', () => {
     const note = 'Back at three,\n<b>text</b> me & "call" later\n🙂';
     await alice.page.getByLabel('Keep for').selectOption('This week');
     await alice.share(note);
-    await expect.poll(() => bob.row('alice').locator('.note').innerText()).toBe(note);
-    await expect(alice.page.locator('.until')).toContainText('note until');
+    await expect.poll(() => bob.row('alice').locator('.note').textContent()).toBe(note);
+    await expect(alice.page.locator('#note-until')).toContainText('Shown until');
     await bob.row('alice').click();
     expect(await bob.page.locator('#person-note').innerText()).toBe(note);
     await alice.share('x'.repeat(281));
     await expect(alice.page.getByRole('alert')).toContainText('280');
     await alice.button('Busy').click();
     await expect(alice.button('Busy')).toHaveAttribute('aria-pressed', 'true');
-    await expect(alice.page.getByLabel('Note')).toHaveValue('x'.repeat(281));
+    await expect(alice.noteField).toHaveValue('x'.repeat(281));
     await alice.button('Clear').click();
     await expect(bob.page.locator('#person-note')).toBeEmpty();
-    await expect(alice.page.getByLabel('Note')).toHaveValue('');
+    await expect(alice.noteField).toHaveValue('');
   });
 
   test('calls, calendar and place show what follows from them', async () => {
+    for (const window of [alice, bob]) await window.openDeveloperTools();
     for (const [name, words] of [['Call', 'In a call'], ['Group call', 'In a conference call'], ['Presenting', 'Presenting']]) {
       await alice.button(name).click();
       await expect(bob.statusOf('alice')).toHaveText(words);
@@ -106,8 +108,8 @@ test('tabs of one browser follow each other, tell how long a change took, and si
   await connected(alice, second, bob);
   await second.button('Do not disturb').click();
   await expect(alice.button('Do not disturb')).toHaveAttribute('aria-pressed', 'true');
-  await expect(second.page.locator('#latency')).toHaveText(/^Your last change was back here after [\d.]+ m?s$/);
-  await expect(bob.page.locator('#latency')).toHaveText(/^Alice Archer's last change arrived after [\d.]+ m?s$/);
+  await expect(second.page.locator('#latency')).toHaveText(/^Your last change took [\d.]+ m?s$/);
+  await expect(bob.page.locator('#latency')).toHaveText(/^The last change of Alice Archer took [\d.]+ m?s$/);
   await expect(bob.page.locator('#changes .took').first()).toHaveText(/^[\d.]+ m?s$/);
   await second.button('Sign out').click();
   await expect(second.page.getByRole('heading', { name: 'Who are you today?' })).toBeVisible();
@@ -134,23 +136,29 @@ test('the keyboard alone is enough', async ({ open }) => {
   const press = async (...keys: string[]) => {
     for (const key of keys) await page.keyboard.press(key);
   };
+  const tabTo = async (control: Locator) => {
+    for (let i = 0; i < 20 && !(await control.evaluate((element) => element === document.activeElement)); i++) await press('Tab');
+    await expect(control).toBeFocused();
+  };
   await expect(page.getByRole('link')).toHaveCount(4);
   await press('Tab', 'Enter');
   await connected(alice);
   await press('/', 'ArrowDown', 'ArrowDown', 'Enter');
   await expect(page.getByRole('dialog', { name: 'Carol Cooper' })).toBeVisible();
-  await press('Escape', '/', 'd', 'y', 'Enter');
+  await press('Escape', '/', 'd', 'y', 'e', 'Enter');
   await expect(page.getByRole('dialog', { name: 'Dave Dyer' })).toBeVisible();
-  await press('Escape', ...Array(9).fill('Tab'));
+  await press('Escape');
+  await tabTo(alice.button('Do not disturb'));
   await expect(alice.button('Do not disturb')).toHaveCSS('outline-style', 'solid');
   await press('Space');
   await expect(alice.status).toHaveText('Do not disturb');
-  await press(...Array(5).fill('Tab'), 'a', '/', 'Shift+Enter', 'b', 'Enter');
+  await tabTo(alice.noteField);
+  await press('a', '/', 'Shift+Enter', 'b', 'Enter');
   await expect.poll(() => page.locator('#changes li').first().textContent()).toContain('“a/\nb”');
 });
 
-test('the directory of the page is that of the tokens', async ({ node }) => {
-  const people = await (await fetch(`${node.url}/assets/people.json`)).json();
+test('the accounts of the page are those of the tokens', async ({ node }) => {
+  const { accounts: people } = await (await fetch(`${node.url}/session/config`)).json();
   expect(people).toHaveLength(4);
   for (const { login, id, tenant, name } of people) {
     const answer = await fetch(`${node.url}/dev/token?user=${login}`, { method: 'POST' });

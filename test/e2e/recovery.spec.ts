@@ -1,5 +1,5 @@
 // The node dies, the connection breaks: the pages come back by themselves and show what is true.
-import type { Page, WebSocketRoute } from '@playwright/test';
+import type { Locator, Page, WebSocketRoute } from '@playwright/test';
 import { connected, expect, test } from './windows';
 
 // After a failed attempt a page may wait some seconds before the next one.
@@ -36,7 +36,7 @@ class Proxy {
 
 test('both pages recover from a killed node and are right', async ({ node, open }) => {
   const alice = await open('alice');
-  const bob = await open('bob');
+  const bob = await open('bob#everybody'); // a group's watch must recover too
   await connected(alice, bob);
   await alice.button('Do not disturb').click();
   await expect(bob.statusOf('alice')).toHaveText('Do not disturb');
@@ -46,7 +46,7 @@ test('both pages recover from a killed node and are right', async ({ node, open 
   await node.kill();
   for (const { page, link } of [alice, bob]) {
     await expect(link).not.toHaveAttribute('data-status', 'connected');
-    await expect(page.locator('#stale-words')).toHaveText(/^Showing what was known at \d\d:\d\d:\d\d\./);
+    await expect(page.locator('#stale-words')).toHaveText(/^Showing what was known at \d\d:\d\d\./);
   }
   await expect(bob.statusOf('alice'), 'what was known stays in sight').toHaveText('Last known: Do not disturb');
   await expect(alice.page).toHaveTitle(/Status unknown/);
@@ -54,7 +54,7 @@ test('both pages recover from a killed node and are right', async ({ node, open 
   await node.run();
   const began = Date.now();
   for (const { page, link } of [alice, bob]) {
-    await expect(link).toHaveText('Connected again, all asked anew', RECOVERY);
+    await reconnected(link, { resumed: false });
     await expect(page.locator('#stale')).toBeHidden();
   }
   console.log(`    node ready -> both pages connected: ${Date.now() - began} ms`);
@@ -78,7 +78,7 @@ test('what changed behind a short break of the line arrives by resuming', async 
   proxy.restore();
   const retry = bob.button('Try now');
   await retry.click({ timeout: 2_000 }).catch(() => expect(retry, 'it was quicker by itself').toBeHidden());
-  await expect(bob.link).toHaveText('Connected again, resumed', RECOVERY);
+  await reconnected(bob.link, { resumed: true });
   await expect(bob.statusOf('alice')).toHaveText('Busy');
 });
 
@@ -92,10 +92,10 @@ test('what changed on both sides of a killed node is right in the end', async ({
   await expect(alice.button('Be right back')).toHaveAttribute('aria-pressed', 'true');
   await node.kill();
   await node.run();
-  await expect(alice.link).toHaveText('Connected again, all asked anew', RECOVERY);
+  await reconnected(alice.link, { resumed: false });
   await alice.share('new since the restart');
   proxy.restore();
-  await expect(bob.link).toHaveText('Connected again, all asked anew', RECOVERY);
+  await reconnected(bob.link, { resumed: false });
   await expect(bob.statusOf('alice')).toHaveText('Be right back');
   await expect(bob.row('alice').locator('.note')).toHaveText('new since the restart');
 });
@@ -115,4 +115,8 @@ test('a page opened while the node is away connects when it comes', async ({ nod
 
 async function connectedAgain(page: Page): Promise<void> {
   await expect(page.locator('#link')).toHaveText(/^Connected/, RECOVERY);
+}
+
+async function reconnected(link: Locator, { resumed }: { resumed: boolean }): Promise<void> {
+  await expect(link.and(link.page().locator(`[data-resumed=${resumed}]`))).toHaveText('Connected', RECOVERY);
 }

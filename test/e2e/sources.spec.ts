@@ -1,6 +1,6 @@
 // What the page remembers of its calls and calendar entries; no browser.
 import { expect, test } from '@playwright/test';
-import { Sources } from '../../web/src/sources';
+import { Sources } from '../../web/src/developer/sources';
 
 const store = (text: string) => ({ getItem: () => text, setItem: (_: string, value: string) => void (text = value) });
 

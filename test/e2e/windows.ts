@@ -22,11 +22,11 @@ export class Window {
   }
 
   get counts(): Locator {
-    return this.page.locator('presence-list .count:visible');
+    return this.page.locator('.count:not([data-count="0"])');
   }
 
   row(login: string): Locator {
-    return this.page.locator('presence-list .row').filter({ has: this.page.locator('.name', { hasText: login }) });
+    return this.page.locator('.row').filter({ has: this.page.locator('.name', { hasText: login }) });
   }
 
   statusOf(login: string): Locator {
@@ -37,8 +37,25 @@ export class Window {
     return this.page.getByRole('button', { name, exact: true });
   }
 
+  /** The chip that counts people who are, for example, `available` or `remote`. */
+  filter(words: string): Locator {
+    return this.page.getByRole('group', { name: 'Filters' }).getByRole('button', { name: words });
+  }
+
+  get names(): Locator {
+    return this.page.locator('.row .name');
+  }
+
+  get noteField(): Locator {
+    return this.page.locator('#note');
+  }
+
+  async openDeveloperTools(): Promise<void> {
+    if (!(await this.page.locator('.developer[open]').count())) await this.page.getByText('Developer tools').click();
+  }
+
   async share(note: string): Promise<void> {
-    await this.page.getByLabel('Note').fill(note);
+    await this.noteField.fill(note);
     await this.button('Share note').click();
   }
 }
@@ -46,10 +63,10 @@ export class Window {
 // What a browser prints when the node is away; tests that kill it expect that.
 const lostConnection = /WebSocket connection|WebSocket is already in CLOSING|ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE/;
 
-// A block must be dated after the user's last change. A slow page dates it too early, gets 503 `moved`, and the SDK repeats it.
-const repeatedBlock = (message: ConsoleMessage): boolean => message.text().includes('503') && message.location().url.includes('/v1/me/blocks/');
+// A block, like a favourite or a setting, must be dated after the user's last change. A slow page dates it too early, gets 503 `moved`, and the SDK repeats it.
+const repeatedBlock = (message: ConsoleMessage): boolean => message.text().includes('503') && /\/v1\/me\/(blocks|favourites|settings|plans|working-hours)/.test(message.location().url);
 
-/** `beside` makes it another tab of that window's browser. */
+/** `login` may have a fragment; without one the window shows the demo accounts. `beside` makes it another tab of that window's browser. */
 type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<unknown>; beside?: Window }) => Promise<Window>;
 
 export const test = base.extend<{ open: Open; node: Node }>({
@@ -64,7 +81,7 @@ export const test = base.extend<{ open: Open; node: Node }>({
       const window = beside ? new Window(await beside.page.context().newPage()) : await openWindow(browser, options);
       opened.push(window);
       await prepare?.(window.page);
-      await window.page.goto(`${node.url}/${login ? `?as=${login}` : ''}`);
+      await window.page.goto(`${node.url}/${/^[^#]/.test(login) ? '?as=' : ''}${login}${login.includes('#') ? '' : '#accounts'}`);
       return window;
     });
     for (const window of opened) {

@@ -1,60 +1,79 @@
-// Shows the state of the connection and, while it is down, how old the displayed data is.
+// The page's access to the node, which components get from a context, and the hooks that follow it.
 
-import type { Client, State } from '@rollcall/sdk';
-import { $, timeOfDay, write } from './dom.js';
+import type { Client, State, WatchedPresence } from '@rollcall/sdk';
+import { Directory } from '@rollcall/sdk/directory';
+import { Schedule } from '@rollcall/sdk/schedule';
+import { createContext } from 'preact';
+import { useContext, useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { current, watchCurrent } from '../../sdk/src/current.js';
+import { Photos } from './people/photos.js';
+import { Store, useRedraw, useStore } from './store.js';
 
-/** Calls `run` each time the client has connected. */
-export function whenConnected(client: Client, run: () => void): void {
-  let before = client.state.status;
-  client.on('state', ({ status }) => {
-    if (status === 'connected' && before !== status) run();
-    before = status;
-  });
-}
+/** The node's address. It is relative to the page, which therefore works under any path of a proxy. */
+export const server = new URL('.', location.href).href;
 
-export function showConnection(client: Client): void {
-  let connections = 0;
-  let lostAt: number | undefined;
-  let countdown: ReturnType<typeof setTimeout> | undefined;
-  // The countdown is outside the live region, so it is not spoken every second.
-  const paint = () => {
-    const { state } = client;
-    const lost = state.status !== 'connected' && connections > 0;
-    lostAt = lost ? lostAt ?? Date.now() : undefined;
-    $('link').dataset.status = state.status;
-    write($('link-words'), linkWords(state, connections));
-    $('board').toggleAttribute('data-stale', lost);
-    $('stale').hidden = !state.error;
-    write($('stale-words'), `${lostAt ? `Showing what was known at ${timeOfDay(lostAt)}.` : `Not connected: ${reason(state)}.`} ${nextStep(state)}`);
-    write($('retry'), state.status === 'ended' ? 'Sign in again' : 'Try now');
-    clearTimeout(countdown);
-    if (state.status === 'waiting') countdown = setTimeout(paint, 1000);
-  };
-  whenConnected(client, () => connections++);
-  client.on('state', paint);
-  $('retry').onclick = () => (client.state.status === 'ended' ? location.reload() : client.retry());
-  paint();
-}
+export class Connection {
+  readonly directory: Directory;
+  readonly schedule: Schedule;
+  readonly photos: Photos;
+  /** How often the client has connected. Data that the node does not push is read again when this changes. */
+  readonly connects = new Store(0);
 
-function reason({ error }: State): string | undefined {
-  return error?.code === 'ended' ? 'signed out' : error?.message;
-}
-
-function linkWords(state: State, connections: number): string {
-  switch (state.status) {
-    case 'connected':
-      if (connections === 1) return 'Connected';
-      return state.resumed ? 'Connected again, resumed' : 'Connected again, all asked anew';
-    case 'connecting':
-      return connections ? 'Reconnecting' : 'Connecting';
-    case 'waiting':
-      return connections ? 'Connection lost' : 'No connection yet';
-    case 'ended':
-      return `Disconnected: ${reason(state)}`;
+  constructor(readonly client: Client) {
+    this.directory = new Directory(client.api);
+    this.schedule = new Schedule(client.api);
+    this.photos = new Photos(this.directory);
+    let before = client.state.status;
+    client.on('state', ({ status }) => {
+      if (status === 'connected' && before !== status) this.connects.set(this.connects.value + 1);
+      before = status;
+    });
   }
 }
 
-function nextStep({ status, retryAt = 0 }: State): string {
-  if (status === 'waiting') return `Next try in ${Math.max(1, Math.ceil((retryAt - Date.now()) / 1000))} s.`;
-  return status === 'connecting' ? 'Trying now.' : '';
+export const ConnectionContext = createContext<Connection>(undefined!);
+export const useConnection = (): Connection => useContext(ConnectionContext);
+
+export function useClientState(): State {
+  const { client } = useConnection();
+  const redraw = useRedraw();
+  useLayoutEffect(() => client.on('state', redraw), [client]);
+  return client.state;
+}
+
+/** Watches users, and returns their presences in the same order. A stale one is `PresenceUnknown` with `lastKnown`. */
+export function usePresences(users: readonly string[]): (WatchedPresence | undefined)[] {
+  const { client } = useConnection();
+  const redraw = useRedraw();
+  useLayoutEffect(() => watchCurrent(client, users, redraw), [client, users.join()]);
+  return users.map((user) => current(client, user));
+}
+
+export const usePresence = (user: string): WatchedPresence | undefined => usePresences([user])[0];
+
+export interface Loaded<T> {
+  value?: T;
+  error?: Error;
+  reload(): void;
+}
+
+/**
+ * Reads data from the node, and reads it again when `inputs` change and after each reconnect. The previous value stays
+ * until the next one has arrived.
+ */
+export function useLoaded<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[]): Loaded<T> {
+  const connects = useStore(useConnection().connects);
+  const [result, setResult] = useState<Omit<Loaded<T>, 'reload'>>({});
+  const [round, setRound] = useState(0);
+  useEffect(() => {
+    if (!connects) return;
+    const abort = new AbortController();
+    const { signal } = abort;
+    read(signal).then(
+      (value) => signal.aborted || setResult({ value }),
+      (error: Error) => signal.aborted || setResult(({ value }) => ({ value, error })),
+    );
+    return () => abort.abort();
+  }, [connects, round, ...inputs]);
+  return { ...result, reload: () => setRound((n) => n + 1) };
 }

@@ -3,14 +3,17 @@
 import { h, part } from './dom.js';
 
 /** Returns the first letters of the first and the last word, ignoring text in parentheses. */
-function initials(name: string): string {
+export function initials(name: string): string {
   const letters = name.replace(/\(.*?\)/g, ' ').split(/\s+/).flatMap((word) => word.match(/[\p{L}\p{N}]\p{M}*/u) ?? []);
   return letters.filter((_, i) => i === 0 || i === letters.length - 1).join('').toUpperCase();
 }
 
+/** Returns the hue of a name's circle, in degrees. */
+export const hueOf = (name: string): number => [...name].reduce((hue, letter) => (hue * 31 + letter.codePointAt(0)!) % 359, 0);
+
 export function avatar(name: string): HTMLElement {
   const circle = h('span', part('avatar', { 'aria-hidden': 'true' }), initials(name));
-  circle.style.setProperty('--hue', String([...name].reduce((hue, letter) => (hue * 31 + letter.codePointAt(0)!) % 359, 0)));
+  circle.style.setProperty('--hue', String(hueOf(name)));
   return circle;
 }
 

@@ -123,7 +123,7 @@ export class PresencePicker extends PresenceElement {
     this.#status.value = chosen;
     for (const button of this.#buttons) button.ariaPressed = String(button.part.toggle('chosen', own !== unknown && button.value === chosen));
     const until = (text: string, time?: string) => time && text.replace('{}', moment(time, Date.now(), this.locale));
-    const status = own.forced ? until(texts.setUntil, own.forced.until) ?? texts.set : texts.derived;
+    const status = own.forced ? until(texts.setUntil, own.forced.until) ?? texts.set : own !== unknown && texts.derived;
     write(this.#until, [status, until(texts.noteUntil, own.note?.expiry)].filter(Boolean).join(' · '));
   }
 

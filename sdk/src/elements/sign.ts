@@ -29,7 +29,7 @@ const looks: Record<Availability, Look> = {
 
 const out: Look = { tone: 'out', path: 'M11 8H5.2m2.3-2.4L5.2 8l2.3 2.4', hollow: true };
 
-function lookOf({ availability, outOfOffice, stale }: Signed): Look {
+export function lookOf({ availability, outOfOffice, stale }: Signed): Look {
   if (stale) return looks.PresenceUnknown;
   const base = looks[availability] ?? looks.PresenceUnknown;
   if (!outOfOffice) return base;

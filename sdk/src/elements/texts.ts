@@ -42,7 +42,7 @@ export const english = {
   appearAway: 'Appear away',
   appearOffline: 'Appear offline',
   duration: 'Duration',
-  default: 'Until it ends by itself',
+  default: 'A week (busy: a day)',
   minutes15: '15 minutes',
   minutes30: '30 minutes',
   hour1: '1 hour',

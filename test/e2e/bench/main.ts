@@ -2,21 +2,20 @@
 //   main             time to open, CPU, frames
 //   main MINUTES     memory after so long
 import { loadavg } from 'node:os';
+import { samples } from '../samples';
 import { Browser } from './browser';
 import { Crowd, startCentrifugo, startNode, startSite, type Server } from './servers';
 
 const OPENINGS = 3;
 const WARM_UP = 3; // s
 const MEASURED = 15; // s
-const DEMO_CONTACTS = 3; // whom the node's page has before its sample contacts
 
 /** Runs in the tab: of how many contacts a state is shown, and how many of them are busy. */
 type Count = () => { shown: number; busy: number };
 
 const countList: Count = () => {
-  const counts = document.querySelector('presence-list')?.shadowRoot?.querySelectorAll('[part=count]') ?? [];
-  const [available, busy, away, offline] = [...counts].map(({ textContent }) => Number(textContent!.replace(/\D/g, '')));
-  return { shown: available + busy + away + offline, busy };
+  const [available, busy, away, offline] = [...document.querySelectorAll<HTMLElement>('.count')].map(({ dataset }) => Number(dataset.count));
+  return { shown: document.querySelector('.row') ? available + busy + away + offline : 0, busy };
 };
 
 const countRows: Count = () => ({ shown: document.querySelectorAll('b[class]').length, busy: document.querySelectorAll('.Busy').length });
@@ -57,9 +56,10 @@ async function run(subject: Subject, measure: (trial: Trial) => Promise<void>): 
   const server = await subject.start(site);
   const browser = new Browser();
   try {
-    const crowd = new Crowd(server, page ? contacts : contacts - DEMO_CONTACTS);
+    const crowd = new Crowd(server, page ? contacts : contacts - 1); // the page's viewer is in the directory too
+    if (!page) await server.import!(samples(contacts - 1));
     await crowd.arrive();
-    const url = `${page ? `${site}/${page}?server=${server.url}` : `${server.url}/?as=alice`}&contacts=${contacts}`;
+    const url = page ? `${site}/${page}?server=${server.url}&contacts=${contacts}` : `${server.url}/?as=alice&simulate=no`;
     const trial = { ...subject, browser, crowd, url };
     await measure(trial);
     if (subject.live) await crowd.hangUp();
@@ -87,9 +87,9 @@ async function open(trial: Trial): Promise<number> {
 
 /** Runs in the tab: scrolls the list by two rows a frame, and returns the ms between the frames. */
 async function scroll(): Promise<number[]> {
-  const list = document.querySelector('presence-list')!.shadowRoot!.querySelector('[part=list]')!;
+  const list = document.querySelector('.list')!;
   const times: number[] = [];
-  while (times.push(await new Promise<number>(requestAnimationFrame)) <= 240) list.scrollTop += 136;
+  while (times.push(await new Promise<number>(requestAnimationFrame)) <= 240) list.scrollTop += 116;
   return times.slice(1).map((time, i) => time - times[i]);
 }
 

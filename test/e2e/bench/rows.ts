@@ -1,10 +1,9 @@
 // What the pages of the comparison have in common: the contacts, the server, and a plain list with a row for each contact.
-import { samples } from '../../../web/src/directory';
-import { HOME } from '../application';
+import { samples } from '../samples';
 
 const query = new URLSearchParams(location.search);
 export const server = query.get('server')!;
-export const contacts = samples(Number(query.get('contacts')), HOME);
+export const contacts = samples(Number(query.get('contacts')));
 
 export async function token(): Promise<string> {
   return (await (await fetch(`${server}/dev/token?user=alice`)).json()).access_token;

@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { samples } from '../../../web/src/directory';
-import { Application, HOME } from '../application';
+import { Application } from '../application';
 import { freePorts, Node } from '../node';
+import { samples, type Sample } from '../samples';
 
 const RATE = 20; // changes a second
 const STRIDE = 211; // a prime: one change after the other comes to every contact
@@ -19,6 +19,8 @@ const states = [
 export interface Server {
   url: string;
   publish(user: string, state: object): Promise<void>;
+  /** Adds people to the directory, if the server has one. */
+  import?(people: Sample[]): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -36,7 +38,7 @@ export async function startSite(folder: string): Promise<string> {
 export async function startNode(origin: string): Promise<Server> {
   const node = await Node.start(undefined, '--origin', origin);
   const application = new Application(node.url);
-  return { url: node.url, publish: (user, state) => application.publish(user, state), stop: () => node.stop() };
+  return { url: node.url, publish: (user, state) => application.publish(user, state), import: (people) => node.import(people), stop: () => node.stop() };
 }
 
 export async function startCentrifugo(origin: string): Promise<Server> {
@@ -73,7 +75,7 @@ export class Crowd {
   #turn = 0;
 
   constructor(private readonly server: Server, count: number) {
-    this.#people = samples(count, HOME).map(({ id }, i) => ({ id, state: i % states.length }));
+    this.#people = samples(count).map(({ id }, i) => ({ id, state: i % states.length }));
   }
 
   get busy(): number {

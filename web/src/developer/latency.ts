@@ -40,9 +40,11 @@ export class TimedClient extends Client {
   }
 }
 
-/** Calls `hear` for each publish of any tab, including this one. */
-export function onPublished(hear: (published: Published) => void): void {
-  new BroadcastChannel(CHANNEL).onmessage = ({ data }) => hear(data as Published);
+/** Calls `hear` for each publish of any tab, including this one. Returns a function that stops it. */
+export function onPublished(hear: (published: Published) => void): () => void {
+  const channel = new BroadcastChannel(CHANNEL);
+  channel.onmessage = ({ data }) => hear(data as Published);
+  return () => channel.close();
 }
 
 /** Formats a duration, such as 41 ms or 1.2 s. */

@@ -2,8 +2,6 @@
 // that users wrote. It also works while the node is unreachable.
 
 import { version, type Client, type Presence, type State } from '@rollcall/sdk';
-import type { Contact } from './directory.js';
-import { $, h, write } from './dom.js';
 
 const KEPT = 50; // lines kept in each log
 
@@ -36,7 +34,7 @@ class Recent<T> {
 /**
  * Returns the node's current view as report lines. The node's clock reading is accurate only to within the round trip.
  */
-async function askNode({ api }: Client): Promise<string[]> {
+export async function askNode({ api }: Client): Promise<string[]> {
   const began = Date.now();
   const { now, node, presence, summary, warnings } = await api.explain({ timeZone: 'UTC' });
   const half = Math.ceil((Date.now() - began) / 2);
@@ -45,14 +43,12 @@ async function askNode({ api }: Client): Promise<string[]> {
   return [clock, `Node ${node} has: ${presenceLine(presence)}`, summary, ...warnings];
 }
 
-export class BugReport {
-  #dialog = $<HTMLDialogElement>('report');
-  #text = $<HTMLTextAreaElement>('report-text');
+/** Records the client's events from the start of the page. */
+export class Recorder {
   #events = new Recent<string>(String);
   #received = new Recent(presenceLine);
-  #opened = 0;
 
-  constructor(private readonly client: Client, private readonly people: Contact[]) {
+  constructor(private readonly client: Client) {
     let last = '';
     client.on('state', (state) => {
       if (stateLine(state) !== last) this.note((last = stateLine(state)));
@@ -61,26 +57,14 @@ export class BugReport {
     client.on('presence', (presence) => this.#received.add(presence));
     for (const event of ['online', 'offline']) addEventListener(event, () => this.note(`browser ${event}`));
     for (const event of ['freeze', 'resume']) document.addEventListener(event, () => this.note(`tab ${event}`));
-    $('report-open').onclick = () => this.#open();
-    $('report-close').onclick = () => this.#dialog.close();
-    $('report-copy').onclick = () => this.#copy();
-    $('report-save').onclick = () => this.#save();
   }
 
   note(event: string): void {
     this.#events.add(event);
   }
 
-  async #open(): Promise<void> {
-    const opened = ++this.#opened;
-    this.#write(['No answer yet']);
-    write($('report-done'), '');
-    this.#dialog.showModal();
-    const answer = await askNode(this.client).catch((err: Error) => [`No answer: ${err.message}`]);
-    if (opened === this.#opened) this.#write(answer);
-  }
-
-  #write(ofNode: string[]): void {
+  /** Returns the report. It is in English in every language of the page, like the node's log. */
+  report(ofNode: string[]): string {
     const { state } = this.client;
     const sections = {
       Browser: [
@@ -94,30 +78,12 @@ export class BugReport {
       Node: ofNode,
       'Last events and publishes': this.#events.lines,
       'Last presences received': this.#received.lines,
-      'What this browser shows': this.people.map(({ user }) => {
-        const presence = this.client.get(user);
-        return presence ? presenceLine(presence) : `${user} nothing received`;
-      }),
+      'What this browser shows': [...displayed].flatMap((list) => list()).flatMap((presence) => (presence ? presenceLine(presence) : [])),
     };
     const body = Object.entries(sections).map(([title, lines]) => [title, ...lines].join('\n  '));
-    this.#text.value = `Rollcall bug report, ${stamp(Date.now())} (all times are UTC)\n\n${body.join('\n\n')}\n`;
-    this.#text.setSelectionRange(0, 0);
-  }
-
-  // Copies the report. The Clipboard API is not available on plain http pages.
-  async #copy(): Promise<void> {
-    try {
-      await navigator.clipboard.writeText(this.#text.value);
-      write($('report-done'), 'Copied.');
-    } catch {
-      this.#text.select();
-      write($('report-done'), 'This browser does not let the page copy. The text is selected: copy it yourself.');
-    }
-  }
-
-  #save(): void {
-    const href = URL.createObjectURL(new Blob([this.#text.value], { type: 'text/plain' }));
-    h('a', { href, download: 'rollcall-report.txt' }).click();
-    setTimeout(() => URL.revokeObjectURL(href), 60_000); // the browser may ask where to save it first
+    return `Rollcall bug report, ${stamp(Date.now())} (all times are UTC)\n\n${body.join('\n\n')}\n`;
   }
 }
+
+/** Each list on the page adds a function that returns the presences it draws. */
+export const displayed = new Set<() => (Presence | undefined)[]>();

@@ -1,0 +1,73 @@
+// The page's entry point. It opens a board with a key, the page of the person who is signed in, or a way to sign in.
+
+import { Directory } from '@rollcall/sdk/directory';
+import { render, type ComponentChild } from 'preact';
+import { KeyBoard } from './board/unattended.js';
+import { Connection, ConnectionContext, server } from './connection.js';
+import { TimedClient } from './developer/latency.js';
+import { Home } from './Home.js';
+import { t } from './language/index.js';
+import { followIdleness } from './me/idle.js';
+import { route, pageAs } from './route.js';
+import { keepCompany, loadConfig, openSession, SessionError, type Config } from './session.js';
+import { trouble } from './ui/Notices.js';
+import { Viewer, ViewerContext } from './viewer.js';
+import { ChooseAccount, SignIn, Unreachable } from './Welcome.js';
+import { Recorder } from './why/report.js';
+import { registerWorker } from './worker/register.js';
+
+const RETRY_AFTER = 5_000; // ms until a failed start is repeated
+
+const show = (page: ComponentChild) => render(page, document.getElementById('page')!);
+
+async function openHome(config: Config, login?: string): Promise<void> {
+  const session = openSession(config, login);
+  const token = () => session.token();
+  await token();
+  const me = await new Directory({ server, token }).me();
+  const client = new TimedClient({ server, stay: true, token });
+  const connection = new Connection(client);
+  const viewer = new Viewer(connection, me, config.accounts, async () => {
+    await client.signOut();
+    await session.signOut();
+    location.assign(pageAs());
+  });
+  const recorder = new Recorder(client);
+  client.log = (line) => recorder.note(line);
+  client.on('error', trouble);
+  if (!config.development) {
+    session.onEnded((err) => {
+      client.close();
+      show(<SignIn refused={err.code === 'refused'} />);
+    });
+  }
+  void followIdleness(client);
+  show(<ConnectionContext value={connection}><ViewerContext value={viewer}><Home recorder={recorder} /></ViewerContext></ConnectionContext>);
+}
+
+let company: Promise<void> | undefined; // a repeated start must not ask for it twice
+
+async function start(): Promise<void> {
+  const config = await loadConfig();
+  if (!config.development) return openHome(config);
+  const query = new URLSearchParams(location.search);
+  const wanted = query.get('as')?.trim().toLowerCase();
+  const account = config.accounts.find(({ login }) => login === wanted);
+  if (!account) return show(<ChooseAccount accounts={config.accounts} />);
+  if (query.get('simulate') !== 'no') await (company ??= keepCompany().ready);
+  return openHome(config, account.login);
+}
+
+function keepStarting(): void {
+  start().catch((err: Error) => {
+    if (err instanceof SessionError && err.code !== 'unavailable') return show(<SignIn refused={err.code === 'refused'} />);
+    show(<Unreachable title={t('unreachable')} detail={err.message} />);
+    setTimeout(keepStarting, RETRY_AFTER);
+  });
+}
+
+const key = route.value.get('key');
+route.subscribe(() => route.value.get('key') === key || location.reload());
+if (key) show(<KeyBoard secret={key.trim()} />);
+else keepStarting();
+registerWorker();

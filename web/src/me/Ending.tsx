@@ -1,0 +1,47 @@
+// The choice of when a status or note ends: after a duration, or at a time.
+
+import { useState } from 'preact/hooks';
+import { durations, lasting } from '../../../sdk/src/elements/time.js';
+import { t } from '../language/index.js';
+import { fieldValue } from '../language/time.js';
+
+const HOUR = 3_600_000;
+
+export interface Ending {
+  /** A choice of `durations`, 'at' for `time`, or '' for no end. */
+  choice: string;
+  /** The value of a `datetime-local` field, or an RFC 3339 time. */
+  time: string;
+}
+
+/** Returns the start of the hour that is `hours` ahead, as the value of a field. */
+export const hoursAhead = (hours: number): string => `${fieldValue(new Date(Date.now() + hours * HOUR)).slice(0, -2)}00`;
+
+export const useEnding = (choice: string) => useState<Ending>({ choice, time: '' });
+
+/** Returns the `duration` of a source. Throws if the chosen time has passed. */
+export function durationOf({ choice, time }: Ending): { duration?: string } {
+  if (choice !== 'at') return lasting(choice, Date.now());
+  const seconds = Math.ceil((new Date(time).getTime() - Date.now()) / 1000);
+  if (!(seconds > 0)) throw new Error(t('endHasPassed'));
+  return { duration: `PT${seconds}S` };
+}
+
+/** `endless` is the label of the choice without an end, if there is one. */
+export function EndingSelect({ label, endless, ending, onChange }: { label: string; endless?: string; ending: Ending; onChange(ending: Ending): void }) {
+  return (
+    <select class="plain" aria-label={label} value={ending.choice} onChange={(event) => onChange({ choice: event.currentTarget.value, time: hoursAhead(2) })}>
+      {endless && <option value="">{endless}</option>}
+      {durations.map(([value, name]) => <option value={value}>{t(name)}</option>)}
+      <option value="at">{t('untilTime')}</option>
+    </select>
+  );
+}
+
+export function EndingTime({ label, ending, onChange, onBlur }: { label: string; ending: Ending; onChange(ending: Ending): void; onBlur?(): void }) {
+  if (ending.choice !== 'at') return null;
+  return (
+    <input type="datetime-local" aria-label={label} min={fieldValue(new Date())} value={ending.time} onBlur={onBlur}
+      onInput={(event) => onChange({ ...ending, time: event.currentTarget.value })} />
+  );
+}

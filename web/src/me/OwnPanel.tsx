@@ -1,0 +1,111 @@
+// The user's own panel, and their status in the tab's icon and title.
+
+import type { Location, Presence } from '@rollcall/sdk';
+import { useEffect, useRef } from 'preact/hooks';
+import { icon } from '../../../sdk/src/elements/sign.js';
+import { unknown } from '../../../sdk/src/elements/texts.js';
+import { useConnection, useLoaded, usePresence } from '../connection.js';
+import { t } from '../language/index.js';
+import { places } from '../people/roster.js';
+import { hoursText, placeOf, statusText } from '../people/status.js';
+import { useStore } from '../store.js';
+import { Avatar } from '../ui/Avatar.js';
+import { Icon } from '../ui/Icon.js';
+import { trouble } from '../ui/Notices.js';
+import { useViewer } from '../viewer.js';
+import { idleDetection, setIdleDetection } from './idle.js';
+import { NoteField } from './NoteField.js';
+import { Plans } from './Plans.js';
+import { StatusPicker } from './StatusPicker.js';
+
+const LONGEST_WAIT = 3_600_000; // ms; a timer cannot wait for weeks
+
+export function TabStatus() {
+  const { me } = useViewer();
+  const presence = usePresence(me.user);
+  const shown = presence && !presence.stale ? presence : unknown;
+  const [title, picture] = [`${me.person.name} · ${statusText(shown)} · Rollcall`, icon(shown)];
+  useEffect(() => void (document.title = title), [title]);
+  useEffect(() => void (document.querySelector<HTMLLinkElement>('#icon')!.href = picture), [picture]);
+  return null;
+}
+
+/** Opens the panel on a narrow screen. */
+export function OwnButton() {
+  const { me } = useViewer();
+  return <button class="you-open" id="you-open" popovertarget="you" aria-label={t('yourStatus')}><Avatar person={me.person} presence={usePresence(me.user)} /></button>;
+}
+
+// Only a read shows whether the status is chosen, and until when. No update arrives when a choice begins or ends without
+// a visible change, so it is read again after each publish and at its end.
+function useOwnRead(user: string, version: string | undefined): { own?: Presence; reload(): void } {
+  const { client } = useConnection();
+  const { value: own, reload } = useLoaded(async () => (await client.api.read([user]))[0], [version]);
+  useEffect(() => {
+    if (!own?.forced?.until) return;
+    const timer = setTimeout(reload, Math.min(LONGEST_WAIT, Math.max(Date.parse(own.forced.until) - Date.now(), 5_000)));
+    return () => clearTimeout(timer);
+  }, [own]);
+  return { own, reload };
+}
+
+export function OwnPanel({ onWhy }: { onWhy(): void }) {
+  const { me } = useViewer();
+  const presence = usePresence(me.user);
+  const known = presence?.lastKnown ?? presence;
+  const { own, reload } = useOwnRead(me.user, presence?.version);
+  const ref = useRef<HTMLElement>(null);
+  useEffect(() => {
+    const narrow = matchMedia('(width < 52rem)');
+    narrow.onchange = () => ref.current?.togglePopover(false);
+    return () => void (narrow.onchange = null);
+  }, []);
+  return (
+    <section ref={ref} class="card sheet you" id="you" aria-labelledby="you-name" popover="auto">
+      <div class="profile">
+        <Avatar person={me.person} presence={presence} />
+        <div>
+          <h2 id="you-name" dir="auto">{me.person.name}</h2>
+          <p><span id="you-words">{statusText(presence ?? unknown)}</span> <button class="inline" aria-haspopup="dialog" onClick={onWhy}>{t('why')}</button></p>
+          <p class="muted small" id="you-hours">{known && hoursText(known)}</p>
+        </div>
+        <button class="quiet round you-close" popovertarget="you" popovertargetaction="hide" aria-label={t('close')}><Icon name="close" /></button>
+      </div>
+      <StatusPicker own={own} onPublished={reload} />
+      <NoteField note={known?.note?.content ?? ''} expiry={own?.note?.expiry} onPublished={reload} />
+      <WorkLocation presence={known} />
+      <Plans onChanged={reload} />
+      <IdleOffer />
+    </section>
+  );
+}
+
+function WorkLocation({ presence }: { presence?: Presence }) {
+  const { client } = useConnection();
+  const manual = { source: 'location', key: 'manual' } as const;
+  const types: Record<(typeof places)[number], Location['locationType']> = { Office: 'office', Remote: 'remote', TimeOff: 'timeOff' };
+  return (
+    <div class="group" role="group" aria-labelledby="place-label">
+      <span class="label" id="place-label">{t('workLocation')}</span>
+      <div class="segments">
+        {[undefined, ...places].map((place) => (
+          <button aria-pressed={!!presence && placeOf(presence) === place}
+            onClick={() => client.publish(place ? { ...manual, locationType: types[place] } : { ...manual, clear: true }).catch(trouble)}>{t(place ?? 'notSet')}</button>
+        ))}
+      </div>
+    </div>
+  );
+}
+
+function IdleOffer() {
+  if (useStore(idleDetection) !== 'prompt') return null;
+  return (
+    <div class="hint small">
+      <p>{t('idleOffer')}</p>
+      <div class="line">
+        <button onClick={() => setIdleDetection(true)}>{t('allow')}</button>
+        <button class="quiet" onClick={() => setIdleDetection(false)}>{t('noThanks')}</button>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,96 @@
+// A person's card: their presence in full, how to reach them, and what the viewer can do about them.
+
+import type { Person } from '@rollcall/sdk/directory';
+import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { noteOf } from '../../../sdk/src/elements/texts.js';
+import { useConnection, useLoaded, usePresence } from '../connection.js';
+import { t } from '../language/index.js';
+import { timeOfDay, useNow, when } from '../language/time.js';
+import { fragment, pageAs, route } from '../route.js';
+import { isSimulated } from '../session.js';
+import { useStore } from '../store.js';
+import { Avatar } from '../ui/Avatar.js';
+import { Dialog } from '../ui/Dialog.js';
+import { Icon } from '../ui/Icon.js';
+import { useViewer } from '../viewer.js';
+import { isExternal } from './contacts.js';
+import { splitLinks, telephoneLink } from './links.js';
+import { hoursText, isFree, placeOf, seenText, statusText } from './status.js';
+
+const AGE_EVERY = 10_000; // ms between updates of the times
+
+// A browser may not know a zone that the directory has.
+function localTime(now: number, zone: string | undefined): string {
+  try {
+    return zone ? t('localTime', { time: timeOfDay(new Date(now), zone) }) : '';
+  } catch {
+    return '';
+  }
+}
+
+/** With `listed`, the card reads the person's teams from the directory. */
+export function Card({ person: given, listed, onClose, children }: { person: Person; listed: boolean; onClose(): void; children?: ComponentChildren }) {
+  const { directory, schedule } = useConnection();
+  const { user } = given;
+  const entry = useLoaded(async () => (listed && !isExternal(user) ? directory.person(user) : undefined), [user]).value;
+  const person = entry ?? given;
+  const presence = usePresence(user);
+  const known = presence?.lastKnown ?? presence;
+  const read = useLoaded(async () => presence && { version: presence.version, ...(await schedule.times(user)) }, [presence?.version]).value;
+  const { since, freeAt } = (read?.version === presence?.version && read) || {};
+  const [note, place, time] = [known ? noteOf(known) : '', placeOf(known), localTime(useNow(AGE_EVERY), person.timeZone)];
+  const device = known?.availability !== 'Offline' && known?.device === 'Mobile' && t('onMobile');
+  useEffect(() => route.subscribe(onClose), []);
+  return (
+    <Dialog id="person" title={person.name} onClose={onClose} tools={isSimulated(user) && <span class="tag">{t('simulated')}</span>}>
+      <div class="profile">
+        <Avatar person={person} presence={presence} />
+        <div>
+          <p class="muted" dir="auto">{[person.title, person.department].filter(Boolean).join(' · ')}</p>
+          <p id="person-status"><strong>{statusText(presence)}</strong> {since && t('since', { time: when(since) })}</p>
+          <p class="muted" id="person-facts">{known && [freeAt && t('freeAt', { time: when(freeAt) }), hoursText(known), seenText(known), device].filter(Boolean).join(' · ')}</p>
+        </div>
+      </div>
+      <p class="note" id="person-note" dir="auto">
+        {splitLinks(note).map(({ text, link }) => (link ? <a href={text} target="_blank" rel="noopener noreferrer">{text}</a> : text))}
+      </p>
+      <ul class="facts">
+        {time && <li><Icon name="clock" />{time}</li>}
+        {(place || person.office) && <li><Icon name={place ?? 'Office'} /><bdi>{[place && t(place), person.office].filter(Boolean).join(' · ')}</bdi></li>}
+        {person.mail && <li><Icon name="mail" /><a href={`mailto:${encodeURIComponent(person.mail).replace('%40', '@')}`}>{person.mail}</a></li>}
+        {person.phone && <li><Icon name="phone" /><a href={telephoneLink(person.phone)}>{person.phone}</a></li>}
+        {!!entry?.groups?.length && (
+          <li><Icon name="people" /><span class="links">{entry.groups.map(({ id, name }) => <a key={id} href={fragment({ team: id })} onClick={onClose}>{name}</a>)}</span></li>
+        )}
+      </ul>
+      {children}
+    </Dialog>
+  );
+}
+
+export function CardActions({ person, onWhy }: { person: Person; onWhy(): void }) {
+  const { me, contacts, favourites, blocked, alerts } = useViewer();
+  const { user } = person;
+  const [starred, isBlocked, awaited] = [useStore(favourites).includes(user), useStore(blocked).includes(user), user in useStore(alerts)];
+  const presence = usePresence(user);
+  const login = contacts.accounts.find((account) => account.user === user)?.login;
+  useEffect(() => void blocked.refresh(), []); // another device may have changed the list
+  if (user === me.user) return null;
+  return (
+    <>
+      <div class="line wrap">
+        {(awaited || (presence && !isFree(presence))) && (
+          <button class={awaited ? '' : 'primary'} aria-pressed={awaited} onClick={() => (awaited ? alerts.remove(user) : alerts.add(person))}><Icon name="bell" />{t('tellMe')}</button>
+        )}
+        <button class={starred ? 'starred' : ''} aria-pressed={starred} onClick={() => favourites.include(user, !starred)}><Icon name="star" />{t('favourite')}</button>
+      </div>
+      <p class="muted small" aria-live="polite">{[awaited && t('tellMeHint'), isBlocked && t('blockedHint')].filter(Boolean).join(' ')}</p>
+      <div class="actions small">
+        <button class="inline" aria-haspopup="dialog" onClick={onWhy}>{t('whatTheySee')}</button>
+        {login && <a href={pageAs(login)} target="_blank" rel="noopener">{t('openAs')}</a>}
+        <button class="quiet end" onClick={() => blocked.include(user, !isBlocked)}>{t(isBlocked ? 'unblock' : 'block')}</button>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,122 @@
+// What a list shows: a window of a group, which the node counts and filters, or a few people, whom the page counts and
+// filters itself.
+
+import type { Availability, WatchedPresence } from '@rollcall/sdk';
+import type { Person } from '@rollcall/sdk/directory';
+import { watchGroup, type GroupView } from '@rollcall/sdk/groups';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useConnection, useLoaded, usePresences } from '../connection.js';
+
+/** The states by which people are counted and filtered. */
+export const states = {
+  Available: ['Available', 'AvailableIdle'],
+  Busy: ['Busy', 'BusyIdle', 'DoNotDisturb'],
+  Away: ['Away', 'BeRightBack'],
+  Offline: ['Offline'],
+} satisfies Record<string, Availability[]>;
+export type StateName = keyof typeof states;
+
+export const places = ['Office', 'Remote', 'TimeOff'] as const;
+export type Place = (typeof places)[number];
+
+export interface Filter {
+  state?: StateName;
+  place?: Place;
+}
+
+/** The positions in a list that are in sight, or nearly. */
+export interface Range {
+  offset: number;
+  size: number;
+}
+
+export const MOST_IN_RANGE = 200;
+
+export interface Entry {
+  person: Person;
+  presence?: WatchedPresence;
+}
+
+export interface Roster {
+  /** The number of people, whatever the filter. The counts ignore it too. */
+  total: number;
+  count(of: StateName): number;
+  countAt(place: Place): number;
+  /** The number of people who pass the filter. */
+  matching: number;
+  /** Returns undefined for a position that has not arrived. */
+  at(index: number): Entry | undefined;
+  loading: boolean;
+  error?: Error;
+}
+
+export function useGroupRoster(group: string | undefined, filter: Filter, range: Range): Roster {
+  const { client } = useConnection();
+  const [latest, setLatest] = useState<{ group: string; view: GroupView }>();
+  const watch = useRef<ReturnType<typeof watchGroup>>(undefined);
+  const wanted = useMemo(
+    () => ({ ...range, availability: filter.state && states[filter.state], location: filter.place && [filter.place] }),
+    [range.offset, range.size, filter.state, filter.place],
+  );
+  useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
+  useLayoutEffect(() => {
+    if (!group) return;
+    const opened = (watch.current = watchGroup(client, group, wanted, (view) => setLatest({ group, view })));
+    return () => {
+      opened.close();
+      watch.current = undefined;
+      setLatest(undefined);
+    };
+  }, [client, group]);
+  const view = latest?.group === group ? latest?.view : undefined;
+  return {
+    total: view?.total ?? 0,
+    count: (state) => states[state].reduce((sum, availability) => sum + (view?.counts[availability] ?? 0), 0),
+    countAt: (place) => view?.locations[place] ?? 0,
+    matching: view?.matching ?? 0,
+    at(index) {
+      const member = view?.members[index - view.offset];
+      return member && view.stale ? { ...member, presence: { ...member.presence, stale: true } } : member;
+    },
+    loading: !view,
+    error: view?.error,
+  };
+}
+
+/** `people` is undefined while they are being read. */
+export function useListedRoster(people: Person[] | undefined, filter: Filter): Roster {
+  const presences = usePresences(people?.map(({ user }) => user) ?? []);
+  const all = people?.map((person, i) => ({ person, presence: presences[i] })) ?? [];
+  const known = ({ presence }: Entry) => presence?.lastKnown ?? presence;
+  const has = (entry: Entry, state: StateName) => states[state].some((availability) => availability === known(entry)?.availability);
+  const isAt = (entry: Entry, place: Place) => known(entry)?.location?.type === place;
+  const matching = all.filter((entry) => (!filter.state || has(entry, filter.state)) && (!filter.place || isAt(entry, filter.place)));
+  return {
+    total: all.length,
+    count: (state) => all.filter((entry) => has(entry, state)).length,
+    countAt: (place) => all.filter((entry) => isAt(entry, place)).length,
+    matching: matching.length,
+    at: (index) => matching[index],
+    loading: !people,
+  };
+}
+
+const MOST_FOUND = 100;
+const TYPING = 120; // ms without a key before a search is sent
+
+/** Waits until the user has stopped typing. Rejects if the search has changed in the meantime. */
+export async function typingEnded(signal: AbortSignal): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, TYPING));
+  signal.throwIfAborted();
+}
+
+/** Searches the directory. `current` is false while the result belongs to an earlier query. */
+export function useSearch(q: string, group?: string): { people?: Person[]; more: number; current: boolean; error?: Error } {
+  const { directory } = useConnection();
+  const { value, error } = useLoaded(async (signal) => {
+    if (!q) return undefined;
+    await typingEnded(signal);
+    return { q, ...(await directory.people({ q, group, limit: MOST_FOUND, signal })) };
+  }, [q, group]);
+  return { people: value?.items, more: value ? value.total - value.items.length : 0, current: !q || value?.q === q, error };
+}

@@ -1,0 +1,64 @@
+// The user's working hours: periods, each with its days of the week.
+
+import type { WorkingHours } from '@rollcall/sdk/schedule';
+import { useState } from 'preact/hooks';
+import { useConnection, useLoaded } from '../connection.js';
+import { t } from '../language/index.js';
+import { weekday } from '../language/time.js';
+import { Icon } from '../ui/Icon.js';
+import { trouble } from '../ui/Notices.js';
+
+type Period = WorkingHours['periods'][number];
+
+const days = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'] as const;
+const dateOf = (index: number) => new Date(2024, 0, 1 + index); // 1 January 2024 was a Monday
+const usual: Period = { days: days.slice(0, 5), start: '09:00', end: '17:00' };
+
+export function Hours() {
+  const { schedule } = useConnection();
+  const { value: stored, error } = useLoaded(() => schedule.workingHours(), []);
+  const [edited, setEdited] = useState<WorkingHours & { saved?: boolean }>();
+  const periods = (edited ?? stored)?.periods ?? [];
+  const timeZone = (edited ?? stored)?.timeZone || Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const edit = (changed: Period[], zone = timeZone) => setEdited({ timeZone: zone, periods: changed });
+  const save = () => {
+    const hours = { timeZone, periods: periods.filter((period) => period.days.length) };
+    schedule.setWorkingHours(hours).then(() => setEdited({ ...hours, saved: true }), trouble);
+  };
+  return (
+    <section>
+      <h3>{t('workingHours')}</h3>
+      <p class="muted small">{error ? t('failed', { reason: error.message }) : t('workingHoursHint')}</p>
+      {stored && (
+        <form class="periods" onSubmit={(event) => (event.preventDefault(), save())}>
+          {periods.map((period, i) => <PeriodFields period={period} onChange={(changed) => edit(changed ? periods.with(i, changed) : periods.toSpliced(i, 1))} />)}
+          <div class="line wrap">
+            <button type="button" onClick={() => edit([...periods, periods.length ? { ...usual, days: [] } : usual])}>{t(periods.length ? 'addHours' : 'setHours')}</button>
+            {periods.length > 0 && (
+              <select class="plain" aria-label={t('timeZone')} value={timeZone} onChange={(event) => edit(periods, event.currentTarget.value)}>
+                {[...new Set([timeZone, ...Intl.supportedValuesOf('timeZone')])].sort().map((zone) => <option value={zone}>{zone.replaceAll('_', ' ')}</option>)}
+              </select>
+            )}
+            <span class="muted end" role="status">{edited?.saved && t('saved')}</span>
+            {edited && <button class={edited.saved ? '' : 'primary'}>{t('save')}</button>}
+          </div>
+        </form>
+      )}
+    </section>
+  );
+}
+
+/** `onChange` gets undefined when the period is removed. */
+function PeriodFields({ period, onChange }: { period: Period; onChange(period?: Period): void }) {
+  const toggle = (toggled: (typeof days)[number]) => onChange({ ...period, days: days.filter((day) => period.days.includes(day) !== (day === toggled)) });
+  return (
+    <div class="line wrap">
+      <div class="days">
+        {days.map((day, i) => <button type="button" aria-label={weekday(dateOf(i), 'long')} aria-pressed={period.days.includes(day)} onClick={() => toggle(day)}>{weekday(dateOf(i))}</button>)}
+      </div>
+      <input type="time" required aria-label={t('from')} value={period.start} onInput={(event) => onChange({ ...period, start: event.currentTarget.value })} />
+      <input type="time" required aria-label={t('to')} value={period.end.replace('24:', '00:')} onInput={(event) => onChange({ ...period, end: event.currentTarget.value.replace('00:00', '24:00') })} />
+      <button type="button" class="quiet round" aria-label={t('removeHours')} onClick={() => onChange()}><Icon name="close" /></button>
+    </div>
+  );
+}

@@ -1,0 +1,52 @@
+// Errors and news at the foot of the page, above dialogs too.
+
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { t } from '../language/index.js';
+import { when } from '../language/time.js';
+import { Store, useStore } from '../store.js';
+import { Icon } from './Icon.js';
+
+const ERROR_TIME = 8_000; // ms
+const MOST = 3; // notices at a time
+
+interface Notice {
+  text: string;
+  error?: boolean;
+}
+
+const notices = new Store<Notice[]>([]);
+const dismiss = (notice: Notice) => notices.set(notices.value.filter((other) => other !== notice));
+const add = (notice: Notice) => notices.set([...notices.value.filter(({ text }) => text !== notice.text), notice].slice(-MOST));
+
+/** Shows news until the user dismisses it. */
+export function announce(text: string): void {
+  add({ text });
+}
+
+/** Shows an error for a while. */
+export function trouble({ message, retryAfterMs = 0 }: { message: string; retryAfterMs?: number }): void {
+  const again = retryAfterMs > 60_000 ? ` ${t('tryAgainAt', { time: when(Date.now() + retryAfterMs) })}` : '';
+  const notice = { text: t('failed', { reason: message }) + again, error: true };
+  add(notice);
+  setTimeout(dismiss, ERROR_TIME, notice);
+}
+
+export function Notices() {
+  const shown = useStore(notices);
+  const ref = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    // Opening the popover anew puts it above a dialog that was opened later.
+    ref.current!.togglePopover(false);
+    ref.current!.togglePopover(shown.length > 0);
+  }, [shown]);
+  return (
+    <div class="notices" popover="manual" ref={ref}>
+      {shown.map((notice) => (
+        <div key={notice.text} class={notice.error ? 'trouble' : 'news'}>
+          <p role="alert">{notice.text}</p>
+          <button class="quiet round" aria-label={t('dismiss')} onClick={() => dismiss(notice)}><Icon name="close" /></button>
+        </div>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,31 @@
+// Puts an explanation into everyday words. The node's own sentences are for operators and in English, so these are built
+// from its rules and kinds.
+
+import { availabilities, type Activity, type ExplainedSource, type Explanation } from '@rollcall/sdk';
+import { t, texts, type TextName } from '../language/index.js';
+import { when } from '../language/time.js';
+import { statusText } from '../people/status.js';
+
+/** Returns a text whose name contains a value from the node. A newer node may send values that have no text. */
+export function optional(name: string, values?: Record<string, string>): string {
+  return name in texts ? t(name as TextName, values) : '';
+}
+
+export function summary({ at, presence, rule, sources }: Explanation, past: boolean): string {
+  const until = sources.find(({ outcome }) => outcome === 'won')?.until;
+  const ends = !past && until && ['preferred', 'meeting', 'focus'].includes(rule) && t('lastsUntil', { time: when(until) });
+  const shown = t(past ? 'youWereShown' : 'youAreShown', { status: statusText(presence), time: when(at) });
+  return [shown, optional(`${past ? 'was' : 'is'}_${rule}`), ends].filter(Boolean).join(' ');
+}
+
+export function sourceName({ kind, key, name }: ExplainedSource, endpoint: string | undefined): string {
+  if (endpoint && key.endsWith(endpoint)) return t('thisBrowser');
+  return (kind === 'device' && optional(`device_${name.split(' ')[0]}`)) || optional(`source_${kind}`) || t('source_other');
+}
+
+/** Returns the status that a source has published, and its end. */
+export function sourceSays({ kind, said, until }: ExplainedSource): string {
+  const [, first, activity] = (kind !== 'note' && /^(\w+)(?: \((\w+)\))?$/.exec(said)) || [];
+  const availability = availabilities.find((known) => known === first);
+  return [availability && statusText({ availability, activity: activity as Activity }), until && t('until', { time: when(until) })].filter(Boolean).join(', ');
+}
