@@ -70,10 +70,13 @@ func (o operated) run(line string) string {
 		Devices     Devices     `cmd:""`
 		Revoke      Revoke      `cmd:""`
 		Keys        Keys        `cmd:""`
+		Directory   Directory   `cmd:""`
 	}
 	out := &strings.Builder{}
 	c.Connections.out, c.Disconnect.Filter.out, c.Delivery.out, c.Devices.out, c.Revoke.out = out, out, out, out, out
 	c.Keys.Create.out, c.Keys.List.out, c.Keys.Revoke.out = out, out, out
+	d := &c.Directory
+	d.On.out, d.Off.out, d.Status.out, d.Import.out, d.Export.out, d.Show.out, d.Remove.out = out, out, out, out, out, out, out
 	k, err := kong.Must(&c, kong.BindTo(o.ctx, (*context.Context)(nil))).Parse(append(strings.Fields(line), "--admin", o.Admin))
 	if err == nil {
 		err = k.Run()

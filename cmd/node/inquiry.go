@@ -30,6 +30,15 @@ type parameters map[string]*string
 
 // inquire calls an admin route and prints the response, as JSON or with draw. draw separates columns with tabs.
 func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p parameters, draw func(io.Writer, *R)) (*R, error) {
+	report := new(R)
+	if err := q.DoJSON(ctx, method, q.path(route, p), report); err != nil {
+		return nil, err
+	}
+	return report, printReport(q, report, draw)
+}
+
+// path returns the path and query of an admin route, with the tenant among the parameters.
+func (q *Inquiry) path(route string, p parameters) string {
 	p["tenant"] = q.Tenant
 	if limit := p["limit"]; limit != nil && *limit == "0" { // --limit 0 means the default in every command
 		delete(p, "limit")
@@ -40,20 +49,20 @@ func inquire[R any](ctx context.Context, q *Inquiry, method, route string, p par
 			query.Set(name, *value)
 		}
 	}
-	report := new(R)
-	if err := q.DoJSON(ctx, method, "/admin/v1/"+route+"?"+query.Encode(), report); err != nil {
-		return nil, err
-	}
+	return "/admin/v1/" + route + "?" + query.Encode()
+}
+
+func printReport[R any](q *Inquiry, report *R, draw func(io.Writer, *R)) error {
 	out := q.out
 	if out == nil {
 		out = os.Stdout
 	}
 	if q.JSON {
-		return report, display.JSON(out, report)
+		return display.JSON(out, report)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	draw(w, report)
-	return report, w.Flush()
+	return w.Flush()
 }
 
 func writeLeftOut(w io.Writer, shown, total int) {

@@ -44,7 +44,8 @@ type commands struct {
 	Disconnect  Disconnect  `cmd:"" help:"Close one connection, or those of a user or an application."`
 	Revoke      Revoke      `cmd:"" help:"Refuse a user's or an application's tokens on all nodes; list or lift such revocations."`
 
-	Keys Keys `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
+	Directory Directory `cmd:"" help:"Turn on, fill and inspect a tenant's directory of people and groups."`
+	Keys      Keys      `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
 
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Make a node reload its configuration, as SIGHUP does, and list the changes that need a restart."`

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -127,6 +128,25 @@ func (t *token) checkOwner(chosen bool) error {
 		}
 	}
 	return nil
+}
+
+// UserClaim returns the claim by which a tenant's tokens name their user. If several issuers may speak for the tenant,
+// one that is restricted to it decides.
+func (v *Verifier) UserClaim(t presence.TenantID) string {
+	claim, issuers := "oid", v.trusted.Load().issuers
+	for _, name := range slices.Sorted(maps.Keys(issuers)) {
+		i := issuers[name]
+		own := "oid"
+		if i.mapped() {
+			own = cmp.Or(i.UserClaim, "sub")
+		}
+		if i.pinned == t {
+			return own
+		} else if i.pinned == noTenant && i.mapped() {
+			claim = own
+		}
+	}
+	return claim
 }
 
 // FindTenant resolves a tenant's GUID, or its name in a Mapping or in a tenant claim. An empty name selects the only

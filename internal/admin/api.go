@@ -16,6 +16,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/pprof"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -72,6 +73,8 @@ type API struct {
 	surveyor *surveyor
 	surveys  *surveyServer
 	policies *policies
+
+	importing sync.Mutex // held while a CSV file is imported
 }
 
 // New returns an API that already answers the surveys of other nodes. Call it before the node joins a cluster.
@@ -123,6 +126,12 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
 	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, a.syncLDAP))
+	mux.HandleFunc("GET /admin/v1/directory", withQuery(a, a.directoryStatus))
+	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, a.switchDirectory))
+	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, a.showPerson))
+	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, a.removePerson))
+	mux.HandleFunc("POST /admin/v1/directory/import", a.importFile)
+	mux.HandleFunc("GET /admin/v1/directory/export", a.exportFile)
 	store := &storeRoutes{store: a.config.Store, actors: a.actors, directories: a.front.Directory, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))

@@ -121,11 +121,15 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 
 // auditUser writes an audit log line for a request about user u, whether or not it was refused.
 func (a *API) auditUser(w http.ResponseWriter, r *http.Request, what, by string, u presence.UserID, err error) {
-	outcome := "ok"
+	a.log.Info("audit: "+what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcomeOf(err), "id", w.Header().Get("request-id"))
+}
+
+// outcomeOf returns the outcome of a request for the audit log: "ok" or an error code.
+func outcomeOf(err error) string {
 	if err != nil {
-		outcome = front.Refusal(err).Code
+		return front.Refusal(err).Code
 	}
-	a.log.Info("audit: "+what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcome, "id", w.Header().Get("request-id"))
+	return "ok"
 }
 
 func (a *API) writeReport(w http.ResponseWriter, report any, err error) {

@@ -81,15 +81,6 @@ func (a *API) listKeys(q *query) (*KeysReport, error) {
 	return report, nil
 }
 
-// tenant returns the tenant that the request names, or the node's only tenant.
-func (q *query) tenant() presence.TenantID {
-	t, err := q.api.names.tenant(q.text("tenant"))
-	if err != nil {
-		q.fail("tenant", messages.ErrorOf(err).Text)
-	}
-	return t
-}
-
 // createKey serves POST /admin/v1/keys.
 func (a *API) createKey(q *query) (*KeyChangeReport, error) {
 	spec := apikey.Spec{

@@ -47,14 +47,19 @@ type typedUser struct {
 	text string
 }
 
+func (a *API) newQuery(r *http.Request) *query {
+	q := &query{api: a, request: r, known: map[string]bool{}}
+	var err error
+	if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
+		q.fail("query", err.Error())
+	}
+	return q
+}
+
 // withQuery returns a handler that calls answer with the request's query and writes the result as JSON.
 func withQuery[A any](a *API, answer func(*query) (A, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		q := &query{api: a, request: r, known: map[string]bool{}}
-		var err error
-		if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
-			q.fail("query", err.Error())
-		}
+		q := a.newQuery(r)
 		if hasFields := unread.HasFields(r); hasFields && isRead(r) {
 			unread.Report(w, unread.Body)
 		} else if hasFields {
@@ -179,6 +184,15 @@ func (q *query) moment(name string, now time.Time, past bool) time.Time {
 		}
 		return time.Time{}, fmt.Errorf("want now, or a time as 10m ago, in 2h or 2026-03-01T17:00:00+01:00, not %.64q", text)
 	})
+}
+
+// tenant returns the tenant that the request names, or the node's only tenant.
+func (q *query) tenant() presence.TenantID {
+	t, err := q.api.names.tenant(q.text("tenant"))
+	if err != nil {
+		q.fail("tenant", messages.ErrorOf(err).Text)
+	}
+	return t
 }
 
 func (q *query) user(name string) presence.UserID {

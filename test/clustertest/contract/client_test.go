@@ -197,6 +197,9 @@ func (c *client) checkRequest(operation place, r *http.Request, body string) {
 			}
 		}
 	}
+	if c.api.get(operation.at("requestBody", "content", "text/csv")) != nil {
+		return
+	}
 	if body != "" || c.api.get(operation.at("requestBody")) != nil {
 		schema := c.api.follow(operation.at("requestBody", "content", "application/json", "schema"))
 		c.noteFields(schema, c.check(c.api, schema, []byte(body)))

@@ -207,6 +207,14 @@ func operatorRoutes(c *client) {
 	} {
 		c.call(200, "operator", request, "")
 	}
+	c.call(200, "operator", "PUT /admin/v1/directory?enabled=true", "")
+	c.call(200, "operator", "POST /admin/v1/directory/import?dryRun=false&groups=auto&column=title%3DRole", "Email,Role,Team\nzoe@example.com,Cook,Canteen\n")
+	for _, request := range []string{
+		"GET /admin/v1/directory", "GET /admin/v1/directory/export?separator=semicolon",
+		"GET /admin/v1/directory/people?user=zoe@example.com", "DELETE /admin/v1/directory/people?user=zoe@example.com",
+	} {
+		c.call(200, "operator", request, "")
+	}
 	for _, token := range []string{c.token("bob"), "no token"} {
 		c.call(200, "operator", "POST /admin/v1/token", `{"token":"`+token+`"}`)
 	}

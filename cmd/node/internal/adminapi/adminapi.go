@@ -113,6 +113,19 @@ func (o *Client) DoJSON(ctx context.Context, method, path string, answer any) er
 	return nil
 }
 
+// Send is like DoJSON for a request that has a body or takes long. Only ctx limits its time.
+func (o *Client) Send(ctx context.Context, method, path string, body io.Reader, answer any) error {
+	response, err := o.Open(ctx, method, path, body)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Close() }()
+	if err := json.NewDecoder(io.LimitReader(response, MaxResponse)).Decode(answer); err != nil {
+		return fmt.Errorf("answer of %s: %w", o.Admin, err)
+	}
+	return nil
+}
+
 // streamSilence is the idle timeout of a streamed response.
 const streamSilence = time.Minute
 

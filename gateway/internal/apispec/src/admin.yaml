@@ -252,6 +252,64 @@ paths:
         - {name: key, in: query, required: true, description: "The key's id, or the name of an operator's key.", schema: *string}
         - *tenant
       responses: *keyChanged
+  /admin/v1/directory:
+    get:
+      operationId: getDirectoryStatus
+      summary: Count a tenant's people and groups, and list those who signed in but match no entry.
+      <<: *admin
+      parameters: [*tenant]
+      responses: &directoryStatus
+        "200": {description: The state of the directory., content: {application/json: {schema: {$ref: "#/components/schemas/DirectoryReport"}}}}
+        default: *error
+    put:
+      operationId: switchDirectory
+      summary: Turn a tenant's directory on or off. Turning it off deletes its entries.
+      <<: *admin
+      parameters: [{name: enabled, in: query, required: true, schema: *boolean}, *tenant]
+      responses: *directoryStatus
+  /admin/v1/directory/people:
+    get:
+      operationId: showDirectoryPerson
+      summary: Read one person's entry.
+      <<: *admin
+      parameters: &directoryPerson
+        - {name: user, in: query, required: true, description: "A GUID, a mail address or a user name.", schema: *string}
+        - *tenant
+      responses: &directoryEntry
+        "200": {description: The entry., content: {application/json: {schema: {$ref: "#/components/schemas/PersonReport"}}}}
+        default: *error
+    delete:
+      operationId: removeDirectoryPerson
+      summary: Remove one person's entry, memberships and photo.
+      <<: *admin
+      parameters: *directoryPerson
+      responses: *directoryEntry
+  /admin/v1/directory/import:
+    post:
+      operationId: importDirectory
+      summary: Add and update people and groups from a CSV file, all or nothing.
+      <<: *admin
+      parameters:
+        - *tenant
+        - {name: dryRun, in: query, description: Change nothing., schema: *boolean}
+        - {name: userColumn, in: query, description: The header of the column that names the user., schema: *string}
+        - {name: column, in: query, description: FIELD=HEADER. An empty header leaves the field out., schema: {type: array, items: *string}}
+        - {name: groups, in: query, schema: {type: string, enum: [auto, column, departments, both, none]}}
+        - {name: skipUnnamed, in: query, description: Leave out the rows whose user column is empty., schema: *boolean}
+        - {name: removeMissing, in: query, description: "Remove the people from earlier files who are missing, or refuse the file if there are more than this.", schema: *positive}
+      requestBody: {required: true, content: {text/csv: {schema: {type: string, format: binary}}}}
+      responses:
+        "200": {description: The columns and the changes., content: {application/json: {schema: {$ref: "#/components/schemas/ImportReport"}}}}
+        default: *error
+  /admin/v1/directory/export:
+    get:
+      operationId: exportDirectory
+      summary: Get all people of a tenant as CSV.
+      <<: *admin
+      parameters: [*tenant, {name: separator, in: query, schema: {type: string, enum: [comma, semicolon]}}]
+      responses:
+        "200": {description: The file. The connection is cut if it fails., content: {text/csv: {schema: *string}}}
+        default: *error
   /admin/v1/backup:
     get:
       operationId: getBackup

@@ -327,6 +327,52 @@ components:
         closed: {type: integer, description: The number of connections that it has ended.}
         missing: *missing
 
+    DirectoryReport:
+      type: object
+      required: [tenant, enabled, people, inactive, groups, memberships, sources, unmatched]
+      properties:
+        <<: {tenant: *string, enabled: *bool, people: *int, inactive: *int, groups: *int, memberships: *int}
+        sources:
+          type: array
+          items: {type: object, required: [source, people, groups], properties: {source: *string, people: *int, groups: *int}}
+        unmatched:
+          type: object
+          description: The people who have signed in but are in no listed source, each with the entry that is probably meant.
+          required: [total, people]
+          properties:
+            total: *int
+            people:
+              type: array
+              items:
+                type: object
+                required: [user, name]
+                properties: {user: *string, name: *string, mail: *string, probably: *string, probablyName: *string, probablySource: *string, why: *string}
+    PersonReport:
+      type: object
+      required: [user, name, active, hasPhoto, source, groups]
+      properties: {user: *string, name: *string, givenName: *string, familyName: *string, mail: *string, addresses: *strings, userName: *string,
+        title: *string, department: *string, phone: *string, office: *string, timeZone: *string, active: *bool, hasPhoto: *bool, source: *string,
+        externalId: *string, groups: *strings}
+    ImportReport:
+      type: object
+      required: [tenant, dryRun, layout, people, added, updated, unchanged, deactivated, removed, managed, skipped, missing, missingNames,
+        groupsAdded, groupsRemoved, joined, left]
+      properties:
+        <<: {tenant: *string, dryRun: *bool, people: *int, added: *int, updated: *int, unchanged: *int, deactivated: *int, removed: *int,
+          missingNames: *strings, groupsAdded: *int, groupsRemoved: *int, joined: *int, left: *int, warnings: *strings}
+        userClaim: {type: string, description: The claim that the user column must match.}
+        managed: {type: integer, description: "People who are left as they are, because SCIM or LDAP provides them."}
+        skipped: {type: integer, description: Rows that name no person.}
+        missing: {type: integer, description: People from earlier files who are not in this one.}
+        layout:
+          type: object
+          required: [encoding, separator, userColumn, columns, ignored, groupsFrom]
+          properties:
+            <<: {encoding: *string, separator: *string, userColumn: *string, ignored: *strings, groupsFrom: *strings}
+            columns:
+              type: array
+              items: {type: object, required: [field, header, example], properties: {field: *string, header: *string, example: *string}}
+
     CheckLine:
       type: object
       required: [users]

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/admin"
+	"rollcall/internal/directory/csvfile"
+)
+
+// DirectoryImport holds the flags of the directory import command.
+type DirectoryImport struct {
+	File          string `arg:"" help:"The CSV file, or - for standard input."`
+	Inquiry       `embed:""`
+	DryRun        bool     `help:"Show the columns and what would change, and change nothing."`
+	UserColumn    *string  `placeholder:"HEADER" help:"The column that has the value by which tokens name the user. Default: recognised."`
+	Column        []string `sep:"none" placeholder:"FIELD=HEADER" help:"Take a field from this column; FIELD= leaves it out. Fields: id, displayName, givenName, familyName, mail, addresses, userName, title, department, phone, office, timeZone, active, inactive, groups."`
+	Groups        string   `default:"auto" enum:"auto,column,departments,both,none" help:"What makes groups: column, departments, both or none. auto takes a groups column if there is one, and else departments."`
+	SkipUnnamed   bool     `help:"Leave out the rows whose user column is empty, such as service accounts, instead of refusing the file."`
+	RemoveMissing *int     `placeholder:"N" help:"Remove the people from earlier files who are not in this one. If there are more than N, nothing is imported."`
+}
+
+// Run sends the file to a node, which reads and applies it.
+func (c *DirectoryImport) Run(ctx context.Context) error {
+	data, err := c.read()
+	if err != nil {
+		return err
+	}
+	p := parameters{
+		"dryRun": new(strconv.FormatBool(c.DryRun)), "userColumn": c.UserColumn, "groups": &c.Groups, "skipUnnamed": new(strconv.FormatBool(c.SkipUnnamed)),
+	}
+	if c.RemoveMissing != nil {
+		p["removeMissing"] = new(strconv.Itoa(*c.RemoveMissing))
+	}
+	path := c.path("directory/import", p)
+	if len(c.Column) > 0 {
+		path += "&" + url.Values{"column": c.Column}.Encode()
+	}
+	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	defer cancel()
+	var report admin.ImportReport
+	if err := c.Send(ctx, http.MethodPost, path, bytes.NewReader(data), &report); err != nil {
+		return err
+	}
+	return printReport(&c.Inquiry, &report, func(w io.Writer, r *admin.ImportReport) {
+		drawLayout(w, r)
+		drawImport(w, r)
+	})
+}
+
+// read returns the whole file, so that the node does not wait for a slow program that writes it.
+func (c *DirectoryImport) read() ([]byte, error) {
+	in := os.Stdin
+	if c.File == "-" {
+		signal.Reset(os.Interrupt) // let Ctrl-C kill the process: a context cannot interrupt a read of standard input
+	} else {
+		var err error
+		if in, err = os.Open(c.File); err != nil {
+			return nil, err
+		}
+		defer func() { _ = in.Close() }()
+	}
+	data, err := io.ReadAll(io.LimitReader(in, csvfile.MaxBytes+1))
+	if len(data) > csvfile.MaxBytes {
+		return nil, fmt.Errorf("the file is larger than %s: export fewer columns", display.Size(csvfile.MaxBytes))
+	}
+	return data, err
+}
+
+func drawLayout(w io.Writer, r *admin.ImportReport) {
+	l := &r.Layout
+	display.Line(w, "%s, separated by %q. People in the file: %d.", l.Encoding, l.Separator, r.People)
+	display.Row(w, "FIELD", "COLUMN", "EXAMPLE")
+	for _, c := range l.Columns {
+		display.Row(w, c.Field, c.Header, c.Example)
+	}
+	if len(l.Ignored) > 0 {
+		display.Line(w, "Not used: %s. To use one: --column FIELD=HEADER.", strings.Join(l.Ignored, ", "))
+	}
+	if r.UserClaim == "" {
+		display.Line(w, "The column %q names the user. To choose another: --user-column.", l.UserColumn)
+	} else {
+		display.Line(w, "The column %q names the user, and must equal the claim %q in tokens. To choose another: --user-column.", l.UserColumn, r.UserClaim)
+	}
+	display.Line(w, "Groups are made from: %s.", cmp.Or(strings.Join(l.GroupsFrom, ", "), "no column"))
+}
+
+func drawImport(w io.Writer, r *admin.ImportReport) {
+	display.Line(w, "People: %d added, %d updated, %d unchanged, %d removed.", r.Added, r.Updated, r.Unchanged, r.Removed)
+	display.Line(w, "Groups: %d added, %d removed. Memberships: %d added, %d removed.", r.GroupsAdded, r.GroupsRemoved, r.Joined, r.Left)
+	for _, note := range []struct {
+		text  string
+		count int
+	}{
+		{"Deactivated and signed out", r.Deactivated},
+		{"Left as they are, because SCIM or LDAP provides them", r.Managed},
+		{"Rows left out, because they name no person", r.Skipped},
+	} {
+		if note.count > 0 {
+			display.Line(w, "%s: %d.", note.text, note.count)
+		}
+	}
+	names := strings.Join(r.MissingNames, "; ")
+	if r.Missing > len(r.MissingNames) {
+		names += "; and more"
+	}
+	if r.Removed > 0 {
+		display.Line(w, "Removed, because they are not in the file: %s.", names)
+	} else if r.Missing > 0 {
+		display.Line(w, "Kept, although they are not in the file: %s. To remove them: --remove-missing %d.", names, r.Missing)
+	}
+	writeWarnings(w, r.Warnings)
+	if r.DryRun {
+		display.Line(w, "This was a dry run: nothing has changed.")
+	}
+}
+
+// DirectoryExport holds the flags of the directory export command.
+type DirectoryExport struct {
+	adminapi.Client `embed:""`
+	Tenant          *string `help:"The tenant's GUID or name, where there are several."`
+	Separator       string  `default:"comma" enum:"comma,semicolon" help:"comma, or semicolon for spreadsheets in languages that write a decimal comma."`
+
+	out io.Writer // nil means standard output
+}
+
+// Run prints the directory.
+func (c *DirectoryExport) Run(ctx context.Context) error {
+	file, err := c.Stream(ctx, (&Inquiry{Tenant: c.Tenant}).path("directory/export", parameters{"separator": &c.Separator}))
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(cmp.Or(c.out, io.Writer(os.Stdout)), file); err != nil {
+		err = fmt.Errorf("the export is incomplete: %w", err)
+	}
+	return errors.Join(err, file.Close())
+}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+func saveCSV(t testing.TB, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "people.csv")
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
+	t.Parallel()
+	one := clusterOf(t)
+	edge := one.joinGateway()
+	const head = "Objekt-ID;Anzeigename;E-Mail;Abteilung;Telefon;Aktiv\n"
+	alice, bob := strings.TrimPrefix(aliceID, "8:orgid:")+";Alice Adler;alice@example.com;Sales;+49 30 1;", "00000000-0000-4000-8000-000000000b0b;=Bob;bob@example.com;Legal;;ja\n"
+	both, onlyAlice := saveCSV(t, head+alice+"ja\n"+bob), saveCSV(t, head+alice+"ja\n")
+
+	one.has(one.run("directory off"), "failed.*--yes")
+	one.has(one.run("directory off --yes"), "is off")
+	edge.has(edge.run("directory import "+both), "failed.*rollcall directory on")
+	edge.has(edge.run("directory import --dry-run "+both), `(?s)displayName +Anzeigename +Alice Adler.*"Objekt-ID" names the user.*2 added.*directory is off.*dry run`)
+	one.has(one.run("directory on"), "is on")
+	edge.has(edge.run("directory import --dry-run "+both), "2 added")
+	edge.has(edge.run("directory import "+saveCSV(t, head+bob+alice+"vielleicht\n")), `failed.*nothing was imported:\n +row 3, column "Aktiv"`)
+	edge.has(edge.run("directory status"), "People: 0 active")
+
+	edge.has(edge.run("directory import "+both), "People: 2 added.*\nGroups: 2 added")
+	one.says("directory status", `(?s)People: 2 active.*\ncsv +2 +2\n`)
+	one.has(one.run("directory show ALICE@example.com"), `(?s)Name +Alice Adler\n.*Groups +Sales\n`)
+	one.has(one.run("directory show alice@example.com --tenant "+devissuer.GuestTenant.String()), "failed.*not the id")
+	exported := one.run("directory export")
+	one.has(exported, `(?s)^\x{feff}Rollcall ID,.*,'\+49 30 1,.*,'=Bob,`)
+	one.has(one.run("directory import "+saveCSV(t, exported)), "0 added, 0 updated, 2 unchanged")
+
+	one.has(one.run("directory import "+onlyAlice), "0 removed(?s:.*)Kept, although they are not in the file: =Bob. .* --remove-missing 1")
+	one.has(one.run("directory import --remove-missing 1 --column phone= --column title=Telefon "+onlyAlice), "1 updated, 0 unchanged, 1 removed")
+	one.has(one.run("directory show bob@example.com"), "failed.*not the id")
+
+	stranger := directory.Person{User: presence.UserID{Tenant: devissuer.HomeTenant, MRI: gatewaytest.MRI(t, "carol")}, DisplayName: "Alice Adler", Source: directory.Claims}
+	if _, err := one.Front.Directory.Apply(t.Context(), devissuer.HomeTenant, directory.Change{People: []directory.Person{stranger}}); err != nil {
+		t.Fatal(err)
+	}
+	edge.says("directory status", `in no file, SCIM or LDAP: 1\n.*\nAlice Adler .* ca\S+ +a11ce\S+ +csv +name`)
+
+	key := one.newPersonalKey("alice", `{"name":"Lamp"}`)
+	edge.has(edge.run("directory import "+saveCSV(t, head+alice+"nein\n")), "Deactivated and signed out: 1")
+	one.until("^401", func() string { return one.readAlice(key) })
+	one.says("keys list --personal", "^0 keys")
+	edge.says("keys list --personal", "^0 keys")
+	one.has(one.run("directory remove alice@example.com"), "Removed Alice Adler.*\n! This person was deactivated")
+	one.has(one.readAlice(key), "^401")
+}
+
+func TestImportTakesTheColumnOfTheIssuersUserClaim(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	n.says("is on.*ok", "directory", "on")
+	n.says(`no column is known to hold the claim "email".*"Name", "Login".*failed`, "directory", "import", saveCSV(t, "Name,Login\nAda,ada\n"))
+	piped := node(t, "directory", "import", "-", "--admin", n.admin)
+	piped.Stdin = strings.NewReader("ID,Name,Login,Email\n7,Ada Lovelace,ada,ada@example.com\n")
+	if out, err := piped.CombinedOutput(); err != nil || !strings.Contains(string(out), `The column "Email" names the user`) {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	n.answers(`^200.*"name":"Ada Lovelace"`, n.token("ada@example.com"), "GET /v1/me", "")
+
+	_, key := n.run("keys", "create", "time-clock", "--scope", "write", "--expires", "365d")
+	key = strings.TrimSpace(key)
+	n.answers("^200", key, "POST /v1/publish", `{"user":"ada@example.com","source":"note","note":"Back at 14:00"}`)
+	n.answers("Back at 14:00", n.token("ada@example.com"), "GET /v1/presence?user=ada@example.com", "")
+	within(t, n.member, func() string {
+		if log := n.log.String(); !strings.Contains(log, "audit: key created") || !strings.Contains(log, keyID(key)) || strings.Contains(log, key) {
+			return "want an audit line with the key's id, and without its secret"
+		}
+		return ""
+	})
+}
+
+// limitRows has a test that exceeds each limit of the same name in docs/limits.md.
+var limitRows = map[string]func(*testing.T){
+	"import-size": func(t *testing.T) {
+		n := gatewaytest.Start(t, gatewaytest.Options{})
+		endless, _ := io.Pipe()
+		defer func() { _ = endless.Close() }()
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, n.Admin+"/admin/v1/directory/import", endless)
+		r.RequestURI, r.ContentLength = "", 256<<20+1
+		r.Header.Set("Expect", "100-continue")
+		res, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = res.Body.Close(); res.StatusCode != http.StatusRequestEntityTooLarge {
+			t.Errorf("got %s, want 413", res.Status)
+		}
+	},
+}
+
+func TestDocumentedLimits(t *testing.T) {
+	t.Parallel()
+	for name, cross := range limitRows {
+		t.Run(name, cross)
+	}
+}
+
+var importedPeople = flag.Int("import.people", 2000, "the number of people in the file of BenchmarkImport")
+
+// BenchmarkImport measures the command from the file to the disk of a node whose directory is empty. One in 20 people
+// begins a new department.
+func BenchmarkImport(b *testing.B) {
+	var file bytes.Buffer
+	file.WriteString("userPrincipalName,displayName,surname,mail,givenName,objectId,jobTitle,department,accountEnabled,telephoneNumber,timeZone\n")
+	for i := range *importedPeople {
+		fmt.Fprintf(&file, "p%[1]d@corp.example,Given%[2]d Müller%[1]d,Müller%[1]d,p%[1]d@example.com,Given%[2]d,%08[1]x-0000-4000-8000-000000000000,"+
+			"Engineer,Team %[3]d,True,+49 30 %[1]d,Europe/Berlin\n", i+1, i%500, i/20)
+	}
+	name := saveCSV(b, file.String())
+	for b.Loop() {
+		b.StopTimer()
+		n := gatewaytest.Start(b, gatewaytest.Options{})
+		command := DirectoryImport{File: name, Groups: "auto", Inquiry: Inquiry{Client: adminapi.Client{Admin: n.Admin}, out: io.Discard}}
+		b.StartTimer()
+		if err := command.Run(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+		if got := n.Front.Directory.Of(devissuer.HomeTenant).Counts().People; got != *importedPeople {
+			b.Fatalf("the directory has %d people, want %d", got, *importedPeople)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"rollcall/internal/directories"
+	"rollcall/internal/directory"
+	"rollcall/internal/parse"
+	"rollcall/internal/signins"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// DirectoryReport is the response to GET and PUT /admin/v1/directory.
+type DirectoryReport struct {
+	Tenant      string         `json:"tenant"`
+	Enabled     bool           `json:"enabled"`
+	People      int            `json:"people"` // active ones
+	Inactive    int            `json:"inactive"`
+	Groups      int            `json:"groups"`
+	Memberships int            `json:"memberships"`
+	Sources     []SourceReport `json:"sources"`
+	Unmatched   signins.Report `json:"unmatched"` // people who have signed in but match no listed entry
+}
+
+// SourceReport counts the entries from one source.
+type SourceReport struct {
+	Source string `json:"source"`
+	People int    `json:"people"` // including inactive ones
+	Groups int    `json:"groups"`
+}
+
+// PersonReport is the response to GET and DELETE /admin/v1/directory/people.
+type PersonReport struct {
+	User       string   `json:"user"`
+	Name       string   `json:"name"`
+	GivenName  string   `json:"givenName,omitempty"`
+	FamilyName string   `json:"familyName,omitempty"`
+	Mail       string   `json:"mail,omitempty"`
+	Addresses  []string `json:"addresses,omitempty"`
+	UserName   string   `json:"userName,omitempty"`
+	Title      string   `json:"title,omitempty"`
+	Department string   `json:"department,omitempty"`
+	Phone      string   `json:"phone,omitempty"`
+	Office     string   `json:"office,omitempty"`
+	TimeZone   string   `json:"timeZone,omitempty"`
+	Active     bool     `json:"active"`
+	HasPhoto   bool     `json:"hasPhoto"`
+	Source     string   `json:"source"`
+	ExternalID string   `json:"externalId,omitempty"`
+	Groups     []string `json:"groups"` // names
+}
+
+// directoryStatus serves GET /admin/v1/directory.
+func (a *API) directoryStatus(q *query) (*DirectoryReport, error) {
+	tenant := q.tenant()
+	if err := cmp.Or(q.check(), a.front.Directory.Ready()); err != nil {
+		return nil, err
+	}
+	return a.directoryReport(tenant)
+}
+
+func (a *API) directoryReport(tenant presence.TenantID) (*DirectoryReport, error) {
+	s := a.front.Directory.Of(tenant)
+	counts := s.Counts()
+	report := &DirectoryReport{
+		Tenant: tenant.String(), Enabled: s.Enabled(), Unmatched: signins.Unmatched(s),
+		People: counts.People, Inactive: counts.Inactive, Groups: counts.Groups, Memberships: counts.Memberships,
+	}
+	for source := directory.Claims; source <= directory.LDAP; source++ {
+		groups, err := s.Groups(directory.GroupQuery{Source: source, Limit: 1, Count: true})
+		if err != nil {
+			return nil, err
+		}
+		report.Sources = append(report.Sources, SourceReport{source.String(), counts.BySource[source], groups.Total})
+	}
+	return report, nil
+}
+
+// switchDirectory serves PUT /admin/v1/directory. Turning a directory off deletes its entries.
+func (a *API) switchDirectory(q *query) (*DirectoryReport, error) {
+	tenant, on := q.tenant(), parameter(q, "enabled", parse.Bool)
+	if err := q.check("enabled"); err != nil {
+		return nil, err
+	}
+	err := a.front.Directory.SetEnabled(q.request.Context(), tenant, on)
+	q.audit("directory switched", "tenant", tenant.String(), "outcome", outcomeOf(directories.ClientError(err)))
+	if err != nil {
+		return nil, directories.ClientError(err)
+	}
+	return a.directoryReport(tenant)
+}
+
+// showPerson serves GET /admin/v1/directory/people.
+func (a *API) showPerson(q *query) (*PersonReport, error) {
+	report, _, err := a.findPerson(q)
+	return report, err
+}
+
+// removePerson serves DELETE /admin/v1/directory/people. It leaves the user's presence, keys and connections alone.
+func (a *API) removePerson(q *query) (*PersonReport, error) {
+	report, u, err := a.findPerson(q)
+	if err != nil {
+		return nil, err
+	}
+	_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, directory.Change{DeletePeople: []presence.UserID{u}})
+	err = directories.ClientError(err)
+	q.audit("person removed from the directory", "user", u.String(), "outcome", outcomeOf(err))
+	return report, err
+}
+
+// findPerson returns the entry that the parameter user names: by a mail address or user name in the directory, or in any
+// form that names a user elsewhere.
+func (a *API) findPerson(q *query) (*PersonReport, presence.UserID, error) {
+	text, tenantText := q.text("user"), q.text("tenant")
+	if err := cmp.Or(q.check("user"), a.front.Directory.Ready()); err != nil {
+		return nil, presence.UserID{}, err
+	}
+	u, err := a.names.user(text, tenantText)
+	if err != nil {
+		if u.Tenant, err = a.names.tenant(tenantText); err != nil {
+			return nil, u, err
+		}
+	}
+	s := a.front.Directory.Of(u.Tenant)
+	if !s.Enabled() {
+		return nil, u, directories.ClientError(directory.ErrOff)
+	}
+	p, found := s.Person(u)
+	for _, find := range []func(string) (directory.Person, bool){s.ByMail, s.ByUserName} {
+		if !found {
+			p, found = find(text)
+		}
+	}
+	if !found {
+		return nil, u, messages.ErrBadID.With(fmt.Sprintf("%.255q is not the id, mail address or user name of one person in the directory", text))
+	}
+	return personReport(&p, s.GroupsOf(p.User)), p.User, nil
+}
+
+func personReport(p *directory.Person, groups []directory.Group) *PersonReport {
+	report := &PersonReport{
+		User: p.User.String(), Name: p.Name(), GivenName: p.GivenName, FamilyName: p.FamilyName, Mail: p.Mail, Addresses: p.Addresses,
+		UserName: p.UserName, Title: p.Title, Department: p.Department, Phone: p.Phone, Office: p.Office, TimeZone: p.TimeZone,
+		Active: !p.Inactive, HasPhoto: p.Photo != "", Source: p.Source.String(), ExternalID: p.ExternalID, Groups: []string{},
+	}
+	for _, g := range groups {
+		report.Groups = append(report.Groups, g.Name)
+	}
+	slices.Sort(report.Groups)
+	return report
+}

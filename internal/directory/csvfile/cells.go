@@ -1,0 +1,204 @@
+package csvfile
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// trim removes white space and invisible characters from both ends.
+func trim(cell string) string {
+	return strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
+}
+
+// placeholders stand for an empty cell. The last two are what Export-Csv writes for any list.
+var placeholders = []string{
+	"-", "NULL", `\N`, "N/A", "n/a", "#N/A", "#NV", "Microsoft.ActiveDirectory.Management.ADPropertyValueCollection", "System.Object[]",
+}
+
+// plain returns the text that a cell stands for.
+func plain(cell string) string {
+	cell = trim(cell)
+	switch {
+	case slices.Contains(placeholders, cell):
+		return ""
+	case len(cell) > 2 && strings.HasPrefix(cell, `="`) && strings.HasSuffix(cell, `"`): // a formula that keeps leading zeros
+		return cell[2 : len(cell)-1]
+	}
+	if b, ok := fromHex(cell); ok && utf8.Valid(b) {
+		return string(b)
+	}
+	return unguard(cell)
+}
+
+// fromHex decodes the form X'4d', in which csvde writes binary values and text that is not ASCII.
+func fromHex(cell string) ([]byte, bool) {
+	if len(cell) < 3 || !strings.HasPrefix(cell, "X'") || !strings.HasSuffix(cell, "'") {
+		return nil, false
+	}
+	b, err := hex.DecodeString(cell[2 : len(cell)-1])
+	return b, err == nil
+}
+
+// objectGUID converts csvde's binary GUID, whose first three parts are little-endian, to text.
+func objectGUID(cell string) string {
+	b, ok := fromHex(trim(cell))
+	if !ok || len(b) != len(presence.TenantID{}) {
+		return plain(cell)
+	}
+	slices.Reverse(b[:4])
+	slices.Reverse(b[4:6])
+	slices.Reverse(b[6:8])
+	return presence.TenantID(b).String()
+}
+
+var (
+	// formula matches where a spreadsheet could begin a formula. That includes the text after a separator, because a
+	// spreadsheet that expects the other separator splits cells there.
+	formula        = regexp.MustCompile(`(^|[;,])('*[\s"]*[=+@-])`)
+	guardedFormula = regexp.MustCompile(`(^|[;,])'('*[\s"]*[=+@-])`)
+	// number matches text that a spreadsheet would turn into a number, a date or a time.
+	number = regexp.MustCompile(`^'*[(.]?\d[\d\s.,:/()%-]*([eE][+-]?\d+)?$`)
+	// rounded matches a long number that a spreadsheet has saved in scientific notation.
+	rounded = regexp.MustCompile(`^\d[.,]\d+E\+\d+$`)
+)
+
+// guard adds the apostrophes that make a spreadsheet keep a value as text. unguard removes them.
+func guard(value string) string {
+	text := value
+	if strings.ContainsAny(value, "=+@-") {
+		text = formula.ReplaceAllString(value, "$1'$2")
+	}
+	if number.MatchString(value) {
+		return "'" + text
+	}
+	return text
+}
+
+func unguard(cell string) string {
+	if !strings.Contains(cell, "'") {
+		return cell
+	}
+	if cell = guardedFormula.ReplaceAllString(cell, "$1$2"); cell[0] == '\'' && number.MatchString(cell) {
+		return cell[1:]
+	}
+	return cell
+}
+
+// checkNotRounded refuses a number whose last digits a spreadsheet has dropped.
+func checkNotRounded(value string) error {
+	if strings.Contains(value, "E+") && rounded.MatchString(value) {
+		return fmt.Errorf("a spreadsheet has rounded this number to %.32s: format the column as text and enter it again", value)
+	}
+	return nil
+}
+
+// address takes a mail address out of the forms "mailto:a@b" and "Name <a@b>".
+func address(value string) string {
+	if open := strings.IndexByte(value, '<'); open >= 0 && strings.HasSuffix(value, ">") && strings.Count(value, "<") == 1 {
+		value = value[open+1 : len(value)-1]
+	}
+	return strings.TrimPrefix(value, "mailto:")
+}
+
+// addresses returns the mail addresses in a list such as proxyAddresses, which has other kinds of address too.
+func addresses(value string) (list []string) {
+	for one := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(`;,|[]"`, r) || unicode.IsSpace(r) }) {
+		if kind, rest, ok := strings.Cut(one, ":"); ok && strings.EqualFold(kind, "smtp") {
+			one = rest
+		}
+		if strings.Contains(one, "@") && !strings.Contains(one, ":") {
+			list = append(list, one)
+		}
+	}
+	return list
+}
+
+// firstOf returns the first entry of a JSON list such as Entra's businessPhones, or else value.
+func firstOf(value string) string {
+	if value == "[]" || strings.HasPrefix(value, `["`) {
+		value, _, _ = strings.Cut(strings.Trim(value, `[]"`), `"`)
+	}
+	return value
+}
+
+var (
+	yesWords      = strings.Fields("true yes y 1 x wahr ja j")
+	noWords       = strings.Fields("false no n 0 falsch nein")
+	activeWords   = strings.Fields("active enabled aktiv aktiviert staged provisioned recovery password_expired locked_out")
+	inactiveWords = strings.Fields("inactive disabled suspended archived blocked deactivated deprovisioned inaktiv deaktiviert gesperrt archiviert ausgeschieden")
+)
+
+// isInactive reads a value of the field active or inactive. An empty value means that the person is active.
+func isInactive(field, headerKey, value string) (bool, error) {
+	const accountDisabled = 2 // a bit of userAccountControl
+	word := directory.Fold(value)
+	if flags, err := strconv.ParseUint(value, 10, 32); err == nil && headerKey == headerControl {
+		return flags&accountDisabled != 0, nil
+	}
+	switch {
+	case value == "" || slices.Contains(activeWords, word):
+		return false, nil
+	case slices.Contains(inactiveWords, word):
+		return true, nil
+	case slices.Contains(yesWords, word):
+		return field == fieldInactive, nil
+	case slices.Contains(noWords, word):
+		return field == fieldActive, nil
+	}
+	return false, fmt.Errorf("%.32q is not yes, no, active or inactive: correct it, or leave the column out with --column %s=", value, field)
+}
+
+// listSeparators separate the groups in a cell. Commas do so only if the whole column has none of these.
+const listSeparators = ";|\n"
+
+var errManyGroups = errors.New("has more than " + strconv.Itoa(directory.MaxGroupsOfPerson) + " groups")
+
+// groupNames splits a cell of the groups column. Of a distinguished name it takes the common name.
+func groupNames(value string, commas bool) (names []string) {
+	separators := listSeparators
+	if commas && !isDistinguished(value) {
+		separators = ","
+	}
+	for _, item := range splitEscaped(value, separators) {
+		if item = trim(item); strings.HasPrefix(item, "X'") {
+			item = plain(item)
+		}
+		if isDistinguished(item) {
+			item = splitEscaped(strings.ReplaceAll(item[len("CN="):], `\\`, `\`), ",")[0] // csvde doubles backslashes
+		}
+		if item = trim(unescape.Replace(item)); item != "" {
+			names = append(names, item)
+		}
+	}
+	return names
+}
+
+func isDistinguished(value string) bool { return len(value) > 3 && strings.EqualFold(value[:3], "CN=") }
+
+var (
+	escape   = strings.NewReplacer(`\`, `\\`, ";", `\;`, "|", `\|`)
+	unescape = strings.NewReplacer(`\\`, `\`, `\;`, ";", `\|`, "|", `\,`, ",", `\+`, "+", `\#`, "#", `\"`, `"`, `\=`, "=")
+)
+
+// splitEscaped splits value at the separators that no backslash precedes. The result has at least one item.
+func splitEscaped(value, separators string) (items []string) {
+	start := 0
+	for i := 0; i < len(value); i++ {
+		if value[i] == '\\' {
+			i++
+		} else if strings.IndexByte(separators, value[i]) >= 0 {
+			items, start = append(items, value[start:i]), i+1
+		}
+	}
+	return append(items, value[start:])
+}

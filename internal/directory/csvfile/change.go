@@ -1,0 +1,218 @@
+package csvfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// Import is the change that a file makes to one state of the directory.
+type Import struct {
+	Change      directory.Change
+	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
+	Deactivated int                // people who are active so far and inactive in the file
+	Missing     []directory.Person // people from earlier files who are not in this one
+
+	file    *File
+	before  *directory.Snapshot
+	numbers []int                    // the row of each of Change.People
+	present map[presence.UserID]bool // the users of the rows, and those whose entries move to them
+	members map[string]*roster       // by group id
+	order   []string                 // the keys of members, in order of appearance
+	ids     map[string]string        // group ids by name
+}
+
+// roster collects the changes to one group.
+type roster struct {
+	directory.Members
+	name string // empty if the file does not mention the group
+	gone int    // members whose entries are removed or moved
+}
+
+// Import compares the file with the directory. A field for which the file has no column keeps its value. If
+// maxRemovals is not 0, the change removes the missing people, or Import fails if there are more of them.
+func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
+	m := &Import{file: f, before: s, present: map[presence.UserID]bool{}, members: map[string]*roster{}, ids: map[string]string{}}
+	for i := range f.rows {
+		m.addRow(&f.rows[i])
+	}
+	missing, err := s.People(directory.Query{
+		Source: directory.CSV, Inactive: true, Match: func(p directory.Person) bool { return !m.present[p.User] },
+	})
+	if err != nil {
+		return nil, err
+	}
+	if m.Missing = missing.Items; maxRemovals > 0 {
+		if len(m.Missing) > maxRemovals {
+			return nil, fmt.Errorf("%d people from earlier files are missing, such as %q, and --remove-missing allows %d: "+
+				"check that the file is complete", len(m.Missing), m.Missing[0].Name(), maxRemovals)
+		}
+		for _, p := range m.Missing {
+			m.Change.DeletePeople = append(m.Change.DeletePeople, p.User)
+			for _, id := range s.GroupIDsOf(p.User) {
+				m.roster(id).gone++
+			}
+		}
+	}
+	return m, m.addGroups()
+}
+
+func (m *Import) addRow(one *row) {
+	p := one.person
+	p.User, p.Extra = m.spelling(one)
+	p.SourceID = sourceID(one)
+	old, exists := m.before.Person(p.User)
+	if exists && old.Source.Listed() && old.Source != directory.CSV {
+		m.Managed++
+		return
+	}
+	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
+		old, exists = former, true // the directory moves this entry to the row's user
+	}
+	if exists {
+		m.file.columns.keepOthers(&p, &old)
+		m.present[old.User] = true
+		if p.Inactive && !old.Inactive {
+			m.Deactivated++
+		}
+	}
+	m.present[p.User] = true
+	m.Change.People, m.numbers = append(m.Change.People, p), append(m.numbers, one.number)
+	if c := m.file.columns; c.groupsByColumn || c.groupsByDept {
+		m.setGroups(p.User, m.before.GroupIDsOf(old.User), one.groups)
+	}
+}
+
+// sourceID returns the key by which a later file finds the entry, even if another column then names the user. An id
+// counts only if it is a GUID, because every spreadsheet numbers its rows from 1.
+func sourceID(one *row) string {
+	if id, ok := presence.GUIDText(one.person.ExternalID); ok {
+		return id
+	}
+	if address := strings.ToLower(one.name); one.person.UserName == "" && strings.Contains(address, "@") {
+		return address
+	}
+	return strings.ToLower(one.person.UserName)
+}
+
+// spelling returns the user of a row. An id is derived from the exact letters of an address, but files and tokens often
+// differ in case. So a user who has signed in with the same address in other letters is preferred. Those letters
+// are returned too, to be kept in the entry for the next import.
+func (m *Import) spelling(one *row) (u presence.UserID, letters string) {
+	if !strings.Contains(one.name, "@") {
+		return one.person.User, ""
+	}
+	u = one.person.User
+	for _, p := range slices.Concat(m.before.Find(directory.FieldMail, one.name), m.before.Find(directory.FieldUserName, one.name)) {
+		for _, text := range []string{p.Mail, p.UserName, p.Extra, strings.ToLower(one.name)} {
+			if text == one.name || !strings.EqualFold(text, one.name) {
+				continue
+			}
+			if named, err := presence.NamedUser(m.file.tenant, text); err == nil && named == p.User {
+				if u, letters = named, text; p.Source == directory.Claims {
+					return u, letters
+				}
+			}
+		}
+	}
+	return u, letters
+}
+
+// keepOthers copies the fields for which the file has no column from old to p. The three parts of the name count as one
+// field, or an old display name would hide a new family name.
+func (c *columns) keepOthers(p, old *directory.Person) {
+	nameFields := []string{fieldDisplayName, fieldGivenName, fieldFamilyName}
+	hasName := slices.ContainsFunc(nameFields, c.has)
+	for _, f := range fields {
+		if f.text != nil && !c.has(f.name) && !(hasName && slices.Contains(nameFields, f.name)) {
+			*f.text(p) = *f.text(old)
+		}
+	}
+	if !c.has(fieldAddresses) {
+		p.Addresses = old.Addresses
+	}
+	if !c.has(fieldActive) && !c.has(fieldInactive) {
+		p.Inactive = old.Inactive
+	}
+	if old.Source == directory.CSV && old.User == p.User {
+		p.Extra = cmp.Or(p.Extra, old.Extra)
+		if _, stable := presence.GUIDText(p.SourceID); !stable && (p.SourceID == "" || !c.has(fieldID) && p.ExternalID != "") {
+			p.SourceID = old.SourceID
+		}
+	}
+}
+
+func (m *Import) roster(id string) *roster {
+	r := m.members[id]
+	if r == nil {
+		r = &roster{Members: directory.Members{Group: id}}
+		m.members[id], m.order = r, append(m.order, id)
+	}
+	return r
+}
+
+// setGroups makes u a member of the named groups, and of no others that came from a file.
+func (m *Import) setGroups(u presence.UserID, current, names []string) {
+	wanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		id, known := m.ids[name]
+		if !known {
+			id = directory.GroupID(m.file.tenant, directory.CSV, "name:"+strings.ToLower(name))
+			m.ids[name] = id
+		}
+		if r := m.roster(id); !wanted[id] {
+			wanted[id], r.name, r.Add = true, cmp.Or(r.name, name), append(r.Add, u)
+		}
+	}
+	for _, id := range current {
+		if !wanted[id] {
+			r := m.roster(id)
+			r.Remove = append(r.Remove, u)
+		}
+	}
+}
+
+// addGroups adds the groups and their members to the change. It deletes a group from a file when its last member leaves.
+func (m *Import) addGroups() error {
+	for _, id := range m.order {
+		r := m.members[id]
+		if r.name != "" {
+			m.Change.Groups = append(m.Change.Groups, directory.Group{ID: id, Name: r.name, Source: directory.CSV})
+			m.Change.Members = append(m.Change.Members, r.Members)
+			continue
+		}
+		if g, _ := m.before.Group(id); g.Source != directory.CSV {
+			continue
+		}
+		all, err := m.before.People(directory.Query{Group: id, Inactive: true, Limit: 1, Count: true})
+		switch {
+		case err != nil:
+			return err
+		case all.Total == len(r.Remove)+r.gone:
+			m.Change.DeleteGroups = append(m.Change.DeleteGroups, id)
+		default:
+			m.Change.Members = append(m.Change.Members, r.Members)
+		}
+	}
+	return nil
+}
+
+// Locate rewrites an error of the directory about Change, so that it names the row and column of the file.
+func (m *Import) Locate(err error) error {
+	var refused *directory.Error
+	if !errors.As(err, &refused) || refused.List != "people" {
+		return err
+	}
+	if refused.Field == "sourceId" {
+		refused.Field = fieldUserName
+		if _, ok := presence.GUIDText(m.Change.People[refused.Row].SourceID); ok {
+			refused.Field = fieldID
+		}
+	}
+	return m.file.columns.locate(m.numbers[refused.Row], refused)
+}

@@ -1,0 +1,123 @@
+package csvfile
+
+import (
+	"bytes"
+	"encoding/csv"
+	"strings"
+	"testing"
+
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+const staff = "Name,Email,Department,Active\nAda,ada@example.com,Sales,yes\nBob,bob@example.com,Legal,yes\nEve,eve@example.com,Sales,no\n"
+
+func with(t *testing.T, s *directory.Snapshot, people ...directory.Person) *directory.Snapshot {
+	t.Helper()
+	s, err := s.Apply(directory.Change{People: people})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestShortFileRemovesNobodyAndNothing(t *testing.T) {
+	s := mustLoad(t, nil, staff, byMail)
+	s, m, err := load(s, "Email,Phone\nada@example.com,+1\neve@example.com,+3\n", byMail, 0)
+	if err != nil || len(m.Missing) != 1 {
+		t.Fatalf("got %v and %+v, want one missing person", err, m)
+	}
+	expect(t, s, "Ada|ada@example.com|Sales|+1|[Sales]", "Bob|bob@example.com|Legal|[Legal]", "Eve|eve@example.com|Sales|+3|inactive|[Sales]")
+}
+
+func TestRemovalIsBoundedAndSparesOtherSources(t *testing.T) {
+	s := with(t, mustLoad(t, nil, staff, byMail),
+		directory.Person{User: named("sam@example.com"), DisplayName: "Sam", Source: directory.SCIM},
+		directory.Person{User: named("tom@example.com"), DisplayName: "Tom", Source: directory.Claims})
+	const short = "Name,Email,Department\nAda,ada@example.com,Sales\nSamuel,sam@example.com,Sales\n"
+	if _, _, err := load(s, short, byMail, 1); err == nil || !strings.Contains(err.Error(), "2 people from earlier files are missing") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	s, m, err := load(s, short, byMail, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, s, "Ada|ada@example.com|Sales|[Sales]", "Sam", "Tom")
+	if m.Managed != 1 || s.Counts().Groups != 1 {
+		t.Errorf("got %d people left to SCIM and %d groups, want 1 and 1", m.Managed, s.Counts().Groups)
+	}
+}
+
+func TestPeopleMoveBetweenGroups(t *testing.T) {
+	s := mustLoad(t, nil, staff, byMail)
+	s, m, err := load(s, "Email,Department,Active\nada@example.com,Board,no\nbob@example.com,Board,yes\n", byMail, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, s, "Ada|ada@example.com|Board|inactive|[Board]", "Bob|bob@example.com|Board|[Board]", "Eve|eve@example.com|Sales|inactive|[Sales]")
+	if m.Deactivated != 1 || s.Counts().Groups != 2 {
+		t.Errorf("got %d deactivated people and %d groups, want 1 and 2", m.Deactivated, s.Counts().Groups)
+	}
+}
+
+func TestCorrectedUserColumnMovesTheEntries(t *testing.T) {
+	const text = "Name,Login,Email,Team\nAda,ada,ada@example.com,Sales\n"
+	s := mustLoad(t, mustLoad(t, nil, text, byLogin), text, byMail)
+	expect(t, s, "Ada|ada@example.com|ada|Sales|[Sales]")
+	if !s.Active(named("ada@example.com")) {
+		t.Error("the entry has not moved")
+	}
+}
+
+func TestRowNumbersOfTwoFilesDoNotJoinPeople(t *testing.T) {
+	s := mustLoad(t, nil, "ID,Name,Email\n1,Ada,ada@example.com\n", byMail)
+	expect(t, mustLoad(t, s, "ID,Name,Email\n1,Bob,bob@example.com\n", byMail), "Ada|ada@example.com", "Bob|bob@example.com")
+}
+
+func TestAddressTakesTheLettersOfTheToken(t *testing.T) {
+	const text, inToken = "Name,Email\nAda,ada.m@example.com\n", "Ada.M@example.com"
+	s := with(t, mustLoad(t, nil, text, byMail), directory.Person{User: named(inToken), Mail: inToken, Source: directory.Claims})
+	for range 2 {
+		s = mustLoad(t, s, text, byMail)
+		expect(t, s, "Ada|ada.m@example.com")
+		if !s.Active(named(inToken)) {
+			t.Fatal("the entry is not that of the user who has signed in")
+		}
+	}
+}
+
+func TestExportStaysTextAndReadsBack(t *testing.T) {
+	s := directory.New(tenant, true)
+	for i, text := range []string{"=1+1", "+49 30 1", "@SUM(A1)", "-2", "0301", "1e5", "1/2", "'t Hooft", "'=x", "'12", `a;=b,-c`, `"=x`, "R|D; Inc.", "A, B", `C:\new`} {
+		u, g := named(strings.Repeat("u", i+1)), directory.GroupID(tenant, directory.CSV, "name:"+strings.ToLower(text))
+		var err error
+		if s, err = s.Apply(directory.Change{
+			People:  []directory.Person{{User: u, DisplayName: text, Phone: text, Inactive: i%2 == 1, Source: directory.CSV}},
+			Groups:  []directory.Group{{ID: g, Name: text, Source: directory.CSV}},
+			Members: []directory.Members{{Group: g, Add: []presence.UserID{u}}},
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, separator := range ",;" {
+		var out bytes.Buffer
+		if err := Write(&out, s, separator); err != nil {
+			t.Fatal(err)
+		}
+		for piece := range strings.FieldsFuncSeq(out.String(), func(r rune) bool { return r == ',' || r == ';' || r == '\n' }) {
+			if piece = strings.Trim(piece, "\" \r"); piece != "" && strings.Contains("=+-@", piece[:1]) || piece == "0301" || piece == "1e5" || piece == "1/2" {
+				t.Errorf("a spreadsheet would not keep %q as text", piece)
+			}
+		}
+		r := csv.NewReader(bytes.NewReader(out.Bytes()))
+		r.Comma = separator
+		if rows, err := r.ReadAll(); err != nil || len(rows) != 16 {
+			t.Errorf("got %d rows and %v, want 16", len(rows), err)
+		}
+		expect(t, mustLoad(t, nil, out.String(), byGUID), listed(s))
+		_, m, _ := load(s, out.String(), byMail, 0)
+		if plan, err := s.Plan(m.Change); err != nil || plan.Summary != (directory.Summary{Unchanged: 15}) {
+			t.Errorf("importing the export changes the directory: %+v, %v", plan, err)
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package csvfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Options are the operator's choices, and what the node knows of its issuer.
+type Options struct {
+	Columns     map[string]string // headers by field, in place of the recognised ones; an empty header leaves the field out
+	UserColumn  string            // the header of the column that names the user, in place of the recognised one
+	Groups      string            // one of GroupSources; empty means "auto"
+	SkipUnnamed bool              // leave out the rows that name no user, instead of refusing the file
+
+	Names     bool   // users' ids may be derived from names; otherwise they are GUIDs
+	UserClaim string // the claim that names the user in tokens; empty if any column will do
+}
+
+// GroupSources are the values of Options.Groups. "auto" takes the groups column if there is one, and else departments.
+var GroupSources = []string{"auto", "column", "departments", "both", "none"}
+
+// Layout says how a file was read.
+type Layout struct {
+	Encoding   string   `json:"encoding"`
+	Separator  string   `json:"separator"`
+	UserColumn string   `json:"userColumn"` // the header of the column that names the user
+	Columns    []Column `json:"columns"`
+	Ignored    []string `json:"ignored"`    // the headers of the other columns
+	GroupsFrom []string `json:"groupsFrom"` // the headers of the columns that make groups
+}
+
+// Column is a column that fills a field.
+type Column struct {
+	Field   string `json:"field"`
+	Header  string `json:"header"`
+	Example string `json:"example"` // the first value that is not empty
+}
+
+const (
+	separators = ",;\t|"
+	// maxPreamble is the number of lines in which the header must begin. Titles, #TYPE and sep= come before it.
+	maxPreamble = 20
+	// maxHeader bounds the bytes that are read for each guess at the header.
+	maxHeader = 64 << 10
+)
+
+// header is the row that names the columns.
+type header struct {
+	cells, keys []string // keys are the cells in the form of headerKey
+}
+
+func newHeader(cells []string) header {
+	var h header
+	for _, cell := range cells {
+		h.cells, h.keys = append(h.cells, trim(cell)), append(h.keys, headerKey(cell))
+	}
+	return h
+}
+
+// findHeader tries each of the first lines with each separator. The reading with the most known headers wins. The
+// returned records continue after it.
+func findHeader(text []byte, o *Options) (header, *records, error) {
+	named := map[string]bool{headerKey(o.UserColumn): true, headerKey(o.UserClaim): true}
+	for _, h := range o.Columns {
+		named[headerKey(h)] = true
+	}
+	delete(named, "")
+	var best *records
+	mostKnown, mostCells, candidates := 0, 0, separators
+	for line := 0; line < maxPreamble && len(text) > 0; line++ {
+		first, rest, _ := bytes.Cut(text, []byte("\n"))
+		if own, ok := strings.CutPrefix(strings.Trim(string(first), "\"\r"), "sep="); ok && len(own) == 1 && own != " " {
+			candidates = own
+		}
+		for _, separator := range candidates {
+			cells, _, _ := newRecords(text[:min(len(text), maxHeader)], separator, 0).next() // an invalid row has no cells
+			known := map[string]bool{}
+			for _, key := range newHeader(cells).keys {
+				if knownHeaders[key] || named[key] {
+					known[key] = true
+				}
+			}
+			wider := best != nil && best.offset == line && len(known) == mostKnown && len(cells) > mostCells
+			if len(known) > mostKnown || wider {
+				best, mostKnown, mostCells = newRecords(text, separator, line), len(known), len(cells)
+			}
+		}
+		text = rest
+	}
+	if best == nil {
+		return header{}, nil, errors.New("the file has no header row with a known column such as Name or Email: add one, or name columns with --column")
+	}
+	cells, _, err := best.next()
+	return newHeader(cells), best, err
+}
+
+// index returns the column whose header the operator has typed.
+func (h header) index(typed string) (int, error) {
+	i := slices.Index(h.cells, strings.TrimSpace(typed))
+	if key := headerKey(typed); i < 0 && key != "" {
+		i = slices.Index(h.keys, key)
+	}
+	if i < 0 {
+		return 0, fmt.Errorf("the file has no column %.64q; it has %s", typed, h)
+	}
+	return i, nil
+}
+
+func (h header) String() string {
+	const most = 60
+	var quoted []string
+	for _, cell := range h.cells[:min(len(h.cells), most)] {
+		quoted = append(quoted, fmt.Sprintf("%.40q", cell))
+	}
+	if len(h.cells) > most {
+		quoted = append(quoted, "and more")
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// columns says which cell of a row has what.
+type columns struct {
+	header
+	byField        map[string]int
+	user           int
+	groupsByColumn bool
+	groupsByDept   bool
+}
+
+func (c *columns) has(field string) bool {
+	_, ok := c.byField[field]
+	return ok
+}
+
+func chooseColumns(h header, o *Options) (*columns, error) {
+	c := &columns{header: h, byField: map[string]int{}}
+	chosen, err := c.takeChosen(o.Columns)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range fields {
+		if !chosen[f.name] {
+			if err := c.recognise(f); err != nil {
+				return nil, err
+			}
+		}
+	}
+	// Next to a first name and without a last name, "Name" is the last name, as is usual in German.
+	if i, ok := c.byField[fieldDisplayName]; ok && h.keys[i] == "name" && c.has(fieldGivenName) && !c.has(fieldFamilyName) &&
+		!chosen[fieldDisplayName] && !chosen[fieldFamilyName] {
+		c.byField[fieldFamilyName] = i
+		delete(c.byField, fieldDisplayName)
+	}
+	if c.user, err = c.userColumn(o); err != nil {
+		return nil, err
+	}
+	return c, c.chooseGroups(cmp.Or(o.Groups, "auto"))
+}
+
+// takeChosen applies the operator's columns, and returns the fields that they decide.
+func (c *columns) takeChosen(headers map[string]string) (map[string]bool, error) {
+	var names []string
+	for _, f := range fields {
+		names = append(names, f.name)
+	}
+	chosen := map[string]bool{}
+	for _, typed := range slices.Sorted(maps.Keys(headers)) {
+		f := slices.IndexFunc(names, func(name string) bool { return headerKey(name) == headerKey(typed) })
+		if f < 0 {
+			return nil, fmt.Errorf("--column: %.64q is not a field, want one of %s", typed, strings.Join(names, ", "))
+		}
+		if chosen[names[f]] = true; strings.TrimSpace(headers[typed]) == "" {
+			continue
+		}
+		i, err := c.index(headers[typed])
+		if err != nil {
+			return nil, fmt.Errorf("--column %s: %w", names[f], err)
+		}
+		c.byField[names[f]] = i
+	}
+	return chosen, nil
+}
+
+// recognise gives f the best of its headers that no other field has.
+func (c *columns) recognise(f field) error {
+	taken := slices.Collect(maps.Values(c.byField))
+	for key := range strings.FieldsSeq(f.headers) {
+		i := slices.Index(c.keys, key)
+		if i < 0 || slices.Contains(taken, i) {
+			continue
+		}
+		if twin := slices.Index(c.keys[i+1:], key); twin >= 0 {
+			return fmt.Errorf("the columns %.64q and %.64q could both be the %s: choose one with --column %[3]s=HEADER, or rename the other",
+				c.cells[i], c.cells[i+1+twin], f.name)
+		}
+		c.byField[f.name] = i
+		break
+	}
+	return nil
+}
+
+// userColumn finds the column whose values are those of the user claim. It does not fall back on another column,
+// because the entries would then match nobody who signs in.
+func (c *columns) userColumn(o *Options) (int, error) {
+	if o.UserColumn != "" {
+		i, err := c.index(o.UserColumn)
+		if err != nil {
+			return 0, fmt.Errorf("--user-column: %w", err)
+		}
+		return i, nil
+	}
+	keys, candidates := []string{headerOwnID, headerKey(o.UserClaim)}, []string{cmp.Or(claimFields[o.UserClaim], fieldID)}
+	switch o.UserClaim {
+	case "":
+		candidates = append(candidates, fieldMail, fieldUserName)
+	case "upn":
+		keys = append(keys, "userprincipalname")
+	case "uid": // Okta's id, but a login name in an export from LDAP
+		keys = keys[:1]
+	}
+	for _, key := range keys {
+		if i := slices.Index(c.keys, key); i >= 0 && key != "" {
+			return i, nil
+		}
+	}
+	for _, name := range candidates {
+		if i, ok := c.byField[name]; ok && c.keys[i] != headerObjectGUID {
+			return i, nil
+		}
+	}
+	want := "an id or a mail address"
+	if o.UserClaim != "" {
+		want = fmt.Sprintf("the claim %q, by which the tenant's tokens name a user", o.UserClaim)
+	}
+	return 0, fmt.Errorf("no column is known to hold %s: name it with --user-column HEADER; the file has %s", want, c.header)
+}
+
+func (c *columns) chooseGroups(source string) error {
+	switch source {
+	case "auto":
+		c.groupsByColumn, c.groupsByDept = c.has(fieldGroups), !c.has(fieldGroups) && c.has(fieldDepartment)
+	case "column", "departments", "both", "none":
+		c.groupsByColumn, c.groupsByDept = source == "column" || source == "both", source == "departments" || source == "both"
+	default:
+		return fmt.Errorf("--groups: want one of %s", strings.Join(GroupSources, ", "))
+	}
+	switch {
+	case c.groupsByColumn && !c.has(fieldGroups):
+		return errors.New("--groups: no column is known to hold groups: name it with --column groups=HEADER")
+	case c.groupsByDept && !c.has(fieldDepartment):
+		return errors.New("--groups: no column is known to hold departments: name it with --column department=HEADER")
+	case !c.groupsByColumn:
+		delete(c.byField, fieldGroups)
+	}
+	return nil
+}
+
+// describe returns the layout, given the first value of each field.
+func (c *columns) describe(examples map[string]string) Layout {
+	l := Layout{UserColumn: c.cells[c.user], Columns: []Column{}, Ignored: []string{}, GroupsFrom: []string{}}
+	used := map[int]bool{c.user: true}
+	for _, f := range fields {
+		i, ok := c.byField[f.name]
+		if !ok {
+			continue
+		}
+		used[i], l.Columns = true, append(l.Columns, Column{f.name, c.cells[i], fmt.Sprintf("%.60s", examples[f.name])})
+		if f.name == fieldGroups || f.name == fieldDepartment && c.groupsByDept {
+			l.GroupsFrom = append(l.GroupsFrom, c.cells[i])
+		}
+	}
+	for i, cell := range c.cells {
+		if !used[i] && cell != "" {
+			l.Ignored = append(l.Ignored, cell)
+		}
+	}
+	return l
+}

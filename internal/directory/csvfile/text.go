@@ -1,0 +1,129 @@
+// Package csvfile reads a list of people from a CSV file into a change of the directory, and writes a directory as CSV.
+//
+//	bytes ─▶ decode ─▶ find the header ─▶ choose columns ─▶ read rows ─▶ File ─▶ Change, against a Snapshot
+//
+// It recognises the encoding, the separator and the headers that identity providers and spreadsheets use. A file with
+// any invalid row is refused whole, with errors that name row and column. A change never removes a person unless the
+// caller allows it. The package opens no file and never applies a change.
+package csvfile
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"rollcall/saved"
+)
+
+const (
+	// MaxBytes is the size of the largest file.
+	MaxBytes = 256 << 20
+	// MaxColumns is the largest number of cells in a row.
+	MaxColumns = 1000
+	// maxLine bounds the bytes of one line, and with that the memory for a line of empty cells.
+	maxLine = 1 << 20
+)
+
+// decode returns data as UTF-8 with line feeds, and the name of its encoding.
+func decode(data []byte) (text []byte, encoding string, err error) {
+	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
+		return nil, "", errors.New(`the file is a workbook or an archive: save the sheet as "CSV UTF-8"`)
+	}
+	if text, err = saved.Text(data); err != nil {
+		return nil, "", fmt.Errorf("the file %w", err)
+	}
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, "", errors.New(`the file is not text in UTF-8, UTF-16 or Windows-1252: save it as "CSV UTF-8"`)
+	}
+	encoding = "UTF-8"
+	if !bytes.HasSuffix(data, text) || bytes.HasPrefix(data, []byte("\xff\xfe")) {
+		encoding = "UTF-16"
+	}
+	if !utf8.Valid(text) {
+		text, encoding = fromWindows1252(text), "Windows-1252"
+	}
+	if bytes.Count(text, []byte("\r")) > 2*bytes.Count(text, []byte("\n")) { // the line ends of Excel for Mac
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; len(line) > maxLine {
+			return nil, "", fmt.Errorf("line %d is longer than %d bytes", number, maxLine)
+		}
+	}
+	return text, encoding, nil
+}
+
+// fromWindows1252 converts the lines that are not UTF-8. It keeps the others, because files get joined.
+func fromWindows1252(text []byte) []byte {
+	out := make([]byte, 0, len(text)+len(text)/16)
+	for line := range bytes.Lines(text) {
+		if utf8.Valid(line) {
+			out = append(out, line...)
+			continue
+		}
+		for _, b := range line {
+			out = utf8.AppendRune(out, charmap.Windows1252.DecodeByte(b))
+		}
+	}
+	return out
+}
+
+// records reads the rows of a text, and counts them as a spreadsheet does.
+type records struct {
+	text      []byte
+	separator rune
+	csv       *csv.Reader
+	// offset turns a line of text into a row: it adds the lines before text and subtracts the line breaks inside cells.
+	offset int
+}
+
+func newRecords(text []byte, separator rune, linesBefore int) *records {
+	return &records{text: text, separator: separator, csv: newReader(text, separator), offset: linesBefore}
+}
+
+func newReader(text []byte, separator rune) *csv.Reader {
+	r := csv.NewReader(bytes.NewReader(text))
+	r.Comma, r.FieldsPerRecord, r.ReuseRecord, r.TrimLeadingSpace = separator, -1, true, separator != '\t'
+	return r
+}
+
+// next returns the cells of the next row, which are valid until the next call, and its number. The error is io.EOF at
+// the end.
+func (r *records) next() (cells []string, row int, err error) {
+	start, line := r.csv.InputOffset(), 0
+	cells, err = r.csv.Read()
+	var syntax *csv.ParseError
+	switch {
+	case err == nil:
+		line, _ = r.csv.FieldPos(0)
+	case !errors.As(err, &syntax):
+		return nil, 0, io.EOF
+	case errors.Is(err, csv.ErrBareQuote):
+		// People type Robert "Bob" Smith. Only this row is read leniently, or an open quotation would swallow the rest.
+		lenient := newReader(r.text[start:r.csv.InputOffset()], r.separator)
+		lenient.LazyQuotes, line = true, syntax.StartLine
+		cells, err = lenient.Read()
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("row %d: a quoted cell is not closed, or text follows its closing quotation mark", syntax.StartLine+r.offset)
+	}
+	if row = line + r.offset; len(cells) > MaxColumns {
+		return nil, 0, fmt.Errorf("row %d has more than %d cells", row, MaxColumns)
+	}
+	for _, cell := range cells {
+		r.offset -= strings.Count(cell, "\n")
+	}
+	return cells, row, nil
+}
+
+// cutOff reports whether the row just read ends the text without a line break.
+func (r *records) cutOff() bool {
+	return r.csv.InputOffset() == int64(len(r.text)) && !bytes.HasSuffix(r.text, []byte("\n"))
+}
