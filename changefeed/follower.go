@@ -34,10 +34,10 @@ type follower struct {
 	logs      []*cursor
 	canonical bool   // cached result of isCanonical for logs; valid while fresh is true
 	fresh     bool   // no shard has moved between logs since canonical was computed
-	text      []byte // cached encoding of logs; nil if more than their places has changed
+	text      []byte // cached encoding of logs; nil if it must be rebuilt, not just given new positions
 
 	answers  chan logAnswer // buffered for all requests that can be pending at once
-	upToDate bool           // Each has been called with nil since the last change
+	upToDate bool           // the caller has been told (Each with nil) that there is no newer change
 	beat     time.Time
 }
 
@@ -45,7 +45,7 @@ type follower struct {
 type cursor struct {
 	logPart
 	asked     *persistence.FeedQuery // the pending request, or nil
-	unplanned bool                   // replan skipped this cursor because of the pending request
+	unplanned bool                   // replan skipped this cursor because it had a request pending
 	caughtUp  bool                   // the last page reached the end of the log
 }
 
@@ -216,8 +216,8 @@ func (w *follower) mergeLogs() {
 	}
 }
 
-// nextLog returns the place of the nearest cursor ahead of c in the same node's log, or 0. wait is true if another
-// cursor in that log is behind c and must catch up first.
+// nextLog looks at the other cursors in the same node's log as c. It returns the position of the nearest one ahead of
+// c, or 0. wait is true if one is behind c, and must catch up before c reads on.
 func (w *follower) nextLog(c *cursor) (until uint64, wait bool) {
 	if !c.placed() {
 		return 0, false
@@ -336,7 +336,7 @@ func (w *follower) take(a *logAnswer) error {
 	return w.deliver(before, at, part.Changes)
 }
 
-// meet joins c with the other cursor of the same log whose place, until, c has now reached.
+// meet merges another cursor of the same log into c, once c has reached that cursor's position until.
 func (w *follower) meet(c *cursor, until uint64) {
 	for i, o := range w.logs {
 		if o != c && o.node == c.node && o.placed() && o.at == until && o.asked == nil {
@@ -369,8 +369,8 @@ func (w *follower) snapshot() *logs {
 	return l
 }
 
-// deliver passes a page's changes to Each. The position of each change is the snapshot before, advanced in the cursor
-// with index at. The last change gets the follower's current position.
+// deliver passes a page's changes to Follow.Each. A change's Position is the earlier snapshot, before, with cursor
+// number at moved up to that change. The last change gets the follower's current position.
 func (w *follower) deliver(before *logs, at int, items []persistence.FeedItem) error {
 	if len(before.parts) > maxLogs {
 		return errUnreachable // too many logs for a position, while one member replaces another

@@ -19,8 +19,8 @@ const (
 	retrySilent = 5 * time.Second
 	// stuckTime is how long a follower keeps trying while no replica of some shard answers.
 	stuckTime = 10 * time.Second
-	// marksFor is how long a position keeps the mark of a former member, in log position units. It exceeds the feed's
-	// retention.
+	// marksFor is how long a Position remembers how far a former member's log was read. It is in the units of log
+	// positions, and exceeds the feed's retention.
 	marksFor = uint64(96*time.Hour/time.Millisecond) << 20
 )
 
@@ -45,14 +45,14 @@ func meetMarks(a, b []persistence.FeedMark) (both []persistence.FeedMark) {
 	return both
 }
 
-// useless reports whether m belongs to a former member and is older than marksFor. today is a current log position.
+// useless reports whether mark m is for a former member and older than marksFor. today is the log position for now.
 func useless(t *topology.Table, m persistence.FeedMark, today uint64) bool {
 	_, member := t.Member(topology.IDOf(m.Node))
 	return !member && m.Seen+marksFor < today
 }
 
-// moved returns a part that continues some of p's shards in the log of the node to. It starts at p's mark for that
-// node, or at the beginning of the log if there is none.
+// moved returns a logPart that reads some of p's shards from another node's log. It starts where p has already seen
+// that log (see logPart.mark), or else at the log's beginning.
 func (p *logPart) moved(to uint64, shards shard.Set) logPart {
 	next := logPart{node: to, from: p.from, shards: shards, marks: p.marks}
 	if p.placed() {
@@ -107,8 +107,8 @@ func (l *logPlan) backOff(id string, now time.Time) {
 	l.complete, l.nextCheck = false, now
 }
 
-// first returns the preferred member to read a shard from: this node if all is true, otherwise the first replica that
-// is not silent. It reports false if there is none.
+// first returns the preferred member to read a shard from: this node if it holds every shard (all is true), otherwise
+// the first replica that is not being avoided for silence. It returns false if there is none.
 func (l *logPlan) first(t *topology.Table, all bool, shard uint16) (topology.Member, bool) {
 	if all {
 		return t.Member(l.self)
@@ -127,8 +127,8 @@ func (l *logPlan) first(t *topology.Table, all bool, shard uint16) (topology.Mem
 
 func (l *logPlan) isSilent(id string) bool { return !l.silent[id].IsZero() }
 
-// reader returns the store from which to read one of p's shards, and false if no replica answers. here is the ID of the
-// member that p reads now.
+// reader returns the ID of the store from which to read one of p's shards, or false if no replica answers. The argument
+// here is the ID of the member whose log p currently reads.
 func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, here string, now time.Time) (uint64, bool) {
 	best, ok := l.first(t, all, shard)
 	if !ok || best.ID == here {
@@ -147,7 +147,7 @@ func (l *logPlan) reader(t *topology.Table, all bool, shard uint16, p *logPart, 
 		return to, true
 	}
 	var newest uint64
-	for _, m := range t.ReplicaSet(shard) { // the highest mark causes the fewest repeated changes
+	for _, m := range t.ReplicaSet(shard) { // prefer the log that was read furthest: it repeats the fewest changes
 		id, valid := storeOf(m.ID)
 		if seen, ok := p.mark(id); valid && ok && seen > newest && !l.isSilent(m.ID) {
 			newest, to = seen, id

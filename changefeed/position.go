@@ -37,7 +37,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Position struct {
 	one  persistence.Token // the place in a single log that covers all users
 	many *logs             // the places in several logs; if set, one is unused
-	part int               // index of the part of many whose place is replaced by at; negative if none
+	part int               // index of the element of many.parts whose position the field at overrides; negative if none
 	at   uint64
 	ends persistence.FeedFrom // FeedOldest or FeedNewest for FromStart and FromNow; otherwise 0
 }
@@ -53,7 +53,7 @@ var (
 type logs struct {
 	tenant    presence.TenantID
 	parts     []logPart
-	canonical bool   // each shard is in the part of its owner according to ownersOf
+	canonical bool   // the shards are divided among the parts as ownersOf would divide them
 	text      []byte // cached result of encode, shared by the positions of a page's changes
 }
 
@@ -62,7 +62,7 @@ type logPart struct {
 	node   uint64 // the ID of the node's store
 	from   persistence.FeedFrom
 	at     uint64
-	marks  []persistence.FeedMark // how far other nodes' logs are known, sorted by node
+	marks  []persistence.FeedMark // how far the reader has seen other nodes' logs, sorted by node
 	shards shard.Set
 }
 
@@ -142,9 +142,9 @@ func setPlace(text []byte, part int, from persistence.FeedFrom, at uint64) {
 // bitBytes returns the number of bytes needed for n bits.
 func bitBytes(n int) int { return (n + 7) / 8 }
 
-// encode returns the binary form of l: the version, the tenant, the counted list of nodes (ID, mark), the counted list
-// of parts (node index, from, at, bitmap of the nodes it has marks for), and the assignment of shards to parts. Each
-// node has only one mark, the lowest; with one per part the size would grow quadratically.
+// encode returns the binary form of l: the version, the tenant, the list of nodes (ID, mark), the list of parts (node
+// index, from, at, bitmap of the nodes it has marks for), and each shard's part. Each list starts with its length. Only
+// the lowest mark of each node is stored; with one mark per part the size would grow quadratically.
 func (l *logs) encode() []byte {
 	nodes := nodesOf(l.parts)
 	b := append([]byte{positionVersion}, l.tenant[:]...)
@@ -163,8 +163,8 @@ func (l *logs) encode() []byte {
 	return appendShards(append(b, 1), l.parts)
 }
 
-// nodesOf returns the nodes that the parts read or have marks for, sorted by ID, each with its lowest mark or 0. If
-// there are more than maxLogNodes, it omits the unread nodes with the lowest marks.
+// nodesOf returns the nodes whose logs the parts read or have marks for, sorted by ID, each with its lowest mark or 0.
+// Above maxLogNodes, it omits nodes whose logs no part reads, those with the lowest marks first.
 func nodesOf(parts []logPart) []persistence.FeedMark {
 	var read, known []persistence.FeedMark
 	for i := range parts {
@@ -346,7 +346,7 @@ func (r *positionReader) shards(l *logs) bool {
 	return false
 }
 
-// derive assigns the shards of a canonical position to its parts. It reports false if two parts have the same node.
+// derive assigns the shards to l's parts with ownersOf, if the encoding omits them. It fails on a repeated node.
 func (l *logs) derive() bool {
 	t := ownersOf(l.parts)
 	if len(t.Members) != len(l.parts) {

@@ -80,11 +80,11 @@ type Follow struct {
 	Tenant presence.TenantID
 	After  Position
 	Live   bool          // keep waiting for new changes after catching up
-	Beat   time.Duration // if Live, the interval at which Each is called with nil while idle
+	Beat   time.Duration // if Live is set, Each is called with nil at this interval while there is no change
 	Each   func([]Change) error
 
-	// CaughtUp, if set, is called with the current position whenever there is no newer change: before each call of Each
-	// with nil, and before a request that is not Live ends.
+	// CaughtUp, if set, is called with the current position whenever the follower has read all changes. That is before
+	// each call of Each with nil, and, unless Live is set, before Follow returns.
 	CaughtUp func(Position)
 }
 

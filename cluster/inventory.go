@@ -34,8 +34,8 @@ func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	return true
 }
 
-// resolve re-evaluates the waiting shards against the known inventories. It returns the shards that are now served
-// without a handoff, and the kept messages that can be relayed to a shard's holder. s.mu must be held.
+// resolve checks each shard that awaits a handoff against the members' inventories. It returns the shards that no other
+// member holds, now served here, and the queued messages to relay to a holder. s.mu must be held.
 func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	held, all := s.heldByOthers(t)
 	for shard, holder := range s.holders {
@@ -100,8 +100,8 @@ func (s *shards) otherHolder(shard uint16) (name string) {
 
 // Values of HandoffState.State in the reply to HandoffBegin.
 const (
-	handoffNotReady = iota // the receiver does not know yet that it owns the shard, or lacks the sender's inventory
-	handoffKeeping         // the receiver keeps the shard's messages until HandoffEnd
+	handoffNotReady = iota // the receiver does not know yet that it owns the shard, or which shards the sender holds
+	handoffKeeping         // the receiver queues the shard's messages until HandoffEnd
 	handoffMerging         // the receiver does not wait for this sender, and merges its users as they arrive
 )
 
@@ -143,8 +143,8 @@ func (s *shards) onHandoffEnd(from string, m *messages.HandoffEnd) {
 	}
 }
 
-// handedOver records the end of a handoff. If yet another member holds the shard, it returns the kept messages so that
-// they can be relayed to that member.
+// handedOver records that the member from has finished handing over a shard. If another member holds the shard too, it
+// returns the shard's queued messages, so that they can be relayed to that other member.
 func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,8 +169,8 @@ func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	return kept
 }
 
-// stopServing begins the handoff of a shard and returns its activations, its previous state, and whether it was served
-// as a backup. ok is false if the shard need no longer go to owner.
+// stopServing begins the handoff of a shard to the member owner. It returns the shard's active actors, its previous
+// state, and whether it was served as a backup. ok is false if that handoff is no longer needed.
 func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, backup, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

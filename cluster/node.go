@@ -74,8 +74,8 @@ type Config struct {
 type Replication interface {
 	// SetTable receives every new shard table before any shard moves because of it.
 	SetTable(*topology.Table)
-	// Suspect is called when a member becomes suspected and when it answers again, in that order for each member. It is
-	// not called again for a member that fails while it is held down.
+	// Suspect is called when a member stops answering (true) and when it answers again (false), in that order. It is
+	// not called for a further failure of a member that is still being avoided because it flaps.
 	Suspect(member string, suspected bool)
 	// MarkOutOfSync is called when another member has served these shards and may have stored newer data.
 	MarkOutOfSync(shards ...uint16)
@@ -298,12 +298,12 @@ type Status struct {
 	Importing   int
 	Holding     int
 	Exporting   int
-	Backups     int       // held shards that are served because their owner is suspected
+	Backups     int       // number of shards that this node serves because their owner is suspected
 	Suspected   []string  // ids of members that do not answer
 	Delivering  shard.Set // shards whose messages are handled on this node
-	UnderWay    int       // shards being handed over now
-	Done        int       // shards handed over since the start
-	Users       int       // users handed over since the start
+	UnderWay    int       // number of shards being handed over now
+	Done        int       // number of shards handed over since the node started
+	Users       int       // number of users handed over since the node started
 	Conflicts   int
 	Activations int
 	Settled     bool // true if no shard is waiting for a handoff in either direction

@@ -16,7 +16,7 @@ import (
 
 const (
 	handoffWorkers = 32                     // shards that are handed over concurrently
-	busyWorkers    = 4                      // how many of those shards may have activations
+	busyWorkers    = 4                      // how many of the shards being handed over may have active actors
 	askTime        = 2 * time.Second        // timeout of a request to the new owner
 	agreementTime  = 2 * time.Second        // longest wait for all members to have this node's table
 	handoffTime    = time.Minute            // timeout of one shard's handoff
@@ -34,7 +34,7 @@ type rebalancer struct {
 	stop      context.CancelFunc
 	once      sync.Once
 	wg        sync.WaitGroup
-	informed  map[string]uint64 // by member id: the newest generation for which the member has this node's inventory
+	informed  map[string]uint64 // by member id: the last shards.generation for which it was sent this node's inventory
 	disagreed time.Time         // when members began to disagree about the table; zero while they agree
 	busy      chan struct{}     // semaphore that limits the concurrent handoffs of shards with activations
 	doing     atomic.Int64
@@ -90,7 +90,7 @@ func (r *rebalancer) run(ctx context.Context) {
 	}
 }
 
-// round exchanges inventories and hands shards over, unfinished handoffs first. It reports false if work remains.
+// round exchanges shard inventories with the members and hands shards over. It returns false if work remains.
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()

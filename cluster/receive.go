@@ -50,9 +50,9 @@ const StampedWrites = 5
 // a sender suspects this node and resends the message elsewhere.
 const lateAfter = 250
 
-// mayBeAnswered reports whether another member may already have answered a late request, so that handling it now could
-// undo newer writes. It is false for a request that the sender has already confirmed, or a slow network would bounce it
-// back and forth. It is also false if shards have no replicas: then no other member can have answered.
+// mayBeAnswered reports whether another replica may already have answered a late request, so that handling it now could
+// undo newer writes. That is impossible if shards have only one copy. A request that its sender has confirmed as still
+// wanted is exempt, or a slow network would bounce it back and forth.
 func (in *ingress) mayBeAnswered(r *messages.Routed) bool {
 	return r.ReplyNode != "" && r.Actor != nodeActor && r.Actor != "" && !r.Handoff && !r.Wanted &&
 		in.node.Table().Copies() > 1

@@ -80,8 +80,8 @@ func (c *calls) owns(p *packet) (same bool) {
 	return same
 }
 
-// follow makes p the request of the call that waits for p's reply, if that call was made on this
-// node. It reports false if the call has ended, so that p need not be sent.
+// follow records p as the current request of its call, if that call was made on this node. It returns false if the call
+// has ended, so that p need not be sent.
 func (c *calls) follow(p *packet) bool {
 	id, own, err := c.ownCall(p)
 	if !own {
@@ -90,8 +90,8 @@ func (c *calls) follow(p *packet) bool {
 	return c.Visit(id, func(request **packet) { p.deadline, *request = (*request).deadline, p })
 }
 
-// takeBack returns the request of a call that the member from has refused. It returns nil if the call
-// has ended, or if the request has since been sent to another member.
+// takeBack returns the request of call id after a member has sent it back. It returns nil if the call has ended, or if
+// the request has since been sent to a different member.
 func (c *calls) takeBack(id uint64, from string) (p *packet) {
 	c.Visit(id, func(request **packet) {
 		if (*request).takeBackFrom(from) {
@@ -131,7 +131,7 @@ func (c *calls) reroute(member string) {
 func (n *Node) reroute(to Address, envelope any) {
 	_, msg, sender := actor.UnwrapEnvelope(envelope)
 	p := &packet{to: to, msg: msg, sender: sender}
-	_, p.handoff = msg.(*messages.Adopt) // an Adopt that is relayed like other messages could return to its sender
+	_, p.handoff = msg.(*messages.Adopt) // mark it as a handoff: relayed like other messages, it could return to its sender
 	if n.calls.follow(p) {
 		n.routeOrFail(p)
 	}

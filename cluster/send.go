@@ -36,8 +36,8 @@ func Tenant(t presence.TenantID) Address { return local.Tenant(t) }
 // ParseAddress parses the result of Address.String. Any other string gives ErrAddress.
 func ParseAddress(s string) (Address, error) { return local.ParseAddress(s) }
 
-// PostAll posts msg to up to 64 mailboxes of one node, and locks each run queue only once. It calls
-// refused with the index of each mailbox that is nil or has not accepted the message.
+// PostAll posts msg to up to 64 mailboxes of one node, and locks each run queue only once. For each mailbox that is nil
+// or rejects the message, it calls refused(i) with the mailbox's index.
 func PostAll(boxes []*Mailbox, msg any, refused func(i int)) { local.PostAll(boxes, msg, refused) }
 
 // Tell sends a message to a virtual actor on any node. To cross to another node, msg must be a type of package
@@ -99,8 +99,8 @@ func (n *Node) RequestNode(ctx context.Context, id string, msg proto.Message) (a
 }
 
 // packet is a message and its destination: a virtual actor, a node itself, or the caller that awaits a reply. One
-// goroutine at a time handles a packet. Other goroutines may read to, node, handoff and deadline through the table of
-// calls, so these fields must not change once the packet is in that table.
+// goroutine at a time handles a packet. Once it is in the table of calls, other goroutines may read its destination,
+// its handoff flag and its deadline, so those fields must not change.
 type packet struct {
 	to       Address
 	node     string // if set, the id of the member that the message is addressed to

@@ -18,16 +18,16 @@ import (
 type shardState uint32
 
 const (
-	stateAbsent    shardState = iota // not the owner: messages are sent back
-	stateServing                     // the owner: messages are handled
-	stateWaiting                     // the owner, but another member still serves the shard: messages are relayed to it
-	stateImporting                   // the owner, while the shard is handed to this node: messages are kept
-	stateHolding                     // not the owner, but the owner is not ready or is suspected: messages are handled
-	stateExporting                   // not the owner, and handing the shard over: messages are sent back
+	stateAbsent    shardState = iota // this node is not the owner: messages are sent back
+	stateServing                     // this node is the owner: messages are handled
+	stateWaiting                     // this node is the owner, but another member still serves the shard: messages are relayed
+	stateImporting                   // the shard is being handed to this node: messages are queued
+	stateHolding                     // the owner is another member, which is not ready or is suspected: messages are handled
+	stateExporting                   // this node is handing the shard over: messages are sent back
 	shardStates
 )
 
-// maxKept limits the total number of messages that are kept for shards in stateImporting.
+// maxKept limits the total number of messages that are queued for shards being handed to this node.
 const maxKept = 100_000
 
 const (
@@ -36,7 +36,7 @@ const (
 	importTime = 3 * time.Second
 	// silenceTime is how long the new owner waits for a holder that makes no progress on any handoff.
 	silenceTime = 10 * time.Second
-	// inventoryTime is how long a shard with no known holder waits for the missing inventories.
+	// inventoryTime is how long a new owner waits for the members to say which of them holds a shard.
 	inventoryTime = time.Second
 	watchTime     = 250 * time.Millisecond
 )
@@ -110,7 +110,7 @@ func (s *shards) export(shard uint16) []*Mailbox {
 	return s.actors.Release(shard, func() { s.set(shard, stateExporting) })
 }
 
-// takes reports whether the shard's actors on this node may receive a message, or with handoff set, a handoff message.
+// takes reports whether the shard's actors on this node may receive a message. handoff marks one from a handoff.
 func (s *shards) takes(shard uint16, handoff bool) bool {
 	switch s.of(shard) {
 	case stateServing:
@@ -123,8 +123,8 @@ func (s *shards) takes(shard uint16, handoff bool) bool {
 	return false
 }
 
-// holder returns the id of the member that still serves a shard that this node owns, or "". If the message being routed
-// came from that member, it has stopped serving: the shard then moves to stateImporting and holder returns "".
+// holder returns the id of the member that still serves a shard that this node owns, or "". from is the sender of the
+// message being routed. If that is the holder, it has stopped serving: the shard moves to stateImporting.
 func (s *shards) holder(shard uint16, from string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,13 +174,13 @@ func (s *shards) await(shard uint16, state shardState, holder string) {
 	}
 }
 
-// awaitInventories keeps a shard's messages until all members' inventories have arrived. s.mu must be held.
+// awaitInventories queues a shard's messages until all members have said which shards they hold. s.mu must be held.
 func (s *shards) awaitInventories(shard uint16) {
 	s.await(shard, stateImporting, "")
 	s.deadlines[shard] = s.now().Add(inventoryTime)
 }
 
-// forget stops waiting for a shard and returns its kept messages. s.mu must be held.
+// forget stops waiting for a shard's handoff and returns the messages queued for it. s.mu must be held.
 func (s *shards) forget(shard uint16) []*packet {
 	kept := s.waiting[shard]
 	s.kept -= len(kept)
@@ -190,15 +190,15 @@ func (s *shards) forget(shard uint16) []*packet {
 	return kept
 }
 
-// retry routes kept messages again. s.mu must not be held.
+// retry routes the messages again that were queued during a handoff. s.mu must not be held.
 func (s *shards) retry(kept []*packet) {
 	for _, p := range kept {
 		s.router.retryLater(p)
 	}
 }
 
-// serve starts to serve a shard that this node owns. It delivers the kept messages first, so that newer messages cannot
-// overtake them. s.mu must be held.
+// serve starts to serve a shard that this node owns. It first delivers the messages that were queued during the
+// handoff, so that newer messages cannot overtake them. s.mu must be held.
 func (s *shards) serve(shard uint16) {
 	state := s.of(shard)
 	if state == stateWaiting {
@@ -272,7 +272,7 @@ func (s *shards) status() Status {
 	return status
 }
 
-// learnEpoch adopts a higher epoch from a member with the same table, so that the next table's epoch exceeds it.
+// learnEpoch raises this node's epoch to that of a member with the same table, so the next epoch exceeds both.
 func (s *shards) learnEpoch(epoch, hash uint64) {
 	for {
 		heard := s.highestEpoch.Load()
@@ -322,8 +322,8 @@ func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
 	return lost
 }
 
-// before returns the table that names each shard's previous owner. For a node that is joining, that is the table of the
-// other members. If all of those are leaving, they still count as the previous owners.
+// before returns the table that names each shard's previous owner, which is normally old. A joining node has no old
+// table, so it computes one from the other members, counting leaving members if there are no other owners.
 func (s *shards) before(old, t *topology.Table) *topology.Table {
 	if len(old.Members) > 0 {
 		return old
@@ -362,8 +362,8 @@ func (s *shards) gain(shard uint16, previous topology.Member, alive bool, t *top
 	}
 }
 
-// lose updates the state of a shard that another member owns under the new table. It returns the shard's kept messages,
-// which must be routed again. s.mu must be held.
+// lose updates the state of a shard that another member owns under the new table. It returns the messages that were
+// queued for the shard, which must be routed again. s.mu must be held.
 func (s *shards) lose(shard uint16) []*packet {
 	switch s.of(shard) {
 	case stateServing:

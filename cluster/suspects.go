@@ -12,8 +12,8 @@ import (
 	"rollcall/wheel"
 )
 
-// A flapping member is held down: it must answer for some time before it is used again, so that its shards do not move
-// back and forth. That time grows whenever the member is used again and keeps flapping.
+// A member whose connection fails repeatedly is "held down": it must answer for some time before it is used again, so
+// that its shards do not move back and forth. That time grows if the member keeps failing afterwards.
 const (
 	minHoldDown    = 5 * time.Second
 	maxHoldDown    = time.Minute
@@ -42,7 +42,7 @@ type suspect struct {
 	failedAt time.Time // when the member last stopped answering
 	history  flapping.History
 	holdDown wheel.Timer
-	holdTime time.Duration // length of the current or last hold-down; 0 if the member does not flap
+	holdTime time.Duration // how long the member must answer before it is used again; 0 if it does not flap
 }
 
 func (s *suspects) start(n *Node) {
@@ -81,7 +81,7 @@ func (s *suspects) first(t *topology.Table, shard uint16) (to topology.Member, o
 	return o, true, ok
 }
 
-// bypasses reports whether a shard's messages avoid the suspected member id. They cannot if no other replica is usable.
+// bypasses reports whether a shard's messages go to another replica instead of the suspected member id.
 func (s *suspects) bypasses(t *topology.Table, shard uint16, id string) bool {
 	to, _, _ := s.first(t, shard)
 	return to.ID != id
@@ -104,7 +104,7 @@ func (n *Node) Suspect(id string, suspected bool) {
 	}
 	m.silent = suspected
 	if n.replicas != nil && !suspected {
-		n.replicas.Suspect(id, false) // do not wait for the hold-down: the member's copies are useful right away
+		n.replicas.Suspect(id, false) // replication may use the member's copies at once, even while routing still avoids it
 	}
 	now := n.Now()
 	if !suspected && now.Sub(m.failedAt) >= outageTime {
@@ -131,7 +131,7 @@ func (n *Node) Suspect(id string, suspected bool) {
 	}
 }
 
-// Fire ends the hold-down of a member.
+// Fire ends the hold-down: the time for which a member is still avoided after repeated failures.
 func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	defer m.all.node.panics.All("the members that do not answer")
 	m.all.mu.Lock()
@@ -141,7 +141,8 @@ func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// endHoldDowns ends all hold-downs. A leaving node cannot wait for them, and its shards will not move back anyway.
+// endHoldDowns stops avoiding the members that flapped but answer again. A leaving node cannot wait for them, and its
+// shards will not move back anyway.
 func (s *suspects) endHoldDowns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,9 +217,9 @@ func (s *suspects) bypassed(id string) (set shard.Set) {
 	return set
 }
 
-// Lost is called when messages to or from a member were lost. This gateway then repeats its registrations with the
-// member's shards. It does not ask the member to forget the old ones: that request could arrive after newer
-// registrations that were relayed by a third member.
+// Lost is called when messages to or from a member were lost. This gateway then registers its endpoints again with the
+// users in the member's shards. It does not ask the member to forget the old registrations: that request could arrive
+// after newer registrations that a third member has relayed.
 func (n *Node) Lost(member string) { n.reregister(n.Owned(member)) }
 
 func (n *Node) reregister(shards shard.Set) {

@@ -224,7 +224,8 @@ func (w *Window) find(mark uint32) (i int, known bool) {
 // age returns the number of steps since a slot's target was last used.
 func (w *Window) age(slot uint32) int { return int((uint32(w.step) - slot) & stepMask) }
 
-// sweep removes the targets that have expired once passed more steps have elapsed. It runs at most once per step.
+// sweep removes the targets that expire when the window advances by the given number of steps. It runs at most once per
+// step.
 func (w *Window) sweep(passed int) {
 	kept, oldest := 0, 0
 	for _, slot := range w.slots {
@@ -244,8 +245,8 @@ func (w *Window) sweep(passed int) {
 	w.rebuild(size, passed)
 }
 
-// rebuild moves the targets to a new table of the given size. It drops those that have expired once passed more steps
-// have elapsed.
+// rebuild moves the targets to a new table of the given size. It drops those that expire when the window advances by
+// the number of steps in passed.
 func (w *Window) rebuild(size, passed int) {
 	slots := w.slots
 	w.slots, w.used = make([]uint32, size), 0

@@ -17,7 +17,7 @@ type (
 	BackupReader = backup.BackupReader
 	// BackupRecord is a user or a policy in a backup.
 	BackupRecord = backup.BackupRecord
-	// CheckConfig tells a check about the node that serves the store. Use the zero value if there is none.
+	// CheckConfig tells Store.Check about the node that serves the store. Use the zero value if no node does.
 	CheckConfig = backup.CheckConfig
 	// CheckReport counts the contents of a store and lists the inconsistencies found.
 	CheckReport = backup.CheckReport

@@ -13,9 +13,9 @@ type (
 	Change = feed.Change
 	// Token is an opaque position in one tenant's feed. The zero Token precedes the first change.
 	Token = feed.Token
-	// FeedEntry is one visible change, with the number that its origin gave it.
+	// FeedEntry is one visible change, numbered by its origin: the process that committed it.
 	FeedEntry = feed.FeedEntry
-	// FeedEnd is the number of the newest entry that a store holds of one origin and shard.
+	// FeedEnd is the number of the newest feed entry that a store has from one origin process for one shard.
 	FeedEnd = feed.FeedEnd
 	// FeedMark is a position up to which the log of one node has been read.
 	FeedMark = feed.FeedMark
@@ -32,7 +32,7 @@ type (
 // The places where a FeedQuery can start.
 const (
 	FeedAfter  = feed.FeedAfter  // after At, a position that this store returned
-	FeedSeen   = feed.FeedSeen   // after At, a mark from another store that need not be the position of an entry
+	FeedSeen   = feed.FeedSeen   // after At, a position learned from another store; it may fall between two entries
 	FeedWhole  = feed.FeedWhole  // at the first change ever; ErrResync if any change was removed
 	FeedOldest = feed.FeedOldest // at the oldest change that is still stored
 	FeedNewest = feed.FeedNewest // at the end; no changes are returned
@@ -59,8 +59,8 @@ func (s *Store) FeedStart(t presence.TenantID) Token { return s.feed.Start(t) }
 // FeedEnd returns the position after the newest change of a tenant.
 func (s *Store) FeedEnd(t presence.TenantID) Token { return s.feed.End(t) }
 
-// FeedWait blocks until Changes has a result for the token. It returns ErrResync or ErrToken immediately if it can tell
-// without reading that Changes would.
+// FeedWait blocks until there is a change after the token. It returns ErrResync or ErrToken at once if the token is
+// already known to be unusable.
 func (s *Store) FeedWait(ctx context.Context, t presence.TenantID, after Token) error {
 	return s.feed.Wait(ctx, t, after)
 }
@@ -80,7 +80,7 @@ func (s *Store) FeedEnds(number uint16) []FeedEnd { return s.feed.Ends(number) }
 // FeedMark returns a position in this node's log up to which every change is on the disk and counted by Root.
 func (s *Store) FeedMark() uint64 { return s.feed.Mark() }
 
-// FeedHolds sets the shards that this node holds, to which later calls of FeedComplete refer. The default is all.
+// FeedHolds tells the store which shards this node holds (by default all). FeedComplete applies only to those.
 func (s *Store) FeedHolds(shards shard.Set) { s.feed.Holds(shards) }
 
 // FeedComplete records that this store has every change of its shards that another node had logged up to mark. Tokens

@@ -40,7 +40,7 @@ type Config struct {
 	Now        func() time.Time // nil means time.Now
 	Fatal      func(error)      // called once on a storage error; must not call Close; nil logs and exits
 	Retention  Retention
-	Ballast    int64 // bytes of a file that is deleted when the disk is nearly full; 0 means 256 MiB, negative none
+	Ballast    int64 // bytes to reserve in a file that is deleted when the disk is nearly full; 0 means 256 MiB, negative none
 	Registerer prometheus.Registerer
 
 	// FirstUser, if not nil, is called once, as soon as a write leaves the store with a user and before that write is

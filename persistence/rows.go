@@ -20,8 +20,8 @@ func (s *Store) CommitRow(r *messages.Row, done func(error)) {
 // DeleteRow removes a row without a trace, unless a newer one is stored. It works even if the disk is nearly full.
 func (s *Store) DeleteRow(r *messages.Row, done func(error)) { s.rows.Delete(r, done) }
 
-// PutRows stores those of any number of rows that are newer than the stored ones, and waits until they are on the disk.
-// A crash or a backup keeps either all of them or none, but Rows may meanwhile see a part.
+// PutRows stores each of the rows that is newer than its stored version, and waits until they are on the disk. A crash
+// or a backup keeps either all of them or none, but Rows may see only some while the call runs.
 func (s *Store) PutRows(list []*messages.Row) ([]RowOutcome, error) {
 	if s.guard.Low() {
 		return nil, ErrStorageLow
@@ -29,8 +29,8 @@ func (s *Store) PutRows(list []*messages.Row) ([]RowOutcome, error) {
 	return s.rows.Put(list)
 }
 
-// Rows calls each for the rows whose keys begin with prefix, in key order and without their attachments. It reads one
-// snapshot, and stops at the first error of each.
+// Rows passes the rows whose keys begin with prefix to the callback, in key order and without their attachments. It
+// reads one snapshot, and stops at the callback's first error.
 func (s *Store) Rows(prefix []byte, each func(*messages.Row) error) error {
 	return s.rows.Scan(prefix, each)
 }

@@ -61,11 +61,11 @@ type (
 	Loaded = users.Loaded
 	// Part is one page of the result of Store.Differing.
 	Part = users.Part
-	// Refused is the error of a Merge that stored all users but some. It maps their indexes to the reasons.
+	// Refused is the error of a Merge that stored only some users. It maps each other user's index to the reason.
 	Refused = users.Refused
 )
 
-// SpareDelay is the longest time that a Merge of spare copies waits for another write to share a sync with.
+// SpareDelay is the longest time that a Merge of commits marked Spare waits to share a disk sync with another write.
 const SpareDelay = writer.SpareDelay
 
 // CommitOf is the inverse of Commit.Message. It does not check that the values are allowed.
@@ -147,8 +147,8 @@ func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, e
 	s.users.Subscriptions(u, done)
 }
 
-// Subscribers calls each for every user with a stored webhook subscription, which may be expired or cleared. It stops
-// at the first error of each or ctx.
+// Subscribers passes every user with a stored webhook subscription, even an expired or cleared one, to the callback. It
+// stops at the callback's first error, or when ctx ends.
 func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) error) error {
 	return s.users.Subscribers(ctx, &kv.AllShards, each)
 }
@@ -158,8 +158,8 @@ func (s *Store) SubscribersIn(ctx context.Context, shards *shard.Set, each func(
 	return s.users.Subscribers(ctx, shards, each)
 }
 
-// Wakeups calls each for every user whose presence will change without a request, with the time of that change. It
-// reads one snapshot, in no particular order, and stops at the first error of each or ctx.
+// Wakeups passes to the callback every user whose presence will change without a request, with the time of that change.
+// It reads one snapshot, in no particular order, and stops at the callback's first error or when ctx ends.
 func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Time) error) error {
 	return s.users.Wakeups(ctx, &kv.AllShards, each)
 }
@@ -176,15 +176,15 @@ func (s *Store) Copy(u presence.UserID) (Commit, bool, error) { return s.users.C
 func (s *Store) Shards() ([]uint16, error) { return s.users.Shards() }
 
 // Root returns the digest of a shard. It is equal on two stores that hold the same users and feed entries, and 0 if the
-// shard has no user. It is unknown for a while after Open; asking for it has the shard scanned soon.
+// shard has no user. It is unknown for a while after Open; a call then makes the store compute it soon.
 func (s *Store) Root(number uint16) (root uint64, known bool) { return s.users.Digests.Root(number) }
 
 // Have returns a summary of a shard, 16 bytes per user, to pass to Differing on another store.
 func (s *Store) Have(shard uint16) ([]byte, error) { return s.users.Have(shard) }
 
-// Differing returns a page of the data that another store lacks in a shard, given that store's Have and FeedEnds: first
-// the users whose ID is greater than after, in order, and then feed entries. A page holds at most maxBytes of stored
-// data, unless a single item is larger. The error is ErrUnread while the shard's digest is unknown.
+// Differing returns a page of the data that another store lacks in a shard, given that store's Have and FeedEnds. It
+// starts with the users that follow the given ID, in order, and ends with feed entries. A page holds at most maxBytes
+// of stored data, unless a single item is larger. The error is ErrUnread while the shard's digest is unknown.
 func (s *Store) Differing(shard uint16, have []byte, after presence.UserID, ends []FeedEnd, maxBytes int) (Part, error) {
 	return s.users.Differing(shard, have, after, ends, maxBytes)
 }
@@ -208,7 +208,7 @@ func (s *Store) CommitPolicy(p presence.Policy, done func(error)) {
 // Policies returns all stored policies.
 func (s *Store) Policies() ([]presence.Policy, error) { return s.policies.Policies() }
 
-// CommitRevocation stores a revocation unless a newer one is stored. A spent revocation is deleted instead.
+// CommitRevocation stores a token revocation unless a newer one is stored. One that is obsolete is deleted instead.
 func (s *Store) CommitRevocation(r *messages.Revocation, done func(error)) {
 	if s.guard.Low() {
 		done(ErrStorageLow)

@@ -15,7 +15,7 @@ import (
 	"rollcall/replication/protocol"
 )
 
-// States of commit.write, which tracks whether the disk answered before or after Disk.Commit returned.
+// Values of commit.write. They track whether the disk's callback ran before or after Disk.Commit returned.
 const (
 	calling  int32 = iota // Disk.Commit has not returned
 	answered              // the disk answered before Disk.Commit returned
@@ -57,8 +57,8 @@ type piece struct {
 	b  []byte
 }
 
-// Commit stores a change on the user's replicas. If announced is true, cm.State is a visible change and gets an entry
-// in the change feed. The caller must not modify cm's contents afterwards.
+// Commit stores a change on the user's replicas. If the argument announced is true, cm.State is a visible change and
+// gets an entry in the change feed. The caller must not modify cm's contents afterwards.
 //
 // done is called once, from any goroutine, with the number of nodes that have the change on disk. It must not block.
 // After messages.ErrUnconfirmed the change may or may not be stored, and can safely be committed again.
@@ -88,7 +88,7 @@ func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(cop
 	c.carryOut(todo)
 }
 
-// nameUser encodes a user ID as the machine's opaque user name.
+// nameUser encodes a user ID as the opaque string by which package protocol identifies a user.
 func nameUser(u presence.UserID) protocol.User {
 	return protocol.User(string(u.Tenant[:]) + u.MRI)
 }
@@ -127,8 +127,8 @@ func (cm *commit) onHandedOver() {
 	}
 }
 
-// onWritten processes the result of the local write. If the caller has already received an error, it has reloaded the
-// user without this commit, so a successful write is reported to it like a change from another node.
+// onWritten processes the result of the local write. If Commit's caller has already received an error, it has reloaded
+// the user without this commit. A successful write is then passed to onRemoteChange, so the caller learns of it.
 func (cm *commit) onWritten(err error) {
 	c := cm.replicator
 	if err == nil {
@@ -195,7 +195,7 @@ func (c *Replicator) newPartIDs(cm *commit, n int) (ids []uint64) {
 	return ids
 }
 
-// result maps the machine's outcome to the error for Commit's caller. Replicator.mu must be held.
+// result converts the protocol's outcome of the commit to the error for Commit's caller. Replicator.mu must be held.
 func (cm *commit) result(d *protocol.Done) error {
 	switch {
 	case d.Err == nil:
@@ -271,8 +271,7 @@ func (l *shardLocks) replicate(outputs []protocol.Output) {
 	}
 }
 
-// writeAndQueue is the part of replicate that runs under the order locks. It returns the commits that it passed to the
-// disk.
+// writeAndQueue does the work of replicate that needs the shards' locks. It returns the commits passed to the disk.
 func (l *shardLocks) writeAndQueue(outputs []protocol.Output) (written []*commit) {
 	var held *sync.Mutex
 	defer func() {
@@ -327,7 +326,6 @@ func (c *Replicator) isSpare(id string, shard uint16) bool {
 	return c.cfg.Ack != 0 && needed < len(set) && set[0].ID == c.cfg.Self.ID && set[len(set)-1].ID == id
 }
 
-// nodeID returns the member ID within a process name.
 func nodeID(m protocol.Member) string { return topology.NodeOf(string(m)) }
 
 // unwritten holds the commits that succeeded on other nodes' disks and are still queued for the local disk. Reads must

@@ -24,7 +24,7 @@ const (
 	pageStep  = 64        // number of a page's users that are merged in one write
 )
 
-// send queues a message from the machine. It ignores deltas, which replicate has already queued.
+// send queues a message of the protocol for another member. It ignores deltas, which replicate has already queued.
 func (c *Replicator) send(o *protocol.Send) {
 	switch m := o.Message.(type) {
 	case protocol.Delta:
@@ -45,8 +45,8 @@ func (c *Replicator) post(to protocol.Member, ms ...proto.Message) {
 	}
 }
 
-// pull requests a page of a shard from another member. When the request's turn comes, it lists the users that this node
-// already has.
+// pull requests a page of a shard from another member. The request may be delayed (see PacePulls). It lists the users
+// that this node already has at the time when it is sent.
 func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 	failed := func() {
 		c.step(func(m *protocol.Machine, now time.Time) {
@@ -79,8 +79,8 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 	}
 }
 
-// newestEnds returns the newest feed ends that fit into a message. There can be many, because every node start within
-// the last month may have added one.
+// newestEnds returns as many of a shard's newest feed ends (last entry numbers, one for each origin process) as fit
+// into a message. There can be many, because every node start within the last month may have added one.
 func newestEnds(ends []persistence.FeedEnd) (ms []*messages.FeedEnd) {
 	ends = slices.SortedFunc(slices.Values(ends), func(a, b persistence.FeedEnd) int { return cmp.Compare(b.Seq, a.Seq) })
 	page := limit.Page{Room: cluster.PageBytes}
@@ -282,7 +282,7 @@ func (c *Replicator) drop(o protocol.Drop) {
 	}
 	if !c.readers.later(func() {
 		dropped := false
-		defer func() { over(dropped) }() // also after a panic, or the machine would wait for this drop forever
+		defer func() { over(dropped) }() // also after a panic, or the protocol would wait for this drop forever
 		ended := make(chan error, 1)
 		c.cfg.Disk.Drop(o.Shard, o.Root, func(removed bool, err error) {
 			if removed {
@@ -300,8 +300,8 @@ func (c *Replicator) drop(o protocol.Drop) {
 	}
 }
 
-// maxPacedPulls is the capacity of the pacer's queue. The machine runs only a few pulls at a time, but starts new ones
-// in each new view.
+// maxPacedPulls limits the shard pulls that wait to start. Only a few run at a time, but every change of members starts
+// new ones.
 const maxPacedPulls = 64
 
 // pullPacer starts this node's pulls one after another, delaying them while the cluster is busy.

@@ -110,8 +110,8 @@ func (g *readRepairs) clear() (waiting []loader) {
 	return waiting
 }
 
-// readRepair fetches a user from the members that may have newer data. It calls then when they have answered or timed
-// out, or at once if the shard is in sync.
+// readRepair fetches a user from the members that may have newer data. It runs the callback when they have answered or
+// timed out, or at once if the shard is in sync.
 func (c *Replicator) readRepair(u presence.UserID, askSuspected bool, then loader) {
 	shard := u.Shard()
 	c.mu.Lock()
@@ -260,7 +260,7 @@ func (ur *userReader) subscriptions(u presence.UserID, askSuspected bool, done f
 	})
 }
 
-// joinAll calls join for each found copy. It turns a panic into an error.
+// joinAll merges the copies in found into the loaded user l. It turns a panic into an error.
 func (ur *userReader) joinAll(l *persistence.Loaded, found []persistence.Commit) (err error) {
 	err = messages.ErrInternal
 	defer ur.panics.One("merging the copies of a user")

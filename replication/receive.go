@@ -65,7 +65,7 @@ func (c *Replicator) Receive(from string, m proto.Message) bool {
 	return true
 }
 
-// deliver passes messages from one member to the machine.
+// deliver passes messages from one member to the protocol's state machine.
 func (c *Replicator) deliver(from string, ms ...protocol.Message) {
 	name := c.view.Load().name(from)
 	c.step(func(m *protocol.Machine, now time.Time) {
@@ -113,7 +113,7 @@ func (r *receiver) countInvalid(from string, err error) {
 	r.warnings.Warn(from, "an invalid replication message was rejected", "err", err)
 }
 
-// onDeltas passes the valid deltas to the machine and refuses the invalid ones.
+// onDeltas passes the valid deltas to the protocol's state machine and refuses the invalid ones.
 func (r *receiver) onDeltas(from string, m *messages.Deltas) (bad error) {
 	if len(m.Deltas) > maxReceived {
 		return errInvalid

@@ -130,9 +130,9 @@ type digests struct{ disk Disk }
 func (d digests) Root(shard uint16) (uint64, bool) { return d.disk.Root(shard) }
 func (d digests) Mark() uint64                     { return d.disk.FeedMark() }
 
-// Start connects the Replicator to the cluster. send sends a message to the member with the given ID. merged is called
-// after a change from another node has been stored; it may run in any goroutine and must not block. Call Start once,
-// before the first SetTable.
+// Start connects the Replicator to the cluster. The function send must send a message to the member with the given ID.
+// The callback merged runs after a change from another node has been stored, in any goroutine, and must not block. Call
+// Start once, before the first SetTable.
 func (c *Replicator) Start(send func(to string, m proto.Message) error, merged func(persistence.Commit)) {
 	c.mu.Lock()
 	c.onRemoteChange = merged
@@ -362,8 +362,8 @@ func (v *view) members() []protocol.Member {
 	return list
 }
 
-// name returns the process name for a member ID. For an unknown member it returns the ID itself: the machine answers
-// such a member, but does not rely on its claims.
+// name returns the process name for a member ID. For an unknown member it returns the ID itself: the protocol answers
+// such a member's requests, but ignores what it says about its own data.
 func (v *view) name(id string) protocol.Member {
 	if name, ok := v.names[id]; ok {
 		return name

@@ -12,8 +12,8 @@ import (
 	"rollcall/wheel"
 )
 
-// gapTime is how long feedGaps waits for a missing entry. By then the store has logged the entry without its
-// predecessor, under another number.
+// gapTime is how long feedGaps waits for a feed entry to reach the log. After that time, the store has stopped waiting
+// for the entry's predecessor and has logged the entry under a new number.
 const gapTime = 3 * time.Minute
 
 // feedGaps tracks the feed entries that arrived in a delta but are not in this node's log yet.
@@ -87,9 +87,9 @@ func reaches(ends []persistence.FeedEnd, entry persistence.FeedEnd) bool {
 	})
 }
 
-// feedSync tells the store up to which position it has each other node's change log. It reports nothing until all
-// members have been compared under the current shard table, because one member's earlier changes may have moved to
-// another.
+// feedSync tells the store up to which position it has copied each other node's change log. It waits until all members
+// have been compared under the current shard table, because a member's earlier changes may have moved to another
+// member.
 type feedSync struct {
 	table       uint64
 	notCompared map[protocol.Member]bool   // members that have not been fully compared yet
@@ -135,8 +135,8 @@ func (c *feedSync) complete(disk Disk, o protocol.Complete) {
 const diskFullCheck = time.Second
 
 // diskFull remembers the shards whose writes a full disk refused, and marks them out of sync once there is space again.
-// It does the same for shards that received an unnumbered feed entry: the sender's disk was full, so each receiver
-// numbered the entry itself.
+// It also remembers shards that received a feed entry without a number. The sender's disk was full then, so each
+// receiver numbered the entry differently.
 type diskFull struct {
 	replicator *Replicator
 	timer      wheel.Timer

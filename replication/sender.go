@@ -49,7 +49,7 @@ type outbox struct {
 	deltas  [][]byte
 	ids     []uint64 // IDs of the queued deltas
 	bytes   int      // total size of the queued deltas
-	awaited bool     // a commit waits for one of the deltas, so they are not all spare
+	awaited bool     // a commit needs the acknowledgement of one of the queued deltas
 	stored  []uint64
 	refused []uint64
 	others  []proto.Message
@@ -257,7 +257,7 @@ func (c *Replicator) flush() {
 	}
 }
 
-// countDropped reports deltas that could not be sent to the machine, as if the member had refused them.
+// countDropped tells the protocol that the member refused the given deltas, because they could not be sent.
 func (c *Replicator) countDropped(to string, ids []uint64) {
 	if len(ids) == 0 {
 		return
@@ -271,8 +271,8 @@ func (c *Replicator) countDropped(to string, ids []uint64) {
 	})
 }
 
-// onAck passes a member's answer to a delta on to the machine. A split delta counts as stored only if the member
-// refused none of its pieces. The caller must hold c.mu.
+// onAck passes a member's answer to a delta on to the protocol. A delta that was split into pieces counts as stored
+// only if the member refused none of them. The caller must hold c.mu.
 func (c *Replicator) onAck(m *protocol.Machine, now time.Time, from protocol.Member, id uint64, stored bool) {
 	if cm, ok := c.byPart[id]; ok {
 		if !stored {

@@ -21,8 +21,8 @@ import (
 // bitmapBytes is the length of an encoded set of shards.
 const bitmapBytes = shard.Count / 8
 
-// toWire converts a machine's message to its protobuf form. It returns nil for the kinds that need data from this node
-// and are built elsewhere.
+// toWire converts a protocol message to its protobuf form. It returns nil for the messages that carry stored data,
+// which are built elsewhere.
 func toWire(m protocol.Message) proto.Message {
 	switch m := m.(type) {
 	case protocol.Fetch:

@@ -33,7 +33,7 @@ type Batch[V any] struct {
 
 	sentAt   time.Duration // time of the last send, relative to Queue.base
 	since    time.Duration // arrival time of the oldest item
-	progress time.Duration // time since which no acknowledgement has arrived; used only in the oldest batch
+	progress time.Duration // when the wait for an acknowledgement began; used only in the oldest batch
 	bytes    int32
 	tries    uint8 // argument for Backoff: sends on the current socket, plus Limits.skipped
 }
@@ -366,7 +366,7 @@ func sinceTicks(n uint32) time.Duration { return time.Duration(n) << tickBits }
 // Held describes an item that has not been acknowledged.
 type Held[V any] struct {
 	Item[V]
-	Since time.Time // arrival of the item, or of the oldest item in its batch; up to 0.07 s too late
+	Since time.Time // when the item (or the oldest of its batch) was queued; may be up to 0.07 s late
 	Sent  int       // number of times it was sent; 0 while it is pending
 }
 
@@ -469,8 +469,8 @@ func (q *Queue[V]) publisher(i int) uint32 { return q.pending[i].Publisher }
 // ErrLimits is returned by Limits.Validate.
 var ErrLimits = errors.New("trouter: limits out of range")
 
-// MaxWindow is the largest number of batches an endpoint may have in flight,
-// unless its client acknowledges lazily. Receivers rely on it.
+// MaxWindow is the largest number of unacknowledged batches for one endpoint, unless its client acknowledges lazily
+// (see LazyWindow). Receivers rely on this limit.
 const MaxWindow = 4
 
 // Limits bound the resources of one endpoint. All queues of a node share one Limits, which is passed to each call to

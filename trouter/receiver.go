@@ -16,7 +16,7 @@ type Receiver struct {
 	versions  map[string]uint64
 	seq       uint64 // all batches up to this number have arrived
 	ahead     uint64 // bit i is set if batch seq+1+i has arrived; bit 0 is never set
-	owed      int32  // batches that arrived since the last Ack
+	owed      int32  // number of batches that arrived since the last Ack
 	owedBytes int32
 	due       time.Time
 	window    int

@@ -209,7 +209,7 @@ func (t *Timer) unlink() {
 // Start starts the goroutine that fires timers. It runs until ctx is done or Close is called. Call Start only once.
 func (w *Wheel) Start(ctx context.Context) { w.StartBy(ctx, time.Now) }
 
-// StartBy is like [Wheel.Start], but reads the time from now, whose results must have a monotonic reading.
+// StartBy is like [Wheel.Start], but gets the time by calling now(). Its results must have a monotonic reading.
 func (w *Wheel) StartBy(ctx context.Context, now func() time.Time) {
 	ctx, w.stop = context.WithCancel(ctx)
 	w.done.Go(func() { w.run(ctx, now) })

@@ -24,7 +24,7 @@ import (
 const (
 	// step is the largest sudden change of the machine's clock that does not count as a jump.
 	step = 500 * time.Millisecond
-	// judgeEvery is the longest interval between calls of judge. It limits how long a fast clock goes unnoticed.
+	// judgeEvery is the longest time between two checks of the machine's clock, so a fast clock is soon noticed.
 	judgeEvery = time.Second
 	// near is the largest difference at which two clocks agree. Nodes refuse each other only at a larger one.
 	near = 4500 * time.Millisecond
@@ -46,10 +46,10 @@ type Clock struct {
 	peers map[string]peerClock
 }
 
-// reference is the result of the last call of judge.
+// reference is the result of the last check for a jump of the machine's clock (see Clock.judge).
 type reference struct {
-	at      time.Time     // the value of Now at that moment
-	offset  time.Duration // how far the machine's clock was ahead of at
+	at      time.Time     // the result of Now at the time of the check
+	offset  time.Duration // how far the machine's clock was ahead of Now at that time
 	holding bool          // true if Now ignores the machine's wall clock
 }
 
@@ -72,7 +72,7 @@ func (c *Clock) Now() time.Time {
 	now := c.read()
 	a := c.reference.Load()
 	passed := now.Sub(a.at)
-	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // the same offset as in withoutJumps, computed more cheaply
+	offset := time.Duration(now.UnixNano()-a.at.UnixNano()) - passed // how far the wall clock has jumped since the last check
 	switch {
 	case abs(offset-a.offset) > step || passed >= judgeEvery:
 		return c.judge()
@@ -112,9 +112,9 @@ func (c *Clock) judge() time.Time {
 	return next.at
 }
 
-// holds reports whether the other nodes' clocks support the time without jumps (monotonic) over the machine's time
-// (now). They do if more of them agree with it, or if none agrees with either and it is closer to their median. c.mu
-// must be held.
+// holds reports whether to ignore a jump of the machine's clock. now is the time with the jump, and monotonic the time
+// without it. The jump is ignored if more peers agree with monotonic than with now. If no peer agrees with either, it
+// is ignored if monotonic is closer to the peers' median. c.mu must be held.
 func (c *Clock) holds(now, monotonic time.Time) bool {
 	with, against := 0, 0
 	var off []time.Duration // how far monotonic is ahead of each peer's clock
@@ -180,9 +180,9 @@ func (c *Clock) Knows(peer string) bool {
 	return ok
 }
 
-// Off returns how far Now is ahead of the other nodes, if more of them agree on another time than on this node's;
-// otherwise it returns 0. Clocks agree if they differ by no more than most. If serves is true, this node has a vote of
-// its own. Nodes for which counts returns false have none.
+// Off returns how far Now is ahead of the time on which the other nodes agree, or 0 unless those nodes outnumber the
+// ones that agree with Now. The parameter most is the largest difference between clocks that agree. This node itself is
+// counted only if serves is true, and a peer only if counts(peer) is true.
 func (c *Clock) Off(most time.Duration, serves bool, counts func(peer string) bool) time.Duration {
 	now := c.Now()
 	c.mu.Lock()
@@ -248,7 +248,7 @@ func (c *Clock) Latest(now time.Time) time.Time {
 	return now.Add(ahead)
 }
 
-// follow raises Latest to shown, another node's time. read is this machine's time. c.mu must be held.
+// follow raises the result of Latest to a peer's time, shown. The machine's own time is read. c.mu must be held.
 func (c *Clock) follow(shown, read time.Time) {
 	now := read
 	if r := c.reference.Load(); r.holding {

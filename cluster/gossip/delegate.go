@@ -169,8 +169,8 @@ var (
 	errProduction  = errors.New("a node in development mode gives tokens to everybody, so it must not be in a cluster with nodes that have an issuer")
 )
 
-// checkMode refuses a member whose mode conflicts with this node's. A node in development mode also excludes itself
-// from the cluster, because it could otherwise read real users through members that announce no mode.
+// checkMode refuses a development member if this node is in production mode. In the reverse case this node excludes
+// itself from the cluster: it could otherwise read real users through members that announce no mode.
 func (g *Gossip) checkMode(other topology.Member) error {
 	switch own := g.config.Self.Mode; {
 	case own == topology.Production && other.Mode == topology.Development:

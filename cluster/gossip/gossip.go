@@ -32,7 +32,7 @@ type Config struct {
 	Advertise  string           // host:port at which others reach Bind, which may then be a wildcard; port 0 means Bind's port
 	Keys       string           // path of the file of base64 keys, primary key first; optional only on loopback addresses
 	Join       []string         // the seeds: host:port, dns:name:port, or file:path with one seed on each line
-	Met        []netip.AddrPort // members from the last run, also searched for; a node without seeds that finds none starts alone
+	Met        []netip.AddrPort // the members known in the last run; a node without seeds that reaches none of them starts alone
 	MetFile    string           // file in which the members' addresses are saved for the next start; may be empty
 	Expect     int              // number of live members that Ready requires
 	Log        *slog.Logger
@@ -334,7 +334,7 @@ func (g *Gossip) suspected(name string) {
 	}
 }
 
-// streamed records a probe that a member answered over TCP but not over UDP.
+// streamed records that the named member answered a probe over TCP but not over UDP.
 func (g *Gossip) streamed(name string) {
 	g.metrics.streamed.Inc()
 	if at, ok := g.roster.streamed(name); ok {
@@ -431,14 +431,14 @@ type tuning struct {
 	seed       uint64 // seed of the random numbers; 0 picks a random seed
 }
 
-// With these values all members know that a killed member is dead within 3 s, usually 2 s, in clusters of 3 and of 16.
-// A probe fails after 0.25 s. The suspicion then lasts 0.75 s (0.9 s with 16 members) if another member confirms it,
-// and twice as long if not.
+// With these timings, all members learn of a killed member within 3 s, usually 2 s, in clusters of 3 and of 16. A probe
+// fails after 0.25 s. The member is then suspected for 0.75 s (0.9 s with 16 members) if another member confirms the
+// suspicion, and twice as long if not.
 //
-// The nacks of indirect probes arrive after twice the timeout. That must be less than the probe interval, or the prober
-// considers itself unhealthy. Gossip rounds are frequent, so that a suspected member can refute the suspicion in time.
-// Each member repeats news for two rounds: with one round, one of nine members misses the news one time in twenty,
-// until the next full exchange.
+// probe must exceed twice the timeout, which is when the negative answers to indirect probes arrive. Otherwise the
+// probing member considers itself unhealthy. Gossip rounds are frequent, so that a suspected member can refute the
+// suspicion in time. Each member repeats an update for two rounds: with one round, one of nine members misses it one
+// time in twenty, until the next exchange of the complete state.
 var tuned = tuning{
 	probe: 250 * time.Millisecond, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
 	debounce: 100 * time.Millisecond, rereadKeys: 2 * time.Second,
@@ -447,10 +447,10 @@ var tuned = tuning{
 }
 
 const (
-	suspicionMult    = 3 // length of a suspicion in probe intervals; with 3 members one other member must confirm it
+	suspicionMult    = 3 // length of a suspicion, in probe intervals
 	suspicionMaxMult = 2 // factor by which an unconfirmed suspicion lasts longer
 	spreadTo         = 4 // number of members that each gossip round is sent to
-	repeats          = 8 // how often each member repeats news; doubled with 10 or more members
+	repeats          = 8 // how often each member repeats an update; doubled with 10 or more members
 	streamTimeout    = 3 * time.Second
 	fullExchange     = 10 * time.Second // interval between exchanges of the complete state with another member
 )

@@ -25,8 +25,8 @@ const (
 	sought     = 16               // one search tries at most this many seeds, and as many missing members
 	searchers  = 4                // number of addresses that are contacted concurrently
 	startTime  = 10 * time.Second // unreachable seeds cause no warning for this long, since they may be starting too
-	heartbeat  = time.Second      // longest sleep of the seek loop
-	stoppedFor = 2 * time.Second  // a heartbeat that is later than this means that the process was paused
+	heartbeat  = time.Second      // longest time that the search for members sleeps
+	stoppedFor = 2 * time.Second  // if that sleep overruns by more than this, the process was paused
 )
 
 // seek contacts the seeds until one is reached, and again whenever members are missing. After a pause of this process

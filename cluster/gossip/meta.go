@@ -16,9 +16,9 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// A member's description is a format byte followed by fields. Each field is a tag, a varint length and the value. Tags
-// are in ascending order, and unknown ones are skipped, so newer releases may add fields. Without the Profile, the
-// longest description takes 455 of the 512 bytes that memberlist allows.
+// A member's description (memberlist's node metadata) is a format byte followed by fields. Each field is a tag, a
+// varint length and the value. Tags ascend, and unknown ones are skipped, so newer releases may add fields. Without the
+// Profile, the longest description takes 455 of the 512 bytes that memberlist allows.
 const (
 	metaFormat = 1
 

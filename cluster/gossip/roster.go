@@ -78,7 +78,7 @@ type record struct {
 	syncTimeAt time.Time
 }
 
-// fail records that a member was suspected. If it flaps, it counts as flapping for another flapping.Window.
+// fail records that the member missed a probe. If that happens often, it counts as flapping for flapping.Window.
 func (p *record) fail(now time.Time) {
 	if p.history.Fail(now); p.history.Flaps(now) {
 		p.flappingUntil = now.Add(flapping.Window)
@@ -215,8 +215,8 @@ func (r *roster) answered(name string, well bool) bool {
 // streamedTimes is the number of consecutive TCP-only probes that cannot be explained by random packet loss.
 const streamedTimes = 5
 
-// streamed records a probe that only TCP answered. tell is true once for each process, when it is clear that UDP is
-// blocked; gossip is then the member's address.
+// streamed records that a member answered a probe only over TCP, and returns the member's gossip address. The result
+// tell is true once for each member process: when enough such probes have shown that UDP is blocked.
 func (r *roster) streamed(name string) (gossip string, tell bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -245,8 +245,8 @@ func (r *roster) forget() {
 	}
 }
 
-// members returns the list for Config.Changed, sorted by id: this node, the live members, and the dead ones that are
-// held or still answer. If after is not zero, the list must be computed again after that time.
+// members returns the list for Config.Changed, sorted by id: this node, the live members, and dead members that flap or
+// still answer on their data port. If the duration is not zero, compute the list again when it has passed.
 func (r *roster) members() (list []topology.Member, after time.Duration) {
 	self := r.own().ID
 	for _, p := range r.known() {
@@ -306,7 +306,6 @@ func (r *roster) known() []Peer {
 	return list
 }
 
-// missing returns the members that have died without leaving.
 func (r *roster) missing() []Peer {
 	return slices.DeleteFunc(r.known(), func(p Peer) bool { return p.State != Dead })
 }
@@ -344,7 +343,7 @@ func (r *roster) noteSyncTime(name string, payload []byte) {
 	}
 }
 
-// SyncTimes returns the Config.SyncTime of the recently probed members that own shards, about six at most.
+// SyncTimes returns the disk sync latencies that recently probed shard owners have reported, about six at most.
 func (g *Gossip) SyncTimes() (times []time.Duration) {
 	r := &g.roster
 	r.mu.Lock()
@@ -368,8 +367,8 @@ var (
 // Earlier releases ignore it.
 const forgetMessage = "forget "
 
-// Forget makes this node and all live members drop the departed members with the given name or id. They are no longer
-// listed, counted as missing or searched for, but can join again. untold lists the live members that were not reached.
+// Forget makes all live members drop the departed members with the given name or id. These are no longer listed,
+// counted as missing or searched for, but can join again. The second result lists the members that were not reached.
 func (g *Gossip) Forget(member string) (forgotten, untold []Peer, err error) {
 	err = ErrUnknownMember
 	var ids []string

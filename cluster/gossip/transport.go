@@ -56,7 +56,6 @@ type stream struct {
 	active    atomic.Bool // at least one byte has arrived
 }
 
-// limitTransport wraps t and takes ownership of it.
 func limitTransport(t memberlist.Transport, from netip.Addr, refuse func(from, reason, why string), p *panics.Log) *limitedTransport {
 	d := &limitedTransport{
 		Transport: t, from: from, refuse: refuse, panics: p, streams: make(chan net.Conn),

@@ -27,7 +27,7 @@ type waiting struct {
 	size int
 }
 
-// maxMerge limits how many older states of one publisher supersede examines.
+// maxMerge limits how many queued states of a publisher are checked for replacement when a new one is added.
 const maxMerge = 64
 
 func (q *notifies) hash(u *messages.User) uint64 {
@@ -37,8 +37,8 @@ func (q *notifies) hash(u *messages.User) uint64 {
 	return maphash.Bytes(q.seed, u.GetTenant()) ^ maphash.String(q.seed, u.GetMri())
 }
 
-// add queues n, takes ownership of it, and returns the number of older states that it replaces. If room is false, n is
-// accepted only in the place of a replaced state.
+// add queues n, takes ownership of it, and returns the number of older states that it replaces. If the queue is full
+// (room is false), n is accepted only if it replaces an older state.
 func (q *notifies) add(n *messages.Notify, size int, room bool) (replaced int, ok bool) {
 	h := q.hash(n.Publisher)
 	place, replaced := q.supersede(h, n)

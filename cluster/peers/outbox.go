@@ -62,9 +62,9 @@ const (
 	ackEvery    = 8                    // after this many received envelopes, acknowledge without waiting
 	ackBytes    = 512 << 10            // after this many received bytes, acknowledge without waiting
 	cutAfter    = 5 * time.Second      // reconnect after this long without an acknowledgement
-	cutFirst    = 2 * time.Second      // cutAfter for a new connection, whose peer may not have known this member yet
+	cutFirst    = 2 * time.Second      // replaces cutAfter on a new connection, whose peer may not know this member yet
 	giveUpAfter = 15 * time.Second     // discard unacknowledged messages after this long without an acknowledgement
-	helloEvery  = 10 * time.Second     // interval between attempts to trigger a connection while connecting
+	helloEvery  = 10 * time.Second     // while connecting, an empty envelope is sent this often to trigger another attempt
 	retryMin    = 100 * time.Millisecond
 	retryMax    = 2 * time.Second
 )
@@ -92,7 +92,7 @@ type outbox struct {
 	unackedBytes int       // total encoded size of unacked
 	filled       int       // 1 while pack encodes an envelope that is in neither the queues nor unacked
 	unsent       int       // index in unacked of the first envelope not yet sent on this connection
-	stalledSince time.Time // start of the current period without progress; see giveUpAfter
+	stalledSince time.Time // since when the peer has acknowledged nothing; compared with giveUpAfter
 	quietSince   time.Time // like stalledSince, but also reset by each new connection; see cutAfter
 	retryAt      time.Time
 	helloAt      time.Time
@@ -101,7 +101,7 @@ type outbox struct {
 
 	suspicion suspicion
 	rtt       roundTrip
-	reported  bool // the last value passed to Node.Suspect; used by run, and after close by its caller
+	reported  bool // whether Node.Suspect was last told that the peer is suspected
 
 	ackDue ackDue
 	timer  wheel.Timer
@@ -128,7 +128,7 @@ type ackDue struct {
 	at        time.Time // when to send it on its own if no outgoing envelope has carried it
 }
 
-// counts holds the totals for Status. All but suspicions count messages and states, not envelopes.
+// counts holds the totals for Status. Except for suspicions, they count messages and presence states, not envelopes.
 type counts struct{ sent, shed, coalesced, lost, suspicions uint64 }
 
 func newOutbox(p *Peers, to topology.Member) *outbox {
@@ -198,8 +198,8 @@ func (o *outbox) queuedBytes() int { return o.bytes + o.states.bytes }
 
 func (o *outbox) queued() int { return len(o.routed) + len(o.returned) + o.states.count }
 
-// received schedules an acknowledgement of the peer's envelopes up to a position. again is true for a duplicate, which
-// is acknowledged at once because the peer seems to have missed the last acknowledgement.
+// received schedules an acknowledgement of the peer's envelopes up to upTo. If the envelope was a duplicate (again is
+// true), it is acknowledged at once, because the peer seems to have missed the last acknowledgement.
 func (o *outbox) received(upTo position, size int, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -227,8 +227,8 @@ func (o *outbox) received(upTo position, size int, again bool) {
 // gapEvery is the shortest interval between two reports of a missing envelope to one peer.
 const gapEvery = 100 * time.Millisecond
 
-// reportGap asks the peer to resend, because an envelope arrived before its predecessor. That happens when the
-// predecessor was refused since the peer was not known as a member yet.
+// reportGap asks the peer to resend, because an envelope arrived before its predecessor. That happens if this node
+// refused the predecessor because it did not yet know the peer as a member.
 func (o *outbox) reportGap() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -445,7 +445,6 @@ func (o *outbox) step() bool {
 	return true
 }
 
-// callAt returns the time of the next attempt to connect.
 func (o *outbox) callAt() time.Time {
 	if o.state == connecting {
 		return o.helloAt

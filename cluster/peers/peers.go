@@ -39,8 +39,8 @@ type Config struct {
 	Fatal       func(error) // shuts the process down after an unrecoverable error; if nil, Peers panics
 	Node        Node
 	Clock       Clock
-	// Met is called after the first connection to a member's process, which proves its certificate, and after the first
-	// reading of its clock. It must not block.
+	// Met is called after the first connection to a member's process, which shows that its certificate is valid. It is
+	// called again after the first reading of that process's clock. It must not block.
 	Met func()
 }
 

@@ -40,7 +40,7 @@ func (b *inbounds) of(m topology.Member) *inbound {
 		return in
 	}
 	if b.byID == nil || len(b.byID) >= maxInbounds {
-		b.byID = map[string]*inbound{} // current members lose nothing: the roster still points to their inbound
+		b.byID = map[string]*inbound{} // safe to reset: the roster keeps its own pointers for the current members
 	}
 	in = &inbound{incarnation: m.Incarnation}
 	b.byID[m.ID] = in
@@ -154,7 +154,7 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 	}
 }
 
-// take calls handle if e is the next envelope in sequence. It returns the last handled position before and after that.
+// take calls handle if e is the next envelope in sequence. It returns the old and the new value of in.done.
 func (in *inbound) take(e *messages.Envelope, handle func()) (was, now position) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -259,8 +259,8 @@ type lateness struct {
 
 const latenessPeriod = 10_000 // in milliseconds
 
-// of returns an envelope's delay in milliseconds, or 0 if it has no send time. sent and now are the values of Peers.age
-// at the sender and at this node.
+// of returns by how many milliseconds an envelope was slower than the fastest recent one, or 0 if it has no send time.
+// The arguments are the uptimes (Peers.age) of the sender when it sent the envelope and of this node now.
 func (l *lateness) of(sent, now uint64) uint64 {
 	if sent == 0 {
 		return 0

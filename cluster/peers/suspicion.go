@@ -18,10 +18,10 @@ const (
 type suspicion struct {
 	suspected bool
 	since     time.Time           // when the suspicion began
-	asked     bool                // Answers has requested an acknowledgement
+	asked     bool                // Peers.Answers wants a probe sent, to see whether the peer responds
 	everAcked bool                // the peer's process has acknowledged at least one envelope
 	waiting   bool                // the last check found unacknowledged messages
-	pauses    clock.PauseDetector // gets a beat at each such check
+	pauses    clock.PauseDetector // detects whether this process was paused between two checks
 	countFrom time.Time           // silence before this time is ignored: nothing was pending, or this process was paused
 	patience  patience
 }
@@ -67,7 +67,7 @@ func (o *outbox) clearSuspicion() {
 	}
 }
 
-// checkSilence suspects a peer that has been silent too long, and reports whether to call Suspect. o.mu must be held.
+// checkSilence suspects a peer that was silent too long. It returns true if Node.Suspect is due. o.mu must be held.
 func (o *outbox) checkSilence(now time.Time) (news bool) {
 	s := &o.suspicion
 	switch {
@@ -98,7 +98,7 @@ func (o *outbox) checkSilence(now time.Time) (news bool) {
 	return s.suspected != o.reported
 }
 
-// report tells the node whether the peer is suspected. o.mu must be held, and is released.
+// report calls Node.Suspect with the peer's current state. o.mu must be held, and is released.
 func (o *outbox) report() bool {
 	o.reported = o.suspicion.suspected
 	o.suspicion.waiting = false
@@ -114,8 +114,8 @@ func (o *outbox) needsProbe() bool {
 	return len(o.unacked) == 0 && (o.suspicion.suspected || o.suspicion.asked || !o.suspicion.everAcked)
 }
 
-// Answers reports whether a member is connected and has not been suspected for as long as grace. It also requests an
-// acknowledgement, so that later calls notice a silent member even without other traffic.
+// Answers reports whether a member is connected and responsive. A suspicion that is younger than grace is ignored. It
+// also has the member probed, so that later calls notice its silence even without other traffic.
 func (p *Peers) Answers(id string, grace time.Duration) bool {
 	o, err := p.outbox(id)
 	if err != nil {
@@ -138,8 +138,8 @@ const (
 	patienceMemory = 10 * time.Second
 )
 
-// patience lengthens the timeout for a busy peer, so that it is not mistaken for a failed one. Standing in for a peer
-// adds work on both nodes, so one false suspicion under load would cause the next.
+// patience lengthens the timeout for a busy peer, so that it is not mistaken for a failed one. Taking over a suspected
+// peer's shards adds work on both nodes, so one false suspicion under load would cause the next.
 type patience struct {
 	slowest time.Duration
 	at      time.Time // when the slowest acknowledgement arrived

@@ -80,7 +80,6 @@ func (t *transport) open() (err error) {
 	return nil
 }
 
-// newLink returns the link that carries the envelopes of o.
 func (t *transport) newLink(o *outbox) *link.Link {
 	return link.New(link.Config{
 		Addr: o.to.Addr, To: o.to.Name(), Version: Protocol, MaxBuffered: maxBuffered,
@@ -98,8 +97,8 @@ func (t *transport) newLink(o *outbox) *link.Link {
 	})
 }
 
-// CheckCaller refuses a link or stream that is meant for another process, or whose sender is too old.
-// A member that cannot connect gives this node no shards.
+// CheckCaller returns the reason for refusing a connection, or "". It refuses one that is meant for another process or
+// whose protocol version is too old. A member that is refused hands no shards over to this node.
 func (t *transport) CheckCaller(host, to string, version uint64) (refusal string) {
 	switch {
 	case to != t.name:

@@ -15,7 +15,7 @@ const nobody = -1
 type caller struct {
 	place int32 // the member's index in Table.Members
 	state uint64
-	drawn int                 // number of entries of order that are final
+	drawn int                 // number of leading entries of order that are already shuffled
 	order [shard.Count]uint16 // a Fisher-Yates shuffle that call advances on demand
 }
 
@@ -87,9 +87,9 @@ func (t *Table) assignOwners(callers []*caller) {
 	}
 }
 
-// assignReplicas repeats the same calls without a bound. The next members to call a shard become its replicas, so the
-// member that would take over from the owner most likely has a copy. Places in a replica set are reserved for missing
-// zones until the set spans as many zones as it can.
+// assignReplicas chooses each shard's other replicas. The members ask for shards in the same order as in assign, but
+// without a limit, so the member that would take over from the owner most likely has a copy. Places in a replica set
+// are reserved for missing zones until the set spans as many zones as it can.
 func (t *Table) assignReplicas(callers []*caller, zones int) {
 	type count struct{ members, zones int }
 	var have [shard.Count]count

@@ -42,7 +42,7 @@ type Member struct {
 	URL         string // where clients reach the member; empty if it is not a gateway
 }
 
-// Name returns the name of the member's process. It changes with every restart, and keys in-memory state.
+// Name returns the name of the member's process, which changes with every restart.
 func (m *Member) Name() string { return m.ID + "#" + strconv.FormatUint(m.Incarnation, 36) }
 
 // Owns reports whether the member can own shards.

@@ -83,7 +83,7 @@ func (t *Table) ReplicaSet(shard uint16) []Member {
 	return set
 }
 
-// FirstBut returns the first member of a shard's replica set whose id is not in but, or false if there is none.
+// FirstBut returns the first member of a shard's replica set whose id is not in the given set, or false if none is.
 func (t *Table) FirstBut(shard uint16, but map[string]bool) (Member, bool) {
 	for _, at := range t.sets[shard][:t.holds] {
 		if m := t.Members[at]; !but[m.ID] {

@@ -15,7 +15,7 @@ import (
 
 // protocol is the client's side of one connection.
 type protocol interface {
-	// open starts the login. The connection must then watch its users, and call confirm for the login and for each
+	// open starts to log c in and to watch its users. c.confirm must be called once for the login and once for each
 	// watch.
 	open(c *conn)
 	// next handles the message at the start of in and returns its size, or 0 if the message is incomplete.
@@ -89,7 +89,7 @@ func (c *client) add(p protocol) {
 // maxWait is how long a server may make no progress before the run fails.
 const maxWait = 30 * time.Second
 
-// until serves the connections and calls step between polls, until step returns true.
+// until handles the connections' input and calls step() between polls, until step returns true.
 func (c *client) until(ctx context.Context, step func() bool) error {
 	progress, since := -1, time.Now()
 	for c.now = since; c.err == nil && ctx.Err() == nil && !step(); c.now = time.Now() {

@@ -28,7 +28,7 @@ type keyValue struct {
 	style   watchStyle
 	inbox   string // prefix of reply subjects
 	replies int    // replies that the login still waits for
-	values  int    // stored values announced minus those received; negative if values arrive first
+	values  int    // stored values that the server has announced but not yet sent; negative if they arrive first
 }
 
 // replySID is the ID of the subscription to the inbox. All other subscriptions deliver values.

@@ -19,25 +19,25 @@ const (
 	payloadFormat = payloadMark + `%08d%08d","availability":"Busy","activity":"InAMeeting","device":"Web","x":"%034d"}`
 )
 
-// ledger tracks watches, publishes and deliveries. Contacts are mutual, and their numbers are at the same offsets from
-// every user's. One extra user, the hot one, is watched by all and watches nobody.
+// ledger tracks watches, publishes and deliveries. Users are numbered, and each watches those at a fixed set of
+// distances from its own number. One extra user, the hot one, is watched by all and watches nobody.
 type ledger struct {
 	users     int  // number of ordinary users, and also the hot user's number
 	skips     bool // the server may skip a publish that a newer one has replaced
 	distances []int
-	place     []int // maps an offset to its 1-based place in a watch list; 0 if not watched
+	place     []int // by distance between two users: the 1-based index in the watch list; 0 if not watched
 
 	seen      [][contacts + 1]int // last publish received, by watcher and place; place 0 is the hot user
 	published [][]publish         // indexed by user
 	inFlight  int
-	delivered int // includes publishes that were replaced by a newer one
+	delivered int // deliveries completed, including publishes that were replaced by a newer one
 	received  int
 	latencies *measure.Recorder
 }
 
 type publish struct {
 	due     time.Time
-	missing int // watchers that do not have it yet
+	missing int // number of watchers that have not received this publish yet
 }
 
 func newLedger(users int, skips bool) *ledger {

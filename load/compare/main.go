@@ -21,7 +21,6 @@ import (
 	"rollcall/load/target"
 )
 
-// options holds the command-line flags.
 type options struct {
 	rounds, users        int
 	duration             time.Duration

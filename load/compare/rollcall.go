@@ -17,8 +17,8 @@ import (
 	"rollcall/wheel"
 )
 
-// nodeOf returns a function that starts Rollcall or the floor server like the load tester does: with fsync, and without
-// quotas or pacing.
+// nodeOf returns a function that starts Rollcall, or the minimal server of package floor, as the load tester does: with
+// fsync, and without quotas or pacing.
 func nodeOf(c target.Config) func(context.Context, *run) (*server, error) {
 	return func(ctx context.Context, r *run) (*server, error) {
 		key, err := identity.NewKey()
@@ -141,7 +141,7 @@ func (p *native) onBatch(c *conn, b socket.Batch) error {
 	return c.receive(c.user, b.Items, c.now)
 }
 
-// onFirstState confirms each contact once. A contact who logs in meanwhile is sent twice.
+// onFirstState confirms the watch of a contact at its first state only. A contact who is logging in sends two.
 func (p *native) onFirstState(item socket.Item) {
 	if !p.known[string(item.User)] {
 		p.known[string(item.User)] = true

@@ -22,7 +22,7 @@ import (
 type system struct {
 	name    string
 	start   func(context.Context, *run) (*server, error)
-	version []string // the command that prints its version; set only for peers
+	version []string // the command that prints the server's version; nil for Rollcall
 }
 
 const ours = "Rollcall"
@@ -83,7 +83,7 @@ type server struct {
 	keys     *identity.KeyServer
 	speak    func() protocol
 	post     poster // publishes for the hot user; if nil, that user's own connection does
-	postsAll bool   // post publishes for all other users too
+	postsAll bool   // if true, all users publish through post, not just the hot one
 	skips    bool   // the server may skip a state that a newer one has replaced
 }
 
@@ -125,5 +125,5 @@ func (r *run) startPeer(ctx context.Context, program, file, text string) ([]*tar
 	return []*target.Node{n}, err
 }
 
-// topic returns the user's topic or key name on the peers.
+// topic returns the name of the user's topic or key on the servers other than Rollcall.
 func topic(user int) string { return fmt.Sprintf("p%08d", user) }

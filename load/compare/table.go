@@ -68,12 +68,12 @@ func (r results) highest(figure string) (v float64) {
 	return v
 }
 
-// table compares Rollcall with the best peer of each row.
+// table renders a table that compares Rollcall with the best other server in each row.
 func (r results) table(systems []system) string {
 	return r.markdown(systems, rows, r.cells, "times the best peer")
 }
 
-// clusterTable compares Rollcall with each peer.
+// clusterTable renders a table that compares Rollcall with every other server.
 func (r results) clusterTable(systems []system) string {
 	return r.markdown(systems, clusterRows, r.ratioCells)
 }
@@ -94,7 +94,7 @@ func (r results) markdown(systems []system, rows []row, cells func(row, []system
 	return text
 }
 
-// ratioCells returns a row's cells, with each peer's figure followed by the ratio of Rollcall's to it.
+// ratioCells returns a row's cells. Each other server's figure is followed by Rollcall's figure divided by it.
 func (r results) ratioCells(row row, systems []system) []string {
 	cells := []string{row.title}
 	own, measured := r.median(ours, row.figure)

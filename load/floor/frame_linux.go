@@ -12,7 +12,7 @@ import (
 // frame is a pre-encoded batch with one item. Only its sequence number and version are patched for each send.
 type frame struct {
 	bytes        []byte
-	seq, version int // offsets of these two fields in bytes
+	seq, version int // byte offsets of the sequence number and the version in the frame
 }
 
 // Placeholders that render searches for in the encoded frame. They take five and eight bytes.

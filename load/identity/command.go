@@ -63,8 +63,8 @@ func asToken(line string) (string, error) {
 // maxToken limits the size of a supplied token, in bytes. Nodes accept far less.
 const maxToken = 64 << 10
 
-// supplied converts lines of text to tokens with tokenOf, until every user has one. flag and where identify the input
-// in errors.
+// supplied turns lines of text into tokens by calling tokenOf, until every user has one. The arguments flag and where
+// name the input in error messages.
 func (n Needs) supplied(ctx context.Context, text []byte, flag, where string, tokenOf func(line string) (string, error)) (*Command, error) {
 	for word := range bytes.FieldsSeq(text) {
 		if len(word) > maxToken {

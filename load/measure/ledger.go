@@ -19,8 +19,8 @@ type Ledger struct {
 type Publish struct {
 	Due        time.Time
 	State      population.State
-	ClosedLoop bool // part of a closed loop, where its completion starts the next publish
-	Replaced   int  // number of earlier states that State has replaced; Due is that of the first
+	ClosedLoop bool // the next publish starts only when this one completes
+	Replaced   int  // number of unsent earlier publishes merged into this one; Due is that of the first
 }
 
 // replace takes the state of a later publish and keeps the due time.
@@ -38,10 +38,10 @@ type publisher struct {
 	newest       uint64            // the highest version seen in a response or by any watcher
 	answeredRing []answeredPublish // ring buffer of up to keptAnswers entries, starting at the index oldest
 	oldest       uint8
-	open         bool // inFlight is valid
+	open         bool // a publish is in flight, and the field inFlight holds it
 	inFlight     Publish
 	before       uint64 // the value of newest when inFlight began
-	waiting      bool   // next is valid and waits for the response to inFlight
+	waiting      bool   // another publish, in the field next, waits for the response to inFlight
 	next         Publish
 	visible      visibleState
 }
@@ -58,8 +58,8 @@ func NewLedger(users int, base time.Time) *Ledger {
 	return &Ledger{base: base, users: make([]publisher, users)}
 }
 
-// Begin records that a publish is due. If send is true, the publish is now in flight and the caller must send it.
-// Otherwise it is queued behind the one in flight; replaced reports that it was merged into an already queued publish.
+// Begin records that a publish is due. If the result send is true, the caller must send it now. Otherwise it is queued
+// behind the one in flight, and the result replaced tells whether it was merged into an already queued one.
 func (l *Ledger) Begin(user int32, p Publish) (send, replaced bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -98,8 +98,8 @@ func (l *Ledger) Open(user int32) (Publish, bool) {
 	return u.inFlight, u.open
 }
 
-// Answered records that the publish in flight was stored with the given version, and returns it as was. If another
-// publish was queued, it is now in flight and returned as next. ok is false if no publish was in flight.
+// Answered records that the user's publish in flight was stored with the given version. It returns that publish, and
+// the queued publish that is now in flight, if there was one. ok is false if no publish was in flight.
 func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publish, ok bool) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -187,8 +187,8 @@ type Delivery struct {
 	Skipped int       // answered publishes between the watcher's last version and this one
 }
 
-// Delivered records that a watcher has advanced from the version had to a higher version with the given availability,
-// and returns the matching publishes.
+// Delivered records that a watcher who had one version of the user has received a higher one, with the given
+// availability. It returns the due times of the publishes that this delivery covers.
 func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte) Delivery {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -227,8 +227,8 @@ func (l *Ledger) Newest(user int32) uint64 {
 	return u.newest
 }
 
-// Behind returns how long a watcher with the version has has been missing a stored change, or 0 if it is up to date.
-// Publishes due before since are ignored, because the watcher was not connected then.
+// Behind returns how long a watcher that has the given version has been missing a stored change, or 0 if it is up to
+// date. It ignores publishes that were due before the watcher connected, at the time since.
 func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Duration {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -245,8 +245,8 @@ func (l *Ledger) Behind(user int32, has uint64, since, now time.Time) time.Durat
 	return oldest
 }
 
-// Lacking returns the due times of the user's publishes, answered or not, that a watcher with the version has is
-// missing. An unanswered publish counts as due no earlier than online, when the user got a network.
+// Lacking returns the due times of the user's publishes, answered or not, that are newer than a watcher's version. An
+// unanswered publish counts as due no earlier than the last argument: the time when the user got a network.
 func (l *Ledger) Lacking(user int32, has uint64, online time.Time) (due []time.Time) {
 	u := &l.users[user]
 	u.mu.Lock()
@@ -281,7 +281,7 @@ func (l *Ledger) Stored(user int32) uint64 {
 	return u.answered()
 }
 
-// Unanswered returns the due times of the publishes that are in flight or waiting, with those they replaced.
+// Unanswered returns the due times of all publishes without a response, including those merged into a later one.
 func (l *Ledger) Unanswered() (due []time.Time) {
 	for i := range l.users {
 		u := &l.users[i]

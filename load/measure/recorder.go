@@ -48,7 +48,7 @@ const (
 	Late                          // deliveries of changes that were due before the watcher reconnected
 	Duplicated                    // the same version of a user received twice in one session
 	Reordered                     // an older version after a newer one
-	Resent                        // batches received more than once
+	Resent                        // batches that a device received more than once
 	Denied                        // requests that the node refused
 	Unsent                        // publishes dropped because their user was not logged in
 	Connected                     // connections that became ready
@@ -100,8 +100,8 @@ type Recorder struct {
 	spare    *hdrhistogram.Histogram            // an empty histogram, which gather swaps with a stripe's
 	began    time.Time
 	last     time.Time
-	before   [counters]int64 // the counts at the last Tick
-	base     [counters]int64 // the counts at the last Restart
+	before   [counters]int64 // the counters' values at the last Tick
+	base     [counters]int64 // the counters' values at the last Restart
 	codes    map[string]int64
 }
 
@@ -140,7 +140,7 @@ func (r *Recorder) Record(l Latency, key int32, d time.Duration) {
 // Add adds n to a counter.
 func (r *Recorder) Add(c Counter, n int64) { r.counts[c].Add(n) }
 
-// Deny increments c and also counts the error or close code.
+// Deny increments the counter c, and also the separate count of the given error or close code.
 func (r *Recorder) Deny(c Counter, code string) {
 	r.Add(c, 1)
 	r.mu.Lock()
@@ -160,8 +160,8 @@ func (r *Recorder) Codes() map[string]int64 {
 	return maps.Clone(r.codes)
 }
 
-// Restart discards the measurements of the warm-up. It keeps the Ready histogram, the counts of connections and the
-// counts of wrong behaviour.
+// Restart discards the measurements of the warm-up. It keeps the Ready histogram, and the counters of connections,
+// refused requests and wrong deliveries.
 func (r *Recorder) Restart(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,8 +16,7 @@ type Trend struct {
 // Neighbouring samples, such as memory between two collections, are correlated and would make the error look too small.
 const trendBins = 24
 
-// FitTrend fits a line to values, sampled at the ascending times at (in seconds). ok is false if there are too few
-// values.
+// FitTrend fits a line to values. at holds their ascending times in seconds. ok is false if there are too few values.
 func FitTrend(at, values []float64) (t Trend, ok bool) {
 	x, y := binned(at, values)
 	n := float64(len(x))

@@ -44,8 +44,8 @@ func (l *Ledger) Observe(user int32, version uint64, s State) {
 	u.visible.observe(version, s)
 }
 
-// Required returns the lowest version with which a watcher is up to date. It is below Newest
-// if the versions since then show the same state.
+// Required returns the lowest version of the user that a watcher needs to be up to date. It is below Newest if the
+// later versions show the same availability and activity.
 func (l *Ledger) Required(user int32) uint64 {
 	u := &l.users[user]
 	u.mu.Lock()

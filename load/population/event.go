@@ -107,7 +107,7 @@ type Storm struct {
 	Over   time.Duration // the losses are spread over this time
 	Share  float64
 	Away   time.Duration // time until a device reconnects
-	Spread time.Duration // each device adds a random time up to Spread to Away
+	Spread time.Duration // each device stays away for an extra random time of up to Spread
 }
 
 // Flicker describes phones that lose their network at random times.
@@ -120,7 +120,7 @@ type Flicker struct {
 // stream yields events in time order. ok is false when it has no more.
 type stream interface{ next() (e Event, ok bool) }
 
-// Logins returns the users' logins in random order, spread evenly across the duration over. For KindDay it includes
+// Logins returns the users' logins in random order, spread evenly across the given duration. For KindDay it includes
 // only the users who are at work when the load begins.
 func (p *People) Logins(over time.Duration, a Activity) iter.Seq[Event] {
 	r := source(p.Seed, streamLogins)

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// graph builds the watch lists: first teams, then mutual contacts until each user has the drawn number, then the
-// watchers of hot users.
+// graph builds the watch lists. It adds teams first, then mutual contacts up to each user's randomly chosen number of
+// contacts, and last the watchers of the hot (very widely watched) users.
 func (p *People) graph(r *rand.Rand) {
 	c := p.Config
 	g := &graph{people: p, lists: make([][]int32, c.Users), wants: make([]int, c.Users)}
@@ -67,7 +67,7 @@ func (g *graph) teams(size int) {
 // rounds is the number of pairing rounds. Only a few contacts remain unpaired after them.
 const rounds = 4
 
-// mutual pairs up users who need more contacts. The share Config.Foreign of the pairs crosses tenants.
+// mutual makes users who need more contacts watch each other. Config.Foreign is the share of pairs across tenants.
 func (g *graph) mutual(r *rand.Rand) {
 	for range rounds {
 		near := make([][]int32, g.people.Config.Tenants)
@@ -111,7 +111,7 @@ func (g *graph) know(a, b int32) bool {
 	return slices.Contains(g.lists[a], b)
 }
 
-// hot picks the hot users and adds each to the watch lists of random users, without watching them back.
+// hot picks the hot users and adds each to the watch lists of random users. The hot users do not watch those back.
 func (p *People) hot(r *rand.Rand) {
 	h := p.Config.Hot
 	if h.Users == 0 {

@@ -192,7 +192,7 @@ func (p *People) Of(user int32) (from, to int32) {
 	return p.First[user], int32(len(p.Devices))
 }
 
-// Pairs returns the number of watches, counted once per watching user and once per watching device.
+// Pairs returns the number of (user, watched user) pairs and the number of (device, watched user) pairs.
 func (p *People) Pairs() (people, devices int) {
 	for u, list := range p.Watches {
 		from, to := p.Of(int32(u))

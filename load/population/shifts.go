@@ -29,8 +29,7 @@ type Shift struct {
 
 const (
 	fullDay = 24 * time.Hour
-	// firstDay is the earliest day, relative to the load, whose shifts can reach into it (a night shift far to the
-	// west).
+	// firstDay is the earliest day, counted from the load's first, on which a shift overlapping the load can begin.
 	firstDay   = -2
 	idleLength = 5 * time.Minute // mean length of an idle period
 	shareSlack = 0.011           // tolerance for the sum of the shares, so that 3 × 0.33 is accepted
@@ -80,7 +79,7 @@ func (a Activity) End(length time.Duration) time.Duration {
 	return a.Start + time.Duration(float64(length)*a.Speed)
 }
 
-// lastDay returns the last day whose shifts can reach into the load.
+// lastDay returns the last day, counted from the load's first, on which a shift that overlaps the load can begin.
 func (a Activity) lastDay(length time.Duration) int { return int(a.End(length)/fullDay) + 1 }
 
 // Staffed reports whether any user can be at work during a KindDay load.

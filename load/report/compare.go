@@ -15,8 +15,8 @@ type Difference struct {
 	Significant         bool // the difference exceeds the scatter between runs
 }
 
-// compared lists the metrics of a comparison in display order. better is -1 if less is better, 1 if more is better, and
-// 0 if neither is.
+// compared lists the metrics of a comparison in display order. The field better is -1 if a lower value is better, 1 if
+// a higher one is, and 0 if neither is.
 var compared = []struct {
 	metric string
 	better int
@@ -120,7 +120,7 @@ func (o *Outcome) finished() bool {
 	return looked
 }
 
-// Valid reports whether the test finished and its figures describe the nodes.
+// Valid reports whether the test finished and measured the nodes, rather than a limit of the load tester.
 func (o *Outcome) Valid() bool { return o.finished() && o.Result != Invalid }
 
 // SameLoad reports whether other has the same scenario and number of users.

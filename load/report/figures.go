@@ -18,8 +18,8 @@ type Figure struct {
 	Scenario string
 	Metric   string
 	Goal     string  // an objective without its metric, such as "<= 5ms"; empty if there is none
-	Times    float64 // the goal as a multiple of the floor's value; 0 if there is none
-	Floor    bool    // also measure the floor server for comparison
+	Times    float64 // the goal as a multiple of the baseline (floor) server's value; 0 if there is none
+	Floor    bool    // also measure the minimal baseline server (package floor) for comparison
 	Time     bool    // the metric is a number of CPUs; show it as CPU time per second
 }
 

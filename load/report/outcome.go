@@ -28,8 +28,8 @@ type Outcome struct {
 	Verdicts    []Verdict                    `json:"verdicts"`
 	Passed      bool                         `json:"passed"`
 	Result      string                       `json:"result,omitempty"`     // Held, Broken or Invalid
-	Invalid     []string                     `json:"invalid,omitempty"`    // the reasons why the figures do not describe the nodes
-	Bottleneck  *Bottleneck                  `json:"bottleneck,omitempty"` // set for a closed loop, and for the step that ended a ramp
+	Invalid     []string                     `json:"invalid,omitempty"`    // the reasons why the test's figures cannot be trusted
+	Bottleneck  *Bottleneck                  `json:"bottleneck,omitempty"` // set for a closed-loop test, and for the step that ended a ramp
 	Steps       []Step                       `json:"steps,omitempty"`      // set for a ramp
 	Part        *Part                        `json:"part,omitempty"`
 	Latencies   map[string]measure.Quantiles `json:"latencies"`
@@ -58,7 +58,7 @@ type Environment struct {
 type Population struct {
 	Users     int     `json:"users"`
 	Scale     float64 `json:"scale,omitempty"`  // users relative to the scenario's own number; 0 means 1
-	Stored    int     `json:"stored,omitempty"` // includes users who never log in; 0 means Users
+	Stored    int     `json:"stored,omitempty"` // users in the store, including those who never log in; 0 means Users
 	Virtual   int     `json:"virtual,omitempty"`
 	Devices   int     `json:"devices"`
 	Endpoints int     `json:"endpoints,omitempty"` // devices that are virtual endpoints
@@ -93,7 +93,7 @@ type Fault struct {
 // Away returns the node's downtime in seconds. It is meaningful only if the node came back.
 func (f Fault) Away() float64 { return f.Back - f.At }
 
-// Most returns the peak of each symptom over both the fault and the node's return.
+// Most returns the peaks of Felt and Return together: the worst effects on clients during the fault or after it.
 func (f Fault) Most() Felt {
 	return Felt{
 		Away: max(f.Felt.Away, f.Return.Away), Unanswered: max(f.Felt.Unanswered, f.Return.Unanswered),
@@ -104,7 +104,7 @@ func (f Fault) Most() Felt {
 // Felt describes how a fault or a node's return affected clients: for how long, and the peak of each symptom.
 type Felt struct {
 	Seconds    float64 `json:"seconds"`
-	Over       bool    `json:"over"`                 // the symptoms ended before the next fault or the end of the test
+	Over       bool    `json:"over"`                 // the effects ended before the next fault or the end of the test
 	Away       int     `json:"away,omitempty"`       // devices without a connection
 	Unanswered int     `json:"unanswered,omitempty"` // publishes unanswered for more than a second
 	Behind     int     `json:"behind,omitempty"`     // watches out of date for more than a second
@@ -155,7 +155,7 @@ type Server struct {
 	Private    float64 `json:"private,omitempty"` // memory excluding mapped files
 	Goroutines float64 `json:"goroutines"`
 	Sockets    float64 `json:"sockets"`
-	Deliveries float64 `json:"deliveries"` // per second
+	Deliveries float64 `json:"deliveries"` // states delivered to endpoints per second
 
 	StoreBatch  float64 `json:"storeBatch,omitempty"` // mean duration of a write to the disk
 	Descriptors float64 `json:"descriptors"`

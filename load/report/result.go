@@ -86,12 +86,12 @@ func (o *Outcome) Limit() string {
 		o.Steps[len(o.Steps)-2].Rate, last.Rate)
 }
 
-// Part holds the data of one machine's share of a test that is needed to merge the shares.
+// Part holds the extra data that one machine reports when a test is split over several, so that they can be merged.
 type Part struct {
 	population.Part
 	StartAt    time.Time          `json:"startAt"`
 	Duration   time.Duration      `json:"duration"`
 	Histograms measure.Histograms `json:"histograms"`
 	Stored     []byte             `json:"stored"` // varint pairs: each of this part's users and its latest answered version
-	Seen       []byte             `json:"seen"`   // varint triples: another part's user, a version, the devices that ended with it
+	Seen       []byte             `json:"seen"`   // varint triples: another part's user, a version, and how many devices ended with it
 }

@@ -10,8 +10,7 @@ import (
 // A bystander is a device that has finished its login and is not affected by a fault. It stops being one while the
 // scenario takes its network or its node away. It remains one if a healthy node closes its connection.
 
-// recordBystander records a delivery if watcher and publisher have been bystanders since the
-// publish was due; c.mu is held.
+// recordBystander records a delivery's latency if no login or fault has affected either device. c.mu must be held.
 func (c *client) recordBystander(user int32, due, now time.Time) {
 	r := c.run
 	if at := r.moment(due); c.isBystander(at) && r.desktop(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
@@ -53,7 +52,7 @@ func (c *client) displace() bool {
 	return true
 }
 
-// rejoin makes a ready device a bystander, unless its node is faulted; c.mu is held.
+// rejoin counts a ready device as unaffected by faults again, unless its node has one. c.mu must be held.
 func (c *client) rejoin(now time.Time) {
 	if c.stage != ready || c.displace() {
 		return
@@ -79,7 +78,7 @@ func (c *client) recordAbsence(now time.Time) {
 	m.Clients = max(m.Clients, unix(now)-m.At)
 }
 
-// checkOffline counts a user who is shown as Offline without having left, once per run.
+// checkOffline counts a user who is wrongly shown as Offline while connected. It counts each user only once.
 func (r *Run) checkOffline(user int32, version uint64) {
 	if !r.cfg.People.Plays(user) {
 		return
@@ -90,7 +89,7 @@ func (r *Run) checkOffline(user int32, version uint64) {
 	}
 }
 
-// eachClient calls do for every device, with its mu held.
+// eachClient calls the function for every device, with the device's mu held.
 func (r *Run) eachClient(do func(*client)) {
 	for d := range r.clients {
 		c := &r.clients[d]

@@ -51,7 +51,7 @@ func (c *Config) withCalendar() int {
 	return int(c.Scenario.Population.Calendars*float64(c.People.Config.Users) + 0.5)
 }
 
-// playing returns the users numbered below first that this part of the test simulates.
+// playing returns the users that this machine simulates, among those whose number is below the given one.
 func (c *Config) playing(first int) (users []int32) {
 	for u := range int32(first) {
 		if c.People.Plays(u) {
@@ -78,7 +78,7 @@ func (c *Config) publishFor(ctx context.Context, users []int32, atOnce int, body
 	})
 }
 
-// forEach calls do for each element of all, on atOnce goroutines. It stops at the first error.
+// forEach calls the function for every element of the list, on atOnce goroutines. It stops at the first error.
 func forEach(ctx context.Context, all []int32, atOnce int, do func(context.Context, int32) error) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)
@@ -96,7 +96,7 @@ func forEach(ctx context.Context, all []int32, atOnce int, do func(context.Conte
 	return context.Cause(ctx)
 }
 
-// persist calls do, and retries it a limited number of times while the error is temporary.
+// persist calls the function, and retries it a limited number of times while its error is temporary.
 func persist(ctx context.Context, do func() error) error {
 	for try := 1; ; try++ {
 		err := do()

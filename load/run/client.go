@@ -68,8 +68,8 @@ type client struct {
 
 	// The devices that watch this user read these fields without holding mu.
 	bystanderFrom atomic.Int64  // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
-	onlineVersion atomic.Uint64 // an Offline state above this version is wrong; 0 if the user may be offline
-	shownOffline  atomic.Bool   // already counted in measure.FalseOffline
+	onlineVersion atomic.Uint64 // showing this user as Offline in a later version is an error; 0 if the user may be offline
+	shownOffline  atomic.Bool   // this user was already counted in measure.FalseOffline
 
 	mu            sync.Mutex
 	transport     transport // nil while disconnected
@@ -195,7 +195,7 @@ func (c *client) leave() {
 	c.disconnect(absent)
 }
 
-// drop simulates a network outage that lasts until the time again.
+// drop simulates a network outage that lasts until the given time.
 func (c *client) drop(again time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,8 +212,8 @@ func (c *client) drop(again time.Time) {
 	c.run.wheel.Schedule(&c.timer, again)
 }
 
-// noteLoss records when a ready connection was lost and when the next attempt is due. For a connection that was not
-// ready yet, the timing of the earlier attempt continues. Call it before disconnect, with c.mu held.
+// noteLoss records when a ready connection was lost and when the next attempt is due. If the connection was not ready
+// yet, the times of the earlier attempt are kept. Call it before disconnect, with c.mu held.
 func (c *client) noteLoss(now, again time.Time) {
 	if c.stage == ready {
 		c.plannedLoss, c.lostAt, c.attemptAt = false, c.run.moment(now), c.run.moment(again)
@@ -310,7 +310,7 @@ func (c *client) failed(err error) {
 // connectionEnded handles an unexpected end of the connection. c.mu must be held.
 func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 	if c.transport != l || c.run.ctx.Err() != nil {
-		return // we closed it ourselves
+		return // the load tester closed this connection itself
 	}
 	if Phase(c.run.phase.Load()) == Leaving {
 		c.disconnect(absent)

@@ -23,19 +23,19 @@ type conflict struct {
 }
 
 const (
-	// maxReturning limits the devices that reconnect after a conflict. Several do, because a message between nodes may
-	// be lost.
+	// maxReturning limits the devices that reconnect to alert another run with the same users. Several do, because a
+	// message between nodes may be lost.
 	maxReturning = 2 * fewSuperseded
 	// returnTime is the minimum time that a run stays connected after it has detected a conflict.
 	returnTime = 500 * time.Millisecond
 )
 
-// fewSuperseded is the number of superseded connections that a run tolerates. It can cause a few itself, when a node
-// handles an abandoned attempt after the attempt that replaced it.
+// fewSuperseded is how many connections may be closed as superseded before a run concludes that another run uses its
+// users. It can cause a few itself, when a node handles an abandoned attempt after the one that replaced it.
 const fewSuperseded = 5
 
-// found reports whether another run caused the end of c's connection. A node notifies only the older connection, so a
-// few devices reconnect, which stops the other run too. c.mu must be held.
+// found reports whether c's connection was closed because another run logged in as the same device. Only the older
+// connection is told, so a few devices reconnect to make the other run notice too. c.mu must be held.
 func (x *conflict) found(c *client, code string) bool {
 	if c.run.cfg.Fleet != nil || code != "closed_4409" && code != "closed_superseded" {
 		return false

@@ -71,7 +71,7 @@ func isOver(ctx context.Context) bool {
 
 var errOver = errors.New("the load's time is over")
 
-// drive performs each event at its due time, counted from began.
+// drive performs each event at its due time, which is an offset from the given start.
 func (r *Run) drive(ctx context.Context, began time.Time, events iter.Seq[population.Event]) {
 	for e := range events {
 		due := began.Add(e.At)
@@ -320,7 +320,7 @@ func (r *Run) step(ctx context.Context, events iter.Seq[population.Event]) error
 	return r.settle(ctx)
 }
 
-// result returns the figures of the last step that met the objectives, with the bottleneck of the step that failed.
+// result returns the figures of the ramp's last step that met the objectives, and the failed step's bottleneck.
 func (p *ramp) result() *report.Outcome {
 	o := p.held
 	if o == nil {

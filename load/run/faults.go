@@ -21,12 +21,12 @@ type faults struct {
 	active []atomic.Int32 // per node: 1-based number of its current fault, or 0
 
 	mu       sync.Mutex
-	marks    []report.Fault // times are Unix seconds until judge makes them relative
+	marks    []report.Fault // the faults so far; their times are Unix seconds until judge makes them relative
 	probes   []probe
 	surgeEnd time.Time // zero until a surge has ended
 }
 
-// probe is one sample of the symptoms.
+// probe is one sample of how many clients a fault is affecting.
 type probe struct {
 	at       time.Time
 	symptoms symptoms
@@ -142,15 +142,15 @@ func (f *faults) descriptions() (texts []string) {
 	return texts
 }
 
-// A probe runs every probeInterval. It counts anything that is more than slack late as a symptom. A fault is over when
-// there have been no symptoms for the duration calm.
+// The clients are checked every probeInterval. A login, response or delivery that is later than the constant slack
+// counts as an effect of the fault. The fault is over after a period without such effects, the constant calm.
 const (
 	probeInterval = 200 * time.Millisecond
 	slack         = time.Second
 	calm          = 5 * time.Second
 )
 
-// watch probes until ctx ends.
+// watch periodically records how many clients are affected by a fault, until ctx ends.
 func (f *faults) watch(ctx context.Context) {
 	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
@@ -181,9 +181,9 @@ func (f *faults) probe(now time.Time) (all symptoms) {
 	return all
 }
 
-// symptoms returns the symptoms of one device. A device on a paused node cannot notice the pause, so it is ignored
-// until the node resumes. With millions of watches, the ledger is consulted only where the device lacks the overdue
-// version. c.mu must be held.
+// symptoms returns how a fault affects one device. A device on a paused node cannot notice the pause, so it is ignored
+// until the node resumes. overdue holds the version of each user that watchers should have by now, which saves a lookup
+// in the ledger for most of the millions of watches. c.mu must be held.
 func (f *faults) symptoms(c *client, overdue []uint64, now time.Time) (t symptoms) {
 	r := c.run
 	switch {
@@ -236,7 +236,7 @@ func (f *faults) judge(loaded time.Time) []report.Fault {
 	return f.marks
 }
 
-// felt returns how long symptoms lasted after from, and their peaks. It ignores probes after the next time in ends.
+// felt returns how long and how badly clients were affected from the given time until the next time in ends.
 func (f *faults) felt(from time.Time, ends []time.Time) (out report.Felt) {
 	last, well := from, true
 	for _, l := range f.probes {

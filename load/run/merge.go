@@ -87,7 +87,7 @@ func checkParts(parts []*report.Outcome) error {
 var summed = append(measure.Counters(),
 	"lost", "unanswered", "published.rate", "answered.rate", "delivered.rate", "ready.rate", "tester.cpu", "tester.memory")
 
-// common lists the nodes' metrics. Every part with --admin measures the same values, so they are not added up.
+// common lists the nodes' metrics that are not added up, because every part with --admin measures the same values.
 var common = []string{"server.cpu", "server.memory", "server.memory_per_socket", "server.store_batch"}
 
 func addPart(o, p *report.Outcome) {
@@ -134,7 +134,7 @@ func setCosts(o *report.Outcome) {
 	}
 }
 
-// addLostBetween adds to "lost" the watches that lack the latest version of a user simulated by another part.
+// addLostBetween counts as "lost" each watch that lacks the latest version of a user whom another machine simulated.
 func addLostBetween(o *report.Outcome, parts []*report.Outcome) (err error) {
 	stored := map[uint64]uint64{}
 	for _, p := range parts {

@@ -91,8 +91,8 @@ func (r *Run) undelivered(now time.Time) {
 	}
 }
 
-// waits returns how long the device has waited for each missing change of its i-th watched user. Time without a
-// connection counts, unless the scenario caused the outage. counts is false if this watch is not measured.
+// waits returns how long the device has waited for each missing change of its i-th watched user. That includes time
+// without a connection, unless the scenario caused the outage. The bool is false if this watch is not measured.
 func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, counts bool) {
 	user := c.list()[i]
 	c.mu.Lock()

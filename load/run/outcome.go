@@ -21,14 +21,14 @@ func (r *Run) result(err error) *report.Outcome {
 	return r.figures(err == nil)
 }
 
-// figures returns the measurements since counting began. Latencies and counts include late arrivals after the load,
-// while rates cover only the load. Missing changes count as lost only if waited is true.
+// figures returns the measurements since counting began. Latencies and counts include arrivals after the load, while
+// rates cover only the load. Missing changes count as lost only if the run has waited for them (waited).
 func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}
 	if waited {
 		var unanswered []time.Time
 		var lost int
-		if !r.settled { // after a clean settle, counting again would mistake changes in flight for lost ones
+		if !r.settled { // if nothing was missing after the wait, counting again would mistake changes in flight for lost ones
 			unanswered, lost = r.missing()
 		}
 		r.overdue(unanswered, lost, time.Now())
@@ -173,7 +173,7 @@ func verdicts(o *report.Outcome, objectives []scenario.Objective) {
 // lagging is the delay in the load tester above which its figures are doubtful.
 const lagging = 20 * time.Millisecond
 
-// idling is the share of its time that a closed loop may spend on users' pauses before the report warns of it.
+// idling is the share of its time that a closed loop may wait for Activity.Pause before the report warns about it.
 const idling = 0.05
 
 // shortOfGrowth is the minimum duration, in seconds, of a test that can show a leak.

@@ -69,7 +69,7 @@ func appendRow(b []byte, row ...uint64) []byte {
 	return b
 }
 
-// readRows decodes the rows written by appendRow and calls each for every row.
+// readRows decodes the rows written by appendRow and passes every row to the callback.
 func readRows(b []byte, width int, each func(row []uint64)) error {
 	for row := make([]uint64, width); len(b) > 0; each(row) {
 		for i := range row {

@@ -145,8 +145,8 @@ func (c *client) sendPublish(p measure.Publish) {
 	c.transport.publish(p.State)
 }
 
-// onDone handles a successful response. For a watch request, refused is the number of users that were refused. For a
-// publish, version is the resulting version.
+// onDone handles a successful response. For a watch request, the argument refused counts the users that may not be
+// watched. For a publish, the argument version is the user's resulting version.
 func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 	r := c.run
 	switch id {
@@ -267,7 +267,7 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 			r.checkOffline(user, version)
 		}
 		if snapshot && !c.wasReady {
-			r.ledger.Note(user, version) // the state from before the login, not a delivery
+			r.ledger.Note(user, version) // the state from before the login, which does not count as a delivery
 		} else {
 			c.recordDelivery(user, r.ledger.Delivered(user, had, version, availability), same, now)
 		}
@@ -279,9 +279,9 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 	}
 }
 
-// checkOrder counts a version as reordered or duplicated if it is not newer than the previous one of this session. It
-// compares within the session because, after an outdated snapshot, the node correctly resends versions that an earlier
-// session had.
+// checkOrder counts a version as reordered or duplicated if it is not newer than the previous one of this session.
+// Earlier sessions are ignored: if a new session starts from an older snapshot, the node rightly sends versions again
+// that the device already had.
 func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
 	r, last := c.run, had
 	older, behind := r.outdated.Load([2]int32{c.index, user})
@@ -304,7 +304,7 @@ func (c *client) checkOrder(user int32, had, version uint64, snapshot bool) {
 }
 
 // recordDelivery records the latency of a change. After a lost connection, the latency counts from the first change
-// that the device missed. same is true if the device already showed this state.
+// that the device missed. The argument same is true if the device already showed this state.
 func (c *client) recordDelivery(user int32, s measure.Delivery, same bool, now time.Time) {
 	r := c.run
 	r.recorder.Add(measure.Delivered, 1)
@@ -364,5 +364,4 @@ func (c *client) acknowledge(now time.Time) {
 	}
 }
 
-// since returns the time from m to now.
 func (c *client) since(m moment, now time.Time) time.Duration { return now.Sub(c.run.time(m)) }

@@ -29,7 +29,7 @@ type router struct {
 	redirects redirectTargets
 }
 
-// target returns the node with the index aim. Indexes beyond the configured targets refer to addresses from redirects.
+// target returns the node with the given index. Indexes beyond the configured targets are addresses from redirects.
 func (r *router) target(aim int32) socket.Target {
 	if n := int32(len(r.targets)); aim >= n {
 		return r.redirects.at(int(aim - n))
@@ -54,7 +54,7 @@ func (r *router) source(device int32) netip.Addr {
 	if len(r.sources) == 0 {
 		return netip.Addr{}
 	}
-	// Devices of one target are len(Targets) apart.
+	// Devices are dealt to the targets in turn, so divide first to give each target all source addresses.
 	return r.sources[int(device)/len(r.targets)%len(r.sources)]
 }
 
@@ -252,8 +252,8 @@ func (c *client) deferTarget(retryAfter time.Duration, now time.Time) {
 	c.retryAt[c.target] = max(c.retryAt[c.target], c.run.moment(now.Add(retryAfter)))
 }
 
-// chooseTarget selects the first target from next on that has no Retry-After in force, or else
-// the one whose Retry-After ends first. It returns the time until then; c.mu is held.
+// chooseTarget selects the first node, starting at index next, that has no Retry-After in force, or else the one whose
+// Retry-After ends first. It returns how long to wait for that node. c.mu must be held.
 func (c *client) chooseTarget(next int32, now time.Time) time.Duration {
 	remaining := func(target int32) time.Duration {
 		if int(target) >= len(c.retryAt) {

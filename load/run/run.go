@@ -108,7 +108,7 @@ type Run struct {
 	arrival           atomic.Int64 // the moment at which the latest of these logins completed
 
 	outdated sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
-	settled  bool     // the last settle found nothing missing
+	settled  bool     // the last wait for outstanding deliveries ended with nothing missing
 	conflict conflict
 	ramp     ramp
 	series   series
@@ -267,8 +267,8 @@ func (r *Run) startCounting() {
 	r.series.mark()
 }
 
-// readLiveMemory samples the memory of the load tester's own nodes after a garbage collection. If a node does not
-// respond, the figure is left out.
+// readLiveMemory samples the memory of the nodes that the load tester started, after a garbage collection. If a node
+// does not respond, the figure is left out.
 func (r *Run) readLiveMemory(ctx context.Context, at int) {
 	if r.cfg.Fleet == nil {
 		return
@@ -309,7 +309,7 @@ func (r *Run) gathered(ctx context.Context) error {
 		}
 		absent := r.disconnectedDevices()
 		if absent == 0 && len(r.ledger.Unanswered()) == 0 {
-			calm++ // four calm rounds give the last states a second to arrive and be acknowledged
+			calm++ // four checks in a row give the last states a second to arrive and be acknowledged
 			continue
 		}
 		calm = 0

@@ -31,9 +31,9 @@ type series struct {
 	failed            error // why the nodes' metrics could not be read
 	from              target.Sample
 	to                target.Sample
-	nodes             [2][]target.Sample // the samples from and to, for each node
+	nodes             [2][]target.Sample // each node's sample at the start and at the end of the load
 	loading           bool               // the current second overlaps the load phase
-	totals            measure.Totals     // at the load's end
+	totals            measure.Totals     // the recorder's totals at the end of the load
 	virtualDeliveries [2]float64         // deliveries to virtual endpoints, at the start and end of the load
 	used              [2]usage           // CPU time at the start and end of the load
 	live              [2]target.Sample   // memory after garbage collection, before the logins and after the load
@@ -126,7 +126,7 @@ func (s *series) scrape(ctx context.Context) {
 	}
 }
 
-// took attaches a sample of the nodes' metrics to the latest moment, with rates computed since the previous sample.
+// took attaches a sample of the nodes' metrics to the latest interval, with rates computed since the previous sample.
 func (s *series) took(now target.Sample, cpu float64, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +156,7 @@ func storeBatch(from, to target.Sample) float64 {
 
 func momentLength(load time.Duration) time.Duration { return max(time.Second, load/mostMoments) }
 
-// shortMoment is the minimum length of a moment. Rates over a shorter time are meaningless.
+// shortMoment is the minimum length of an interval in the series. Rates over a shorter time are meaningless.
 const shortMoment = 200 * time.Millisecond
 
 // tick records a moment every second and reports progress. All parts of a test align their seconds to StartAt.
@@ -280,7 +280,7 @@ func reading(m *report.Moment, metric string) (v float64, ok bool) {
 	return s.Store, s.Store > 0
 }
 
-// worstMoments records the highest per-second p99 latency of the bystanders, for the whole run and for each period.
+// worstMoments records the worst second's p99 latency among devices that no login or fault affected, for each period.
 func worstMoments(o *report.Outcome) {
 	for i := range o.Series {
 		m := &o.Series[i]
@@ -294,8 +294,8 @@ func worstMoments(o *report.Outcome) {
 	}
 }
 
-// periods returns the periods in which m ends: "logins", "fault" or "return". The period after a node's return lasts
-// until the next fault.
+// periods returns the parts of the run in which the interval m ends: "logins", "fault" or "return". The last of these
+// lasts from a node's return until the next fault.
 func periods(m *report.Moment, faults []report.Fault) (names []string) {
 	if m.Phase == Connecting.String() || m.Waiting > 0 || logins(m) > 0 {
 		names = append(names, "logins")
@@ -318,12 +318,12 @@ func periods(m *report.Moment, faults []report.Fault) (names []string) {
 
 func logins(m *report.Moment) float64 { return float64(m.Latencies[measure.Ready.String()].Count) }
 
-// loginWindow is the number of moments over which the login rate is averaged.
+// loginWindow is the number of intervals (usually seconds) over which the login rate is averaged.
 const loginWindow = 5
 
-// loginRates records the peak login rate, and the lowest rate as a share of the peak. A window counts for the lowest
-// rate only if a second's worth of logins is still waiting at its end. Otherwise the arrivals limited the rate, not the
-// nodes.
+// loginRates records the peak login rate, and the lowest rate as a share of the peak. For the lowest rate it uses only
+// intervals that end with a second's worth of logins still waiting. In the others, the nodes simply had too few logins
+// to handle.
 func loginRates(o *report.Outcome) {
 	var peak float64
 	rates := make([]float64, len(o.Series))

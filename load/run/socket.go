@@ -97,9 +97,9 @@ type reader[M any] interface {
 	Received() int64
 }
 
-// readLoop handles messages until the connection ends or the device stops reading. It does not close the transport: the
-// code that detaches it from the client does. take handles one message, and sent returns the node's redirection, if
-// any. Both are called with c.mu held.
+// readLoop handles messages until the connection ends or the device stops reading. It does not close the transport. The
+// callback take handles one message, and the callback sent returns the redirection that the node has sent, if any. Both
+// are called with c.mu held.
 func readLoop[M any](c *client, l transport, from reader[M], take func(M, time.Time) error, sent func() *redirection) {
 	for {
 		before := from.Received()

@@ -36,12 +36,12 @@ func (r *Run) timeSelf(ctx context.Context) {
 const (
 	// overwhelmed is the mean delay above which the load tester no longer produces the scenario's load.
 	overwhelmed = 500 * time.Millisecond
-	// handovers is the number of times that the load tester can delay one change: when it is due, sent and read.
+	// handovers is how often the load tester's own delay can add to one latency: when a change is due, sent and read.
 	handovers = 3
 	moreCPU   = "Give it more CPU, a machine of its own, or several (--part)."
 )
 
-// invalidity returns the reason why a finished run's figures do not describe the nodes, or "" if they are valid.
+// invalidity returns the reason why a finished run's figures cannot be trusted, or "" if they can.
 func invalidity(o *report.Outcome, s *scenario.Scenario) string {
 	switch {
 	case o.Values["connected"] == 0:
@@ -57,8 +57,8 @@ func invalidity(o *report.Outcome, s *scenario.Scenario) string {
 	return ""
 }
 
-// testerAtFault returns evidence that the load tester's own delays decided the run, or "" if they did not. In an open
-// loop such delays only add to latencies, so an objective that is met despite them is really met.
+// testerAtFault returns evidence that the load tester's own delays made the run fail, or "" if they did not. At a fixed
+// publish rate such delays only add to latencies, so an objective that is met despite them is really met.
 func testerAtFault(o *report.Outcome, objectives []scenario.Objective) (evidence string) {
 	if late := max(o.Values["timer.mean"], o.Values["lag.mean"]); late > float64(overwhelmed) {
 		return fmt.Sprintf("It was %s late on average.", rounded(late))

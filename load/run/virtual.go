@@ -90,7 +90,7 @@ func (h *virtualTransport) publish(s population.State) {
 
 func (h *virtualTransport) gateway() *virtual.Gateway { return h.client.run.cfg.Virtual }
 
-// refused handles a non-nil err like an error response to the request id.
+// refused handles a non-nil err as if a node had answered the given request with that error.
 func (h *virtualTransport) refused(id uint64, err error) {
 	if err != nil {
 		refusal := h.gateway().Refusal(err)

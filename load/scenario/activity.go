@@ -75,7 +75,7 @@ func (p *parser) phases(into *[]population.Phase) func(string, *yaml.Node) {
 	}
 }
 
-// require reports an error for each of the named fields that the mapping lacks.
+// require records a parse error for each of the named fields that the YAML mapping n lacks.
 func (p *parser) require(path string, n *yaml.Node, names ...string) {
 	for _, name := range names {
 		if n.Kind == yaml.MappingNode && p.lines[join(path, name)] == 0 {
@@ -121,7 +121,7 @@ func (p *parser) zone(into *time.Duration) func(string, *yaml.Node) {
 	}
 }
 
-// checkDay refuses a load during which nobody is at work.
+// checkDay rejects a scenario whose simulated time span has no user at work.
 func (s *Scenario) checkDay(say func(field, reason string, args ...any)) {
 	a := s.Activity
 	if a.Kind != population.KindDay || s.Duration <= 0 || s.Duration > longest || a.Staffed(s.Duration) {

@@ -14,10 +14,10 @@ type Target struct {
 
 // Kinds of faults.
 const (
-	FaultKill    = "kill"    // SIGKILL, and started again after For
+	FaultKill    = "kill"    // SIGKILL; the node is started again after Fault.For
 	FaultPause   = "pause"   // SIGSTOP, and SIGCONT after For
-	FaultWipe    = "wipe"    // SIGKILL and delete the data; started again after For
-	FaultRestart = "restart" // SIGTERM, which drains the node; started again For after it has exited
+	FaultWipe    = "wipe"    // SIGKILL and delete the node's data; it is started again after Fault.For
+	FaultRestart = "restart" // SIGTERM, which drains the node; it is started again Fault.For after it has exited
 )
 
 // Fault is a failure to inject into a node that the load tester has started.
@@ -64,7 +64,7 @@ func (p *parser) faults(s *Scenario, path string, n *yaml.Node) {
 	})
 }
 
-// checkFaults reports faults that are incomplete, overlap, or do not fit into the load.
+// checkFaults rejects faults that are incomplete, overlap, or do not fit into the load.
 func (s *Scenario) checkFaults(say func(field, reason string, args ...any)) {
 	for i, f := range s.Faults {
 		at := fmt.Sprintf("faults[%d]", i)

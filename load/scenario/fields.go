@@ -134,7 +134,7 @@ func (p *parser) flicker(f *population.Flicker) fields {
 	}
 }
 
-// check reports conflicts between fields, provided that each field is valid by itself.
+// check records an error for each conflict between fields, provided that each field is valid by itself.
 func (p *parser) check(s *Scenario) {
 	if p.lines["name"] == 0 {
 		p.fail(1, "name", "missing: every scenario has a name")

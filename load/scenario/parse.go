@@ -104,7 +104,7 @@ func (p *parser) document(text []byte) *yaml.Node {
 
 var lineOf = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
 
-// syntax reports an error of the YAML package, and takes the line number from its text.
+// syntax records a syntax error from the YAML package, and takes the line number from its text.
 func (p *parser) syntax(err error) {
 	line, reason := 1, err.Error()
 	if m := lineOf.FindStringSubmatch(reason); m != nil {

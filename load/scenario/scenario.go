@@ -38,8 +38,8 @@ type Connect struct {
 
 // Slow gives the shares of all devices that simulate slow consumers.
 type Slow struct {
-	Silent  float64 // read, but never acknowledge
-	Stopped float64 // stop reading altogether once connected
+	Silent  float64 // share of devices that read, but never acknowledge
+	Stopped float64 // share of devices that stop reading once connected
 }
 
 // Policy is the tenant policy for nodes that the load tester starts. The policies of other nodes are not changed.

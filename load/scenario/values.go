@@ -130,7 +130,7 @@ func (p *parser) choice(into *string, words ...string) func(string, *yaml.Node) 
 	}
 }
 
-// text parses a single line of text of at most most bytes.
+// text returns a parser for a single line of text, with a limit on its length in bytes.
 func (p *parser) text(into *string, most int) func(string, *yaml.Node) {
 	return func(path string, n *yaml.Node) {
 		text, ok := p.scalar(path, n, "a line of text")
@@ -182,7 +182,7 @@ func (p *parser) clock(into *time.Duration) func(string, *yaml.Node) {
 	}
 }
 
-// list calls each for every entry of a YAML list of at most most entries.
+// list passes every entry of a YAML list to the callback. The argument most limits the number of entries.
 func (p *parser) list(path string, n *yaml.Node, most int, each func(path string, n *yaml.Node)) {
 	if n.Kind != yaml.SequenceNode {
 		p.fail(n.Line, path, "%s, want a list", kind(n))

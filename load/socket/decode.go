@@ -22,14 +22,14 @@ type Item struct {
 	Activity     []byte
 }
 
-// Batch is a batch whose items are still encoded. Each decodes them.
+// Batch is a batch whose items are still encoded. The method Each decodes them.
 type Batch struct {
 	Seq   uint64
 	Items []byte
 }
 
-// Decode parses a server message. It returns a batch with its items still encoded, and any other frame fully decoded as
-// other.
+// Decode parses a server message. For a batch it returns a Batch, whose items are still encoded. For any other message
+// it returns the fully decoded frame.
 func Decode(message []byte) (b Batch, isBatch bool, other *messages.ServerFrame, err error) {
 	if body, ok := onlyField(message, frameBatch); ok {
 		err = fields(body, func(field protowire.Number, number uint64, _ []byte) {
@@ -45,7 +45,7 @@ func Decode(message []byte) (b Batch, isBatch bool, other *messages.ServerFrame,
 	return b, false, other, err
 }
 
-// Each decodes the items and calls call for each.
+// Each decodes the batch's items and passes them to the callback one by one.
 func (b Batch) Each(call func(Item)) error {
 	var broken error
 	err := fields(b.Items, func(field protowire.Number, _ uint64, text []byte) {
@@ -75,7 +75,7 @@ func (b Batch) Each(call func(Item)) error {
 	return err
 }
 
-// onlyField returns the contents of the embedded field want, if m consists of that field alone.
+// onlyField returns the contents of the field with the given number, if the message m consists of that field alone.
 func onlyField(m []byte, want protowire.Number) ([]byte, bool) {
 	field, kind, n := protowire.ConsumeTag(m)
 	if n < 0 || field != want || kind != protowire.BytesType {
@@ -85,8 +85,8 @@ func onlyField(m []byte, want protowire.Number) ([]byte, bool) {
 	return body, k >= 0 && n+k == len(m)
 }
 
-// fields calls each for every field of the protobuf message m. number holds the value of a varint or fixed64 field, and
-// text that of a length-delimited one.
+// fields passes every field of the protobuf message m to the callback. Its argument number is the value of a varint or
+// fixed64 field, and its argument text the value of a length-delimited one.
 func fields(m []byte, each func(field protowire.Number, number uint64, text []byte)) error {
 	for len(m) > 0 {
 		field, kind, n := protowire.ConsumeTag(m)

@@ -81,8 +81,8 @@ func (e *Refused) Error() string {
 // a pooled buffer.
 const readBuffer = 2 << 10
 
-// Dial opens a WebSocket connection, from the address source if that is valid. ctx limits both connecting and the
-// handshake. If the server refuses, the error is a *Refused.
+// Dial opens a WebSocket connection. It uses source as the local address, unless that is the zero value. ctx limits
+// both connecting and the handshake. If the server refuses, the error is a *Refused.
 func Dial(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {
@@ -98,8 +98,8 @@ func Dial(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
 	return c, nil
 }
 
-// connect opens a TCP connection whose I/O is aborted when ctx ends, until stop is called. stop returns false if ctx
-// had already ended.
+// connect opens a TCP connection. Its I/O is aborted when ctx ends, unless the returned function was called before.
+// That function returns false if ctx had already ended.
 func connect(ctx context.Context, to Target, source netip.Addr) (raw net.Conn, stop func() bool, err error) {
 	d := net.Dialer{Control: latePort}
 	if source.IsValid() {

@@ -40,8 +40,8 @@ type Event struct {
 // silence is the read timeout of a stream. A node sends a keep-alive comment every 25 s.
 const silence = 60 * time.Second
 
-// DialEvents opens an event stream, from the address source if that is valid. ctx limits opening the stream but not
-// later reads. If the server refuses, the error is a *Refused.
+// DialEvents opens an event stream. It uses source as the local address, unless that is the zero value. ctx limits
+// opening the stream but not later reads. If the server refuses, the error is a *Refused.
 func DialEvents(ctx context.Context, to Target, source netip.Addr, s Stream) (*Events, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {

@@ -16,13 +16,13 @@ type Need struct {
 	Pairs     int  // watches: pairs of a device and a user that it watches
 	Hosted    int  // the watches in Pairs that belong to virtual endpoints
 	Users     int  // users who log in
-	Stored    int  // includes users who never log in; 0 means Users
+	Stored    int  // users in the store, including those who never log in; 0 means Users
 	OwnNode   bool // the nodes also run on this machine
 	Nodes     int  // number of nodes, with OwnNode; 0 means 1
 	Loopback  bool // the targets are loopback addresses, so several source addresses can be used
 	Elsewhere int  // watches simulated by other parts of the test
 	Targets   int
-	Sources   int // source addresses
+	Sources   int // number of local addresses to connect from
 }
 
 // Machine describes a machine's resources. A zero field is unknown and is not checked.
@@ -33,12 +33,12 @@ type Machine struct {
 	Loopback  int    // addresses that can be used as sources of loopback traffic
 }
 
-// Resident memory per item in bytes, measured and rounded up. "Here" is the load tester. Resident memory is about twice
-// the heap (GOGC), or three times in a load tester with virtual endpoints.
+// Resident memory in bytes, measured and rounded up. Names that end in Here apply to the load tester, and those in Node
+// to a node. Resident memory is about twice the heap, or three times in a load tester with virtual endpoints.
 const (
 	perSocketHere    = 24 << 10
 	perPairHere      = 16
-	perPairElsewhere = 12  // every part generates all watch lists
+	perPairElsewhere = 12  // a watch of another machine's user: every part of a test generates all watch lists
 	perStoredHere    = 320 // the IDs of a user who never logs in
 	perUserHere      = 1 << 10
 	perHostedHere    = 8 << 10 // a virtual endpoint: its actor and its simulated device
@@ -46,7 +46,7 @@ const (
 	base             = 96 << 20
 	perSocketNode    = 28 << 10
 	perPairNode      = 320 // the subscription, the stored watch list and the endpoint's copy
-	perHostedNode    = 100 // the same for a virtual endpoint, whose actor is in the load tester
+	perHostedNode    = 100 // a virtual endpoint's watch; the endpoint's copy is in the load tester
 	perUserNode      = 4 << 10
 	baseNode         = 256 << 20
 	perStoredNode    = 3 << 10 // a user who was just stored; evicted from memory within minutes
@@ -60,7 +60,7 @@ func (n Need) Memory() uint64 {
 	if n.OwnNode {
 		there := n.Sockets*perSocketNode + (n.Pairs-n.Hosted)*perPairNode + n.Hosted*perHostedNode + n.Users*perUserNode
 		copies := min(max(n.Nodes, 1), topology.Replicas) - 1
-		m += max(n.Nodes, 1)*baseNode + copies*n.Users*perUserNode + max(there, max(n.Stored-n.Users, 0)*perStoredNode) // max: storing and the load do not overlap
+		m += max(n.Nodes, 1)*baseNode + copies*n.Users*perUserNode + max(there, max(n.Stored-n.Users, 0)*perStoredNode) // storing users and the load do not overlap, so take the larger
 	}
 	return uint64(m)
 }

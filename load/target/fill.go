@@ -29,8 +29,8 @@ func FreePolicy(tenant presence.TenantID, p Policy) presence.Policy {
 	return free
 }
 
-// write creates a node's data directory with s. With feed, it also writes change feed entries. Nodes of a cluster get
-// none, because each would have its own copy of every entry.
+// write creates a node's data directory and stores s in it. If feed is true, it also writes change feed entries. Nodes
+// of a cluster get none, because each would have its own copy of every entry.
 func (s *Stored) write(dir string, at time.Time, feed bool) error {
 	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {

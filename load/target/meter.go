@@ -85,7 +85,7 @@ func (m *Meter) Read(ctx context.Context) (Sample, error) {
 	return sum, errors.Join(errs...)
 }
 
-// add stores each node's new sample and returns the sum. before is the value of m.reads when the scrapes began.
+// add stores each node's new sample and returns the sum. The last argument is m.reads at the start of the scrapes.
 func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before uint64) (sum Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

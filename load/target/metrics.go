@@ -14,8 +14,8 @@ import (
 type Sample struct {
 	CPU          float64 // CPU seconds since the process started
 	Memory       float64 // resident bytes, including mapped files
-	Heap         float64 // bytes
-	Stack        float64 // bytes
+	Heap         float64 // heap memory, in bytes
+	Stack        float64 // stack memory, in bytes
 	Taken        float64 // bytes that Go has obtained from the operating system
 	Returned     float64 // the part of Taken that Go has released again
 	Goroutines   float64

@@ -41,7 +41,7 @@ type Node struct {
 // process is one run of a node's program.
 type process struct {
 	cmd       *exec.Cmd
-	endWanted bool          // we asked it to exit; guarded by Node.mu
+	endWanted bool          // the load tester asked the process to exit; guarded by Node.mu
 	ended     chan struct{} // closed when the process has exited
 	err       error         // the result of Wait; set before ended is closed
 }
@@ -104,7 +104,7 @@ func configuresNode(variable string) bool {
 	return strings.HasPrefix(variable, "ROLLCALL_") && !strings.HasPrefix(variable, "ROLLCALL_TEST_")
 }
 
-// exited records that p has exited, and reports a failure unless the exit was requested.
+// exited records that p has exited. Unless the exit was requested, it sends an error to Fleet.Failed.
 func (n *Node) exited(p *process, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -34,7 +34,7 @@ func identityOf(u presence.UserID) auth.Identity {
 	return auth.Identity{User: u, Tenant: u.Tenant, Scopes: auth.PresenceRead | auth.PresenceReadAll | auth.PresenceReadWrite}
 }
 
-// Publish publishes a device's state. The response goes to the device's Conn with the request ID id.
+// Publish publishes a device's state. The response goes to the device's Conn, under the given request ID.
 func (g *Gateway) Publish(l *actors.Link, id uint64, d presence.Device, s population.State) error {
 	key := l.Key()
 	who := identityOf(key.User)
@@ -47,7 +47,7 @@ func (g *Gateway) Publish(l *actors.Link, id uint64, d presence.Device, s popula
 }
 
 // Watch replaces a device's watch list with the given user numbers. Like a socket client, it sends a long list in
-// several requests, each answered with the request ID id.
+// several requests, each of which is answered under the given request ID.
 func (g *Gateway) Watch(l *actors.Link, id uint64, list []int32) error {
 	who := identityOf(l.Key().User)
 	for replace := true; replace || len(list) > 0; replace = false {

@@ -123,7 +123,7 @@ func (g *Gateway) joined(ctx context.Context, seeds []string) error {
 	}
 }
 
-// greeted is the number of users that greet searches to find one user of each node.
+// greeted is how many user IDs greet tries in order to find, for each node, a user that the node owns.
 const greeted = 10_000
 
 // greet reads one user from each node that is not yet in met, and reports whether all nodes have now answered.

@@ -19,9 +19,9 @@ const (
 	toldEvery  = 2 * time.Second
 )
 
-// Store fills the cluster with the users numbered from and above, as if they had been active earlier. It publishes one
-// preferred state, Away for a week, for each. progress receives the number of stored users periodically and at the end. It
-// is called from one goroutine and must not block.
+// Store fills the cluster with the users from the given number upwards, as if they had been active earlier. For each it
+// publishes one preferred state, Away for a week. The callback gets the number of stored users periodically and at the
+// end. It is called from one goroutine and must not block.
 func (g *Gateway) Store(ctx context.Context, from int, progress func(done int)) error {
 	ctx, failed := context.WithCancelCause(ctx)
 	defer failed(nil)

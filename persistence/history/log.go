@@ -54,7 +54,7 @@ type bucket struct {
 
 	mu      sync.Mutex // guards pending and erased; never held during I/O
 	pending []byte
-	erased  bool // the file may hold records that an erasure hides
+	erased  bool // the file may still hold records of an erased user
 }
 
 // Open returns the history in dir, which is created on the first write. No file grows while writable returns false.
@@ -165,7 +165,8 @@ func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.Fil
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// load reads the file and the buffered records into into. It returns the size of the latter. The caller holds b.file.
+// load fills the buffer with the bucket's file followed by its unwritten records, and returns the size of those
+// records. The caller holds b.file.
 func (b *bucket) load(into *bytes.Buffer) (int, error) {
 	pending, _ := b.waiting()
 	into.Reset()
@@ -181,7 +182,7 @@ func (b *bucket) load(into *bytes.Buffer) (int, error) {
 	return into.Write(pending)
 }
 
-// view calls use with the bucket's matching records, which use must not retain.
+// view passes the bucket's records that satisfy match to the callback use, which must not retain them.
 func (b *bucket) view(match func(Record) bool, use func([]Record)) error {
 	content := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(content)
@@ -235,7 +236,8 @@ func (l *Log) markFormat() error {
 const (
 	halfWritten = ".new"
 
-	// keepStart is how long before the retention period a record is kept if it gives the state at the period's start.
+	// keepStart is how much older than the retention period a record may be if it gives the state at that period's
+	// start.
 	keepStart = 7 * 24 * time.Hour
 	// keepErasure is how long an erasure is kept: longer than any record that it hides.
 	keepErasure = presence.MaxHistory + keepStart
@@ -271,8 +273,8 @@ func (k Retention) Trim(list []Record) []Record {
 	return list[i:]
 }
 
-// Compact rewrites a bucket's file. It adds the records in further, which come from another node, and drops the records
-// that are too old, erased, damaged or duplicated.
+// Compact rewrites a bucket's file. It adds the given records, which come from another node, and drops the records that
+// are too old, erased, damaged or duplicated.
 func (l *Log) Compact(number int, further []byte, keep Retention) error {
 	if err := l.checkFormat(); err != nil {
 		return err

@@ -81,7 +81,7 @@ func digests(list []Record) map[uint64]uint64 {
 	return sums
 }
 
-// covered calls use with the records in the bucket, shards and time range of a pull request.
+// covered passes to its callback the records that are in the bucket, shards and time range of a pull request.
 func (l *Log) covered(m *messages.PullHistory, use func([]Record)) error {
 	shards, err := shard.ParseSet(m.Shards)
 	if err != nil || m.Bucket >= Buckets {
@@ -101,7 +101,7 @@ func (l *Log) FillHave(m *messages.PullHistory) error {
 	return l.covered(m, func(list []Record) { m.Have = slices.Sorted(maps.Values(digests(list))) })
 }
 
-// Differing returns a page of the records whose cells differ from m.Have. The requesting node passes them to Compact.
+// Differing returns a page of the records of each shard and hour whose digest differs from that in m.Have.
 func (l *Log) Differing(m *messages.PullHistory) (*messages.HistoryPage, error) {
 	page := &messages.HistoryPage{}
 	err := l.covered(m, func(list []Record) {

@@ -69,7 +69,7 @@ func NewRecord(u presence.UserID, id presence.Version, p Payload) Record {
 	return r
 }
 
-// Erasure returns the record that hides all of a user's records up to the ID until.
+// Erasure returns a record that hides all of a user's records up to the given ID.
 func Erasure(u presence.UserID, until presence.Version) Record {
 	return NewRecord(u, until, &messages.Erase{})
 }
@@ -120,8 +120,8 @@ func matching(b []byte, wanted func(Record) bool) iter.Seq[Record] {
 	return func(yield func(Record) bool) { scan(b, 0, wanted, yield) }
 }
 
-// scan yields the wanted records that start before the last margin bytes, and returns the remaining bytes. It skips the
-// checksum of an unwanted record that is followed by another record, because checksums dominate the time of a read.
+// scan yields the wanted records of b, except those that start in its last margin bytes, and returns the unscanned
+// bytes. Checksums dominate a read's time, so it skips that of an unwanted record if another record follows.
 func scan(b []byte, margin int, wanted, yield func(Record) bool) (rest []byte) {
 	for len(b) > margin {
 		r := first(b)

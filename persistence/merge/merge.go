@@ -17,7 +17,7 @@ import (
 	"rollcall/shard"
 )
 
-// How long ended elements are kept, so that no older copy can bring them back.
+// How long elements are kept after they have ended, so that no older copy can bring them back.
 const (
 	// Keep applies to sessions and calls, counted from their end and their last change.
 	Keep = 24 * time.Hour
@@ -28,7 +28,7 @@ const (
 )
 
 // Spent reports whether an element ended so long ago that it is dropped. A leased session is never spent, because its
-// renewals are not stored. Nor is a cleared block, because an older copy of the block might never expire.
+// renewals are not stored. A cleared block is never spent either, or an older copy could bring the block back.
 func Spent(e presence.Element, now time.Time) bool {
 	kind, _ := e.Key.Split()
 	switch kind {
@@ -84,7 +84,7 @@ func (u *User) Merge(c Change, now time.Time) (changed bool) {
 	return changed
 }
 
-// Take merges e into r and reports whether e was newer. A spent element is only taken to replace an existing one.
+// Take merges e into r and reports whether e was newer. If e is Spent, it can only replace an existing element.
 func Take(r *presence.Record, e presence.Element, now time.Time) bool {
 	if Spent(e, now) {
 		if _, ok := r.Get(e.Key); !ok {

@@ -105,7 +105,7 @@ func enter(b []byte, tag byte, lost int) ([]byte, bool) {
 }
 
 const (
-	// lateness is the most by which a state's version can be later than the newest element.
+	// lateness is the most by which a state's version can exceed the version of the user's newest element.
 	lateness = uint64(10*time.Second/time.Millisecond) << 16
 	// timeSize is the length of a time in Unix ms as a varint, for the years 1971 to 2109.
 	timeSize = 6
@@ -154,8 +154,8 @@ func stamp(element []byte) (version uint64) {
 	return 0
 }
 
-// complete infers the missing bytes of the version or time in s.rest and appends them to b. It also returns how many
-// bytes are still missing. version and ms are the tags of those two fields.
+// complete infers the missing bytes of the truncated field in s.rest and appends them to b. It also returns how many
+// bytes are still missing. The last two arguments are the protobuf tags of the version and time fields.
 func (s *seen) complete(b []byte, lost int, version, ms byte) ([]byte, int, bool) {
 	if len(s.rest) == 0 {
 		return nil, 0, false

@@ -221,7 +221,7 @@ func (s *Store) Subscriptions(u presence.UserID, done func([]presence.Element, e
 	done(all, nil)
 }
 
-// Subscribers calls each for every user with a stored webhook subscription.
+// Subscribers passes every user with a stored webhook subscription to the callback.
 func (s *Store) Subscribers(ctx context.Context, each func(presence.UserID) error) error {
 	var all []presence.UserID
 	s.mu.Lock()
@@ -260,7 +260,7 @@ func (s *Store) Endpoints(u presence.UserID, done func([]string, error)) {
 	done(names, nil)
 }
 
-// Wakeups calls each for every user whose presence will change without a request, with the time of that change.
+// Wakeups passes to the callback every user whose presence will change without a request, and the time of that change.
 func (s *Store) Wakeups(ctx context.Context, each func(presence.UserID, time.Time) error) error {
 	s.mu.Lock()
 	wakes := make(map[presence.UserID]time.Time)
@@ -527,7 +527,7 @@ func (s *Store) append(e persistence.FeedEntry) {
 	s.log = append(s.log, e)
 }
 
-// appendRemote appends e if it continues its chain. An entry without a number gets one, unless its version is stored.
+// appendRemote logs e if its predecessor is logged. An unnumbered entry gets a number, unless it is a repeat.
 func (s *Store) appendRemote(e persistence.FeedEntry, stored presence.Version) {
 	if e.Marker() {
 		return // memory stores never remove entries, so they have no gaps

@@ -25,13 +25,13 @@ const (
 
 // commit is the state of one pending Machine.Commit call.
 type commit struct {
-	id, delta uint64 // delta is the ID in its Delta messages, which changes with each view
+	id, delta uint64 // delta is the ID in the commit's Delta messages; it changes with each view
 	shard     uint16
 	user      User
 	data      any
 	set       []*peer
-	acked     uint8 // bit i: set[i] has the commit on disk
-	answered  uint8 // bit i: set[i] has answered, or is this member
+	acked     uint8 // bit i is set if replica set[i] has the commit on disk
+	answered  uint8 // bit i is set if replica set[i] has answered, or is this member
 	write     writeState
 	done      bool
 	extended  bool              // the timeout has already been extended once
@@ -46,7 +46,7 @@ type commits struct {
 	byID    map[uint64]*commit
 	byDelta map[uint64]*commit // commits whose delta ID differs from their own ID
 	waiting deadlines[*commit]
-	missed  shard.Set // shards with a commit that only other disks stored; kept across views
+	missed  shard.Set // shards with a commit that the local disk refused but another replica stored
 }
 
 // repairer starts the repair of a shard after a commit has missed some of its replicas.
@@ -177,8 +177,8 @@ func (m *Machine) onMissed(from Member, shard uint16) {
 	}
 }
 
-// onOwnMissed is onMissed for one of this member's own commits. Replicas that lack the commit expect to get it from
-// this member, so passOnMissed notifies them once it has been recovered.
+// onOwnMissed records that the local disk refused one of this member's commits, which another replica stored. Replicas
+// that lack the commit expect it from this member, so passOnMissed notifies them once it is fetched back.
 func (cs *commits) onOwnMissed(from Member, shard uint16) {
 	cs.missed.Add(shard)
 	cs.repair.onMissed(from, shard)
@@ -292,8 +292,8 @@ func (m *Machine) onDelta(from Member, d *Delta) {
 	m.startMerge(merge{kind: mergeDelta, shard: d.Shard, from: from, id: d.ID}, d.Data)
 }
 
-// onDeltaMerged acknowledges or refuses a delta. If it did not come from the owner, its sender is a backup or has
-// another view, and may have missed some replicas. Those are told to compare the shard.
+// onDeltaMerged acknowledges or refuses a delta. A sender other than the shard's owner is a backup or has another
+// member list, and may have left out some replicas. The other replicas are then told to compare the shard.
 func (m *Machine) onDeltaMerged(a *merge, ok bool) {
 	m.send(a.from, Ack{ID: a.id, OK: ok})
 	if !ok {

@@ -8,21 +8,21 @@ import (
 )
 
 const (
-	// dropWait is how long a view must have lasted before a shard is dropped.
+	// dropWait is how long the membership must be unchanged before this member deletes a shard that it no longer holds.
 	dropWait       = 5 * time.Second
-	extraRoundTime = time.Second     // timeout of a round; short, because answers become outdated
+	extraRoundTime = time.Second     // timeout for the replicas' confirmations; short, because they become outdated
 	extraRoundWait = 2 * time.Second // initial delay between rounds
 	extraRoundMax  = 30 * time.Second
 	maxDrops       = 64 // limit on concurrent drops
 )
 
 // extraReplicas tracks the shards that this member stores although it is not in their replica sets. In each round it
-// asks all replicas whether they have all of a shard's data, and drops the shard if all confirm. Members cannot drop in
-// reliance on each other: one that confirms is a replica in the same view, and drops the shard only after it has been
-// in another view for longer than a round lasts.
+// asks all replicas whether they have all of a shard's data, and drops the shard if all confirm. Two members cannot
+// both drop a shard on each other's word: a member confirms only as a replica in the same view, and may itself drop the
+// shard only after it has been in another view for longer than a round lasts.
 type extraReplicas struct {
 	*env
-	nextRound   time.Duration // never, if no extra replica is known
+	nextRound   time.Duration // when the next round starts; never if no extra replica is known
 	backoff     time.Duration
 	round       uint64 // ID of the running round; 0 if there is none
 	roundEnds   time.Duration

@@ -42,7 +42,7 @@ type bugs struct {
 	dropEarly     bool // a shard is dropped without asking its replica set
 	noReadRepair  bool // a new owner skips read repair
 	anyTable      bool // answers from members in another view are accepted
-	ownerOnly     bool // a backup's read repair skips members, as only an owner's may
+	ownerOnly     bool // a backup's read repair skips caught-up members, which only the owner may do
 	noIncarnation bool // a member that returns from another view is not compared again
 }
 
@@ -65,7 +65,7 @@ type env struct {
 	random       *rand.Rand
 	nextID       uint64
 	elapsed      time.Duration // total forward movement of the time since New; deadlines use this scale
-	wakeOutdated bool          // Machine.wake must be recomputed
+	wakeOutdated bool          // a deadline has changed, so Machine.wake must be recomputed
 	view         *view
 	outputs      []Output
 	merges       map[uint64]merge
@@ -155,7 +155,6 @@ func (m *Machine) due() time.Duration {
 	return min(m.wake, m.commits.waiting.due(), m.readRepairs.due())
 }
 
-// work handles all expired deadlines.
 func (m *Machine) work() {
 	m.wakeOutdated = true
 	m.commits.expire()
@@ -258,13 +257,13 @@ func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 
 // Status counts the operations in progress. All counts are zero when the machine is idle and in sync.
 type Status struct {
-	Commits       int // commits that are pending, or still wait for their last replicas
+	Commits       int // commits that are pending, or have succeeded but still wait for some replicas
 	ReadRepairs   int // read repairs that are pending, or still accept late answers
 	Merges        int // pending merges and drops
 	Pulls         int // shards that are being pulled or are queued for it
 	OutOfSync     int // local shards for which another member may have newer data
 	ExtraReplicas int // shards kept only until their replica set has all their data
-	ToNotify      int // shards for which a MaybeStale message is pending
+	ToNotify      int // shards that another member must still be told to compare
 }
 
 // Status returns the current counts. It scans all shards, so do not call it for every input.
@@ -325,9 +324,9 @@ func (v *view) owner(shard uint16) *peer {
 
 func (v *view) outside(p *peer, shard uint16) bool { return !slices.Contains(v.set(shard), p) }
 
-// SetView switches to a new view. If it differs from the current one, this member compares all its shards with every
-// other member again, because being caught up is valid for one view only. v.Sets is called once for each shard and is
-// not retained.
+// SetView switches to a new membership and shard assignment. If that differs from the current one, this member compares
+// all its shards with every other member again, because earlier comparisons are valid for one view only. v.Sets is
+// called once for each shard and is not retained.
 func (m *Machine) SetView(now time.Time, v View) {
 	m.at(now)
 	old := m.view
@@ -439,9 +438,9 @@ func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	}
 }
 
-// Compare schedules a shard for the next round with a member, and for a pull if it differs. Unlike MarkOutOfSync, it
-// leaves the caught-up state and pending answers valid, so it may be called for every delta. It does nothing while the
-// shard is being pulled from that member; the caller checks again when a page is stored.
+// Compare has a shard's digest compared with a member's soon, and the shard pulled if they differ. Unlike
+// MarkOutOfSync, it does not invalidate earlier comparisons, so it may be called for every delta. It does nothing while
+// the shard is being pulled from that member; call it again when a page has been stored.
 func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
 	m.at(now)
 	p := m.view.byName[member]
@@ -486,7 +485,6 @@ func (l *deadlines[T]) add(k *deadline[T], at time.Duration) {
 	l.last = k
 }
 
-// remove takes the entry out of its queue, if it is in one.
 func (k *deadline[T]) remove() {
 	l := k.queue
 	if l == nil {

@@ -38,14 +38,14 @@ type (
 	// Roots carries the sender's digests of some shards. The answer is Differs.
 	Roots struct {
 		Round  uint64 // chosen by the sender and repeated in the answer
-		View   uint64 // the sender's view incarnation, which grows each time it enters a view
+		View   uint64 // the sender's count of view changes, which grows even when an earlier view returns
 		Table  uint64
 		Shards []uint16
 		Roots  []uint64
 	}
-	// Differs lists the shards for which the sender has data whose digest differs from the one in Roots. Unknown lists
-	// the shards whose digests it has not computed yet. If Table differs from that in Roots, the lists are meaningless.
-	// Mark is the sender's Digests.Mark, read before the digests.
+	// Differs answers Roots. It lists the shards that are not empty on the sender and whose digests differ from those
+	// in Roots. Unknown lists the shards whose digests the sender has not computed yet. Both lists are meaningless if
+	// the two messages name different Tables. Mark is the sender's Digests.Mark, read before the digests.
 	Differs struct {
 		Round   uint64
 		View    uint64
@@ -134,7 +134,7 @@ type (
 		Copies      int   // number of members that had the commit on disk when it ended
 		Provisional bool  // for a ReadRepair: some member did not answer, or its answer could not be stored
 		NoAnswer    bool  // for a ReadRepair: none of the members that may have newer data answered
-		Incomplete  bool  // NoAnswer, and this member is not caught up with one of them, so acknowledged commits may be missing
+		Incomplete  bool  // like NoAnswer, and a silent member may have acknowledged commits that this one lacks
 	}
 	// ServeFetch tells the runtime to read a user and send a Copy to the requesting member.
 	ServeFetch struct {

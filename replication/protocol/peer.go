@@ -22,7 +22,7 @@ const (
 type peer struct {
 	name        Member
 	suspected   bool
-	incarnation uint64 // the peer's view incarnation; 0 if unknown
+	incarnation uint64 // the peer's count of view changes (Roots.View); 0 if unknown
 	knowsView   bool   // the peer has answered a round, so it knows that this member is in this view
 
 	lastStored time.Duration // when the peer last confirmed storing a commit
@@ -34,15 +34,15 @@ type peer struct {
 
 	round        uint64 // ID of the running round; 0 if there is none
 	asked        Roots
-	changedSince shard.Set     // shards marked stale during the running round, whose answer is ignored
+	changedSince shard.Set     // shards marked stale during the running round; its answer does not apply to them
 	roundBegan   time.Duration // when the last round began
 	roundAt      time.Duration // when the next round starts, or the running one times out
 	roundBackoff time.Duration
 	roundTimeout time.Duration // timeout of the next round; 0 means roundTime
-	sweepAt      time.Duration // when the next sweep starts
+	sweepAt      time.Duration // when the next comparison of all shards starts
 
-	sweeping    bool   // a sweep has started and not finished
-	feedMark    uint64 // Differs.Mark of the peer's first answer in the current sweep
+	sweeping    bool   // a comparison of all shards is in progress
+	feedMark    uint64 // the peer's change log position at the start of that comparison
 	hasFeedMark bool
 
 	maybeStale    shard.Set     // shards for which the peer must be sent MaybeStale
@@ -66,11 +66,11 @@ func (p *peer) due() time.Duration {
 	return due
 }
 
-// wantsRound reports whether a round with p is needed. Each view has at least one, so that p learns that this member
-// has entered the view.
+// wantsRound reports whether digests must be compared with p. That happens at least once in each view, so that p learns
+// that this member has entered the view.
 func (p *peer) wantsRound() bool { return !p.knowsView || p.toCompare.Len() > 0 }
 
-// compareSoon brings the next round forward, unless a round is running.
+// compareSoon makes the next comparison of digests with p start earlier, unless one is running.
 func (p *peer) compareSoon(now time.Duration) {
 	if p.round == 0 {
 		p.roundAt = max(now, min(p.roundAt, p.roundBegan+roundPace))
@@ -137,7 +137,7 @@ func (m *Machine) startRound(p *peer) {
 	m.send(p.name, asked)
 }
 
-// onRoots answers a round with the shards whose local digests differ.
+// onRoots answers another member's digests with the list of shards whose local digests differ.
 func (m *Machine) onRoots(from Member, r *Roots) {
 	d := Differs{Round: r.Round, View: m.view.incarnation, Table: m.view.table}
 	if len(r.Shards) != len(r.Roots) || len(r.Shards) > shard.Count {
@@ -172,9 +172,9 @@ func (m *Machine) onRoots(from Member, r *Roots) {
 	}
 }
 
-// noteIncarnation records p's view incarnation. If it has grown, p was in another view meanwhile and may have received
-// commits there, so all shards are marked stale. It reports false for a message from an earlier incarnation, which the
-// caller should ignore.
+// noteIncarnation records p's count of view changes. If the count has grown, p was in another view meanwhile and may
+// have received commits there, so all shards are marked stale. It returns false if the count is lower than before: the
+// message is then outdated, and the caller should ignore it.
 func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 	switch {
 	case serial < p.incarnation:
@@ -255,8 +255,8 @@ func (p *peer) noteCaughtUpTo(s uint16, root uint64) {
 	p.caughtUpTo[s] = root
 }
 
-// markStale records that p may have data for shard s that this member lacks. A running round or pull for the shard no
-// longer proves otherwise.
+// markStale records that p may have data for shard s that this member lacks. A comparison or pull of the shard that is
+// already running can no longer mark it as caught up.
 func (m *Machine) markStale(p *peer, s uint16) {
 	if p.caughtUp.Has(s) {
 		p.caughtUp.Remove(s)
@@ -275,7 +275,7 @@ func (m *Machine) markStale(p *peer, s uint16) {
 	p.compareSoon(m.elapsed)
 }
 
-// endSweep outputs Complete if the sweep with p has finished.
+// endSweep outputs Complete if this member has finished comparing all its shards with p.
 func (m *Machine) endSweep(p *peer) {
 	if !p.sweeping || !p.hasFeedMark || p.toCompare.Len() > 0 || p.pulling.Len() > 0 {
 		return

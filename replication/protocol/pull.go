@@ -25,7 +25,7 @@ type pull struct {
 	root     uint64 // the peer's digest when it read the first page
 	next     any
 	merging  bool
-	outdated bool          // the peer has received data since, which this pull may miss
+	outdated bool          // the peer has received data since the pull began, which the pull may miss
 	deadline time.Duration // when the requested page times out
 }
 
@@ -189,8 +189,8 @@ func (m *Machine) endPull(q *pull, ok bool) {
 	m.startPulls()
 }
 
-// recompare makes the other peers that shard s was to be pulled from compare it again first. They most likely have the
-// same data that was just pulled.
+// recompare cancels the queued pulls of shard s from peers other than from, and compares the digests with them again.
+// Those peers most likely have the same data that was just pulled.
 func (m *Machine) recompare(from *peer, s uint16) {
 	for _, p := range m.view.peers {
 		if p == from || !p.pulling.Has(s) {

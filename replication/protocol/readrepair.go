@@ -20,7 +20,7 @@ const (
 // fetch is the state of one read repair: a request to several members for one user.
 type fetch struct {
 	id           uint64 // the ID in its Fetch messages
-	caller       uint64 // the ID for Done; 0 once Done was output or a newer fetch has taken over
+	caller       uint64 // the ID to return in Done; 0 once Done was output or a newer fetch has taken over
 	shard        uint16
 	user         User
 	waiting      []*peer // members that have not answered
@@ -161,7 +161,7 @@ func (g *readRepairs) expire() {
 	}
 }
 
-// awaitLate ends a read repair, but keeps its fetch for lateTime so that late answers are still merged.
+// awaitLate outputs a read repair's result, but keeps its state for lateTime so that late answers are still merged.
 func (g *readRepairs) awaitLate(f *fetch) {
 	g.end(f)
 	g.late.add(&f.timeout, g.elapsed+lateTime)

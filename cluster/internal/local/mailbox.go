@@ -37,7 +37,7 @@ type Mailbox struct {
 	nextFlush *Mailbox // the next mailbox in the run queue's flushList
 	flushing  bool     // true while the mailbox is in the flushList
 	remaining int32    // messages of the current burst that are not handled yet
-	leaving   *[]any   // the argument of Leave; nil if Leave was not called
+	leaving   *[]any   // messages that Leave passes to the shard's new owner; nil until Leave is called
 
 	slot    *slot // the directory slot of a virtual actor; nil for a plain actor
 	invoker actor.MessageInvoker
@@ -80,7 +80,7 @@ func (m *Mailbox) push(msg any) {
 	m.kick()
 }
 
-// burst returns the burst of waiting messages, after moving m.only into it.
+// burst returns the list of waiting messages. If the field only holds a message, that is moved into the list first.
 func (m *Mailbox) burst() *burst {
 	if m.user == nil {
 		m.user = bursts.Get().(*burst)
@@ -193,7 +193,7 @@ func (m *Mailbox) flushed() {
 	m.guard(TurnHooks.Flushed)
 }
 
-// stopActor makes protoactor stop the activation. The invoker is the actor's context.
+// stopActor makes protoactor stop the actor. m.invoker is the actor's actor.Context, which knows its PID.
 func (m *Mailbox) stopActor() { m.runtime.config.System.Root.Stop(m.invoker.(actor.Context).Self()) }
 
 func (m *Mailbox) turn() {
@@ -362,8 +362,8 @@ func (*hookFuncs) Shortcut(any) bool { return false }
 func (h *hookFuncs) Drained()        { h.drained() }
 func (h *hookFuncs) Flushed()        { h.flushed() }
 
-// PostAll posts msg to up to 64 mailboxes of one runtime, and locks each run queue only once. It calls refused with the
-// index of each mailbox that is nil or has not accepted the message.
+// PostAll posts msg to up to 64 mailboxes of one runtime, and locks each run queue only once. For each mailbox that is
+// nil or rejects the message, it calls refused(i) with the mailbox's index.
 func PostAll(boxes []*Mailbox, msg any, refused func(i int)) {
 	var queues [64]*runQueue
 	for i, m := range boxes { // read all mailboxes before locking any, so that the cache misses overlap
@@ -476,7 +476,7 @@ func (m *Mailbox) Stop() {
 }
 
 // Leave ends the activation of a virtual actor whose shard has moved to another node. The actor calls it while handling
-// a message, which is then its last. The kept messages, followed by the waiting ones, go to the new owner.
+// its last message. The messages in kept, followed by the mailbox's waiting ones, go to the new owner.
 func (m *Mailbox) Leave(kept []any) { m.leaving = &kept }
 
 // leave sends the kept messages, the rest of the current burst and all later messages to the shard's new owner.

@@ -85,8 +85,8 @@ func (q *runQueue) pushChain(l, last *link) {
 	}
 }
 
-// pop removes the first element. If the queue is empty, it blocks when wait is set and returns nil otherwise. over is
-// true once the queue is closed and empty.
+// pop removes the first element. If the queue is empty, it blocks if wait is true and returns nil otherwise. The bool
+// result is true once the queue is closed and empty.
 func (q *runQueue) pop(wait bool) (l *link, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -124,8 +124,8 @@ func (q *runQueue) work() {
 // yieldEvery is the number of consecutive flushes (about 0.5 ms) after which other goroutines may run.
 const yieldEvery = 64
 
-// yield lets requests and commits make progress during a large fan-out. A newer presence state can then replace older
-// ones that are not written yet.
+// yield lets other goroutines run while many sockets are being flushed, so that requests and commits make progress. A
+// newer presence state can then replace older ones that are not written yet.
 func (q *runQueue) yield() {
 	if q.flushed++; q.flushes.head == nil {
 		q.flushed = 0

@@ -213,8 +213,8 @@ type directory struct {
 	sweep   wheel.Timer
 }
 
-// slot is the part of the directory that one lock protects. props spawns the actor for the mailbox in next, which the
-// holder of the lock sets first.
+// slot is the part of the actor directory that one lock protects. To spawn an actor, the holder of the lock stores the
+// new mailbox in the field next, from where the protoactor Props in the field props take it.
 type slot struct {
 	mu        sync.Mutex
 	mailboxes map[Address]*Mailbox
@@ -284,8 +284,8 @@ func (d *directory) activate(s *slot, a Address) (*Mailbox, error) {
 	return m, nil
 }
 
-// replace ends an activation and moves rest and the waiting messages, except those from PostOwn, to a new activation.
-// It holds the slot's lock throughout, so that no later message can overtake them.
+// replace ends m's activation and starts a new one. That gets the unhandled messages in rest, and then m's waiting
+// ones, except those from PostOwn. The slot stays locked throughout, so that no later message can overtake them.
 func (d *directory) replace(m *Mailbox, rest []any) {
 	s := m.slot
 	s.mu.Lock()

@@ -20,8 +20,8 @@ var scales = map[string]float64{
 
 const maxDecimals = 9
 
-// Format formats v, the measured value of the objective's metric, with format. It adds decimals until the shown number
-// meets the objective if and only if v does.
+// Format formats v, the measured value of the objective's metric, with the given function. It adds decimals until the
+// shown number meets the objective if and only if v does.
 func Format(objective string, v float64, format func(metric string, v float64) string) string {
 	o, err := scenario.ParseObjective(objective)
 	text := format(o.Metric, v)

@@ -21,11 +21,11 @@ import (
 	"rollcall/shard"
 )
 
-// CheckConfig tells a check about the node that serves the store. Use the zero value if there is none.
+// CheckConfig tells Check about the node that serves the store. Use the zero value if no node does.
 type CheckConfig struct {
 	// Mine reports whether this node owns the users of a shard. If it is nil, the node owns all shards.
 	Mine func(shard uint16) bool
-	// Awake reports whether a user's actor is active, and so expires the sessions itself. If it is nil, none is.
+	// Awake reports whether a user's actor is running and so will expire the user's sessions. If nil, no actor runs.
 	Awake func(u presence.UserID) bool
 	// Progress, if not nil, is called periodically with the number of users checked so far.
 	Progress func(users int)
@@ -44,7 +44,7 @@ type CheckReport struct {
 	Expired  int    `json:"expired"`  // expired elements that are not removed yet
 	Cleared  int    `json:"cleared"`  // tombstones of cleared elements
 	Policies int    `json:"policies"`
-	Rows     int    `json:"rows,omitempty"` // of directories and API keys, including deleted ones
+	Rows     int    `json:"rows,omitempty"` // rows of directories and API keys, including deleted ones
 	Feed     int    `json:"feed"`           // entries in the change feed
 	Waking   int    `json:"waking"`
 
@@ -77,7 +77,7 @@ func (r *CheckReport) err() error {
 // Wrong reports whether the check found any inconsistency.
 func (r *CheckReport) Wrong() bool { return r.err() != nil }
 
-// overdue is how long after its Wake time a user counts as forgotten.
+// overdue is how long after a user's Wake time Check concludes that no node is going to expire the user's sessions.
 const overdue = 2 * time.Minute
 
 // Check verifies and counts everything in a snapshot of the store. Then it recomputes the digest of every shard.
@@ -263,7 +263,7 @@ func (k *check) forgotten(w *users.Stored) bool {
 const (
 	// digestPoll is the pause before looking again at a digest that is unknown or did not match.
 	digestPoll = 5 * time.Millisecond
-	// digestTries is how many times in a row a digest must mismatch, since a concurrent commit also causes a mismatch.
+	// digestTries is how many mismatches in a row prove a digest wrong. A single one may be due to a concurrent commit.
 	digestTries = 5
 )
 

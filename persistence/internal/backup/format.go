@@ -162,10 +162,10 @@ func damaged(at int64, format string, args ...any) error {
 	return fmt.Errorf("%w (byte %d: %s)", ErrBackupDamaged, at, fmt.Sprintf(format, args...))
 }
 
-// The first field of a policy record that carries something else.
+// Field numbers that mark a policy record as carrying revocations or rows instead of a real policy.
 const (
-	revocationsField = 100 // of messages.Revocations
-	rowsField        = 101 // of messages.Rows
+	revocationsField = 100 // the first field of messages.Revocations
+	rowsField        = 101 // the first field of messages.Rows
 )
 
 // carried returns revocationsField, rowsField, or 0 for any other record.
@@ -177,7 +177,7 @@ func (r BackupRecord) carried() protowire.Number {
 	return field
 }
 
-// eachRevocation calls each for the revocations in a record that carries them.
+// eachRevocation calls its callback for every revocation in r, if r carries revocations.
 func (r BackupRecord) eachRevocation(each func(*messages.Revocation) error) error {
 	var page messages.Revocations
 	if err := page.UnmarshalVT(r.payload); err != nil {
@@ -212,7 +212,7 @@ func NewBackupReader(r io.Reader) *BackupReader {
 	return &BackupReader{r: r, sum: sha256.New()}
 }
 
-// Count returns the totals of all parts read so far.
+// Count returns the totals of the contents of all parts read so far.
 func (r *BackupReader) Count() BackupCount { return r.total }
 
 // Next starts the next part, or returns io.EOF after the last. The previous part must have been read to its end.

@@ -61,7 +61,7 @@ type RestoreReport struct {
 	Parts    []BackupHead `json:"parts"`       // the parts that were restored
 	Users    int          `json:"users"`
 	Policies int          `json:"policies"`
-	Check    CheckReport  `json:"check"` // may list ghosts and future versions that were in the backup
+	Check    CheckReport  `json:"check"` // may list never-ending sessions and future versions from the backup
 }
 
 var ErrNotEmpty = errors.New("the directory is not empty")
@@ -180,7 +180,7 @@ func (r *restore) validate(rec BackupRecord) error {
 	return err
 }
 
-// read calls part, unless it is nil, for each part of a file, and each for every record.
+// read reads a backup file. It calls part(head) for every part, unless that is nil, and each(record) for every record.
 func (r *restore) read(name string, part func(BackupHead) error, each func(BackupRecord) error) (err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -312,7 +312,7 @@ func (r *restore) fill(s Target) error {
 	}))
 }
 
-// reread calls each for the records of all files, and reports the progress under the name stage.
+// reread passes every record of all backup files to the callback, and sends progress reports with the given stage name.
 func (r *restore) reread(stage string, each func(BackupRecord) error) error {
 	done := uint64(0)
 	for _, name := range r.cfg.Files {
@@ -334,7 +334,7 @@ func (r *restore) reread(stage string, each func(BackupRecord) error) error {
 type filling struct {
 	store  Target
 	batch  []users.Commit
-	page   limit.Page // size of batch
+	page   limit.Page // counts the bytes in batch
 	slots  chan struct{}
 	failed chan error // holds the first error
 }
@@ -434,7 +434,7 @@ func lacks(what any, of string) error {
 	return fmt.Errorf("restore: the store lacks %v of %s, which the backup has: this is a bug, report it", what, of)
 }
 
-// contains returns an error if the store lacks any part of c, except for spent elements, which are not stored.
+// contains returns an error if the store lacks any part of c, apart from elements that ended too long ago to be kept.
 func (r *restore) contains(s Target, c users.Commit) error {
 	stored, _, err := s.Copy(c.User)
 	if err != nil {

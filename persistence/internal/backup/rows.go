@@ -11,7 +11,7 @@ import (
 	"rollcall/presence"
 )
 
-// carrierTenant is the tenant of the policy that follows a page of rows. No identity provider assigns this UUID.
+// carrierTenant is the tenant of the dummy policy in a backup record that carries rows. No real tenant has this UUID.
 var carrierTenant = presence.TenantID(bytes.Repeat([]byte{0xff}, len(presence.TenantID{})))
 
 // backUpRows writes all rows in pages.

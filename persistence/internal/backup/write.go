@@ -93,8 +93,8 @@ func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
 	return nil
 }
 
-// carry writes a page inside a policy record, because earlier releases refuse new kinds of record. Those releases see
-// only the tenant's default policy with version 0, which never replaces a real policy.
+// carry writes a page of revocations or rows inside a policy record, because earlier releases refuse new kinds of
+// record. They see only the tenant's default policy with version 0, which never replaces a real policy.
 func (b *partWriter) carry(page interface{ MarshalVT() ([]byte, error) }, tenant presence.TenantID) error {
 	policy, err := messages.FromPolicy(presence.DefaultPolicy(tenant))
 	if err != nil {
@@ -116,7 +116,7 @@ type partWriter struct {
 	count BackupCount
 	frame []byte
 
-	carriers uint64 // records written by carry: counted as policies in the end record, but not in count
+	carriers uint64 // number of records written by carry; the end record counts them as policies, count does not
 }
 
 // ErrWrite is wrapped by errors of writing the backup, as opposed to errors of reading the store.

@@ -17,7 +17,7 @@ import (
 
 func (d *DB) Begin() *badger.Txn { return d.Badger.NewTransaction(true) }
 
-// Commit commits and syncs txn, which Read sees only after Publish. After an error the state of the disk is unknown.
+// Commit commits and syncs txn. Reads see it only after Publish. After an error the state of the disk is unknown.
 func (d *DB) Commit(txn *badger.Txn) error {
 	commit := d.cfg.Commit
 	if commit == nil {
@@ -58,7 +58,7 @@ func (d *DB) sync() error {
 // Publish makes all committed transactions visible to Read. It must not run concurrently with a commit.
 func (d *DB) Publish() { d.snapshots.renew(d.Badger) }
 
-// Read calls read with a snapshot from the last Publish. It never waits for a commit.
+// Read passes the snapshot from the last Publish to its callback. It never waits for a commit.
 func (d *DB) Read(read func(*badger.Txn) error) error { return d.snapshots.read(read) }
 
 // syncCoversMappings is true if syncing a file also covers writes to its memory map, which only Linux promises. There

@@ -40,7 +40,7 @@ type logger struct {
 func (l *logger) Errorf(format string, args ...any) {
 	text := l.log(slog.LevelError, format, args)
 	if l.running.Load() {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error reaches the process through Fatal
 		return
 	}
 	l.opening.CompareAndSwap(nil, &text)
@@ -53,7 +53,7 @@ func (l *logger) Warningf(format string, args ...any) {
 		return // there was nothing to compact
 	}
 	if l.running.Load() && strings.Contains(strings.ToLower(text), "compact") {
-		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // reported through Fatal
+		_ = l.db.cfg.Failure.Set(errors.New("badger: " + text)) // the error reaches the process through Fatal
 	}
 }
 
@@ -82,7 +82,7 @@ func (l *logger) log(level slog.Level, format string, args []any) string {
 type compactionGuard struct {
 	db *DB
 
-	newestSeen     atomic.Uint64 // highest table ID that existed at Open or that the hook has seen
+	newestSeen     atomic.Uint64 // highest table ID that existed at Open or that manifestHook has seen
 	flattenAllowed atomic.Bool   // mayFlatten has allowed the next compaction of Flatten
 
 	mu      sync.Mutex
@@ -181,7 +181,7 @@ func checkCompaction(created int) error {
 	return c.refusal
 }
 
-// hasTables reports whether all tables in a manifest change exist in this store, so that the change may be its own.
+// hasTables reports whether all tables named in a manifest change exist in this store. If not, it is another store's.
 func (g *compactionGuard) hasTables(changes []*pb.ManifestChange) bool {
 	return !slices.ContainsFunc(changes, func(c *pb.ManifestChange) bool {
 		return errors.Is(datadir.Access(table.NewFilename(c.Id, g.db.dir)), os.ErrNotExist)
@@ -206,11 +206,11 @@ func (g *compactionGuard) beforeNaming(id uint64) error {
 	return err
 }
 
-// audit fails the store if Badger uses a table that has not passed the hook.
+// audit fails the store if Badger uses a table that manifestHook has not checked.
 func (g *compactionGuard) audit() {
 	for _, t := range g.db.Badger.Tables() {
 		if t.ID > g.newestSeen.Load() {
-			_ = g.db.cfg.Failure.Set(fmt.Errorf("%w: table %d entered the manifest unchecked", ErrChanged, t.ID)) // reported through Fatal
+			_ = g.db.cfg.Failure.Set(fmt.Errorf("%w: table %d entered the manifest unchecked", ErrChanged, t.ID))
 			return
 		}
 	}

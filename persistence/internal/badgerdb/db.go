@@ -40,12 +40,12 @@ type Config struct {
 
 // Faults lets tests replace disk operations and shrink sizes. Zero fields keep the real behaviour.
 type Faults struct {
-	MemTable int64 // bytes
+	MemTable int64 // size of a memtable in bytes
 	Commit   func(*badger.Txn) error
 	SyncLog  func(*os.File) error
 	SyncDir  func(dir string) error // called before the manifest names a table
 	Tune     func(*badger.Options)
-	Reclaim  time.Duration // replaces reclaimRest
+	Reclaim  time.Duration // pause between compactions on a nearly full disk; replaces reclaimRest
 }
 
 // MemTableSize returns the size of Badger's memtables. It is part of the format, because each write-ahead log is
@@ -149,7 +149,7 @@ func (d *DB) claim() error {
 // Tables returns the number of table files at the last Audit.
 func (d *DB) Tables() int { return int(d.tables.Load()) }
 
-// Audit counts the table files, and fails the store if one has entered the manifest unchecked. Call it periodically.
+// Audit counts the table files, and fails the store if one has bypassed manifestHook. Call it periodically.
 func (d *DB) Audit() {
 	if ids, err := TableIDs(d.dir); err == nil {
 		d.tables.Store(int64(len(ids)))

@@ -18,7 +18,7 @@ const (
 )
 
 // Reclaim compacts the database while disk space is low, until the store closes. In Badger a deletion frees space only
-// in a compaction, and compactions start on their own only after many writes. pad must write that many bytes of filler.
+// in a compaction, and compactions start on their own only after many writes. pad(n) must write n bytes of filler.
 func (d *DB) Reclaim(pad func(bytes int64) error) {
 	first := cmp.Or(d.cfg.Reclaim, reclaimRest)
 	for rest := first; pause.For(d.cfg.Closing, rest) == nil; {
@@ -58,7 +58,7 @@ func (d *DB) compact(pad func(bytes int64) error) {
 // errEnough is the panic value that stops Badger's Flatten between two compactions.
 var errEnough = errors.New("the compaction is not needed any more")
 
-// Flatten has pad fill the write-ahead log, waits until the log has become a table, and then compacts the tables.
+// Flatten fills the write-ahead log by calling pad, waits until the log has become a table, and compacts the tables.
 func (d *DB) Flatten(pad func(bytes int64) error) {
 	defer func() {
 		v := recover()
@@ -81,7 +81,7 @@ func (d *DB) Flatten(pad func(bytes int64) error) {
 	_ = d.Badger.Flatten(1) // if a compaction fails, logger has already failed the store
 }
 
-// mayFlatten runs before each compaction of Flatten. It panics to stop Flatten if that is not needed or would not fit.
+// mayFlatten runs before each compaction of Flatten. It stops Flatten by a panic if no more is needed or would fit.
 func (d *DB) mayFlatten() {
 	if d.cfg.Closing.Err() != nil || d.cfg.Failure.Err() != nil || !d.cfg.Guard.Low() || !d.compactionFits() {
 		panic(errEnough)

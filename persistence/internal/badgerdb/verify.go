@@ -110,7 +110,7 @@ func (v *verifier) run() error {
 			return err
 		}
 	}
-	return checkOpenFiles(v.dir) // now, so that the open tables count against the limit
+	return checkOpenFiles(v.dir) // check while the tables are open, so that they count against the file limit
 }
 
 func (v *verifier) checkLogs() error {
@@ -127,7 +127,7 @@ func (v *verifier) checkLogs() error {
 	return v.readLogs(func(logRecord) {})
 }
 
-// readLogs verifies every write-ahead log and calls each for its records.
+// readLogs verifies every write-ahead log and passes each of its records to the callback.
 func (v *verifier) readLogs(each func(logRecord)) error {
 	_, logs, err := logFiles(v.dir)
 	if err != nil {
@@ -327,7 +327,7 @@ func checkIndex(b []byte) error {
 }
 
 // checkOrphans examines tables that the manifest does not name, which Badger would delete. A crash can leave such
-// tables, but their data also exists elsewhere. If it does not, the manifest has lost its end, and that is an error.
+// tables, but then their data also exists elsewhere. Otherwise the manifest was truncated, which is an error.
 func (v *verifier) checkOrphans() error {
 	ids, err := TableIDs(v.dir)
 	if err != nil {

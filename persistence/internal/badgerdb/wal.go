@@ -116,8 +116,8 @@ func removeEmptyLogs(dir string) error {
 }
 
 // verifyLog returns an error if a write-ahead log is damaged. It accepts the traces of a crash: an unfinished last
-// transaction whose missing bytes are zero. The file must be full bytes long, or end with its last transaction.
-// verifyLog calls each for every valid record, including those of an unfinished transaction.
+// transaction whose missing bytes are zero. The file must have the size given as full, or end with its last
+// transaction. The callback gets every valid record, including those of an unfinished transaction.
 func verifyLog(name string, full int64, unsynced bool, each func(logRecord)) error {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -142,8 +142,8 @@ func verifyLog(name string, full int64, unsynced bool, each func(logRecord)) err
 	return fmt.Errorf("%s: the record at byte %d does not match its checksum", filepath.Base(name), at)
 }
 
-// walkLog calls each for the valid records in b. It returns the end of the last complete transaction, the offset of the
-// first invalid byte, and the version of the transaction that is unfinished at that offset, or 0.
+// walkLog passes the valid records in b to the callback. It returns the end of the last complete transaction, the
+// offset of the first invalid byte, and the version of the transaction that is unfinished at that offset, or 0.
 func walkLog(b []byte, each func(logRecord)) (end, at int, version uint64) {
 	end, at = logHeader, logHeader
 	for {

@@ -50,7 +50,7 @@ const (
 	lowFree     = 512 << 20 // commits are refused below this many free bytes, or below lowPercent of the disk
 	lowPercent  = 5
 	backPercent = 110       // commits are accepted again at this percentage of the limit
-	ScarceFree  = 128 << 20 // the ballast is deleted below this many free bytes
+	ScarceFree  = 128 << 20 // the ballast (a file that reserves space) is deleted below this many free bytes
 )
 
 func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
@@ -59,7 +59,7 @@ func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
 // full. Its exported fields must be set before the first call.
 type Guard struct {
 	Dir     string
-	Ballast int64 // size of the ballast; 0 or less: no ballast
+	Ballast int64 // bytes of disk space to reserve in a file; 0 or less reserves none
 	Statfs  func(dir string) (free, total uint64, err error)
 	Log     *slog.Logger
 

@@ -18,8 +18,8 @@ func SyncData(f *os.File) error {
 	}
 }
 
-// Access returns nil if the file exists. It avoids stat, because after a stat Linux records the exact time of the
-// file's next write.
+// Access returns nil if the file exists. It avoids stat, which would make Linux record an exact timestamp at the file's
+// next write.
 func Access(name string) error {
 	if err := unix.Access(name, unix.F_OK); err != nil {
 		return &fs.PathError{Op: "access", Path: name, Err: err}

@@ -17,14 +17,14 @@ import (
 	"rollcall/shard"
 )
 
-// The index maps each chain's numbers to positions in the logs. A key for every entry would make commits 50 % more
-// expensive, so new rows stay in memory until the writer stores many of them as one pack. The writer visits the shards
-// in rounds. After a restart, the unpacked rows are rebuilt from the logs, starting where the previous round began.
+// The index maps the entry numbers of each chain (one process's changes in one shard) to log positions. A key for every
+// entry would make commits 50 % more expensive, so new index rows stay in memory until the writer stores many as one
+// value, a pack. The writer packs the shards in turn. A restart rebuilds the unpacked rows from the logs.
 const (
 	packRows  = 128 // most rows in one pack
 	packLong  = 256 // a chain with this many unpacked rows is packed immediately
-	packPace  = 16  // the round advances by one shard for this many entries
-	packSteps = 64  // the progress of the round is stored after this many shards
+	packPace  = 16  // one more shard is packed for every this many new entries
+	packSteps = 64  // the progress of packing is stored after this many shards
 
 	indexKeySize = 1 + 2 + 8 + 8
 	rowSize      = kv.TenantSize + 8 + 8
@@ -38,10 +38,10 @@ type row struct {
 	seq      uint64
 }
 
-// packing is the progress of the writer's round through the shards.
+// packing is the writer's progress in storing the index rows of one shard after another. A round covers all shards.
 type packing struct {
 	shards int // shards to visit for every packPace entries
-	credit int // earned by new entries; visiting a shard costs packPace
+	credit int // grows with each new entry; packing a shard uses up packPace of it
 	shard  uint64
 	began  uint64 // the position at which the current round began
 	whole  uint64 // all entries before this position have their rows in packs
@@ -100,7 +100,7 @@ func packedRows(payload []byte) ([]row, error) {
 	return rows, nil
 }
 
-// pack writes unpacked rows to the index: those of long chains, and those of the next shards in the round.
+// pack stores the index rows that are only in memory, for chains that have many and for the next shards in turn.
 func (h *pending) pack(txn *badger.Txn) error {
 	left := h.shared.budget
 	for k, end := range h.ends {
@@ -130,7 +130,7 @@ func (h *pending) pack(txn *badger.Txn) error {
 	return nil
 }
 
-// packShard packs the rows of a shard's chains. It omits chains that began in this batch; the next round packs them.
+// packShard stores the index rows of a shard's chains, except chains that began in this batch, which wait a round.
 func (h *pending) packShard(txn *badger.Txn, shard uint16, left *int) error {
 	for _, end := range h.shared.chains[shard] {
 		k := chainKey{shard, end.chain}
@@ -203,7 +203,7 @@ func (l loader) loadChains() error {
 	return nil
 }
 
-// lastPacks returns the end of each chain according to its last pack. It omits chains that ended before oldest.
+// lastPacks returns the end of each chain according to its last stored index rows. It omits expired chains.
 func (l loader) lastPacks(oldest uint64) (map[chainKey]chainEnd, error) {
 	found := make(map[chainKey]chainEnd)
 	o := badger.DefaultIteratorOptions
@@ -256,8 +256,8 @@ type Chains struct {
 // Chains returns the current ends of a shard's chains. Call it before starting the transaction that is passed to After.
 func (f *Log) Chains(shard uint16) Chains { return Chains{f, shard, f.ends(shard)} }
 
-// After returns the entries that follow another store's ends, each chain in order, with a marker wherever entries were
-// removed. more is true if further entries did not fit into room.
+// After returns the feed entries that another store lacks, given that store's ends. Each chain is in order, with a gap
+// marker wherever entries were removed. The bool is true if further entries did not fit into the page.
 func (c Chains) After(txn *badger.Txn, ends []FeedEnd, room *limit.Page) (entries []FeedEntry, more bool, err error) {
 	f := c.log
 	had := make(map[uint64]uint64, len(ends))
@@ -293,10 +293,10 @@ type chainReader struct {
 	trimmed time.Time // all removed entries had arrived before this time
 	entries []FeedEntry
 	chain   uint64 // the chain that is being read
-	had     uint64 // the last number of that chain that the other store has or will get
+	had     uint64 // the highest entry number of that chain that the other store has or will get
 }
 
-// read collects a chain's entries after the number had, first from its packs and then from its unpacked rows.
+// read collects the entries of a chain whose numbers exceed had, using the stored index rows and then those in memory.
 func (r *chainReader) read(end chainEnd, had uint64) (more bool, err error) {
 	r.chain, r.had = end.chain, had
 	it := kv.Iterate(r.txn, indexKey(r.shard, end.chain, 0)[:indexKeySize-8])

@@ -42,12 +42,11 @@ const seqSkip = 1 << 20
 const (
 	// ChainLifetime is how long the end of a chain is remembered after its last entry.
 	ChainLifetime = 30 * 24 * time.Hour
-	// chainSlack is how long before ChainLifetime a chain stops being extended or sent. Other nodes may forget it
-	// early.
+	// chainSlack is how much earlier than ChainLifetime a chain is retired, since other nodes may forget it early.
 	chainSlack = 24 * time.Hour
 )
 
-// FeedEnd is the number of the newest entry that a store holds of one origin and shard.
+// FeedEnd is the number of the newest feed entry that a store has from one origin process for one shard.
 type FeedEnd struct {
 	Origin, Seq uint64
 }
@@ -67,14 +66,14 @@ type Config struct {
 type Log struct {
 	node   uint64 // identity of the store
 	own    uint64 // origin of the changes that this process commits
-	adopts uint64 // origin of the changes that this process adopts from other nodes
+	adopts uint64 // origin under which this process renumbers other nodes' entries
 	now    func() time.Time
 	reader *reader.Reader
 	writer *writer.Writer
 
 	numbers [shard.Count]uint64 // last number given in each shard; guarded by the writer's queue lock
 	roots   [shard.Count]atomic.Uint64
-	budget  int    // approximate limit of the bytes of packs in one batch
+	budget  int    // approximate limit of the index bytes that one batch writes
 	next    uint64 // lowest unused position; only the writer uses next, packing and batch
 	packing packing
 	batch   *pending // changes of the transaction that the writer is filling
@@ -85,14 +84,14 @@ type Log struct {
 	mark    uint64 // every position up to mark is on the disk or will never be used
 	born    uint64 // the position at which this store was created
 	since   uint64 // changes before this position may be missing, so older tokens are invalid
-	trimmed uint64 // the highest floor of any tenant's log
+	trimmed uint64 // the highest position up to which any tenant's log was trimmed
 	peers   map[uint64][]peerMark
 	epoch   uint32              // incremented by each call of Holds
 	held    [shard.Count]uint32 // the epoch since which this node has held each shard, or notHeld
 	closed  bool
 }
 
-// tenantLog describes one tenant's log. Its entries have positions in (floor, last], and the oldest one follows floor.
+// tenantLog describes one tenant's log. Its entries have positions above floor, up to and including last.
 type tenantLog struct {
 	floor, last uint64
 	loaded      uint64        // the value of last when the store was opened
@@ -153,7 +152,7 @@ type loader struct {
 	txn *badger.Txn
 }
 
-// readNumbers decodes a value written by numbersEntry. If it is missing or unreadable, into is left unchanged.
+// readNumbers decodes a value written by numbersEntry into the pointers. A missing or unreadable value changes nothing.
 func (l loader) readNumbers(key []byte, into ...*uint64) error {
 	item, found, err := kv.Find(l.txn, key)
 	if err != nil || !found {
@@ -195,7 +194,7 @@ func (f *Log) load(t presence.TenantID, floor, last uint64) {
 	f.mark, f.trimmed = max(f.mark, last), max(f.trimmed, floor)
 }
 
-// findLogs finds the logs whose stored extent is missing or unreadable, and computes their extent from their pages.
+// findLogs computes the bounds of each tenant's log from its pages, if the stored bounds are missing or unreadable.
 func (l loader) findLogs() error {
 	it := kv.Iterate(l.txn, []byte{byte(kv.KindFeed)})
 	defer it.Close()

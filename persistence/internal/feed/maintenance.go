@@ -99,7 +99,7 @@ func (f *Log) Retain(ctx context.Context, age time.Duration, maxBytes int64) (er
 	return err
 }
 
-// trimWrite is the writer's step for maintenance. It removes old entries, forgets old chains, or resolves late entries.
+// trimWrite is a maintenance write. It removes old entries or chains, or logs entries that arrived out of order.
 type trimWrite struct {
 	log     *Log
 	tenant  presence.TenantID
@@ -121,8 +121,8 @@ type cutEntry struct {
 	packs [][]byte // keys of all packs of a chain to forget
 }
 
-// Trim removes a tenant's oldest pages while old returns true for the page's newest time and the bytes freed so far. It
-// stops after about trimChunk entries, and then more is true. It returns when the removal is stored.
+// Trim removes a tenant's oldest pages as long as old(time of the page's newest entry, bytes freed so far) is true. It
+// stops after about trimChunk entries and then returns true. It blocks until the removal is stored.
 func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool) (more bool, err error) {
 	cut := &trimWrite{log: f, tenant: t, chains: make(map[chainKey]bool)}
 	err = f.reader.View(func(txn *badger.Txn) error {
@@ -221,8 +221,8 @@ func (cut *trimWrite) collectPacks(txn *badger.Txn) error {
 	return nil
 }
 
-// eachPack calls want for a chain's packs in order, until it returns false. all is true if there were packs and want
-// accepted every one.
+// eachPack passes a chain's stored index values to the callback in order, until that returns false. The result all is
+// true if there was at least one value and the callback accepted every one.
 func (f *Log) eachPack(txn *badger.Txn, k chainKey, want func(key []byte, rows []row) bool) (all bool, err error) {
 	it := kv.Iterate(txn, indexKey(k.shard, k.chain, 0)[:indexKeySize-8])
 	defer it.Close()
@@ -378,13 +378,13 @@ func (h *pending) keepLate(txn *badger.Txn, w *Encoded, e FeedEntry) error {
 	return txn.SetEntry(&badger.Entry{Key: key, Value: kv.Seal(key, w.value)})
 }
 
-// lateEntry is an entry that waits for its predecessor. came is the Position of its arrival time.
+// lateEntry is a feed entry that waits for its predecessor. The field came is its arrival time, as a Position.
 type lateEntry struct {
 	write *Encoded
 	came  uint64
 }
 
-// resolveLate appends a late entry if its predecessor has arrived, or adopts it after LateWait. It drops duplicates.
+// resolveLate logs an entry once its predecessor has arrived, or renumbers it after LateWait. It drops duplicates.
 func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	e := *l.write.entry
 	k := chainKey{e.User.Shard(), e.Origin}
@@ -408,14 +408,14 @@ func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	return txn.Delete(lateKey(k, l.write.entry.Seq))
 }
 
-// adopt renumbers another node's entry as the next one of this process's adoption chain.
+// adopt renumbers another node's entry, making it the next in this process's own chain for such entries.
 func (h *pending) adopt(e FeedEntry) FeedEntry {
 	e.Origin = h.shared.adopts
 	e.Seq, e.Prev = number(h.end(chainKey{e.User.Shard(), e.Origin}).seq, h.shared.now())
 	return e
 }
 
-// ResolveLate has the writer try to resolve every late entry, and waits until it has.
+// ResolveLate makes the writer retry every entry that waits for its predecessor, and blocks until it is done.
 func (f *Log) ResolveLate() error {
 	after := []byte{byte(kv.KindFeedLate)}
 	for {
@@ -433,7 +433,7 @@ func (f *Log) ResolveLate() error {
 	}
 }
 
-// collectLate reads one chunk of the late entries that follow the key after, and returns the last key that it read.
+// collectLate reads the next chunk of out-of-order entries after the given key, and returns the last key that it read.
 func (cut *trimWrite) collectLate(txn *badger.Txn, after []byte) ([]byte, error) {
 	it := kv.Iterate(txn, []byte{byte(kv.KindFeedLate)})
 	defer it.Close()

@@ -107,7 +107,7 @@ type FeedFrom uint8
 
 const (
 	FeedAfter  FeedFrom = iota + 1 // after At, a position that this store returned
-	FeedSeen                       // after At, a mark from another store that may fall between two entries
+	FeedSeen                       // after At, a position learned from another store; it may fall between two entries
 	FeedWhole                      // at the first change ever; ErrResync if any change was removed
 	FeedOldest                     // at the oldest change that is still stored
 	FeedNewest                     // at the end; no changes are returned
@@ -121,7 +121,7 @@ type FeedQuery struct {
 	Until  uint64 // last position to read; 0 means the end of the log
 	Shards shard.Set
 	Limit  int // most changes to return
-	Bytes  int // limit of their stored size; a single larger change is returned alone
+	Bytes  int // limit of the changes' stored size; a single larger change is returned alone
 }
 
 // FeedPart is one page of a tenant's changes.
@@ -234,7 +234,7 @@ func (f *Log) Arrived(ctx context.Context, t presence.TenantID, after uint64) er
 	}
 }
 
-// wait returns a channel that is closed when the tenant's log grows beyond x, or when a gap invalidates x.
+// wait returns a channel that is closed when the tenant's log grows beyond the bounds x, or is invalidated by a gap.
 func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -265,7 +265,7 @@ type walk struct {
 	complete bool // all entries up to until were read
 }
 
-// follow runs a walk. If it meets an unreadable page, follow has that quarantined and returns ErrResync.
+// follow reads the log as w specifies. If it meets an unreadable page, it quarantines the page and returns ErrResync.
 func (f *Log) follow(w *walk) error {
 	err := f.reader.View(w.run)
 	if kv.AsUnreadable(err) != nil {
@@ -329,7 +329,7 @@ func (w *walk) take(seq uint64, payload []byte) (more bool, err error) {
 	return true, nil
 }
 
-// eachInPage calls each for the entries of a page in order, until each returns false. each must not retain entry.
+// eachInPage passes a page's entries to the callback in order, until that returns false. It must not retain them.
 func eachInPage(payload []byte, each func(position uint64, entry []byte) (more bool, err error)) error {
 	for more := true; more && len(payload) > 0; {
 		if len(payload) < pageHead {

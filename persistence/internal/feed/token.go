@@ -123,7 +123,8 @@ const (
 	markNodeSize = 8
 )
 
-// peerMark records that this node's log up to at contains the peer's log up to seen, for the shards held in epoch.
+// peerMark records that this node's log, up to position at, has every change of a peer's log up to position seen. That
+// holds only for the shards that this node held when the mark was made.
 type peerMark struct {
 	at, seen uint64
 	epoch    uint32 // Log.epoch when the mark was made
@@ -132,7 +133,7 @@ type peerMark struct {
 // notHeld is the value of Log.held for a shard that this node does not hold. It is greater than any epoch.
 const notHeld = 1<<32 - 1
 
-// Holds sets the shards that this node holds, to which later calls of Complete refer. The default is all.
+// Holds tells the log which shards this node holds (by default all). Complete applies only to those.
 func (f *Log) Holds(shards shard.Set) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -157,8 +158,8 @@ func (f *Log) heldSince(shards *shard.Set) (since uint32) {
 	return since
 }
 
-// peerMarks appends each peer's newest mark at or before position at, unless the mark is older than the epoch since.
-// The caller holds mu.
+// peerMarks appends to seen, for each peer, how much of the peer's log is contained in this log up to position at. It
+// ignores marks made before the given epoch. The caller holds mu.
 func (f *Log) peerMarks(seen []FeedMark, at uint64, since uint32) []FeedMark {
 	for node, list := range f.peers {
 		i, found := slices.BinarySearchFunc(list, at, func(m peerMark, at uint64) int { return cmp.Compare(m.at, at) })
@@ -172,7 +173,7 @@ func (f *Log) peerMarks(seen []FeedMark, at uint64, since uint32) []FeedMark {
 	return seen
 }
 
-// known returns the peers' marks that are valid for the shards at position at, sorted by node.
+// known returns how far a reader of the given shards at position at has seen each peer's log, sorted by node.
 func (f *Log) known(at uint64, shards *shard.Set) []FeedMark {
 	f.mu.Lock()
 	seen := f.peerMarks(nil, at, f.heldSince(shards))
@@ -228,7 +229,7 @@ func (f *Log) forgetPeer() {
 	delete(f.peers, oldest)
 }
 
-// marks returns the encoded marks for a reader that came with the token after and has read this log up to position at.
+// marks returns the encoded marks for a reader's next token, given its previous token and its new position in this log.
 func (f *Log) marks(after Token, at uint64) string {
 	seen := make([]FeedMark, 0, 8)
 	for i := 0; i < len(after.marks); i += markSize {
@@ -243,7 +244,7 @@ func (f *Log) marks(after Token, at uint64) string {
 	return packMarks(seen, f.node)
 }
 
-// packMarks encodes the highest mark of each node except self. Of more than maxMarks nodes it keeps the most recent.
+// packMarks encodes the highest mark of each other node. Above maxMarks nodes, it keeps those with the highest marks.
 func packMarks(seen []FeedMark, self uint64) string {
 	slices.SortFunc(seen, func(a, b FeedMark) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), -cmp.Compare(a.Seen, b.Seen))

@@ -38,7 +38,7 @@ const (
 // they are comparable across nodes and restarts.
 func Position(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) << 20 }
 
-// FeedEntry is one visible change, with the number that its origin gave it.
+// FeedEntry is one visible change, numbered by its origin: the process that committed it.
 type FeedEntry struct {
 	Origin  uint64 // random ID of the process that committed the change; 0 until it is numbered
 	Seq     uint64 // number of the entry; increases within each origin and shard
@@ -49,8 +49,8 @@ type FeedEntry struct {
 	Version presence.Version
 }
 
-// Marker reports whether e is a gap marker instead of a change. A marker means that the sender has removed the chain's
-// entries up to Seq. Its At is the latest time at which they can have arrived, and its Version holds the shard.
+// Marker reports whether e marks a gap instead of a change: the sender has removed this origin's entries up to Seq. In
+// a marker, At is the latest time at which those entries can have arrived, and Version holds the shard number.
 func (e *FeedEntry) Marker() bool { return e.User == (presence.UserID{}) }
 
 // Encoded is an encoded entry that has no position yet.
@@ -112,7 +112,7 @@ func (f *Log) Number(w *Encoded) {
 	}
 }
 
-// number returns Seq and Prev for the entry after last. Prev is 0 if other nodes may have forgotten the chain by now.
+// number returns Seq and Prev for the entry that follows number last. Prev is 0 if that is too old to be remembered.
 func number(last uint64, now time.Time) (seq, prev uint64) {
 	if last >= Position(now.Add(chainSlack-ChainLifetime)) {
 		prev = last
@@ -144,8 +144,8 @@ func (f *Log) Begin() {
 // Append adds an entry of this node, which Number has numbered, to the batch.
 func (f *Log) Append(b *writer.Batch, w *Encoded) error { return f.batch.put(b.Txn, w, *w.entry) }
 
-// AppendRemote adds another node's entry to the batch. It ignores a duplicate, and keeps the entry as late if its
-// predecessor is missing. An entry without a number is adopted, unless its version equals the stored one.
+// AppendRemote adds another node's entry to the batch. It ignores a duplicate, and sets the entry aside if its
+// predecessor is missing. An unnumbered entry gets a number here, unless the user's stored state has its version.
 func (f *Log) AppendRemote(b *writer.Batch, w *Encoded, stored presence.Version) error {
 	h, txn, e := f.batch, b.Txn, *w.entry
 	switch {
@@ -193,7 +193,6 @@ func (h *pending) end(k chainKey) chainEnd {
 	return chainEnd{chain: k.chain}
 }
 
-// take allocates the next position.
 func (h *pending) take() uint64 {
 	at := max(h.next, Position(h.shared.now()))
 	h.next = at + 1

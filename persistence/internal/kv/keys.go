@@ -66,10 +66,10 @@ func PolicyKey(t presence.TenantID) []byte {
 	return append([]byte{byte(KindPolicy)}, t[:]...)
 }
 
-// RevocationPrefix starts the keys of revocations. They are meta keys, because earlier releases ignore unknown ones.
+// RevocationPrefix starts the keys of token revocations. It uses KindMeta, whose unknown keys earlier releases ignore.
 const RevocationPrefix = string(KindMeta) + "r"
 
-// The prefixes of package rows, which are meta keys for the same reason.
+// The key prefixes of package rows. They use KindMeta, whose unknown keys earlier releases ignore.
 const (
 	RowPrefix        = string(KindMeta) + "t" // [the row's key]
 	AttachmentPrefix = string(KindMeta) + "u" // [the row's key]

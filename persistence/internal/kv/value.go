@@ -48,8 +48,8 @@ func sum(key, payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, Castagnoli), Castagnoli, payload)
 }
 
-// Encode returns the result of encode as a sealed value, after checking it with read. It returns ErrUnreadable if
-// either function fails or panics, and ErrTooBig if the value exceeds MaxValue.
+// Encode calls encode(), checks that read() accepts the result, and returns it with a checksum. It returns
+// ErrUnreadable if either function fails or panics, and ErrTooBig if the value exceeds MaxValue.
 func Encode(key []byte, encode func() ([]byte, error), read func(payload []byte) error) ([]byte, error) {
 	var payload []byte
 	err := RecoverPanic(func() (err error) {
@@ -102,8 +102,8 @@ func Iterate(txn *badger.Txn, prefix []byte) *badger.Iterator {
 	return txn.NewIterator(o)
 }
 
-// Open verifies an item's checksum and calls use with the payload, which use must not retain. If the checksum is wrong,
-// or use panics or returns ErrCorrupt, Open returns an *Unreadable.
+// Open verifies an item's checksum and passes the payload to the callback, which must not retain it. If the checksum is
+// wrong, or the callback panics or returns ErrCorrupt, Open returns an *Unreadable.
 func Open(item *badger.Item, use func(payload []byte) error) error {
 	shown := false
 	err := item.Value(func(value []byte) error {
@@ -136,7 +136,7 @@ func IsShort(item *badger.Item) (yes bool) {
 	return yes && err == nil
 }
 
-// Fields calls each for every field of a protobuf message, with the field's content but no tag or length prefix.
+// Fields passes every field of a protobuf message to the callback: its number, and its content without tag or length.
 func Fields(b []byte, each func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		n, wire, tag := protowire.ConsumeTag(b)

@@ -105,7 +105,7 @@ func Read(payload []byte) (presence.Policy, error) {
 	return p, nil
 }
 
-// ScanPolicies calls each with every encoded policy. For an unreadable one it passes the strictest policy instead.
+// ScanPolicies passes every encoded policy to the callback. An unreadable one is replaced by the strictest policy.
 func (t Table) ScanPolicies(txn *badger.Txn, each func(payload []byte) error) error {
 	it := kv.Iterate(txn, []byte{byte(kv.KindPolicy)})
 	defer it.Close()
@@ -149,7 +149,7 @@ func Replace(b *writer.Batch, key []byte) error {
 	return b.Txn.SetEntry(&badger.Entry{Key: key, Value: step.value})
 }
 
-// CommitRevocation queues a revocation. It is stored unless a newer one exists. A spent revocation is deleted instead.
+// CommitRevocation queues a token revocation, to be stored unless a newer one is. One that is obsolete is deleted.
 func (t Table) CommitRevocation(r *messages.Revocation, done func(error)) {
 	key := []byte(kv.RevocationPrefix + r.Key())
 	value, err := kv.Encode(key, r.MarshalVT, func([]byte) error { return r.Check() })

@@ -150,7 +150,7 @@ func quarantineKey(now time.Time, key []byte) []byte {
 // OriginalKey returns the key under which a quarantined value was stored.
 func OriginalKey(key []byte) []byte { return key[min(keyHead, len(key)-1):] }
 
-// DropOld has the values removed that were quarantined more than Lifetime ago.
+// DropOld queues the removal of the values that were quarantined more than Lifetime ago.
 func (a *Area) DropOld() error {
 	var old writer.Removal
 	err := a.Reader.View(func(txn *badger.Txn) error {

@@ -27,7 +27,7 @@ type Config struct {
 	DB      *badgerdb.DB
 	Failure *datadir.Failure
 	Panics  *panics.Log
-	// Quarantine has a value quarantined and then calls done. It must not block.
+	// Quarantine queues an unreadable value for quarantine, and calls done once it is moved. It must not block.
 	Quarantine func(bad *kv.Unreadable, done func(error))
 
 	Refused, Loads prometheus.Counter
@@ -53,8 +53,8 @@ type load struct {
 // New returns a Reader that queues loads until Run is called.
 func New(cfg Config) *Reader { return &Reader{cfg: cfg, queue: make(chan load, MaxLoads)} }
 
-// Load queues read and calls done exactly once, with read's error or the reason why read did not run. If read meets
-// an unreadable value, done is called with ErrQuarantined after the value was quarantined.
+// Load queues the function read, and calls done exactly once with its error or the reason why it did not run. If it
+// meets an unreadable value, done gets ErrQuarantined after the value was quarantined.
 func (r *Reader) Load(read func(*badger.Txn) error, done func(error)) {
 	if err := r.enqueue(load{read, done}); err != nil {
 		done(err)
@@ -111,7 +111,7 @@ func (r *Reader) Close() {
 	r.closed = true
 }
 
-// View calls read with the current snapshot, in the caller's goroutine. ErrBadger from read fails the store.
+// View passes the current snapshot to the callback, in the caller's goroutine. ErrBadger fails the store.
 func (r *Reader) View(read func(*badger.Txn) error) error {
 	if err := r.cfg.Failure.Err(); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (r *Reader) View(read func(*badger.Txn) error) error {
 	return err
 }
 
-// Scan calls each for every value under prefix, in key order. It skips and quarantines unreadable values.
+// Scan passes every value under prefix to the callback, in key order. It skips and quarantines unreadable values.
 func (r *Reader) Scan(txn *badger.Txn, prefix []byte, each func(key, payload []byte) error) error {
 	it := kv.Iterate(txn, prefix)
 	defer it.Close()

@@ -79,7 +79,7 @@ func (t Table) writeJournal(marker []byte, pages [][]*messages.Row) (keys [][]by
 	return keys, t.await(set{sealed(marker, nil)})
 }
 
-// await waits for room in the writer's queue, because a set that is half applied cannot be given up.
+// await runs a step, retrying while the writer's queue is full, because a half-applied set of rows must be finished.
 func (t Table) await(s writer.Step) error {
 	for {
 		if err := t.Writer.Await(s); !errors.Is(err, kv.ErrOverloaded) {
@@ -99,7 +99,7 @@ func (s set) Apply(b *writer.Batch, _ int) (int, error) {
 	return 0, b.Txn.Set(s.entry.Key, s.entry.Value)
 }
 
-// scanJournal calls each for the pages of the journals that have a marker.
+// scanJournal passes to the callback the pages of every journal that was written completely (it has a marker).
 func (t Table) scanJournal(txn *badger.Txn, each func(key []byte, page []*messages.Row) error) error {
 	var marker []byte
 	return t.Reader.Scan(txn, []byte(kv.JournalPrefix), func(key, payload []byte) error {

@@ -26,10 +26,10 @@ type Table struct {
 // Outcome is the result of writing one row.
 type Outcome struct {
 	Stored          bool   // false if the same row or a newer one was there
-	Version, Origin uint64 // of the row that was there; 0 if there was none
+	Version, Origin uint64 // identify the row that was stored before; 0 if there was none
 }
 
-// attached stands for the attachment in a stored row. The attachment itself has a key of its own.
+// attached is the placeholder in a stored row that has an attachment. The attachment is stored under its own key.
 var attached = []byte{1}
 
 func storeKey(prefix string, key []byte) []byte {
@@ -61,7 +61,7 @@ func size(r *messages.Row) int { return r.SizeVT() + len(r.Key) + 4*kv.EntryHead
 // write is the writer's step that stores some rows in one transaction.
 type write struct {
 	rows     []*messages.Row
-	outcomes []Outcome // as long as rows
+	outcomes []Outcome // one for each element of rows
 	forget   bool      // delete the rows instead, unless newer ones are stored
 	journal  []byte    // the key of the journal page that holds the rows, or nil
 }
@@ -131,7 +131,7 @@ func (t Table) add(r *messages.Row, forget bool, done func(error)) {
 	t.Writer.Add(&writer.Write{Step: &write{rows: []*messages.Row{r}, outcomes: make([]Outcome, 1), forget: forget}, Done: done})
 }
 
-// Scan calls each for the readable rows whose keys begin with prefix, in key order and without their attachments.
+// Scan passes the readable rows whose keys begin with prefix to the callback, in key order and without attachments.
 func (t Table) Scan(prefix []byte, each func(*messages.Row) error) error {
 	return t.Reader.View(func(txn *badger.Txn) error {
 		return t.scan(txn, prefix, func(r *messages.Row) error {
@@ -147,7 +147,7 @@ func (t Table) scan(txn *badger.Txn, prefix []byte, each func(*messages.Row) err
 	for it.Rewind(); it.Valid(); it.Next() {
 		r, err := open(it.Item())
 		if err == nil {
-			err = each(r) // outside kv.Open, which would take a panic of the caller for a damaged value
+			err = each(r) // outside kv.Open, which would mistake a panic in the callback for a damaged value
 		}
 		if err = t.Reader.SkipUnreadable(err); err != nil {
 			return err
@@ -207,8 +207,8 @@ func (t Table) attach(txn *badger.Txn, r *messages.Row) (*messages.Row, error) {
 	return r, nil
 }
 
-// Export calls each for all rows in txn, with their attachments. It includes the rest of a set that is being stored,
-// so a key may come twice.
+// Export passes all rows in txn to the callback, with their attachments. It includes the rows of a large Put that are
+// still only in its journal, so a key may come twice.
 func (t Table) Export(ctx context.Context, txn *badger.Txn, each func(*messages.Row) error) error {
 	err := t.scan(txn, nil, func(r *messages.Row) error {
 		r, err := t.attach(txn, r)

@@ -210,7 +210,7 @@ type userWrite struct {
 	feed           *feed.Encoded
 	prepared       *mergedValue
 	oldVersion     presence.Version // stored version of the state before the merge
-	changed        bool             // result: the commit held something newer
+	changed        bool             // set by the merge if the commit held anything newer than the stored data
 }
 
 // separateElement is an encoded block or watch list. These have their own keys, outside the presence value.
@@ -240,7 +240,7 @@ func (t *Table) newChange(c *Commit, own bool) (*userWrite, error) {
 	return op, err
 }
 
-// place sorts the elements into those of the presence value and those that have their own keys.
+// place divides the elements into those stored in the user's presence value and those stored under their own keys.
 func (c *userWrite) place(all []presence.Element) error {
 	c.merge.Elements = all
 	for i, e := range all {
@@ -468,7 +468,7 @@ func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
 	return c.table.put(b, &badger.Entry{Key: a.key, Value: a.value}, digestDelta+merge.Term(c.hash, a.element.Key, a.element.Stamp))
 }
 
-// wins reports whether the element replaces the stored one in payload, which has the same stamp.
+// wins breaks a tie of stamps: it reports whether the element replaces the stored one, which is encoded in payload.
 func (a *separateElement) wins(payload []byte) (bool, error) {
 	old, err := decodeElement(payload)
 	if err != nil {
@@ -520,7 +520,7 @@ func (t *Table) Merge(cs []Commit, entries []feed.FeedEntry, done func(changed [
 	t.writer.Add(&writer.Write{Step: a, Spare: spare, Done: a.finish})
 }
 
-// Refused is the error of a Merge that stored all users but some. It maps their indexes to the reasons.
+// Refused is the error of a Merge that stored only some users. It maps each other user's index to the reason.
 type Refused map[int]error
 
 func (r Refused) Error() string {

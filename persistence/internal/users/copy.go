@@ -142,7 +142,8 @@ type userKeys struct {
 	current []byte // shard, tenant and MRI of the current user
 }
 
-// begin opens the iterators, on one shard unless shard is nil, and after a user unless after is zero. Call end later.
+// begin opens the iterators. A non-nil shard limits them to that shard, and a nonzero user makes them start after that
+// user. The caller must call end.
 func (w *userKeys) begin(txn *badger.Txn, shard []byte, after presence.UserID) {
 	for i, k := range kv.UserKinds {
 		from := append([]byte{byte(k)}, shard...)
@@ -211,9 +212,9 @@ type Stored struct {
 	Blocks bool   // the presence value records that the user has blocks
 }
 
-// Walk calls each for every user in txn, ordered by shard and then by ID. If shard is not nil, it holds the two bytes
-// of the only shard to read. Unreadable values are skipped and quarantined, and their keys are passed to bad unless
-// it is nil.
+// Walk passes every user in txn to the callback each, ordered by shard and then by ID. If shard is not nil, it holds
+// the two bytes of the only shard to read. Unreadable values are skipped and quarantined, and their keys are passed to
+// the callback bad, unless that is nil.
 func (t *Table) Walk(ctx context.Context, txn *badger.Txn, shard []byte, bad func(key []byte), each func(*Stored) error) error {
 	w := userKeys{table: t, bad: bad}
 	w.begin(txn, shard, presence.UserID{})
@@ -268,11 +269,11 @@ type shardWalk struct {
 	userKeys
 	now     time.Time
 	user    userSummary
-	expired [][]byte // keys of values that hold spent elements
+	expired [][]byte // keys of values with elements that ended long enough ago to be removed
 }
 
-// walk calls each for the users of a shard whose ID is greater than after, in order, until each returns false. It
-// queues the removal of the spent elements that it meets, so that they do not keep two stores' digests apart.
+// walk passes the shard's users that follow the given one to the callback, in order, until that returns false. It
+// queues the removal of long-ended elements, so that they do not make two stores' digests differ.
 func (t *Table) walk(number uint16, after presence.UserID, each func(*badger.Txn, *userSummary) (bool, error)) error {
 	if number >= shard.Count {
 		return fmt.Errorf("persistence: there is no shard %d: %w", number, presence.ErrValue)

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	scanPiece    = time.Millisecond // how long the writer scans before it returns to its queue
-	scanRest     = 4                // while writes are waiting, pause for this multiple of a piece's duration
+	scanPiece    = time.Millisecond // how long the writer scans keys before it returns to its queue of writes
+	scanRest     = 4                // while writes are waiting, pause for this multiple of the time just spent scanning
 	ScanPeriod   = 10 * time.Millisecond
 	maxAsked     = 1024 // limit of waiting scan requests
 	scanAtATime  = 16   // keys to scan between two readings of the clock
 	allScanKinds = string(rune(kv.KindBlock)) + string(rune(kv.KindPresence)) + string(rune(kv.KindWatch))
 )
 
-// Digests keeps the sum of each shard's users. After the store opens, a sum is unknown until the writer has scanned
-// the shard; from then on every transaction updates it. Digests is the writer's Background.
+// Digests keeps each shard's digest: a sum of hashes of its users. After the store opens, a digest is unknown until the
+// writer has scanned the shard; from then on every transaction updates it. It implements writer.Background.
 type Digests struct {
 	cfg     Config
 	visit   func(*badger.Item) // called for each scanned item
@@ -37,7 +37,7 @@ type Digests struct {
 	idle  bool     // it is time to scan a piece of a shard that no caller waits for
 
 	// Only the writer's goroutine uses the following fields.
-	moves      []move     // changes by the current batch
+	moves      []move     // changes to the digests made by the current batch
 	scan       *shardScan // the scan in progress, or nil
 	first      uint16     // shards below this one are known, or are scanned only on request
 	nextScanAt time.Time  // earliest time for the next piece while writes are waiting
@@ -121,7 +121,7 @@ func (d *Digests) Root(number uint16) (root uint64, known bool) {
 	return users + d.cfg.Feed.Root(number), true
 }
 
-// request has a shard scanned soon. If too many requests are waiting it is dropped; the caller will ask again.
+// request asks for a shard to be scanned soon. If too many requests wait, it does nothing; the caller will ask again.
 func (d *Digests) request(shard uint16) {
 	d.mu.Lock()
 	if len(d.asked) < maxAsked {
@@ -134,7 +134,7 @@ func (d *Digests) request(shard uint16) {
 // Complete reports whether the digests of all shards are known.
 func (d *Digests) Complete() bool { return d.unknown.Load() == 0 }
 
-// Advance has the writer scan a piece of an unknown shard. Call it every ScanPeriod until it returns false.
+// Advance makes the writer compute part of an unknown digest. Call it every ScanPeriod until it returns false.
 func (d *Digests) Advance() (more bool) {
 	if d.Complete() {
 		return false
@@ -227,7 +227,7 @@ func (d *Digests) next() (uint16, bool) {
 	return 0, false
 }
 
-// read starts or continues the scan of a shard, and stops at the deadline until.
+// read starts or continues the scan of a shard, and stops at the given deadline.
 func (d *Digests) read(shard uint16, until time.Time) error {
 	if d.scan == nil {
 		d.scan = &shardScan{reader: d.cfg.Reader, visit: d.visit, shard: shard}
@@ -248,7 +248,7 @@ func (d *Digests) read(shard uint16, until time.Time) error {
 	})
 }
 
-// set stores a shard's sum, unless it is known already.
+// set stores a shard's digest, unless it is known already.
 func (d *Digests) set(shard uint16, root uint64) {
 	if !d.known[shard].Load() {
 		d.roots[shard].Store(root)

@@ -118,7 +118,7 @@ func (t *Table) Subscriptions(u presence.UserID, done func([]presence.Element, e
 	})
 }
 
-// Subscribers calls each for every user in the shards who has a stored webhook subscription. It reads only keys.
+// Subscribers passes every user in the shards who has a webhook subscription to the callback. It reads only keys.
 func (t *Table) Subscribers(ctx context.Context, shards *shard.Set, each func(presence.UserID) error) error {
 	var last []byte
 	return t.eachKey(ctx, kv.KindWatch, shards, func(item *badger.Item) error {
@@ -133,7 +133,7 @@ func (t *Table) Subscribers(ctx context.Context, shards *shard.Set, each func(pr
 	})
 }
 
-// Wakeups calls each for every user in the shards whose presence will change without a request.
+// Wakeups passes to the callback every user in the shards whose presence will change without a request, and when.
 func (t *Table) Wakeups(ctx context.Context, shards *shard.Set, each func(presence.UserID, time.Time) error) error {
 	return t.eachKey(ctx, kv.KindPresence, shards, func(item *badger.Item) error {
 		if item.UserMeta()&metaWake == 0 && !kv.IsShort(item) {
@@ -166,7 +166,7 @@ func wakeup(item *badger.Item) (u presence.UserID, at time.Time, err error) {
 	return u, at, err
 }
 
-// eachKey calls each for the items of one kind in the given shards. It stops at the first error of each or ctx.
+// eachKey passes the items of one kind in the shards to the callback. It stops at the first error or when ctx ends.
 func (t *Table) eachKey(ctx context.Context, k kv.Kind, shards *shard.Set, each func(*badger.Item) error) error {
 	return t.reader.View(func(txn *badger.Txn) error {
 		it := kv.Iterate(txn, []byte{byte(k)})

@@ -44,7 +44,7 @@ type dropWrite struct {
 	table   *Table
 	shard   uint16
 	root    uint64
-	users   uint64 // once begun, the expected sum of the remaining users
+	users   uint64 // the digest that the remaining users must have, once the drop has begun
 	begun   bool
 	more    bool
 	changed bool // the shard was modified, so the drop is abandoned
@@ -110,7 +110,7 @@ const (
 	PruneCycle = time.Hour // period in which every shard is pruned once
 )
 
-// PruneShard has up to maxPruned values of a shard cleaned of their spent elements. walk does that as a side effect.
+// PruneShard queues the removal of long-ended elements from up to maxPruned values of a shard, by walking the shard.
 func (t *Table) PruneShard(ctx context.Context, shard uint16) {
 	err := t.walk(shard, presence.UserID{}, func(*badger.Txn, *userSummary) (bool, error) { return ctx.Err() == nil, nil })
 	if err != nil {
@@ -118,14 +118,14 @@ func (t *Table) PruneShard(ctx context.Context, shard uint16) {
 	}
 }
 
-// Prune queues the removal of the spent elements under keys. If the queue is full, they stay until the next walk.
+// Prune queues the removal of long-ended elements under keys. If the queue is full, they stay until the next walk.
 func (t *Table) Prune(keys [][]byte) {
 	if len(keys) > 0 {
 		t.writer.Post(pruneWrite{t, keys})
 	}
 }
 
-// pruneWrite removes the spent elements from the values under its keys.
+// pruneWrite removes the elements that ended long ago (see merge.Spent) from the values under its keys.
 type pruneWrite struct {
 	table *Table
 	keys  [][]byte
@@ -200,7 +200,7 @@ func Validate(key, payload []byte) (err error) {
 	return err
 }
 
-// Rescan has a shard's digest computed again after the batch, because the batch removes an unreadable value.
+// Rescan schedules a shard's digest to be recomputed after the batch, because the batch removes an unreadable value.
 func (t *Table) Rescan(b *writer.Batch, shard uint16) {
 	b.AfterCommit(func() { t.Digests.rescan(shard) })
 }
@@ -208,8 +208,8 @@ func (t *Table) Rescan(b *writer.Batch, shard uint16) {
 // Evict removes the presence value under key from the cache.
 func (t *Table) Evict(key []byte) { t.cache.remove(kv.OwnerHash(kv.OwnerIn(key))) }
 
-// Replace overwrites or deletes a user's quarantined value, such that the user shows no more than before. A lost block
-// stays in force, with the oldest possible stamp, until another node supplies the real one.
+// Replace overwrites or deletes a user's quarantined value so that nothing hidden becomes visible. A lost block stays
+// in force, with the oldest possible stamp, until another node supplies the real one.
 func (t *Table) Replace(b *writer.Batch, key []byte) error {
 	owner := kv.OwnerIn(key)
 	switch kv.Kind(key[0]) {

@@ -195,7 +195,7 @@ func headOf(payload []byte) (h head, err error) {
 	return h, err
 }
 
-// spent is equivalent to merge.Spent, but decides most elements from their expiry and stamp alone.
+// spent reports whether the element ended so long ago that it is dropped. It is a faster equivalent of merge.Spent.
 func (h *head) spent(now time.Time) bool {
 	recent := now.Add(-merge.KeepExpired).UnixMilli()
 	switch {
@@ -235,7 +235,6 @@ type valueCache struct {
 	bytes      int               // approximate size of young
 }
 
-// get returns the cached value for a user hash, or nil.
 func (r *valueCache) get(user uint64) []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

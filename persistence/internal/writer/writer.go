@@ -29,8 +29,8 @@ const (
 	maxBatch  = 1024
 )
 
-// SpareDelay is how long a spare write waits for another write with which it can share a transaction and a sync. A
-// commit whose other replica fails is delayed by at most this long.
+// SpareDelay is how long a write that no caller awaits (Write.Spare) waits to share a transaction with another one. If
+// another replica fails and a commit needs this write after all, the commit is delayed by at most this long.
 const SpareDelay = 25 * time.Millisecond
 
 // Config configures a Writer. All fields are required.
@@ -40,7 +40,7 @@ type Config struct {
 	Now       func() time.Time
 	Log       *slog.Logger
 	Panics    *panics.Log
-	MaxBytes  int           // size of a transaction after which nothing is added
+	MaxBytes  int           // size at which a transaction is full
 	LargeWait time.Duration // longest acceptable wait of a large write; see Backlogged
 
 	Refused, Commits, Failures prometheus.Counter
@@ -85,7 +85,7 @@ type Writer struct {
 	mu             sync.Mutex
 	arrived        sync.Cond
 	queue          []*Write
-	due            bool // the queue holds writes that need not wait for spareTimer
+	due            bool // the queue holds a write that must start now, without waiting for spareTimer
 	spareTimer     *time.Timer
 	closed         bool
 	largeQueued    int           // bytes of large values in the queue
@@ -161,7 +161,7 @@ func (w *Writer) endDelay() {
 	w.arrived.Signal()
 }
 
-// taken updates due and stops the spare timer after a batch has left the queue. The caller holds mu.
+// taken recomputes w.due and stops spareTimer after a batch has left the queue. The caller holds mu.
 func (w *Writer) taken() {
 	w.due = len(w.queue) > 0
 	if w.spareTimer != nil {
@@ -293,8 +293,9 @@ func sizeOf(ops []*Write) (bytes int) {
 	return bytes
 }
 
-// nextBatch splits the queue into a batch of at most most writes and the remainder. The batch gets all small writes,
-// and large ones up to room bytes: first the oldest, then those that hold up small writes. Each shard keeps its order.
+// nextBatch splits the queue into a batch, whose length the last argument limits, and the remainder. Small writes all
+// qualify. Large ones get room bytes: first the oldest, then those that hold up small writes, then the rest. Writes to
+// the same shard keep their order.
 func nextBatch(queue []*Write, room, most int) (now, later []*Write) {
 	var large, awaited, held shard.Set
 	for _, op := range queue {
@@ -343,10 +344,10 @@ func (op *Write) within(shards *shard.Set) (any bool) {
 	return any
 }
 
-// Step is work that the writer does inside transactions. It has one or more parts. Apply starts at the given part. If
-// it returns ErrFull, the next transaction continues at part next. It may return a refusal (see IsRefusal) only before
-// it has written anything of the part. After any other error or a panic, the transaction is redone without the step,
-// except that kv.ErrBadger fails the store.
+// Step is work that the writer does inside transactions, in one or more parts. Apply starts at the given part. If it
+// returns ErrFull, the next transaction continues at the part that it returns. Apply may refuse a part (see IsRefusal)
+// only before writing any of it. After any other error or a panic, the transaction is redone without the step, except
+// that kv.ErrBadger fails the store.
 type Step interface {
 	Apply(b *Batch, part int) (next int, err error)
 }
@@ -409,8 +410,8 @@ func (b *Batch) Reserve(bytes int) error {
 // AfterCommit has f called once the batch is on the disk and published. If the batch is discarded, f is not called.
 func (b *Batch) AfterCommit(f func()) { b.committed = append(b.committed, f) }
 
-// Get calls use with the payload under key, if there is one. It sees the batch's own writes. If the value is
-// unreadable, Get quarantines it and calls use with its placeholder, if any.
+// Get passes the payload under key, if there is one, to the callback. It sees the batch's own writes. If the value is
+// unreadable, Get quarantines it and passes the placeholder that replaces it, if any.
 func (b *Batch) Get(key []byte, use func(payload []byte) error) error {
 	item, found, err := kv.Find(b.Txn, key)
 	if err != nil || !found {

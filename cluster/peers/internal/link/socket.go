@@ -53,7 +53,7 @@ func (s *bufferedSocket) drain() {
 	}
 }
 
-// next subtracts the written bytes from s.buffered and takes the pending ones.
+// next takes the bytes that wait to be written. Its argument is the size of the last write, which has left the buffer.
 func (s *bufferedSocket) next(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *bufferedSocket) Close() error {
 	return err
 }
 
-// abort closes the socket and ignores the error. It has its own panic guard, so it can start a goroutine.
+// abort closes the socket and ignores the error. It recovers from panics, so it is safe to call as "go s.abort()".
 func (s *bufferedSocket) abort() {
 	defer s.panics.All("the connection to another node")
 	_ = s.Close()
