@@ -79,6 +79,7 @@ func (m *member) open() {
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.grace = time.Minute // a busy machine must not look like a member that hangs
 	m.ready.Store(true)
 }
 

@@ -46,6 +46,7 @@ type Config struct {
 // Service is this node's copy of all directories. Its methods are safe for concurrent use.
 type Service struct {
 	cfg     Config
+	grace   time.Duration // minGrace; tests change it
 	tenants atomic.Pointer[map[presence.TenantID]*tenant]
 	ready   atomic.Bool
 	wake    chan struct{}
@@ -61,7 +62,7 @@ type Service struct {
 
 // Open reads all directories from the store. Call Register before the node joins others, and Start afterwards.
 func Open(c Config) (*Service, error) {
-	s := &Service{cfg: c, wake: make(chan struct{}, 1), slots: make(chan struct{}, maxRequests)}
+	s := &Service{cfg: c, grace: minGrace, wake: make(chan struct{}, 1), slots: make(chan struct{}, maxRequests)}
 	tenants, err := s.load()
 	if err != nil {
 		return nil, fmt.Errorf("read the directories: %w", err)

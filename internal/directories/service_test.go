@@ -118,6 +118,18 @@ func TestAChangeIsNotAcknowledgedFromOneDisk(t *testing.T) {
 	}
 }
 
+func TestAHangingMemberHoldsUpNeitherWritesNorItsReaders(t *testing.T) {
+	_, ms := newNetwork(t, 3)
+	ms[0].grace = time.Millisecond
+	stuck := ms[2].find(home)
+	_ = stuck.writing.lock(t.Context()) // as during a large change
+	ms[0].apply(person(0, "ann"))
+	if ms[1].name(0) != "ann" || ms[2].name(0) != "" || len(ms[2].slots) != 1 {
+		t.Error("the write has not reached the second member, or has waited for the third")
+	}
+	stuck.writing.unlock()
+}
+
 func TestMembersAddedAtAllNodesAtOnceAreKept(t *testing.T) {
 	_, ms := newNetwork(t, 3)
 	var wg sync.WaitGroup

@@ -185,7 +185,7 @@ func (s *Service) push(ctx context.Context, push *messages.DirectoryPush, timeou
 			}
 			if missing--; missing == 0 {
 				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, max(minGrace, time.Since(began)))
+				ctx, cancel = context.WithTimeout(ctx, max(s.grace, time.Since(began)))
 				defer cancel()
 			}
 		case <-ctx.Done():
