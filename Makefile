@@ -60,7 +60,7 @@ quick: build lint bin/dex bin/slapd ## the daily round: build, linter with vet, 
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
-test: build ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
+test: build bin/slapd ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
 	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
@@ -70,7 +70,7 @@ test-go: bin/dex bin/slapd ## the Go tests alone
 		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
 
 .PHONY: test-norace
-test-norace: ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
+test-norace: bin/slapd ## the Go tests that leave the race detector out: of one goroutine, or of great sizes
 	@PATH=$$PATH:/usr/sbin tools/need haproxy /usr/lib/python3/dist-packages/websockets=python3-websockets \
 		|| true # without them two tests in clustertest are skipped, or fail in CI
 	@$(STEP) test-norace tools/norace $(TESTFLAGS)

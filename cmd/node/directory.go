@@ -23,6 +23,7 @@ type Directory struct {
 	Off    DirectoryOff    `cmd:"" help:"Turn a tenant's directory off, and delete its people and groups on all nodes."`
 	Status DirectoryStatus `cmd:"" help:"Count people and groups by source, and list those who signed in but match no entry."`
 	Import DirectoryImport `cmd:"" help:"Add and update people and groups from a CSV file."`
+	Sync   DirectorySync   `cmd:"" help:"Read the LDAP server of a node now, instead of at the next interval."`
 	Export DirectoryExport `cmd:"" help:"Print all people as CSV, in a form that import reads."`
 	Show   DirectoryShow   `cmd:"" help:"Show one person's entry."`
 	Remove DirectoryRemove `cmd:"" help:"Remove people from the directory. This neither signs them out nor erases their presence."`

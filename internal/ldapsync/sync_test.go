@@ -6,10 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,19 +13,14 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"rollcall/cluster/devca"
 	"rollcall/internal/directory"
-	"rollcall/internal/skip"
+	"rollcall/internal/ldapsync/ldaptest"
 	"rollcall/presence"
 )
 
 var tenant = presence.TenantID{1}
 
-const (
-	base    = "dc=example,dc=com"
-	manager = "cn=manager," + base
-	reader  = "cn=reader," + base
-)
+const base, reader = ldaptest.Base, ldaptest.Reader
 
 // memory is a Directory whose updates come from one goroutine at a time.
 type memory struct {
@@ -78,57 +69,18 @@ func crowd(n int) (ldif string) {
 	return ldif
 }
 
-// startSite runs Debian's slapd, which "make bin/slapd" unpacks. settings are further lines of its configuration.
 func startSite(t *testing.T, settings, ldif string) *site {
-	root, _ := filepath.Abs("../../bin/slapd")
-	program := filepath.Join(root, "usr/sbin/slapd")
-	if _, err := os.Stat(program); err != nil {
-		skip.OutsideCI(t, "slapd is missing: make bin/slapd")
-	}
-	dir := t.TempDir()
-	must(t, devca.Write(devca.Request{Dir: dir + "/tls", Cluster: "test", Now: time.Now(), Valid: time.Hour, Nodes: []devca.Node{{Name: "ldap", Hosts: []string{"127.0.0.1"}}}}))
-	settings = strings.NewReplacer("ROOT", root, "DIR", dir).Replace(`include ROOT/etc/ldap/schema/core.schema
-include ROOT/etc/ldap/schema/cosine.schema
-include ROOT/etc/ldap/schema/inetorgperson.schema
-include ROOT/etc/ldap/schema/nis.schema
-modulepath ROOT/usr/lib/ldap
-moduleload back_mdb
-TLSCertificateFile DIR/tls/ldap/node.pem
-TLSCertificateKeyFile DIR/tls/ldap/node-key.pem
-database mdb
-dbnosync
-directory DIR
-suffix ` + base + "\nrootdn " + manager + "\nrootpw secret\n" + settings + "\n")
-	ldif = "dn: " + base + "\nobjectClass: domain\ndc: example\n\n" + "dn: " + reader +
-		"\nobjectClass: organizationalRole\nobjectClass: simpleSecurityObject\ncn: reader\nuserPassword: p(a)ss*\n\n" + ldif
-	for name, text := range map[string]string{"slapd.conf": settings, "data.ldif": ldif, "password": "\ufeffp(a)ss*\r\n"} {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
-	libraries, _ := filepath.Glob(root + "/usr/lib/*-linux-*")
-	slapd := func(args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), program, append(args, "-f", dir+"/slapd.conf")...)
-		cmd.Env, cmd.Stderr = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}, t.Output()
-		return cmd
-	}
-	must(t, slapd("-T", "add", "-q", "-l", dir+"/data.ldif").Run())
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, errors.Join(err, free.Close()))
+	server := ldaptest.Start(t, settings, ldif)
 	s := &site{T: t, memory: &memory{Snapshot: directory.New(tenant, true)}, config: Config{
-		URL: "ldap://" + free.Addr().String(), StartTLS: true, CAFile: dir + "/tls/ldap/ca.pem", BindDN: reader, PasswordFile: dir + "/password",
+		URL: server.URL, StartTLS: true, CAFile: server.CAFile, BindDN: reader, PasswordFile: server.PasswordFile,
 		Base: base, UserAttribute: "uid", Interval: time.Hour,
 		PeopleFilter: "(objectClass=person)", GroupsFilter: "(|(objectClass=groupOfNames)(objectClass=posixGroup))",
 	}}
-	server := slapd("-d", "0", "-h", s.config.URL)
-	must(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() }) // the test's context has killed it
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if s.admin, err = ldap.DialURL(s.config.URL); err == nil || time.Now().After(deadline) {
-			break
-		}
-	}
+	var err error
+	s.admin, err = ldap.DialURL(server.URL)
 	must(t, err)
 	t.Cleanup(func() { _ = s.admin.Close() })
-	must(t, errors.Join(s.admin.Bind(manager, "secret"), s.config.Check()))
+	must(t, errors.Join(s.admin.Bind(ldaptest.Manager, ldaptest.ManagerPassword), s.config.Check()))
 	return s
 }
 
@@ -209,7 +161,7 @@ func TestFailedOrShortReadChangesNothing(t *testing.T) {
 	good, before := s.config, s.memory.Snapshot
 	for want, spoil := range map[string]func(*Config){
 		"size limit":          func(c *Config) { c.BindDN, c.PasswordFile = "", "" }, // slapd gives others 500 entries
-		"Invalid Credentials": func(c *Config) { c.BindDN = manager },
+		"Invalid Credentials": func(c *Config) { c.BindDN = ldaptest.Manager },
 		"No Such Object":      func(c *Config) { c.Base = "dc=other" },
 		"--ldap-ca-file":      func(c *Config) { c.CAFile = "" },
 	} {

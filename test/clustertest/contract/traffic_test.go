@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/ldapsync/ldaptest"
 	"rollcall/internal/norace"
 )
 
@@ -16,7 +17,8 @@ import (
 func TestTrafficIsAsDescribed(t *testing.T) {
 	norace.Only(t)
 	dir := t.TempDir()
-	c := newClient(t, dir, "--cluster=contract", "--gossip-listen=127.0.0.1:0")
+	ldap := ldaptest.Start(t, "", "dn: uid=ada,"+ldaptest.Base+"\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n")
+	c := newClient(t, dir, append(ldap.Flags(), "--cluster=contract", "--gossip-listen=127.0.0.1:0")...)
 	c.await("the node is ready", func() bool { return !strings.Contains(string(c.download("/readyz")), "not ready") })
 	for _, story := range []func(*client){publishAndRead, frames, eventStreams, tenantRoutes, refusals, operatorRoutes} {
 		story(c)
@@ -214,6 +216,9 @@ func operatorRoutes(c *client) {
 		"GET /admin/v1/directory/people?user=zoe@example.com", "DELETE /admin/v1/directory/people?user=zoe@example.com",
 	} {
 		c.call(200, "operator", request, "")
+	}
+	if sync := c.call(200, "operator", "POST /admin/v1/directory/sync?dryRun=false&removeMissing=false", ""); fmt.Sprint(sync["people"]) != "1" {
+		c.t.Errorf("got %v, want the one person of the LDAP server", sync)
 	}
 	for _, token := range []string{c.token("bob"), "no token"} {
 		c.call(200, "operator", "POST /admin/v1/token", `{"token":"`+token+`"}`)
