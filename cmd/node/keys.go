@@ -34,13 +34,10 @@ type KeysCreate struct {
 
 // Run creates a key. Standard output gets only the secret, so that a script can capture it.
 func (c *KeysCreate) Run(ctx context.Context) error {
-	when := c.Expires
-	if when != nil {
-		if _, err := time.Parse(time.DateOnly, *when); err == nil {
-			when = new(*when + " 00:00")
-		}
+	expires, err := timeParameter("--expires", c.Expires, false)
+	if err != nil { // a date alone means the start of that day
+		expires, err = timeParameter("--expires", new(*c.Expires+" 00:00"), false)
 	}
-	expires, err := timeParameter("--expires", when, false)
 	if err != nil {
 		return err
 	}
