@@ -160,7 +160,7 @@ type Interest struct {
 	Differences   uint64 `json:"differences"`   // shards whose registrations were repeated because checksums differed
 }
 
-// Interest returns the current counts.
+// Interest returns the current counts of this gateway's registrations and of its checksum comparisons with owners.
 func (s *System) Interest() (i Interest) {
 	i.Endpoints, i.Publishers, i.Registrations = s.gateway.Count()
 	i.Digests, i.Differences = s.interest.Counts()

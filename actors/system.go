@@ -64,7 +64,7 @@ type Store interface {
 type Config struct {
 	Self        topology.Member // this node's ID, incarnation and roles
 	Joining     bool            // if true, the node serves nothing until it gets its first member list
-	Seed        uint64          // this node's number in stamps, unique in the cluster
+	Seed        uint64          // identifies this node in the stamps that order writes; unique in the cluster
 	Store       Store
 	Replicator  *replication.Replicator // the same as Store if other nodes keep copies; otherwise nil
 	Revocations *persistence.Store      // stores token revocations and API keys; if nil, they are kept only in memory

@@ -195,8 +195,8 @@ type request struct {
 
 func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.readOnly }
 
-// call sends a request, with retries, and decodes the JSON response into into, unless that is nil. A *[]byte gets
-// the response as it is.
+// call sends a request, with retries, and decodes the JSON response into the last argument, unless that is nil. A
+// *[]byte receives the raw response.
 func (a *API) call(ctx context.Context, r request, into any) error {
 	return a.retry(ctx, func(to *gateway, token string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -349,7 +349,7 @@ const (
 	sentAtHeader = "Rollcall-Sent-At"
 	timeHeader   = "Rollcall-Time"
 
-	// maxSampleAge is the age of the clock's sample at which a write asks for the time first.
+	// maxSampleAge is how old the last reading of the cluster's time may be before a write asks for a new one.
 	maxSampleAge = 10 * time.Minute
 	// noTimePause is how long writes go without a timestamp after a server has failed to report its time.
 	noTimePause = time.Minute

@@ -246,8 +246,8 @@ func retryIn(err error, retries int) time.Duration {
 	return max(messages.ErrorOf(err).RetryAfter, firstRetry<<retries)
 }
 
-// again schedules a retry of a refused call and reports whether it did. The client's own calls are retried whenever
-// waiting can help; the caller's only if the user has moved. c.mu must be held.
+// again schedules a retry of a refused call and reports whether it did. Calls that the client made itself are retried
+// whenever waiting can help; other calls only if the user has moved to another node. c.mu must be held.
 func (c *Client) again(k *call, err error, now time.Time) bool {
 	if err == nil {
 		return false
@@ -297,8 +297,8 @@ func (c *Client) repeatAfter(k *call) {
 	}
 }
 
-// overlaps reports whether k and a later call may change the same thing: the list, or one user's
-// source of one kind. A bye ends the list and the device's session.
+// overlaps reports whether k and a later call may change the same thing: the watch list, or one user's source of one
+// kind. A sign-out changes both the watch list and the device's session.
 func (k *call) overlaps(later *call) bool {
 	if later.frame.GetBye() != nil {
 		return k.tellsDevice() || k.frame.GetWatch() != nil

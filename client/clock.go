@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// driftDivisor reduces the elapsed time by 0.02 %, which is more than a local clock can run fast.
+	// driftDivisor sets the share (0.02 %) that is subtracted from elapsed time, in case the local clock runs fast.
 	driftDivisor = 5000
-	// maxLead is how far the last timestamp may be ahead of a new sample. A larger lead must come from a wrong clock,
-	// and is discarded.
+	// maxLead is how far the last timestamp issued may be ahead of a new time from a node. A larger lead must come from
+	// a wrong clock, and is discarded.
 	maxLead = time.Minute
 )
 
@@ -18,10 +18,10 @@ const (
 // cluster times are Unix microseconds. It is safe for concurrent use.
 type clusterClock struct {
 	mu           sync.Mutex
-	sample       int64     // 0 until a node has sent its time
-	received     time.Time // local time of the sample
-	receivedWall time.Time // the same without the monotonic reading, which stops while the machine sleeps
-	last         int64     // the latest result of next
+	sample       int64     // the latest time received from a node; 0 if there is none yet
+	received     time.Time // the local time at which that sample arrived
+	receivedWall time.Time // received, without the monotonic reading, which stops while the machine sleeps
+	last         int64     // the latest timestamp that the method next has returned
 }
 
 // observe records a time that a node has sent. It ignores 0, which means that the node sent none.

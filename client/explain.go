@@ -110,7 +110,7 @@ type explanationJSON struct {
 
 func (j *explanationJSON) read() (e Explanation, err error) {
 	e = j.Explanation
-	e.Retention, _ = presence.ParseDuration(j.History.Retention) // a retention of zero fails to parse, which also yields 0
+	e.Retention, _ = presence.ParseDuration(j.History.Retention) // a zero retention fails to parse, and the result is then 0 anyway
 	for _, entry := range j.History.Entries {
 		e.History = append(e.History, entry.read())
 	}

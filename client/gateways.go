@@ -10,7 +10,6 @@ import (
 	"rollcall/messages"
 )
 
-// gateway is the address of one node.
 type gateway struct {
 	server string    // the address as given in the Config or in a node's hint
 	stream string    // URL of the WebSocket

@@ -14,22 +14,22 @@ import (
 // Everybody is the group of all people in the tenant's directory.
 const Everybody = "*"
 
-// Window selects the members that a [GroupWatch] shows: Size of them from Offset on, in name order, among those that
-// pass both filters. The zero value asks for counts only.
+// Window selects the members that a [GroupWatch] shows. The members that pass both filters are sorted by name, and up
+// to Size of them are shown, starting at Offset. The zero value asks for counts only.
 type Window struct {
 	Offset       int
 	Size         int                     // at most 200
-	Availability []presence.Availability // empty lets everybody pass
-	Location     []presence.LocationType // empty lets everybody pass
+	Availability []presence.Availability // only members with one of these availabilities; empty means any
+	Location     []presence.LocationType // only members at one of these locations; empty means any
 }
 
 // GroupView is a group as the token's user may see it. Its maps and slices are never modified.
 type GroupView struct {
 	Total     int
-	Counts    map[presence.Availability]int // of all members, regardless of the filters
-	Locations map[presence.LocationType]int // likewise; a member without a location counts as LocationUnspecified
-	Matching  int                           // members that pass the filters
-	Offset    int                           // the position of Members[0] among them
+	Counts    map[presence.Availability]int // the number of members by availability, ignoring the filters
+	Locations map[presence.LocationType]int // the same by location; a member without one counts as LocationUnspecified
+	Matching  int                           // the number of members that pass the filters
+	Offset    int                           // the position of Members[0] among the matching members
 	Members   []Member
 	Pending   int   // members whose state has not arrived yet; they count as PresenceUnknown
 	Err       error // why the node has interrupted the watch; the other fields are then zero
@@ -47,7 +47,7 @@ type GroupWatch struct {
 	views chan GroupView
 
 	// These fields are guarded by c.mu.
-	request  *messages.WatchGroup // the last one that the node has accepted; never modified
+	request  *messages.WatchGroup // the last request that the node has accepted; never modified
 	accepted bool                 // false until the first answer
 	view     GroupView
 }
@@ -82,7 +82,7 @@ func (w *Window) request(name, group string) *messages.WatchGroup {
 	}
 }
 
-// saturated converts a number that is out of range to one that the node refuses.
+// saturated converts n to uint32. A negative or huge n becomes a value so large that the node refuses it.
 func saturated(n int) uint32 { return uint32(min(uint(n), 1<<31-1)) }
 
 func namesOf[T fmt.Stringer](values []T) (names []string) {
@@ -206,13 +206,13 @@ func (c *Client) receiveGroup(m *messages.GroupView, now time.Time) {
 func (w *GroupWatch) deliver(v GroupView) {
 	select {
 	case <-w.views:
-	default: // the last view was read
+	default: // there is no unread view to discard
 	}
 	w.view = v
 	w.views <- v
 }
 
-// with returns the view that follows from v and a frame.
+// with returns the view that results from applying a frame to v.
 func (v *GroupView) with(m *messages.GroupView, now time.Time) GroupView {
 	next := GroupView{
 		Total: int(m.Total), Matching: int(m.Matching), Offset: int(m.Offset), Pending: int(m.Pending),
@@ -235,7 +235,8 @@ func (v *GroupView) with(m *messages.GroupView, now time.Time) GroupView {
 	return next
 }
 
-// parseCounts adds the counts of names that only a newer node knows to the zero value.
+// parseCounts converts counts by name to counts by value. Names that only a newer node knows count under the zero
+// value.
 func parseCounts[T comparable](named map[string]uint32, parse func(string) (T, error)) map[T]int {
 	counts := make(map[T]int, len(named))
 	for name, n := range named {

@@ -290,7 +290,7 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 
 // Timing of pings. The client must ping, because the kernel of a hung node keeps its connections open.
 const (
-	// pingAfter, minPongWait and the first back-off add up to less than 10 s.
+	// The client leaves a silent node within 10 s: pingAfter, minPongWait and the first back-off add up to less.
 	pingAfter   = 5 * time.Second
 	minPongWait = 3 * time.Second
 	// These two apply while the node sends updates but no replies, so it may not be receiving. Their sum is below the
@@ -307,7 +307,7 @@ const (
 // liveness decides when to ping a node and when to give up on it.
 type liveness struct {
 	heard     time.Time
-	heardWall time.Time // heard by the wall clock, which keeps running while the machine sleeps
+	heardWall time.Time // the wall clock time of the last frame; that clock keeps running while the machine sleeps
 	replied   time.Time // time of the node's last reply to a frame of the client
 	pinged    time.Time // time of the unanswered ping; zero if there is none
 	slowest   time.Duration

@@ -17,7 +17,7 @@ type Policy struct {
 	Version        presence.Version    // set by the node
 	Org            string              // the name in endpoint URLs
 	Federation     presence.Federation // whether Tenants is an allow list, a block list or unused
-	Tenants        []string            // GUIDs
+	Tenants        []string            // the GUIDs of the tenants that Federation allows or blocks
 	PrivacyMode    bool                // nobody outside the tenant sees its users
 	LastSeen       bool                // whether others see Presence.LastActive
 	IdleAfter      time.Duration       // inactivity after which Available becomes AvailableIdle

@@ -78,7 +78,7 @@ func backoff(tries int) time.Duration {
 	return min(minBackoff<<min(tries, 10), maxBackoff)
 }
 
-// enough returns the number of tries after which backoff reaches d, or its maximum.
+// enough returns the number of failed attempts after which the back-off delay reaches d or its maximum.
 func enough(d time.Duration) (tries int) {
 	for backoff(tries) < min(d, maxBackoff) {
 		tries++
@@ -230,7 +230,6 @@ func refused(server string, resp *http.Response) error {
 	return e
 }
 
-// failure converts an error frame to an Error.
 func failure(f *messages.Failure) *Error {
 	return &Error{Code: f.Code, Text: f.Text, RetryAfter: time.Duration(f.RetryAfterMs) * time.Millisecond}
 }

@@ -15,7 +15,6 @@ import (
 // anyTenant is a placeholder for the home tenant until that is known.
 var anyTenant = presence.TenantID(presence.NameGUID([16]byte{}, "unknown home tenant"))
 
-// userRef is a parsed reference to a user.
 type userRef struct {
 	id   string // the node's id for the user; equal to text if the id depends on a home tenant that is not yet known
 	name string // the identity provider's name, if the caller used one
@@ -85,7 +84,7 @@ func badUser(user string) error {
 		"%.64q names no user: use 8:orgid:<guid>, a GUID, <tenant>/8:orgid:<guid>, a mail address in the directory, or a name where the identity provider has names", user))
 }
 
-// chunks splits users into parts with at most most entries, whose JSON takes at most bytes.
+// chunks splits users into parts. The last two arguments limit each part's number of entries and its size as JSON.
 func chunks(users []string, most, bytes int) [][]string {
 	var out [][]string
 	from, size := 0, 0

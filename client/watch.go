@@ -132,7 +132,7 @@ func (c *Client) removeUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, user := range users {
-		if id, _ := canonical(user, c.home); c.aliases[id] != "" { // by now the address may name somebody else, or nobody
+		if id, _ := canonical(user, c.home); c.aliases[id] != "" { // use the recorded id: the mail address may since have been reassigned or removed
 			users[i] = c.aliases[id]
 		}
 	}

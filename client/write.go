@@ -167,9 +167,9 @@ func tooLarge(size, most int) *Error {
 	return &Error{Code: "too_large", Text: fmt.Sprintf("the request has %d bytes and the node accepts at most %d, send less at once", size, most)}
 }
 
-// repeat requeues all unanswered calls for a new connection. Before them it queues the state that the node may have
-// lost: the watch list and the device's state. The latter is sent if device is true or its last repetition was not
-// answered. c.mu must be held.
+// repeat requeues all unanswered calls for a new connection. Before them it queues the watch list, which the node may
+// have lost. It also queues the device's state, if the argument device is true or the last automatic re-send of that
+// state got no answer. c.mu must be held.
 func (c *Client) repeat(device bool) {
 	device = device || slices.ContainsFunc(c.calls, (*call).repeatsDevice)
 	c.calls = slices.DeleteFunc(c.calls, func(k *call) bool { return k.link })

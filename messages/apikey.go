@@ -72,8 +72,8 @@ func (x *APIKey) Replaces(old *APIKey) bool {
 	return cmp.Or(cmp.Compare(x.Version(), old.Version()), cmp.Compare(x.Revoked, old.Revoked)) > 0
 }
 
-// Version orders the forms of one key. A key only moves forward, from valid to revoked to erased, and within each stage
-// to a later use. So no record of a use can undo a revocation, whatever the clocks say.
+// Version orders the copies of one API key. A key only moves forward: from valid to revoked to erased, and within each
+// stage to a later time of last use. So recording a use can never undo a revocation, even with wrong clocks.
 func (x *APIKey) Version() uint64 {
 	const stageShift = 56
 	stage := uint64(1)

@@ -11,8 +11,8 @@ import (
 const (
 	// MaxRevocationText is the maximum length of each text field of a revocation, in bytes.
 	MaxRevocationText = 256
-	// revocationKept is how long a revocation is kept if it was lifted, or covers only tokens issued before some time.
-	// A node that is away for longer may restore the previous revocation.
+	// revocationKept is how long two kinds of revocation are kept: those that an operator has withdrawn, and those that
+	// cover only tokens issued before a given time. A node that is offline for longer may bring an older one back.
 	revocationKept = 30 * 24 * time.Hour
 )
 
@@ -30,7 +30,7 @@ func (x *Revocation) Check() error {
 	return nil
 }
 
-// Made returns the time at which x was created or lifted.
+// Made returns the time at which the revocation was created or withdrawn.
 func (x *Revocation) Made() time.Time { return time.UnixMilli(presence.Version(x.Version).Millis()) }
 
 // Replaces reports whether x supersedes old, which may be nil. All nodes break a tie in the same way.

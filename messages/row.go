@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// The largest parts of a Row, in bytes.
+// The maximum sizes of a Row's fields, in bytes.
 const (
 	MaxRowKey        = 512
 	MaxRowValue      = 64 << 10

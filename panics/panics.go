@@ -19,8 +19,9 @@ type Log struct {
 	end   func(error)
 }
 
-// New returns a Log that writes to log. count, if not nil, is called for each panic that One recovers. end shuts the
-// node down after a panic that All recovers, and must not block. If end is nil, All panics again.
+// New returns a Log that writes to log. The function count, if not nil, is called for each panic that [Log.One]
+// recovers. The function end shuts the node down after a panic that [Log.All] recovers, and must not block. If it is
+// nil, All panics again.
 func New(log *slog.Logger, count func(), end func(error)) *Log {
 	return &Log{log: log, count: count, end: end}
 }

@@ -204,8 +204,8 @@ func (v *view) all() State {
 	return s
 }
 
-// busier returns the highest-ranked of best, the running calls and the running calendar entries. planned reports
-// whether the calendar is live.
+// busier returns the highest-ranked status among the argument best, the running calls and the running calendar entries.
+// The argument planned is true if the user has a live calendar.
 func (v *view) busier(best pair, planned bool) pair {
 	meeting := best.inMeeting()
 	v.rule = RuleSession
@@ -230,8 +230,8 @@ func (v *view) busier(best pair, planned bool) pair {
 
 var focusing = pair{DoNotDisturb, ActFocusing}
 
-// inMeeting returns the pair that a meeting shows if the user's sessions show p. It is BusyIdle if the user is inactive
-// on all devices.
+// inMeeting returns the status shown during a meeting if the user's sessions show p. Its availability is BusyIdle if
+// the user is inactive on all devices.
 func (p pair) inMeeting() pair {
 	if p.availability == Available || p.availability == Busy || p.availability == DoNotDisturb {
 		return pair{Busy, ActInAMeeting}
@@ -268,8 +268,8 @@ type devices struct {
 	end    int64 // the expiry of the session that lives longest
 }
 
-// sessionView is the state that one session shows until it fades or expires. Among sessions with the same pair, the one
-// with the greater hold wins, then the one with the greater device.
+// sessionView is the status that one session shows until it fades to idle or expires. Ties between sessions with the
+// same status are broken by the greater hold field, then by the greater device field.
 type sessionView struct {
 	pair
 	device Device
@@ -315,8 +315,8 @@ func (v *view) look() devices {
 	return d
 }
 
-// lasting returns the pair and device that sessions of equal rank show, and the time at which they change. When the
-// winning session ends, the next one takes over; that is no change if it looks the same.
+// lasting returns the status and device that sessions of equal rank show, and the time at which these change. When the
+// winning session ends, the next one takes over, which is no change if it shows the same.
 func lasting(all []sessionView) (pair, Device, int64) {
 	first := slices.MinFunc(all, firmer)
 	later := slices.DeleteFunc(all, func(g sessionView) bool { return g.until <= first.until })
@@ -343,8 +343,8 @@ func firmer(a, b sessionView) int {
 	return cmp.Compare(b.device, a.device)
 }
 
-// sessionView returns the state that s shows at v.ms. Only Available sessions fade. The hold breaks ties: the
-// previously shown device comes first, then the most recently used one.
+// sessionView returns the status that s shows at v.ms. Only Available sessions fade to idle. The result's hold field
+// breaks ties: it favours the previously shown device, then the most recently used one.
 func (v *view) sessionView(s *Session, ends int64) sessionView {
 	g := sessionView{pair{s.Availability, s.Activity}, s.Device, s.LastActive, ends}
 	if s.Device == v.last && v.last != DeviceUnknown {
@@ -365,7 +365,7 @@ func (v *view) sessionView(s *Session, ends int64) sessionView {
 	return g
 }
 
-// running is the pair of the highest-ranked live call, and the time at which the last call with that pair ends.
+// running is the status of the highest-ranked live call, and the time at which the last call with that status ends.
 type running struct {
 	pair
 	until int64

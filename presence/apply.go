@@ -70,7 +70,7 @@ type batch struct {
 }
 
 func (b *batch) apply(m Mutation) error {
-	if m.Key == ErasedKey { // otherwise users could erase their history by unblocking this name
+	if m.Key == ErasedKey { // otherwise a user could erase their history by unblocking the reserved user in ErasedKey
 		return fmt.Errorf("the name is reserved: %w", ErrBadID)
 	}
 	old, _ := b.rec.Get(m.Key)
@@ -119,8 +119,8 @@ func (b *batch) put(m Mutation, old Element) error {
 	return b.commit(e, old)
 }
 
-// vaguer reports whether e and old are locations of the same type, and only old has a place. The old location is then
-// kept with its own expiry, so that a repeated signal cannot keep an outdated place alive.
+// vaguer reports whether e and old are locations of the same type, and only old names a place. The old location is then
+// kept with its own expiry, so that repeated publishes without a place cannot prolong an outdated one.
 func vaguer(e, old Value) bool {
 	n, ok := e.(Location)
 	o, ok2 := old.(Location)
@@ -149,8 +149,8 @@ func repeated(v, old Value) Value {
 	return v
 }
 
-// renews reports whether e only renews the leased session old: they differ at most in the time of activity, and either
-// both or neither have faded.
+// renews reports whether the new value e only renews the leased session old. The two may differ only in their time of
+// last activity, and must be both idle or both not idle.
 func (b *batch) renews(old, e Value, m Mutation) bool {
 	o, ok := old.(Session)
 	n, ok2 := e.(Session)
@@ -161,7 +161,7 @@ func (b *batch) renews(old, e Value, m Mutation) bool {
 	return o == n
 }
 
-// faded reports whether s has faded to idle under the fade time of m.
+// faded reports whether s has been inactive long enough to show as idle, according to m.IdleAfter.
 func (b *batch) faded(s Session, m Mutation) bool {
 	return s.fades(b.now, cmp.Or(m.IdleAfter, DefaultRules.IdleAfter))
 }
@@ -177,8 +177,8 @@ func (b *batch) touch(m Mutation, old Element) error {
 	return nil
 }
 
-// used sets the last activity of a session to ms. It commits the element only if that changes whether the session has
-// faded.
+// used sets a session's last activity to the time ms. It commits the element only if the session thereby becomes idle
+// or stops being idle.
 func (b *batch) used(old Element, s Session, ms int64, m Mutation) error {
 	faded := b.faded(s, m)
 	s.LastActive, s.Known = ms, 0

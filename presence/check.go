@@ -12,12 +12,12 @@ import (
 
 // Limits on the contents of a record.
 const (
-	MaxEntries    = 256   // calendar entries
-	MaxParties    = 10000 // participants of one call
-	MaxTargets    = 1000  // users watched by one endpoint
-	MaxPlaceID    = 128   // bytes
-	MaxSessionID  = 128   // bytes; also applies to the ids of calls and endpoints
-	maxReplyBytes = 1120  // same as a note, because both are sent to every watcher
+	MaxEntries    = 256   // the maximum number of entries in a calendar
+	MaxParties    = 10000 // the maximum number of participants in one call
+	MaxTargets    = 1000  // the maximum number of users that one endpoint watches
+	MaxPlaceID    = 128   // the maximum length of a place's id, in bytes
+	MaxSessionID  = 128   // the maximum length of the id of a session, call or endpoint, in bytes
+	maxReplyBytes = 1120  // the maximum length of an automatic reply; the same as a note's, since both go to every watcher
 )
 
 // checked validates a Put and returns its element. It fills in a missing time of activity, makes a note's expiry equal
@@ -153,7 +153,8 @@ func checkValue(value Value) error {
 	return nil
 }
 
-// pairIn returns the pair of a Session or Preferred, and the kind of source that set it. For other values it returns zeros.
+// pairIn returns the availability and activity of a Session or Preferred, and the kind of source that set them. For
+// other values it returns zeros.
 func pairIn(v Value) (pair, setter) {
 	switch v := v.(type) {
 	case Session:
@@ -167,8 +168,8 @@ func pairIn(v Value) (pair, setter) {
 	return pair{}, 0
 }
 
-// checkStoredPair accepts the legal pairs, and an unknown activity with any real availability. Such an activity comes
-// from a newer release, and refusing it would fail that node's commits during a rolling upgrade.
+// checkStoredPair validates a stored availability and activity. It also accepts an activity that this release does not
+// know, unless the availability is invalid: refusing it would fail a newer node's commits in a rolling upgrade.
 func checkStoredPair(p pair, by setter) error {
 	if !p.activity.known() && p.availability >= Available && p.availability <= Offline {
 		return nil
@@ -176,8 +177,8 @@ func checkStoredPair(p pair, by setter) error {
 	return by.check(p)
 }
 
-// checkUnknownActivity lets a Put carry an unknown activity only if it repeats the stored pair, as a device does after
-// its user has moved to this node. Any other pair might be illegal, and newer replicas would then refuse the commit.
+// checkUnknownActivity refuses a new value v whose activity this release does not know, unless v repeats the stored
+// availability and activity. Any other combination might be illegal, and newer replicas would refuse the commit.
 func checkUnknownActivity(v, stored Value) error {
 	p, by := pairIn(v)
 	if p.activity.known() {

@@ -91,8 +91,8 @@ func badDuration() error {
 	return fmt.Errorf("want a positive ISO 8601 duration such as PT1H30M: %w", ErrDuration)
 }
 
-// units returns the sum of the numbers in s. Each is followed by one of letters, in that order, and size holds the
-// letters' units.
+// units parses text such as "1H30M" and returns the total duration. The argument letters lists the allowed unit letters
+// in their required order, and size holds the duration of each.
 func units(s, letters string, size []time.Duration) (time.Duration, error) {
 	var sum time.Duration
 	for s != "" {

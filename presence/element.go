@@ -106,7 +106,7 @@ type Session struct {
 	Leased       bool   // tied to an endpoint, which renews the expiry
 	Application  uint32 // the owner of an app session (see [Application]); 0 for a client, or if unknown
 	LastActive   int64  // Unix milliseconds; Apply treats 0 as now
-	Known        int64  // the last reported activity while LastActive is only assumed, otherwise 0; not stored
+	Known        int64  // the last activity that the device reported, if GraceActivity has raised LastActive; else 0; not stored
 }
 
 // Preferred is the presence that the user has chosen. It overrides sessions, calls and the calendar, but is shown only

@@ -5,7 +5,7 @@ import "time"
 // Rule identifies the step of [Aggregate] that decided an availability.
 type Rule uint8
 
-// The rules.
+// The values of Rule.
 const (
 	RuleNoSession Rule = iota // the user has no live session and is Offline
 	RulePreferred             // the preferred presence overrides all other sources
@@ -13,7 +13,7 @@ const (
 	RuleFocus
 	RuleMeeting
 	RuleSession // the highest-ranked session is shown as published
-	RuleIdle    // the highest-ranked session has faded
+	RuleIdle    // the highest-ranked session is shown as idle or away after inactivity
 )
 
 var ruleNames = []string{"noSession", "preferred", "call", "focus", "meeting", "session", "idle"}
@@ -24,7 +24,7 @@ func (r Rule) String() string { return name(ruleNames, uint8(r)) }
 // Outcome is the effect that an [Input] has on the state.
 type Outcome uint8
 
-// The outcomes.
+// The values of Outcome.
 const (
 	OutcomeWon   Outcome = iota // the input decides the availability
 	OutcomeLost                 // the input is live, but hidden by another

@@ -266,7 +266,7 @@ var hexDigits = func() (t [256]uint8) {
 	return t
 }()
 
-// parseGUID parses the 36-character form of a UUID in any letter case. lower reports whether s has no upper-case
+// parseGUID parses the 36-character form of a UUID in any letter case. The result lower is true if s has no upper-case
 // letter.
 func parseGUID(s string) (id [16]byte, lower, ok bool) {
 	if len(s) != guidLen || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {

@@ -31,8 +31,8 @@ func ParseFederation(s string) (Federation, error) {
 
 // Limits on the fields of a policy.
 const (
-	MaxFederation = 1000 // tenants on the list
-	MaxOrg        = 64   // bytes
+	MaxFederation = 1000 // the maximum number of tenants in Policy.List
+	MaxOrg        = 64   // the maximum length of Policy.Org, in bytes
 	MaxHistory    = 7 * day
 )
 

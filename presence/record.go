@@ -67,11 +67,11 @@ func (r *Record) Join(o *Record) bool {
 // Clone returns a copy that can be changed independently of r. The values are shared, because they are immutable.
 func (r *Record) Clone() Record { return Record{elements: slices.Clone(r.elements)} }
 
-// Compact removes expired and cleared elements once keep has passed since both their expiry and their last change. It
-// also calls [Record.Forget], and returns the keys of all removed elements.
+// Compact removes expired and cleared elements once the duration keep has passed since both their expiry and their last
+// change. It also calls [Record.Forget], and returns the keys of all removed elements.
 //
-// keep must be longer than a replica can be out of contact, and longer than a session can last. Preferred presence,
-// note, calendar and locations are never removed, because an older copy of them might never expire.
+// The duration must be longer than a replica can be out of contact, and longer than a session can last. Preferred
+// presence, note, calendar and locations are never removed, because an older copy of them might never expire.
 func (r *Record) Compact(now time.Time, keep time.Duration) (dropped []Key) {
 	return append(r.Drop(func(e Element) bool { return e.Spent(now, keep) }), r.Forget()...)
 }
@@ -212,7 +212,7 @@ func (r *Record) NextFade(now time.Time, idleAfter time.Duration) (next time.Tim
 // shown is the state that watchers saw last. Stamps do not change.
 func (r *Record) GraceActivity(shown State, now time.Time, until int64, idleAfter time.Duration) {
 	if shown.idle() {
-		return // older nodes do not store the time of fading, so the state has to decide
+		return // older nodes do not store when a session became idle, so rely on the shown state
 	}
 	sessions := r.Kind(KindSession)
 	for i := range sessions {
@@ -272,8 +272,8 @@ func (r *Record) lastSeen(last State) int64 {
 
 // Limits that keep a record small, however many ids applications use. Each applies to sessions and to calls separately.
 const (
-	MaxKept  = 30  // live app sessions or calls
-	MaxEnded = 100 // cleared sessions or calls that are remembered
+	MaxKept  = 30  // the maximum number of live app sessions, and of live calls
+	MaxEnded = 100 // the maximum number of cleared sessions, and of cleared calls, that are remembered
 )
 
 // Application returns the hash of a client id, which identifies the application in a [Session] or [Call].

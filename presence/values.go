@@ -179,7 +179,7 @@ func (p pair) order() int {
 	return key
 }
 
-// setter is a kind of source that sets a pair. It selects a column of the activities table.
+// setter is a kind of source that sets an availability and activity. It selects a column of the activities table.
 type setter uint8
 
 const (
@@ -201,7 +201,7 @@ func (s setter) allows(a Activity) availabilitySet {
 	return activities[a].preferred
 }
 
-// pairs returns all pairs that s may set.
+// pairs returns all combinations of availability and activity that s may set.
 func (s setter) pairs() (legal []pair) {
 	for a := range Availability(len(availabilityNames)) {
 		for act := range Activity(len(activities)) {

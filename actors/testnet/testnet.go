@@ -124,7 +124,7 @@ func (l *Link) Send(to string, r *messages.Routed) error {
 	return l.post(to, &messages.Envelope{Routed: []*messages.Routed{r}})
 }
 
-// Return carries a message back that could not be delivered.
+// Return carries an undeliverable message back to its sender.
 func (l *Link) Return(to string, r *messages.Routed) error {
 	return l.post(to, &messages.Envelope{Returned: []*messages.Routed{r}})
 }

@@ -127,7 +127,6 @@ func (c *Check) nodes(ctx context.Context, f *Findings, m *display.Progress) err
 	return err
 }
 
-// maxLine limits the length of one line in a node's response.
 const maxLine = 1 << 20
 
 // check asks the node to check its store and returns its report.
@@ -217,7 +216,7 @@ func digests(ctx context.Context, sources []source) ([]gateway.DigestReport, err
 	reports := make([]gateway.DigestReport, len(sources))
 	failed := make(chan error, len(sources))
 	for i := range sources {
-		go func() { // all are waited for below
+		go func() { // the loop below waits for all of these goroutines
 			s := &sources[i]
 			body, err := s.Do(ctx, "GET", "/admin/v1/digests")
 			if err == nil {

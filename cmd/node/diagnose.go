@@ -166,7 +166,7 @@ func (b *bundle) file(name string) *bytes.Buffer {
 
 func (b *bundle) write(out io.Writer) error {
 	b.aliases, b.files = redact.New(), map[string]*bytes.Buffer{}
-	if b.top != nil { // first, so that each ID gets an alias of the right kind
+	if b.top != nil { // redact the top lists first, so that each ID gets an alias of the right kind
 		b.writeTop()
 	}
 	for i := range b.nodes {
@@ -286,7 +286,7 @@ func (b *bundle) writeLog(dir string, log []json.RawMessage) error {
 	return nil
 }
 
-// recode converts from into to through JSON, without rounding numbers.
+// recode copies the first value into the second by way of JSON, without rounding numbers.
 func recode(from, to any) error {
 	text, err := json.Marshal(from)
 	if err != nil {

@@ -86,7 +86,7 @@ func memberCells(r *gateway.ClusterReport, m *gateway.MemberReport, now time.Tim
 	}
 }
 
-// ageOrTime formats the time from then until now, or then itself if now is zero.
+// ageOrTime formats the age of a past time, or the time itself if the argument now is zero.
 func ageOrTime(then, now time.Time) string {
 	if now.IsZero() {
 		return then.Local().Format("01-02T15:04:05")

@@ -173,7 +173,7 @@ func (w *Watch) table(ctx context.Context, cfg client.Config) error {
 	}
 	watched := make(chan struct{})
 	watching, stop := context.WithCancel(ctx)
-	go func() { // ended by stop, below
+	go func() { // this goroutine ends when stop is called below
 		defer close(watched)
 		if err := c.Watch(watching, ids...); err != nil && watching.Err() == nil {
 			p.Send(failedMsg{advice(err, w.node())})

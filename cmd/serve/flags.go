@@ -113,7 +113,7 @@ func (m *Main) closeAfterFailure(err error) error {
 		after = closeFailedAfter
 	}
 	done := make(chan struct{})
-	go func() { // if Close hangs, the process's exit ends it
+	go func() { // if Close hangs, this goroutine ends with the process
 		_ = m.Close() // the caller reports the original failure
 		close(done)
 	}()

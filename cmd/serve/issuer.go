@@ -85,7 +85,7 @@ type valueForm int
 
 const (
 	plainValue     valueForm = iota
-	permissionList           // contains one only by mistake
+	permissionList           // a list of permissions, which contains an equals sign only by mistake
 	withCondition
 )
 

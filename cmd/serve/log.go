@@ -105,7 +105,6 @@ func LogUnparsed(args []string, err error) bool {
 	return serves && errors.Is(logFailure(strings.ToLower(settings.Peek("log", args, os.Getenv)), os.Stderr, err), ErrLogged)
 }
 
-// logStart logs the node's version and addresses.
 func (m *Main) logStart() {
 	args := []any{"version", Build().Version, "url", m.URL, "admin", m.Admin, "development", m.dev}
 	if member, ok := m.node.Membership(); ok {
@@ -126,7 +125,7 @@ type recentLog struct {
 
 // Write stores one line. slog handlers write exactly one line per call.
 func (l *recentLog) Write(line []byte) (int, error) {
-	if len(line) > recentBytes/4 { // it would push out too many others
+	if len(line) > recentBytes/4 { // skip a huge line, which would evict too many others
 		return len(line), nil
 	}
 	l.mu.Lock()

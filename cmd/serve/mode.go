@@ -12,7 +12,6 @@ import (
 	"rollcall/cmd/settings"
 )
 
-// proxiesGroup is the group of the flags about reverse proxies.
 const proxiesGroup = "Proxies"
 
 // mode reports whether the node runs in development mode. It returns an error if the settings are contradictory or

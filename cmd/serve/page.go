@@ -15,7 +15,6 @@ import (
 	"rollcall/web"
 )
 
-// pageGroup is the group of the flags about the page.
 const pageGroup = "Page"
 
 // PageFlags configures the page and its sign-in outside development mode.
@@ -29,7 +28,6 @@ type PageFlags struct {
 	PageParameter        []string `name:"page-parameter" sep:"none" placeholder:"NAME=VALUE" help:"Further parameter of the authorization request, such as audience=api://rollcall. Repeatable."`
 }
 
-// checkPage returns the errors in the page's settings.
 func (s *Flags) checkPage() error {
 	if !s.Page || len(s.Issuer) == 0 {
 		return nil

@@ -114,7 +114,6 @@ func firstFailure() (<-chan error, func(error)) {
 	}
 }
 
-// limits returns the connection limits that the flags set.
 func (s *Flags) limits() front.Limits {
 	return front.Limits{
 		Sockets: s.MaxSockets, PerAddress: s.PerAddress,

@@ -38,7 +38,7 @@ type Setting struct {
 	Value  any
 	Source string // Default, CommandLine, FILE:LINE, or a variable's name
 	Blank  string // the source that set it to an empty value, if no other source gave one
-	Passed string // the empty variable that was ignored in favour of the file's value
+	Passed string // the name of an empty environment variable that was ignored in favour of the file's value
 
 	failed bool // its source is invalid, so Value is the default
 }
@@ -66,7 +66,7 @@ func Given(k *kong.Context) map[string]any {
 // entry is an unparsed value from the file or the environment.
 type entry struct {
 	source string
-	texts  []string // one, unless the flag is a list
+	texts  []string // the value's items; exactly one unless the flag is a list
 	blank  bool     // no value was written, which differs from the empty text "" and the empty list []
 	exact  bool     // tagged !!str, which turns off the check for mangled values
 	failed bool     // it has an error that was already reported

@@ -21,7 +21,6 @@ type Access struct {
 	Aliases         []string // other values of iss that share this issuer's keys and tenant
 }
 
-// access is a parsed Access.
 type access struct {
 	everyUser       Scope
 	grants          []grant
@@ -160,7 +159,7 @@ var (
 	requestClaims = []string{"aud", "scope", "scp"}
 	// changingClaims have a new value with each token or each sign-in.
 	changingClaims = []string{"jti", "uti", "iat", "nbf", "exp", "auth_time", "nonce", "at_hash", "c_hash", "sid", "session_state"}
-	// groupClaims are where providers have a user's organization, groups or roles.
+	// groupClaims are the claims in which providers put a user's organization, groups or roles.
 	groupClaims = []string{"hd", "groups", "groups_direct", "cognito:groups", "urn:zitadel:iam:org:project:roles", "roles"}
 )
 

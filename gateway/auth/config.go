@@ -24,9 +24,9 @@ type Config struct {
 	// A token's aud claim must contain Audience or one of Audiences.
 	Audience  string
 	Audiences []string
-	// Mappings are for the issuers whose tokens do not have GUIDs in tid and oid.
+	// Mappings specify, by issuer, how to find the tenant and user in tokens that have no GUIDs in tid and oid.
 	Mappings map[string]Mapping
-	// Access is for the issuers whose tokens lack the permissions, or have them in another form.
+	// Access specifies, by issuer, how to derive permissions for tokens that lack Rollcall's own permission names.
 	Access map[string]Access
 	// KeyFile caches the issuers' keys across restarts: New reads it and Refresh writes it. If it is set, New succeeds
 	// even if an issuer is unreachable.

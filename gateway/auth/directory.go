@@ -31,15 +31,16 @@ func (v *Verifier) directory(t presence.TenantID) *directory.Snapshot {
 	return nil
 }
 
-// Adopt lets id name users by mail address. Verify does this by itself; an Identity from another node needs the call.
+// Adopt links id to this Verifier's directories, so that its caller can refer to users by mail address. Verify does
+// this itself; call Adopt for an Identity that came from another node.
 func (v *Verifier) Adopt(id *Identity) {
 	if v.directories.Load() != nil {
 		id.verifier = v
 	}
 }
 
-// deactivated returns an error that wraps ErrRevoked if the caller is deactivated. As with a revocation, the entry of a
-// mail address covers every letter case of it.
+// deactivated returns an error that wraps ErrRevoked if the directory marks the caller as deactivated. A caller who is
+// named by mail address is matched in any letter case.
 func (v *Verifier) deactivated(id *Identity) error {
 	s := v.directory(id.Tenant)
 	if s == nil || id.Application {
@@ -65,7 +66,7 @@ func (v *Verifier) naming(t presence.TenantID) addresses.Naming {
 		if !i.hasNames(t) {
 			continue
 		}
-		claim := i.UserClaim[strings.LastIndexAny(i.UserClaim, "/.")+1:] // without a namespace or a path
+		claim := i.UserClaim[strings.LastIndexAny(i.UserClaim, "/.")+1:] // strip any namespace or path from the claim's name
 		if slices.Contains(mailClaims, strings.ToLower(claim)) {
 			return addresses.ByMail
 		}
@@ -74,9 +75,9 @@ func (v *Verifier) naming(t presence.TenantID) addresses.Naming {
 	return naming
 }
 
-// FindUser returns the user whom text, a name or a mail address, means in the directory of tenant t. It reports false
-// for an id, for a user of another tenant, and for a name with the prefix "name:", which is never looked up. name is text
-// without a tenant. v may be nil.
+// FindUser looks up a name or mail address in the directory of tenant t, and also returns the text without its tenant
+// prefix. It reports false for an id, for a user of another tenant, and for a name with the prefix "name:", which is
+// never looked up. v may be nil.
 func (v *Verifier) FindUser(t presence.TenantID, text string) (u presence.UserID, name string, ok bool) {
 	s := v.directory(t)
 	if s == nil {

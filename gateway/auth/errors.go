@@ -78,7 +78,6 @@ func ReasonOf(err error) Reason {
 // maxDetail is the maximum number of bytes that a refused token can add to a log line.
 const maxDetail = 440
 
-// refusal is a failed check.
 type refusal struct {
 	kind   *Error
 	reason Reason

@@ -424,8 +424,8 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	return nil
 }
 
-// secure returns an error for a URL that is not https, because an attacker could replace the keys in transit. If plain
-// is set, it also allows http to a loopback address.
+// secure returns an error for a URL that is not https, because an attacker could replace the keys in transit. If the
+// argument plain is true, it also allows http to a loopback address.
 func secure(address string, plain bool) error {
 	u, err := url.Parse(address)
 	if err != nil {

@@ -19,11 +19,12 @@ type Profile struct {
 	MailRefuted    bool   // the provider states that UnverifiedMail is not verified
 }
 
-// TokenProfile returns the profile in raw, which must be the token that id was verified from. A key has none.
+// TokenProfile returns the user's profile from the token raw, which must be the token that id was verified from. An API
+// key has no profile.
 func TokenProfile(id *Identity, raw string) Profile {
 	var c claims
 	if parts := strings.Split(raw, "."); len(parts) == 3 {
-		c, _ = decode(parts[1]) // Verify has decoded it before
+		c, _ = decode(parts[1]) // cannot fail: Verify has already decoded this payload
 	}
 	return c.profile(id)
 }

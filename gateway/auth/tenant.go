@@ -39,9 +39,9 @@ func tenantOf(iss string) presence.TenantID {
 	return noTenant
 }
 
-// excludes reports whether i must not be configured together with other, because i accepts any GUID in tid and other is
-// not restricted to a tenant either. The exception is an issuer without a Mapping next to one with a Mapping: the
-// latter then gets only tenants that are derived from names.
+// excludes reports whether the two issuers must not be configured together, because i accepts any GUID in tid and the
+// other is not restricted to a tenant either. They may be combined if only the other has a Mapping: it then gets only
+// tenants that are derived from names.
 func (i *issuer) excludes(other *issuer) bool {
 	return i.pinned == noTenant && i.TenantClaim == "" && other.pinned == noTenant && (i.mapped() || !other.mapped())
 }

@@ -212,7 +212,7 @@ func (c *cache) get(h tokenHash, now time.Time) (Identity, bool) {
 	defer s.mu.Unlock()
 	v, young := s.young[h]
 	if !young {
-		v = s.old[h] // a missing entry has a zero until, so it counts as expired
+		v = s.old[h] // a missing entry has a zero expiry time, so it counts as expired
 	}
 	if !now.Before(v.until) {
 		return Identity{}, false

@@ -90,7 +90,6 @@ func (r *Report) MayBeOld(because string) {
 	r.Warnings = append(r.Warnings, "This may be old or incomplete: "+because+".")
 }
 
-// builder holds the state for building one report.
 type builder struct {
 	Question
 	report   Report

@@ -62,7 +62,8 @@ func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messa
 	return users, err
 }
 
-// ParseTargets parses a list of users. If the list has more than most entries, it returns the error more.
+// ParseTargets parses a list of users. The last two arguments are the maximum length of the list and the error to
+// return if it is longer.
 func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
 	names = parse.List(names...)
 	if len(names) > most {

@@ -300,7 +300,6 @@ func newRequestConns() requestConns { return requestConns{places: make(map[net.C
 
 func (c *requestConns) size() int { return len(c.places) }
 
-// track records a state change of a connection.
 func (c *requestConns) track(nc net.Conn, s http.ConnState) {
 	at, here := c.places[nc]
 	if !here && s != http.StateNew {
@@ -319,7 +318,6 @@ func (c *requestConns) track(nc net.Conn, s http.ConnState) {
 	}
 }
 
-// closeIdlest closes the connection that has been idle longest.
 func (c *requestConns) closeIdlest() {
 	if first := c.silent.Front(); first != nil {
 		nc := c.silent.Remove(first).(net.Conn)

@@ -49,7 +49,7 @@ func (f *Front) SignedIn(id *auth.Identity, idTokenClaims []byte) {
 // OwnEntry returns the directory entry of a user who has made the request r. If none is stored, it is made from the
 // request's token.
 func (f *Front) OwnEntry(id *auth.Identity, r *http.Request) (p directory.Person, stored bool) {
-	raw, _ := auth.Bearer(r) // id was verified from it
+	raw, _ := auth.Bearer(r) // cannot fail: id was verified from this request's token
 	return signins.Entry(f.Directory.Of(id.Tenant), id, raw)
 }
 

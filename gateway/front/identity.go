@@ -38,7 +38,7 @@ func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error
 		return nil, err
 	}
 	usage.From(ctx).Identify(&id)
-	if !id.IsPersonalKey() { // there may be one for each user, which would fill the set
+	if !id.IsPersonalKey() { // skip personal keys: with one per user, they would fill the set of seen applications
 		f.Applications.Add(id.Tenant, id.App)
 	}
 	f.SignIns.Token(&id, raw)

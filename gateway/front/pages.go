@@ -37,7 +37,6 @@ func readPages(typed []string, log *slog.Logger) pages {
 	return p
 }
 
-// defaultPorts holds the default port of each scheme.
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
 // origin returns the origin of a URL as a browser sends it: in lower case, without the default port and without a path.

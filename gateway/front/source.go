@@ -202,8 +202,8 @@ func (r *reading) lasting() (time.Duration, error) {
 	return d, nil
 }
 
-// until returns the expiry time of the source in Unix milliseconds, or 0 if it does not expire. usual is the default
-// duration and longest is the maximum.
+// until returns the expiry time of the source in Unix milliseconds, or 0 if it does not expire. The arguments are the
+// default duration and the maximum duration.
 func (r *reading) until(usual, longest time.Duration) (int64, error) {
 	d, err := r.lasting()
 	if err != nil {
@@ -222,7 +222,7 @@ func (r *reading) until(usual, longest time.Duration) (int64, error) {
 }
 
 // pair parses availability and activity. An omitted activity defaults to the one with the availability's name. If a
-// name is unknown, the error lists the pairs that legal accepts.
+// name is unknown, the error lists the combinations that the function legal accepts.
 func (r *reading) pair(legal func(presence.Availability, presence.Activity) error) (presence.Availability, presence.Activity, error) {
 	field := "availability"
 	a, err := presence.ParseAvailability(r.Availability)

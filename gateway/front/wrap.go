@@ -145,7 +145,7 @@ type recorder struct {
 	upgrade bool // the request has an Upgrade header
 	status  int
 	opened  time.Time // when the connection became a socket or stream
-	dated   *Front    // if not nil, the response gets the cluster's time from it
+	dated   *Front    // if not nil, supplies the cluster's time for a response header
 }
 
 // answered returns the end time for the latency metric: the time at which a socket or stream was opened, or else the

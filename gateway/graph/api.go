@@ -20,7 +20,7 @@ import (
 // Config configures an API.
 type Config struct {
 	Front *front.Front // required
-	// Demo adds the demo users to what the tenants' directories have.
+	// Demo makes the API serve the demo users in addition to the people in the tenants' directories.
 	Demo bool
 }
 

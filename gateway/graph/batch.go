@@ -181,7 +181,8 @@ func (a *API) serveItem(c *call, it *item, blocked bool) itemAnswer {
 	return out
 }
 
-// prepare resolves the item's route and query into sub. It fails if blocked, which means that a dependency has failed.
+// prepare fills in the call sub with the item's route and query. It fails if the argument blocked is true, which means
+// that a request that the item depends on has failed.
 func (it *item) prepare(sub *call, blocked bool) error {
 	if blocked {
 		return &problem{

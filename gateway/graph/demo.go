@@ -31,7 +31,6 @@ var demoDirectories = sync.OnceValues(func() (map[presence.TenantID]*directory.S
 	return all, nil
 })
 
-// demoDirectory returns the demo users of a tenant.
 func demoDirectory(t presence.TenantID) (*directory.Snapshot, error) {
 	all, err := demoDirectories()
 	if s := all[t]; s != nil {

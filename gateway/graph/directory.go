@@ -67,8 +67,8 @@ func (r directoryRoute) serve(a *API, c *call) (_ answer, err error) {
 	return r.read(d)
 }
 
-// listed returns the directory that lists show. In development mode these are the demo users until a source has listed
-// others.
+// listed returns the directory from which lists of people are served. In development mode it holds the demo users until
+// real people have been added.
 func (c *directoryCall) listed() *directory.Snapshot {
 	if c.demo != nil && c.stored.Counts().Listed() == 0 {
 		return c.demo
@@ -118,8 +118,8 @@ func (c *directoryCall) entry(u presence.UserID) (directory.Person, bool) {
 	return p, ok && !p.Inactive
 }
 
-// subjectEntry returns the person that the path refers to, and how to find users by that person's addresses. The caller's own
-// entry needs no permission, and comes from the token if none is stored.
+// subjectEntry returns the person that the path refers to, and a function that resolves that person's addresses to
+// users. The caller's own entry needs no permission, and comes from the token if none is stored.
 func (c *directoryCall) subjectEntry() (p directory.Person, find userFinder, err error) {
 	u := c.findUser(c.id)
 	if c.me() {
@@ -200,7 +200,6 @@ func (c *directoryCall) getPhoto() (answer, error) {
 	return ans, nil
 }
 
-// subjectGroup returns the group in the path.
 func (c *directoryCall) subjectGroup() (g directory.Group, err error) {
 	if err := c.admit(); err != nil {
 		return g, err

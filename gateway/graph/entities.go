@@ -104,8 +104,8 @@ func guidOf(p *directory.Person) string {
 	return id
 }
 
-// principalName returns the userPrincipalName of p. Clients use it in place of the id, so it is an address only if that
-// leads back to p.
+// principalName returns the userPrincipalName of p. Clients use it in place of the id, so it is a mail address only if
+// looking that address up finds p.
 func principalName(find userFinder, p *directory.Person) string {
 	for _, name := range []string{p.UserName, p.Mail} {
 		if strings.Contains(name, "@") && find(name) == p.User {

@@ -18,8 +18,8 @@ const (
 	maxTop     = 999
 )
 
-// largeDirectory is the number of people from which a filter that the index cannot serve counts as a read of presence,
-// which has a lower rate limit.
+// largeDirectory is the number of people from which a directory counts as large. There, a filter that cannot use the
+// search index is charged to the stricter rate limit for presence reads.
 const largeDirectory = 10_000
 
 // listing holds the query options of a request for a collection of T.
@@ -57,7 +57,7 @@ func readListing[T any](c *directoryCall, of properties, compared attributes[T])
 	return l, nil
 }
 
-// limit returns the Limit of the directory's query, in which 0 would mean all.
+// limit returns the page size for the directory's query. It is at least 1, because 0 would mean no limit.
 func (l *listing[T]) limit() int { return max(l.top, 1) }
 
 // answer returns a page as a collection, or the error of its query. kind is the collection's name in the OData metadata.
@@ -123,7 +123,7 @@ func (c *directoryCall) usersOf(group, kind, odataType string) (answer, error) {
 	})
 }
 
-// listPeople serves /me/people. Graph sorts it by relevance; a node knows none, and sorts by name.
+// listPeople serves /me/people. Graph sorts that list by relevance; a node has no such data and sorts by name.
 func (c *directoryCall) listPeople() (answer, error) {
 	if _, err := c.subject(); err != nil {
 		return answer{}, err

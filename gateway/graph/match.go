@@ -16,8 +16,8 @@ type attribute[T any] struct {
 	indexed bool                                              // the directory's search covers the property
 }
 
-// attributes are the comparable properties of one entity type, by name. The key "" is what a search without a property
-// compares.
+// attributes are the comparable properties of one entity type, by name. The entry "" is used for a $search that names
+// no property.
 type attributes[T any] map[string]attribute[T]
 
 func indexed[T any](value func(*T) string) attribute[T] {
@@ -35,10 +35,10 @@ func constant[T any](value string) attribute[T] { return unindexed(func(*T) stri
 // matcher is a compiled condition. The zero value matches everything.
 type matcher[T any] struct {
 	matches func(*T) bool
-	words   string // a search of the directory that finds at least all matches; empty if there is none
+	words   string // search words that narrow the candidates without losing a match; may be empty
 }
 
-// predicate returns the form that the directory's queries take.
+// predicate returns the matcher as a filter function for the directory's queries.
 func (m matcher[T]) predicate() func(T) bool {
 	if m.matches == nil {
 		return nil

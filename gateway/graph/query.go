@@ -138,7 +138,8 @@ type collection struct {
 	Value   []any  `json:"value"`
 }
 
-// list returns the page of all that $skip and $top select. kind is the collection's name in the OData metadata.
+// list responds with the page of entities that $skip and $top select. kind is the collection's name in the OData
+// metadata.
 func (c *call) list(kind string, all []any) (answer, error) {
 	skip, err := c.number("$skip", 0)
 	if err != nil {

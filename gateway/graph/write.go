@@ -60,7 +60,7 @@ type state struct {
 	Misspelled string `json:"expirationDutaion"`
 }
 
-// correct reads the misspelled duration, unless the request has the real field too.
+// correct uses the misspelled duration field (see Misspelled), unless the request has the real field too.
 func (s *state) correct(c *call) {
 	if s.Duration == "" {
 		s.Duration = s.Misspelled

@@ -10,7 +10,6 @@ import (
 	"rollcall/presence"
 )
 
-// serveFavourites lists the caller's favourites.
 func (a *API) serveFavourites(w http.ResponseWriter, r *http.Request) {
 	a.serveUserList(w, r, a.front.Actors.Favourites)
 }
@@ -43,7 +42,6 @@ func (a *API) favourite(r *http.Request) error {
 	return err
 }
 
-// pathUser returns the user whom the request's path names.
 func pathUser(r *http.Request, id *auth.Identity) (presence.UserID, error) {
 	users, err := front.ParseTargets(id, []string{r.PathValue("user")}, 1, messages.ErrBadRequest)
 	if err != nil {

@@ -157,7 +157,7 @@ type codec interface {
 	failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte
 	notice(b []byte, n notice) []byte
 	pong(b []byte) []byte
-	member(p *messages.PersonJSON, s *presence.State) []byte // returns a part of a group's frame
+	member(p *messages.PersonJSON, s *presence.State) []byte // encodes one member, for inclusion in a group frame
 	group(b []byte, f *actors.GroupFrame) []byte
 }
 

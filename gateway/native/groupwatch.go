@@ -86,14 +86,14 @@ func (s *stream) unwatchGroup(f *frame) error {
 	return nil
 }
 
-// maxGroupBacklog is the number of unwritten bytes above which frames of groups wait. With the largest of those frames
-// it leaves room in the outbox for batches.
+// maxGroupBacklog is the number of unwritten bytes above which group frames are held back. It is low enough that the
+// outbox still has room for presence batches after the largest group frame.
 const maxGroupBacklog = 16 << 10
 
 // Ready implements actors.GroupConn.
 func (s *stream) Ready() bool { return s.ws.Buffered() <= maxGroupBacklog }
 
-// SetSeesOthers is called by the endpoint when mutual hiding begins or ends for the connection's user.
+// SetSeesOthers records whether the connection's user may see other users' presence in group watches.
 func (s *stream) SetSeesOthers(sees bool) { s.seesNobody.Store(!sees) }
 
 // SeesNobody implements actors.GroupConn.

@@ -21,7 +21,7 @@ type personalKey struct {
 	Created  time.Time `json:"created"`
 	Expires  time.Time `json:"expires,omitzero"`
 	LastUsed time.Time `json:"lastUsed,omitzero"`
-	Secret   string    `json:"secret,omitempty"` // only in the answer to the creation
+	Secret   string    `json:"secret,omitempty"` // set only in the response that creates the key
 }
 
 func describeKey(key *messages.APIKey) personalKey {
@@ -125,7 +125,7 @@ func (a *API) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := a.context(r)
 	defer cancel()
 	err = keys.Revoke(ctx, key)
-	a.auditKey(r, "key revoked", key) // after an error too, because the revocation is in force all the same
+	a.auditKey(r, "key revoked", key) // log even after an error, because the revocation is in force anyway
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return

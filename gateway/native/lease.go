@@ -70,7 +70,7 @@ func (l *lease) Fire(_ *wheel.Timer, now time.Time) {
 	case l.id == nil:
 		l.conn.late()
 	case !now.Before(l.id.Expires):
-		l.wheel.Schedule(&l.timer, now.Add(expiryNotice)) // retry later in case expired panics
+		l.wheel.Schedule(&l.timer, now.Add(expiryNotice)) // set the timer again, in case the expired callback panics
 		l.conn.expired()
 	case now.Before(l.id.Expires.Add(-expiryNotice)): // the token was refreshed after the timer was set
 		l.wheel.Schedule(&l.timer, l.id.Expires.Add(-expiryNotice))

@@ -239,7 +239,8 @@ func (r *directoryRequest) person() (personWithGroups, error) {
 	return out, nil
 }
 
-// writePhoto sends a person's photo. A request whose parameter v names the current photo may be cached for a day.
+// writePhoto sends a person's photo. The response may be cached for a day if the query parameter v is the id of the
+// current photo.
 func (r *directoryRequest) writePhoto(w http.ResponseWriter) error {
 	p, _, err := r.subject()
 	if err != nil {

@@ -31,7 +31,7 @@ func (a *API) servePublish(w http.ResponseWriter, r *http.Request) {
 }
 
 // publish performs the request's publish. It returns the resulting snapshot and the rejected calendar entries, and
-// stores the other remarks in said.
+// stores further notes for the response in *said.
 func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s actors.Snapshot, refused []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	Deliveries         // presence states sent to the caller
 	Refusals           // errors returned to the caller
 	Bytes              // size of frames and bodies, sent and received
-	Fanout             // states of a user that were sent to the user's watchers
+	Fanout             // updates of a user's presence that were sent to the user's watchers
 	Watchers           // a gauge: for a user, the endpoints that watch the user; for other kinds, the open connections
 	measures
 )

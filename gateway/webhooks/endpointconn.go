@@ -32,7 +32,6 @@ func (l *endpointConn) SendBatch(seq uint64, updates []*actors.Update) {
 	l.next <- batch{seq, updates}
 }
 
-// clear drops the pending batch, if any.
 func (l *endpointConn) clear() {
 	select {
 	case <-l.next:

@@ -81,7 +81,7 @@ func changes(h *actors.HostedSubscription, updates []*actors.Update, names map[p
 // change encodes the notification for one update. If lock is nil, the notification does not include the presence
 // itself.
 func change(h *actors.HostedSubscription, u *actors.Update, name string, lock *encrypter) (_ []byte, err error) {
-	id, _ := u.Publisher.GUID() // every target of a subscription has one
+	id, _ := u.Publisher.GUID() // cannot fail: every target of a subscription has a GUID
 	n := head(h)
 	n.ID, n.Change, n.Resource, n.Organization = u.Version.String()+"_"+id, "updated", "communications/presences/"+id, n.Tenant
 	n.Data = &resourceData{Name: "users/" + id + "/presence", Type: "#microsoft.graph.presence", ID: id, UserName: name}

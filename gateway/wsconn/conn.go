@@ -25,7 +25,7 @@ type Conn struct {
 	onMessage   func(op Op, payload []byte) error
 	onEnd       func(error)          // may be nil
 	onControl   func(size int) error // may be nil
-	early       []byte               // bytes read along with the handshake; never nil at first with TLS, which may have buffered more
+	early       []byte               // bytes read along with the handshake; with TLS it starts non-nil, since TLS may have buffered more
 	subprotocol string
 	why         *CloseError // set once, under mu
 	served      bool        // a reader has claimed the connection; guarded by mu

@@ -96,8 +96,8 @@ func (s *socket) Done() <-chan struct{} {
 	return s.done
 }
 
-// room reserves n more bytes in the outbox. With always it ignores the outbox limit, which is meant for the close
-// frame. The caller holds mu.
+// room reserves n more bytes in the outbox. If the argument always is true, as for the close frame, it ignores the
+// outbox limit. The caller holds mu.
 func (s *socket) room(n int, always bool) error {
 	switch {
 	case s.sealed.Load() || s.ended || s.failed != nil:
@@ -317,8 +317,8 @@ func (s *socket) end() {
 // errOverdue is the read error for a peer that keeps sending past the close deadline.
 var errOverdue = fmt.Errorf("wsconn: peer did not end in time: %w", os.ErrDeadlineExceeded)
 
-// read passes the peer's decrypted bytes to on, in the caller's goroutine. It returns nil when on returns false, and an
-// error when the peer closes or the deadline set by endWithin passes.
+// read passes the peer's decrypted bytes to the callback, in the caller's goroutine. It returns nil when the callback
+// returns false, and an error when the peer closes or the deadline set by endWithin passes.
 func (s *socket) read(on func(chunk []byte) bool) error {
 	var refused error
 	err := s.readSocket(func(chunk []byte) (more bool) {

@@ -98,8 +98,8 @@ func (s *socket) encrypt(from int) error {
 	return nil
 }
 
-// decrypt passes received bytes to on, decrypting them first if TLS is in use. Once it has returned false, no further
-// input can be decrypted.
+// decrypt passes received bytes to the callback, decrypting them first if TLS is in use. Once decrypt has returned
+// false, no further input can be decrypted.
 func (s *socket) decrypt(chunk []byte, on func(plain []byte) bool) (more bool, err error) {
 	if s.cipher == nil {
 		return on(chunk), nil

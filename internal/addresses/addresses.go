@@ -1,7 +1,7 @@
 // Package addresses decides which user a mail address names in a tenant's directory.
 //
-// A wrong answer would publish one person's presence for another. So only addresses that a listed source or the identity
-// provider vouches for are keys, and an address that two people share names nobody.
+// A wrong answer would publish one person's presence for another. So an address counts only if an import or the
+// identity provider vouches for it, and an address that two people share names nobody.
 package addresses
 
 import (
@@ -22,10 +22,11 @@ const (
 	ByMail               // an id is derived from a mail address
 )
 
-// User returns the user whom text names, or false if the directory does not know. The user may be deactivated.
+// User returns the user that a name or mail address refers to, or false if the directory has no match. The user may be
+// deactivated.
 //
-// Where ids are derived from names, text already names a user without a directory. That meaning stays if the user has an
-// entry. If the names are mail addresses, it also stays otherwise, and the directory only corrects the letter case.
+// If ids are derived from names, text also names a user without any directory. That user is preferred if they have an
+// entry. If the names are mail addresses, the directory never selects another person and only corrects the letter case.
 func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, bool) {
 	if !s.Enabled() {
 		return presence.UserID{}, false
@@ -46,7 +47,7 @@ func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, b
 	if p, ok := s.ByMail(text); ok {
 		return p.User, true
 	}
-	// At many providers people choose their own user name, so one from a token's claims is not a key.
+	// At many providers people choose their own user name, so ignore a name that came only from a token's claims.
 	if p, ok := s.ByUserName(text); ok && p.Source.Listed() && len(s.Find(directory.FieldMail, text)) == 0 {
 		return p.User, true
 	}

@@ -167,13 +167,11 @@ type Member struct {
 	Joined  func() error              // returns the reason why the node has not finished joining, or nil
 }
 
-// clusterView reports the cluster as this node sees it.
 type clusterView struct {
 	Member
 	actors *actors.System
 }
 
-// report returns the cluster as this node sees it.
 func (v *clusterView) report() *ClusterReport {
 	c, i, copies := v.actors.Cluster().Status(), v.actors.Interest(), v.Copies()
 	r := &ClusterReport{

@@ -22,7 +22,7 @@ import (
 const (
 	// transferTimeout limits the upload or download of a CSV file.
 	transferTimeout = 5 * time.Minute
-	// maxMissingNames is the number of missing people that an ImportReport names.
+	// maxMissingNames is the maximum length of ImportReport.MissingNames.
 	maxMissingNames = 20
 )
 
@@ -37,18 +37,18 @@ type ImportReport struct {
 	DryRun    bool           `json:"dryRun"`
 	Layout    csvfile.Layout `json:"layout"`
 	UserClaim string         `json:"userClaim,omitempty"` // the claim that the user column must match
-	People    int            `json:"people"`              // in the file
+	People    int            `json:"people"`              // number of people in the file
 
 	Added       int `json:"added"`
 	Updated     int `json:"updated"`
 	Unchanged   int `json:"unchanged"`
-	Deactivated int `json:"deactivated"` // among the updated
+	Deactivated int `json:"deactivated"` // number of updated people who became inactive
 	Removed     int `json:"removed"`
-	Managed     int `json:"managed"` // left as they are, because SCIM or LDAP provides them
+	Managed     int `json:"managed"` // number of people left unchanged because SCIM or LDAP provides them
 	Skipped     int `json:"skipped"` // rows that name no user
 
 	Missing      int      `json:"missing"`      // people from earlier files who are not in this one
-	MissingNames []string `json:"missingNames"` // the first of them
+	MissingNames []string `json:"missingNames"` // the names of the first few missing people
 
 	GroupsAdded   int `json:"groupsAdded"`
 	GroupsRemoved int `json:"groupsRemoved"`
@@ -96,7 +96,7 @@ func (a *API) importFile(w http.ResponseWriter, r *http.Request) {
 	}
 	defer a.importing.Unlock()
 	q := a.newQuery(r)
-	data, readErr := readFile(w, r) // before any other answer, which a client that is still sending would not get
+	data, readErr := readFile(w, r) // read the body first: a client that is still sending would miss an error response
 	request, err := a.readImportRequest(q)
 	if err = cmp.Or(readErr, err); err != nil {
 		front.WriteError(w, err)

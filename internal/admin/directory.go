@@ -17,7 +17,7 @@ import (
 type DirectoryReport struct {
 	Tenant      string         `json:"tenant"`
 	Enabled     bool           `json:"enabled"`
-	People      int            `json:"people"` // active ones
+	People      int            `json:"people"` // number of active people
 	Inactive    int            `json:"inactive"`
 	Groups      int            `json:"groups"`
 	Memberships int            `json:"memberships"`
@@ -28,7 +28,7 @@ type DirectoryReport struct {
 // SourceReport counts the entries from one source.
 type SourceReport struct {
 	Source string `json:"source"`
-	People int    `json:"people"` // including inactive ones
+	People int    `json:"people"` // number of people, including inactive ones
 	Groups int    `json:"groups"`
 }
 
@@ -50,7 +50,7 @@ type PersonReport struct {
 	HasPhoto   bool     `json:"hasPhoto"`
 	Source     string   `json:"source"`
 	ExternalID string   `json:"externalId,omitempty"`
-	Groups     []string `json:"groups"` // names
+	Groups     []string `json:"groups"` // the names of the person's groups
 }
 
 // directoryStatus serves GET /admin/v1/directory.

@@ -63,7 +63,7 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 	if !u.Tracked() {
 		return EraseReport{}, errNoPresence
 	}
-	hadKeys, err := a.actors.Keys().Erase(ctx, u) // first, so that no key publishes again after the erasure
+	hadKeys, err := a.actors.Keys().Erase(ctx, u) // erase the API keys first, so that none can publish after the erasure
 	if err != nil {
 		return EraseReport{}, err
 	}

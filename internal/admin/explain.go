@@ -78,8 +78,8 @@ func (a *API) admitExplain(r *http.Request) (id *auth.Identity, q explain.Questi
 	return id, q, requireAdministrator(id, q.User, auth.PresenceReadAll)
 }
 
-// requireAdministrator returns an error unless id is an application of u's tenant with both PolicyWrite and the scope
-// also. PolicyWrite alone gives no access to users' presence.
+// requireAdministrator returns an error unless id is an application of u's tenant that has both PolicyWrite and the
+// given scope. PolicyWrite alone gives no access to users' presence.
 func requireAdministrator(id *auth.Identity, u presence.UserID, also auth.Scope) error {
 	switch want := auth.PolicyWrite | also; {
 	case !id.Application:

@@ -133,7 +133,7 @@ func (a *API) keyNamed(tenant presence.TenantID, name string) (*messages.APIKey,
 	switch {
 	case len(named) == 0:
 		return nil, nil
-	case len(valid) > 1: // two nodes have created them at the same moment
+	case len(valid) > 1: // two nodes created keys with this name at the same moment
 		return nil, messages.ErrBadRequest.With(fmt.Sprintf("%d keys are named %q: give the id of one", len(valid), name))
 	case len(valid) == 1:
 		return valid[0], nil

@@ -81,9 +81,9 @@ func isRead(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.URL.Path == "/admin/v1/token"
 }
 
-// accepts returns a handler that checks the request for parameters or a body other than parts, which has the form that
-// unread.Parts takes. It refuses a write with such extras, because the write might not do what the caller meant. A read
-// is served, and a response header lists the extras.
+// accepts returns a handler that checks the request for unexpected parameters or an unexpected body. The expected parts
+// are listed as for unread.Parts. A write with such extras is refused, because it might not do what the caller meant. A
+// read is served, and a response header lists the extras.
 func accepts(next http.HandlerFunc, parts ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		names, err := unread.Parts(r, parts...)
@@ -176,7 +176,7 @@ func (q *query) duration(name string) time.Duration {
 	})
 }
 
-// moment parses the named parameter as a time. past is passed on as parse.Reference.Past.
+// moment parses the named parameter as a time. The last argument sets parse.Reference.Past.
 func (q *query) moment(name string, now time.Time, past bool) time.Time {
 	return parameter(q, name, func(text string) (time.Time, error) {
 		if t, err := (parse.Reference{Now: now, Past: past}).Time(text); err == nil && t.Unix() > 0 {

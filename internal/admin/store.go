@@ -145,7 +145,6 @@ type ShardDigest struct {
 	Root   string `json:"root,omitempty"` // empty if it has not been computed yet
 }
 
-// checkProgressEvery is the interval between progress lines of a check.
 const checkProgressEvery = time.Second
 
 // check serves GET /admin/v1/check, which reads and verifies the whole store.

@@ -19,11 +19,12 @@ import (
 
 // The limits of keys. Nodes that create keys at the same moment may together exceed them slightly.
 const (
-	MaxName      = 64      // characters of a key's name
-	MaxPersonal  = 10      // valid keys of one user
-	MaxOperator  = 1000    // valid keys that operators have created for one tenant
+	MaxName      = 64      // maximum characters in a key's name
+	MaxPersonal  = 10      // maximum valid keys of one user
+	MaxOperator  = 1000    // maximum valid keys that operators have created for one tenant
 	MaxPerTenant = 500_000 // keys of a tenant and its users, including the revoked and expired ones that are still kept
-	// keptFactor times the limit of valid keys bounds the keys of one holder, including the revoked and expired ones.
+	// keptFactor limits a holder's keys, including revoked and expired ones, to this multiple of the limit on valid
+	// keys.
 	keptFactor = 10
 )
 
@@ -50,7 +51,8 @@ func (k *Keys) Create(ctx context.Context, s Spec) (key *messages.APIKey, secret
 		return nil, "", err
 	}
 	if err := k.spread(ctx, key); err != nil {
-		// Nobody gets the secret, so free the name for the next attempt. Other members learn it at their next comparison.
+		// The secret is never returned, so revoke the key to free its name. Other members learn of this at their next
+		// sync.
 		k.keep([]*messages.APIKey{Revoke(key, k.cfg.Now())}, func(error) {})
 		return nil, "", err
 	}
@@ -190,8 +192,8 @@ func (k *Keys) RevokePersonal(ended func(*messages.APIKey) bool) int {
 	return len(revoked)
 }
 
-// Erase revokes the keys of a user on all nodes and removes all that they say about the user. It reports whether there
-// were any, and waits as Create does.
+// Erase revokes a user's keys on all nodes and removes the personal data from them. It reports whether the user had any
+// keys, and waits as Create does.
 func (k *Keys) Erase(ctx context.Context, u presence.UserID) (found bool, err error) {
 	if u.MRI == "" {
 		return false, messages.ErrBadID

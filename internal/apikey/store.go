@@ -27,7 +27,7 @@ func readKeys(disk *persistence.Store) (keys []*messages.APIKey, err error) {
 	return keys, err
 }
 
-// writeKey stores a key unless a newer form of it is stored. It deletes a key that is spent.
+// writeKey stores an API key unless a newer copy is stored. It deletes a key that has long been revoked or expired.
 func writeKey(disk *persistence.Store, key *messages.APIKey, now time.Time, done func(error)) {
 	row := &messages.Row{Key: []byte(rowPrefix + key.Id), Version: key.Version(), Origin: uint64(key.Revoked), Value: key.Encode()}
 	if key.Spent(now) {

@@ -88,7 +88,7 @@ func Load(s *replicated.Sync, c Config) (*Keys, error) {
 	return k, nil
 }
 
-// partitionOf returns the table of a valid id.
+// partitionOf returns the number of the table that holds the key with the given id, which must be valid.
 func partitionOf(id string) int {
 	return strings.IndexByte(messages.APIKeyAlphabet, id[len(messages.APIKeyPrefix)])
 }
@@ -106,7 +106,8 @@ func split(keys []*messages.APIKey) (parts [partitions][]*messages.APIKey) {
 	return parts
 }
 
-// hash leaves out the last use. It changes all the time, and each difference would make nodes fetch a whole table.
+// hash returns a key's checksum. It omits the time of last use, whose frequent changes would each make nodes fetch a
+// whole table.
 func hash(key *messages.APIKey) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key.Id)) // never fails
@@ -175,7 +176,7 @@ func (k *Keys) receive(_ string, m *messages.APIKeys, reply func(proto.Message))
 	})
 }
 
-// keep brings keys into force on this node and stores them. It calls done once, with one of the errors.
+// keep puts keys in force on this node and stores them. It calls done once, with nil or one of the write errors.
 func (k *Keys) keep(keys []*messages.APIKey, done func(error)) {
 	for _, key := range keys {
 		if err := key.Check(); err != nil {
@@ -210,7 +211,7 @@ func (k *Keys) push(keys []*messages.APIKey) <-chan error {
 	return results
 }
 
-// others returns the members, except this node, that know API keys.
+// others returns the other members whose release supports API keys.
 func (k *Keys) others() []topology.Member {
 	return slices.DeleteFunc(slices.Clone(k.cfg.Node.Table().Members), func(m topology.Member) bool {
 		return m.ID == k.cfg.Node.ID || m.Protocol < cluster.DirectoryProtocol

@@ -23,7 +23,7 @@ const (
 // uses holds the uses that are not recorded yet, at most one for each key.
 type uses struct {
 	mu      sync.Mutex
-	pending map[string]int64 // Unix ms by id
+	pending map[string]int64 // the time of each key's use in Unix ms, by key id
 	noted   chan struct{}
 }
 
@@ -49,7 +49,7 @@ func (k *Keys) RecordUses(ctx context.Context) {
 			return
 		}
 		for _, page := range limit.Pages(cluster.PageBytes, k.takeUses(), (*messages.APIKey).SizeVT) {
-			_ = k.spread(ctx, page...) // a lost use harms nobody
+			_ = k.spread(ctx, page...) // on failure, only the displayed time of last use is out of date
 		}
 		select {
 		case <-time.After(recordEvery):

@@ -27,7 +27,7 @@ type Gate struct {
 	config  Config
 	waiting atomic.Int64
 
-	// turn is held by the first caller in line. It guards the fields below.
+	// turn is a lock that the first waiting caller holds. It guards the fields below.
 	turn   chan struct{}
 	window int       // limit on the size of a batch plus the unfinished work
 	open   int       // size of the current batch plus the work that was unfinished when it began

@@ -36,7 +36,7 @@ var hairstyles = [][]ellipse{
 	{{x: 45, y: 35, rx: 17, ry: 16}, {x: 57, y: 36, rx: 14, ry: 15}},
 }
 
-// avatar draws a faceless figure as a PNG image. It differs from those of the neighbouring numbers.
+// avatar draws a faceless figure as a PNG image. Consecutive numbers give different images.
 func avatar(number int) ([]byte, error) {
 	palette := palettes[number%len(palettes)]
 	shapes := []ellipse{{50, 102, 38, 34, palette[1]}}

@@ -94,7 +94,7 @@ func (c *Company) simulate(ctx context.Context) {
 	}
 }
 
-// step publishes for the employees whose slot has ended, unless they have been removed from the directory.
+// step publishes presence for each employee whose time slot has ended and who is still in the directory.
 func (c *Company) step(ctx context.Context, last []published) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

@@ -9,7 +9,6 @@ import (
 	"rollcall/presence"
 )
 
-// office is a place of work.
 type office struct{ name, zone string }
 
 var (
@@ -28,7 +27,7 @@ type employee struct {
 	note                       string
 }
 
-// The teams. Everybody is in the one of their department, and the heads also in leadership.
+// The teams. Every employee is in their department's team, and department heads are also in the leadership team.
 const (
 	engineering = "Engineering"
 	design      = "Design"
@@ -93,7 +92,7 @@ var employees = []employee{
 // demoTeams names the teams of the development issuer's users, by login. They are not simulated.
 var demoTeams = map[string]string{"alice": product, "bob": support, "carol": design}
 
-// userOf returns the id of an employee. The page recognises simulated people by its beginning.
+// userOf returns the id of an employee. The web page recognises simulated people by the prefix of this id.
 func userOf(i int) presence.UserID {
 	return presence.UserID{Tenant: devissuer.HomeTenant, MRI: fmt.Sprintf("8:orgid:51b00000-6c1f-4f0e-a9be-%012d", i+1)}
 }
@@ -111,8 +110,8 @@ func (e employee) entry(i int) directory.Person {
 	}
 }
 
-// missing returns the change that puts the company into a directory. It is empty if all employees are there, so that
-// edits to the company last.
+// missing returns the change that adds the company to a directory. The change is empty if all employees already exist,
+// so that later edits to them are not overwritten.
 func missing(s *directory.Snapshot) (c directory.Change, err error) {
 	members := map[string][]presence.UserID{}
 	for i, e := range employees {

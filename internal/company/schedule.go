@@ -13,7 +13,8 @@ import (
 const (
 	shortestSlot = time.Minute
 	longestSlot  = 3 * time.Minute
-	// sessionTime is longer than a slot. When the simulation has stopped, people go offline after it.
+	// sessionTime is the lifetime of a published session, which exceeds a slot. People go offline this long after the
+	// simulation's last publish.
 	sessionTime = 5 * time.Minute
 	// backgroundTime is how long a note and a location last. They are published again after half of it.
 	backgroundTime = time.Hour
@@ -21,8 +22,8 @@ const (
 
 // occupation is what an employee does for one slot.
 type occupation struct {
-	weight                 uint64 // in percent
-	availability, activity string // of the session; empty for none
+	weight                 uint64 // the chance of this occupation, in percent
+	availability, activity string // the status that the employee's session shows; empty if there is no session
 	calendar               string // the kind of the running calendar entry; empty for none
 }
 
@@ -78,7 +79,6 @@ func slotSources(employee int, s slot) []front.Source {
 	return []front.Source{session, calendar}
 }
 
-// backgroundSources returns an employee's location and note.
 func backgroundSources(employee int) []front.Source {
 	location := front.Source{Source: "location", LocationType: "office", Lasting: backgroundTime}
 	switch {

@@ -27,7 +27,7 @@ import (
 	"rollcall/shard"
 )
 
-// Lifetime is how long a sealed value can be opened at least.
+// Lifetime is the minimum time for which a sealed value can still be opened.
 const Lifetime = 45 * 24 * time.Hour
 
 const (
@@ -56,8 +56,8 @@ type Keys struct {
 	creating sync.Mutex // held until a new key has been announced
 }
 
-// Load reads the stored keys, adds them to s, whose first table must be the policies, and makes node answer for them.
-// If disk is nil, keys are kept only in memory.
+// Load reads the stored keys, adds their table to s, and registers handlers for other members' requests with node. The
+// first table of s must be the policies. If disk is nil, keys are kept only in memory.
 func Load(s *replicated.Sync, node *cluster.Node, disk *persistence.Store, now func() time.Time) (*Keys, error) {
 	k := &Keys{node: node, sync: s, now: now}
 	stored, err := read(disk)
@@ -161,7 +161,7 @@ func (k *Keys) Open(purpose string, sealed []byte) ([]byte, error) {
 }
 
 func newAEAD(key *messages.CookieKey) cipher.AEAD {
-	block, _ := aes.NewCipher(key.Secret) // fails only for another size than secretSize
+	block, _ := aes.NewCipher(key.Secret) // fails only for a key of the wrong length
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	return aead
 }

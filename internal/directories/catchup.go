@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxRounds is how often a catch-up fetches the buckets that have changed while it ran.
+	// maxRounds is the maximum number of passes in which a catch-up fetches buckets that changed while it ran.
 	maxRounds = 16
-	// bucketsPerRequest keeps the time short for which a request holds up the other member's writes.
+	// bucketsPerRequest limits the buckets in one request, because serving it blocks the other member's writes.
 	bucketsPerRequest = 64
 )
 
@@ -46,8 +46,8 @@ type fetch struct {
 	service *Service
 	tenant  *tenant
 	member  string
-	covered map[uint32]uint64   // by bucket, the member's checksum when all of its rows were here
-	fetched map[uint32][]uint64 // by bucket, the hashes of rows
+	covered map[uint32]uint64   // by bucket, the member's checksum at the time when this node had all of its rows
+	fetched map[uint32][]uint64 // by bucket, the hashes of the rows fetched so far
 	rows    []*messages.Row     // fetched and not merged yet
 }
 

@@ -75,8 +75,8 @@ type rootsAnswer struct {
 	err    error
 }
 
-// compare catches up with every member, and reports whether that has succeeded. It then sweeps the tenants
-// about which all members agree.
+// compare fetches missing rows from every member, and reports whether that succeeded. It then deletes orphaned rows
+// (see sweep) in the tenants whose checksums match on all members.
 func (s *Service) compare() (complete bool) {
 	defer s.cfg.Panics.One("comparing the directories")
 	others, _ := s.members()
@@ -106,7 +106,8 @@ func (s *Service) compare() (complete bool) {
 	return failures == 0
 }
 
-// compareWith catches up with the tenants whose roots differ from a member's, and counts the others in agreeing.
+// compareWith fetches the rows of each tenant whose checksum differs from the member's. For each tenant whose checksum
+// matches, it increments the count in agreeing.
 func (s *Service) compareWith(a rootsAnswer, agreeing map[*tenant]int) (failed error) {
 	const size = len(presence.TenantID{})
 	if a.roots == nil || len(a.roots.Tenants) != size*len(a.roots.Roots) {
@@ -134,7 +135,7 @@ func (s *Service) sweep(t *tenant) error {
 	var deletions []*messages.Row
 	for _, orphans := range t.snapshot.Orphans() {
 		cause, err := s.cfg.Store.Row(rowKey(t.id, &orphans.Cause))
-		for i := 0; err == nil && cause != nil && i < len(orphans.Deletions); i++ { // a missing cause has not arrived yet
+		for i := 0; err == nil && cause != nil && i < len(orphans.Deletions); i++ { // skip if the row that caused the orphans has not arrived yet
 			var row *messages.Row
 			if row, err = s.cfg.Store.Row(rowKey(t.id, &orphans.Deletions[i])); len(row.GetValue()) > 0 {
 				deletions = append(deletions, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin + 1})

@@ -24,7 +24,7 @@ func (s *Service) Register(node *cluster.Node) {
 		&messages.DirectoryRoots{}, &messages.DirectoryPush{}, &messages.ListDirectoryBuckets{}, &messages.FetchDirectoryRows{})
 }
 
-// handle never blocks.
+// handle serves another member's request about the directories. It never blocks.
 func (s *Service) handle(from string, msg proto.Message, reply func(proto.Message)) {
 	select {
 	case s.slots <- struct{}{}:
@@ -49,7 +49,7 @@ func (s *Service) handle(from string, msg proto.Message, reply func(proto.Messag
 func (s *Service) serve(from string, msg proto.Message) (proto.Message, error) {
 	if theirs, ok := msg.(*messages.DirectoryRoots); ok {
 		own := s.roots()
-		if len(own.Roots) == 0 && len(theirs.Roots) > 0 { // a node without rows does not compare by itself
+		if len(own.Roots) == 0 && len(theirs.Roots) > 0 { // a node without rows starts no comparison unless it is woken
 			s.Wake()
 		}
 		return own, nil
@@ -68,7 +68,7 @@ func (s *Service) serve(from string, msg proto.Message) (proto.Message, error) {
 	if pushed {
 		return &messages.DirectoryPushed{}, s.receive(ctx, t, push.Rows)
 	}
-	if err := t.writing.lock(ctx); err != nil { // so that the answer has no half of a change
+	if err := t.writing.lock(ctx); err != nil { // lock out writes, so that the answer never holds half of a change
 		return nil, err
 	}
 	defer t.writing.unlock()

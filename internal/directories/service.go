@@ -46,11 +46,11 @@ type Config struct {
 // Service is this node's copy of all directories. Its methods are safe for concurrent use.
 type Service struct {
 	cfg     Config
-	grace   time.Duration // minGrace; tests change it
+	grace   time.Duration // the wait for slow members after a change; minGrace, except in tests
 	tenants atomic.Pointer[map[presence.TenantID]*tenant]
 	ready   atomic.Bool
 	wake    chan struct{}
-	slots   chan struct{} // one value for each request of another member that is being served
+	slots   chan struct{} // a semaphore that limits the concurrent requests of other members
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -122,8 +122,8 @@ func (s *Service) Tenants() (ids []presence.TenantID) {
 	return ids
 }
 
-// OnChange registers f for all later changes, made at any node. The calls for one tenant are in order, and each comes
-// after Of has begun to return the event's After. f must not block or write to the directory.
+// OnChange registers f to be called for every later change, made at any node. The calls for one tenant are in order,
+// and each comes once the change is visible through the method Of. f must not block or write to the directory.
 func (s *Service) OnChange(f func(directory.Event)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +154,7 @@ func (s *Service) Photo(u presence.UserID) (data []byte, contentType string, err
 	if data, err = s.readPhoto(u.Tenant, u.MRI); err != nil {
 		return nil, "", err
 	}
-	if contentType, err = directory.PhotoType(data); err != nil { // removed meanwhile, or lost to damage
+	if contentType, err = directory.PhotoType(data); err != nil { // the photo has just been removed, or is damaged
 		return nil, "", directory.ErrNotFound
 	}
 	return data, contentType, nil
@@ -206,7 +206,7 @@ func ClientError(err error) error {
 		{directory.ErrConflict, messages.ErrBadRequest},
 		{directory.ErrLimit, messages.ErrBadRequest},
 		{directory.ErrCursor, messages.ErrBadRequest},
-		{directory.ErrNotFound, messages.ErrNotSubscribed}, // its code is not_found
+		{directory.ErrNotFound, messages.ErrNotSubscribed}, // this error has the code not_found, despite its name
 		{directory.ErrOff, messages.ErrForbidden},
 	} {
 		if errors.Is(err, t.kind) {

@@ -30,7 +30,7 @@ func bucketPrefix(id presence.TenantID, bucket uint32) []byte {
 	return binary.BigEndian.AppendUint16(key, uint16(bucket))
 }
 
-// rowKey puts all records of one user into the same bucket.
+// rowKey returns the storage key of a record. All records of one user get the same bucket.
 func rowKey(id presence.TenantID, r *directory.Record) []byte {
 	return r.AppendKey(bucketPrefix(id, uint32(hashBytes([]byte(r.Subject()))%buckets)))
 }
@@ -53,7 +53,8 @@ func hashRow(key []byte, version, origin uint64) uint64 {
 	return shard.SplitMix(shard.SplitMix(hashBytes(key)+version) + origin)
 }
 
-// recordOf reports false for a row of a newer version of Rollcall. Such a row is stored and replicated all the same.
+// recordOf converts a row to a record. It reports false for a row from a newer release, which is still stored and
+// replicated.
 func recordOf(r *messages.Row) (directory.Record, bool) {
 	return directory.ParseRecord(string(r.Key[recordAt:]), r.Value)
 }
@@ -76,9 +77,9 @@ func (m mutex) unlock() { <-m }
 type tenant struct {
 	id      presence.TenantID
 	visible atomic.Pointer[directory.Snapshot]
-	root    atomic.Uint64 // the sum of sums; 0 if there are no rows
+	root    atomic.Uint64 // the tenant's checksum: the total of its buckets' checksums; 0 if there are no rows
 
-	// written numbers this node's changes. Those up to confirmed are known to be on enough disks.
+	// written counts this node's changes, and confirmed is the last of them that is known to be on enough disks.
 	written, confirmed atomic.Uint64
 	unswept            atomic.Bool // rows of other nodes have arrived since the last sweep
 
@@ -101,7 +102,7 @@ func (t *tenant) publish(s *directory.Snapshot) {
 	t.visible.Store(s.Visible())
 }
 
-// count adds a stored row to the checksums, and removes the row that it has replaced. It returns the change of the root.
+// count updates the checksums for a stored row and the row that it replaced. It returns the amount to add to t.root.
 func (t *tenant) count(r *messages.Row, old persistence.RowOutcome) uint64 {
 	delta := hashRow(r.Key, r.Version, r.Origin)
 	if old.Version != 0 {
@@ -168,7 +169,8 @@ func (s *Service) show(t *tenant, next *directory.Snapshot, records []directory.
 	s.notify(before, next, records)
 }
 
-// merge stores rows that may be outdated, and shows those that are not. The caller holds t.writing.
+// merge stores those of the rows that are newer than the stored ones, and makes them visible. The caller holds
+// t.writing.
 func (s *Service) merge(t *tenant, rows []*messages.Row) error {
 	stored, err := s.store(t, rows)
 	if len(stored) == 0 {

@@ -16,8 +16,8 @@ const (
 	requestTimeout = 5 * time.Second
 	// catchUpTimeout limits the time that a member may take to fetch and store a large change.
 	catchUpTimeout = 3 * time.Minute
-	// minGrace is how long a change that is on enough disks still waits for the other members to show it.
-	// A change that took longer to get there waits that long again.
+	// minGrace is the minimum time that a change waits for the remaining members once enough nodes have stored it. If
+	// storing took longer than this, the wait is as long as the storing.
 	minGrace = time.Second
 )
 
@@ -128,7 +128,8 @@ func (s *Service) commit(ctx context.Context, t *tenant, plan func(*directory.Sn
 	return c, nil
 }
 
-// rowsOf gives a plan's records a version that is higher than any which this node has seen, whatever its clock says.
+// rowsOf converts a plan's records to rows. Their version exceeds any that this node has seen, even if its clock is
+// behind.
 func (s *Service) rowsOf(t *tenant, p *directory.Plan) (rows []*messages.Row, err error) {
 	version := max(uint64(max(s.cfg.Now().UnixMicro(), 0)), t.newest+1)
 	rows = make([]*messages.Row, len(p.Records))
@@ -147,8 +148,8 @@ func (s *Service) rowsOf(t *tenant, p *directory.Plan) (rows []*messages.Row, er
 	return rows, nil
 }
 
-// spread sends a change to all members and waits for them. If the change wrote nothing, it may repeat one that is
-// unconfirmed, so the members are then asked to fetch whatever they lack. A large change travels the same way.
+// spread sends a change to all members and waits for them. For a large change, it instead asks them to fetch the rows
+// they lack. It does the same for a change that wrote nothing, which may be the retry of an unconfirmed one.
 func (s *Service) spread(ctx context.Context, t *tenant, c committed) error {
 	if len(c.rows) == 0 && t.confirmed.Load() >= c.number {
 		return nil
@@ -161,14 +162,14 @@ func (s *Service) spread(ctx context.Context, t *tenant, c committed) error {
 		return err
 	}
 	if len(push.Rows) > 0 {
-		t.confirmed.CompareAndSwap(c.number-1, c.number) // the push says nothing about earlier changes
+		t.confirmed.CompareAndSwap(c.number-1, c.number) // advance by one only: this push does not confirm earlier changes
 	} else if old := t.confirmed.Load(); old < c.number {
 		t.confirmed.CompareAndSwap(old, c.number)
 	}
 	return nil
 }
 
-// push returns when all members have answered, or a while after enough of them have confirmed.
+// push sends a change to all members. It returns when all have answered, or a grace period after enough have confirmed.
 func (s *Service) push(ctx context.Context, push *messages.DirectoryPush, timeout time.Duration) error {
 	others, _ := s.members()
 	missing := max(min(1, len(others)), s.cfg.MinCopies-1)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxMail = 254  // bytes, from RFC 5321
+	maxMail = 254  // maximum bytes in a mail address, from RFC 5321
 	maxKey  = 1024 // bytes of a SourceID or an ExternalID, which may be a distinguished name
 )
 
@@ -73,7 +73,7 @@ func (c *cleaner) group(g *Group) {
 	g.ID, g.Members = strings.ToLower(g.ID), 0
 }
 
-// origin checks the fields that belong to the source. They are keys, so they are never rewritten.
+// origin validates the fields that identify an entry at its source. They are lookup keys, so they are never normalised.
 func (c *cleaner) origin(s Source, sourceID, externalID, extra string) {
 	c.require(sourceNames[s] != "", "source", "is not set")
 	c.key("sourceId", sourceID)

@@ -67,7 +67,7 @@ func (e *entry) before(o *entry) bool {
 	return e.mri() < o.mri()
 }
 
-// pack returns nil if the parts are too long, which those of a valid Person never are.
+// pack builds an entry from its parts. It returns nil if they are too long, which never happens for a valid Person.
 func pack(parts *[partCount]string, nameSize int) *entry {
 	e := &entry{data: strings.Join(parts[:], ""), nameSize: uint16(nameSize)}
 	if len(e.data) > math.MaxUint16 {

@@ -16,7 +16,7 @@ type Membership struct {
 // Event describes what a change has altered for readers.
 type Event struct {
 	Before, After *Snapshot
-	People        []presence.UserID // whose entry or photo was added, changed or deleted
+	People        []presence.UserID // the people whose entry or photo was added, changed or deleted
 	Groups        []string          // the ids of groups that were added, changed or deleted
 	Joined, Left  []Membership      // all changes of Snapshot.IsMember, whatever their cause
 }
@@ -57,7 +57,7 @@ func Compare(before, after *Snapshot, records []Record) Event {
 	return e
 }
 
-// compareGroup adds the members of a group that has appeared or disappeared to users.
+// compareGroup handles a group that was created or deleted, by adding its members to the set of affected users.
 func (e *Event) compareGroup(id guid, users map[string]bool) {
 	was, existed := e.Before.team(id)
 	is, exists := e.After.team(id)

@@ -13,9 +13,9 @@ type Field uint8
 
 // The indexed fields. Ids must match exactly; the other fields match in any letter case.
 const (
-	FieldMail     Field = iota // of people: Mail or one of Addresses
-	FieldUserName              // of people
-	FieldName                  // of groups
+	FieldMail     Field = iota // a person's Mail or one of their Addresses
+	FieldUserName              // a person's user name
+	FieldName                  // a group's name
 	FieldSourceID
 	FieldExternalID
 )
@@ -40,7 +40,7 @@ func (k key) hash() uint64 { return maphash.String(keySeed, k.value) + uint64(k.
 // indexed is an entry that can be found by its keys.
 type indexed interface {
 	comparable
-	keys() []key // those with an empty value are ignored
+	keys() []key // returns the entry's index keys; keys with an empty value are not indexed
 }
 
 func (e *entry) keys() []key {
@@ -61,7 +61,7 @@ func (g *groupEntry) keys() []key {
 // keyed is an item of an index. It holds only the key's hash, to save memory.
 type keyed[E indexed] struct {
 	hash  uint64
-	entry E // zero in the pivot of a lookup
+	entry E // zero in an item that is only used as a search key
 }
 
 func newKeyTree[E indexed](id func(E) string) *btree.BTreeG[keyed[E]] {
@@ -74,7 +74,7 @@ func newKeyTree[E indexed](id func(E) string) *btree.BTreeG[keyed[E]] {
 	})
 }
 
-// reindex replaces the keys of old by those of next. Either may be zero.
+// reindex updates the index when one entry replaces another. Either entry may be zero, for an addition or a deletion.
 func reindex[E indexed](tree *btree.BTreeG[keyed[E]], old, next E) {
 	var none E
 	each := func(e E, do func(keyed[E]) (keyed[E], bool)) {
@@ -125,8 +125,8 @@ func (s *Snapshot) FindGroups(f Field, value string) (groups []Group) {
 	return groups
 }
 
-// ByMail returns the person whom an address names. If several have it, an active person wins, then a listed one,
-// and then the one whose main address it is. If that leaves several, the address names nobody.
+// ByMail returns the person who has a mail address. If several have it, it prefers an active person, then one from a
+// listed source (see Source.Listed), then one whose main address it is. It reports false if there is still a tie.
 func (s *Snapshot) ByMail(address string) (Person, bool) { return s.best(newKey(FieldMail, address)) }
 
 // ByUserName is like ByMail, for a user name.
@@ -154,7 +154,7 @@ func (s *Snapshot) best(k key) (Person, bool) {
 	return s.person(winner), true
 }
 
-// BySourceID returns the person whom a source knows by id.
+// BySourceID returns the person from the given source whose SourceID is id.
 func (s *Snapshot) BySourceID(source Source, id string) (Person, bool) {
 	if e := s.holder(newKey(FieldSourceID, id), source, ""); e != nil {
 		return s.person(e), true
@@ -162,7 +162,7 @@ func (s *Snapshot) BySourceID(source Source, id string) (Person, bool) {
 	return Person{}, false
 }
 
-// holder returns an entry of the source that has the key and is not that of the given user, or nil.
+// holder returns an entry from the given source that has the key k, or nil. It skips the entry of exceptMRI.
 func (s *Snapshot) holder(k key, source Source, exceptMRI string) *entry {
 	for e := range lookup(s.keys, k) {
 		if e.source == source && e.mri() != exceptMRI {

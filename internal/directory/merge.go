@@ -131,7 +131,7 @@ func (b *Builder) storeUser() {
 func (b *Builder) replaceEntry(was, is *entry) {
 	s := &b.next
 	count := func(e *entry, n int) {
-		if e.source <= LDAP { // a newer version may know further sources
+		if e.source <= LDAP { // a newer release may have stored a source that this one does not know
 			s.counts.BySource[e.source] += n
 		}
 		if e.inactive {

@@ -20,16 +20,17 @@ const (
 const (
 	MaxGroupsOfPerson = 1000
 	MaxAddresses      = 32
-	MaxText           = 256                       // characters of a name or another field
-	MaxDescription    = 1024                      // characters
-	MaxExtra          = 8 << 10                   // bytes
-	MaxPhoto          = messages.MaxRowAttachment // bytes
+	MaxText           = 256                       // maximum characters in a name or another text field
+	MaxDescription    = 1024                      // maximum characters in a description
+	MaxExtra          = 8 << 10                   // maximum bytes in an Extra field
+	MaxPhoto          = messages.MaxRowAttachment // maximum bytes in a photo
 )
 
 // Source says where an entry came from. Its values are stored.
 type Source uint8
 
-// The sources. All but Claims are listed sources, whose entries win over those from claims.
+// The sources. Claims means the tokens of people who sign in. The others are called listed sources, and their entries
+// take precedence.
 const (
 	Claims Source = iota + 1
 	CSV
@@ -61,9 +62,9 @@ type Person struct {
 	Inactive    bool
 
 	Source     Source
-	SourceID   string // the source's own key, which outlives a change of User
+	SourceID   string // the source's own key for the person, which stays the same if User changes
 	ExternalID string // the key in the system that feeds the source
-	Extra      string // opaque bytes of the source
+	Extra      string // data that only the source interprets
 
 	Photo string // the photo's entity tag, or empty; a Change ignores it
 }
@@ -124,7 +125,7 @@ func parseGUID(s string) (g guid, ok bool) {
 
 // Counts is the size of a directory.
 type Counts struct {
-	People      int // active ones
+	People      int // the number of active people
 	Inactive    int
 	Groups      int
 	Memberships int

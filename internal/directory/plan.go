@@ -9,10 +9,11 @@ import (
 // Change is a set of writes that take effect together or not at all, in the order of the fields.
 // Whatever equals the stored state is not written.
 type Change struct {
-	DeletePeople []presence.UserID // with their memberships and photos; unknown ones are ignored
-	DeleteGroups []string          // with their memberships; unknown ones are ignored
-	// People replaces whole entries. An entry from claims is ignored if the user has a listed one. If its Source
-	// knows an entry's SourceID under another user, that entry moves here with its memberships and its photo.
+	DeletePeople []presence.UserID // people to delete, with their memberships and photos; unknown ones are ignored
+	DeleteGroups []string          // groups to delete, with their memberships; unknown ones are ignored
+	// People adds or replaces whole entries. An entry from token claims is ignored if the user has one from a listed
+	// source. If another user's entry has the same Source and SourceID, that entry is moved to the new user, with its
+	// memberships and its photo.
 	People  []Person
 	Groups  []Group
 	Members []Members
@@ -34,7 +35,7 @@ type Photo struct {
 
 // Summary counts the effects of a Change.
 type Summary struct {
-	Added, Updated, Unchanged, Deleted        int // people
+	Added, Updated, Unchanged, Deleted        int // numbers of people
 	GroupsAdded, GroupsUpdated, GroupsDeleted int
 	Joined, Left                              int // memberships changed by Change.Members
 	Photos                                    int
@@ -48,7 +49,7 @@ type Plan struct {
 
 	// The photos that Records refer to, by the MRI of their owner.
 	Photos      map[string][]byte
-	MovedPhotos map[string]string // the MRI under which the photo is stored so far
+	MovedPhotos map[string]string // for a photo that moves to another user, the MRI under which it is stored now
 }
 
 // planner plans a change in steps. Each step sees the result of those before it in Result.
@@ -123,7 +124,8 @@ func (s *Snapshot) Apply(c Change) (*Snapshot, error) {
 	return p.Result, nil
 }
 
-// PlanSwitch turns the directory on or off. Unless it is on before and after, all entries are deleted.
+// PlanSwitch returns the plan that turns the directory on or off. It deletes all entries, unless the directory is
+// already on and stays on.
 func (s *Snapshot) PlanSwitch(on bool) *Plan {
 	p := &planner{Plan: Plan{Result: s}}
 	if !on || !s.enabled {
@@ -150,14 +152,16 @@ func (s *Snapshot) PlanErase(id presence.UserID) *Plan {
 	return p.finish()
 }
 
-// Orphans is a set of records that no reader can see, because of the state of one other record.
+// Orphans is a set of records that are invisible because of one other record, such as the memberships of a deleted
+// group.
 type Orphans struct {
-	Cause     Record // only its key is set
+	Cause     Record // the record that makes the others invisible; only its key is set
 	Deletions []Record
 }
 
-// Orphans returns memberships and photos without their person or group, claims of listed people, and all records of
-// a directory that is off. Concurrent writes leave them behind, but their cause may also still be on its way.
+// Orphans returns the records that readers cannot see: memberships and photos without their person or group, entries
+// from claims that a listed entry hides, and all records of a directory that is off. Concurrent writes leave such
+// records behind, but a missing person or group may also just not have been replicated yet.
 func (s *Snapshot) Orphans() (all []Orphans) {
 	p := &planner{Plan: Plan{Result: s}}
 	collect := func(cause Record) {

@@ -19,7 +19,8 @@ func (p *planner) deletePeople(c *Change) error {
 	return nil
 }
 
-// deleteUser deletes both kinds of entry even if they are missing, because another node may have one.
+// deleteUser deletes a user's records. It writes deletions for both the listed entry and the entry from claims even if
+// they are missing here, because another node may have them.
 func (p *planner) deleteUser(u user) {
 	p.write(Record{mri: u.mri, kind: kindListed})
 	p.write(Record{mri: u.mri, kind: kindClaimed})
@@ -62,7 +63,7 @@ func (p *planner) putPeople(c *Change) error {
 		}
 	}
 	p.endStep()
-	for n := len(written) - 1; n >= 0; n-- { // backwards, to name the later of two rows
+	for n := len(written) - 1; n >= 0; n-- { // iterate backwards, so that an error names the later of two conflicting rows
 		id := c.People[written[n]].User
 		was, is := before.user(id), p.Result.user(id)
 		if err := p.checkUnique(was.shown(), is.shown()); err != nil {
@@ -139,7 +140,7 @@ func (p *planner) checkUnique(was, is *entry) *Error {
 	return nil
 }
 
-// photoHash never returns 0, which means no photo.
+// photoHash returns the hash of a photo. It is never 0, because 0 means that there is no photo.
 func photoHash(data []byte) uint64 {
 	sum := sha256.Sum256(data)
 	return binary.BigEndian.Uint64(sum[:]) | 1

@@ -50,13 +50,13 @@ func (p position) cursor() string {
 
 func (p position) after(o position) bool { return p.name > o.name || p.name == o.name && p.id > o.id }
 
-// maxCursor is longer than any cursor.
+// maxCursor is an upper bound on the length of a valid cursor, in bytes.
 const maxCursor = 2 * maxWords
 
 // pager collects a page from matches that arrive in order.
 type pager[E any] struct {
 	position func(E) position
-	start    position // the page begins after it
+	start    position // the position after which the page begins
 	started  bool
 	skip     int
 	limit    int
@@ -156,8 +156,8 @@ func (s *Snapshot) People(q Query) (Page[Person], error) {
 	return pageOf(p, s.person), nil
 }
 
-// walkNames passes the list of all people to each in runs, which is faster than one by one. The first run may begin
-// before pivot.
+// walkNames passes all people to the callback in name order, in slices, which is faster than one by one. The first
+// slice may begin before pivot.
 func (s *Snapshot) walkNames(pivot *entry, each func([]named) bool) {
 	begun := false
 	s.names.Walk(func(run []named) bool {

@@ -11,17 +11,17 @@ type kind byte
 
 const (
 	kindListed  kind = 'p' // a person's entry from a listed source
-	kindClaimed kind = 'c' // a person's entry from claims; a record of its own, so that it can never replace a listed one
+	kindClaimed kind = 'c' // a person's entry from token claims; stored separately, so that it never replaces a listed one
 	kindPhoto   kind = 'f' // the hash of a person's photo
 	kindMember  kind = 'm'
 	kindGroup   kind = 'g'
 	kindSwitch  kind = 's' // whether the directory is on
 )
 
-// Values of memberships and of the switch.
+// The stored values of membership records and of the record that turns the directory on or off.
 var yes, no = []byte{1}, []byte{0}
 
-// Record is the unit that is stored and replicated: one entry, membership or photo, or the switch.
+// Record is the unit that is stored and replicated: one entry, membership or photo, or the directory's on/off switch.
 type Record struct {
 	mri   string // empty for a group and for the switch
 	group guid   // zero unless the record is a group or a membership

@@ -26,7 +26,7 @@ type Snapshot struct {
 
 // user holds all records of one user. Any of them may be missing.
 type user struct {
-	hash            uint64 // of mri; sorting by it saves reading the MRIs
+	hash            uint64 // the hash of mri; sorting by it avoids reading the MRIs
 	mri             string
 	listed, claimed *entry
 	groups          []guid // sorted
@@ -91,8 +91,8 @@ func New(t presence.TenantID, enabled bool) *Snapshot {
 	return &s
 }
 
-// Visible returns s, or an empty snapshot if the directory is off. One that is off can hold entries that another
-// node wrote before it learned of the switch.
+// Visible returns s, or an empty snapshot if the directory is off. A directory that is off may still hold entries that
+// another node wrote before it learned that the directory was turned off.
 func (s *Snapshot) Visible() *Snapshot {
 	if s.enabled {
 		return s
@@ -145,7 +145,7 @@ func (s *Snapshot) Deactivated(id presence.UserID) bool {
 	return u.shown() != nil && u.shown().inactive
 }
 
-// team reports false unless the group exists.
+// team returns the group with the given id and its members, or false if there is no such group.
 func (s *Snapshot) team(id guid) (team, bool) {
 	t, _ := s.teams.Get(team{id: id})
 	return t, t.group != nil

@@ -11,7 +11,7 @@ import (
 	"rollcall/shard"
 )
 
-// plainLetters replaces the letters that people type without their mark, but that Unicode does not decompose.
+// plainLetters maps letters that Unicode does not decompose into a base letter and an accent to their plain spelling.
 var plainLetters = strings.NewReplacer(
 	"ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th", "ħ", "h", "ı", "i", "ς", "σ", "’", "'", "ʼ", "'",
 )
@@ -99,7 +99,7 @@ func searchText(name string, others ...string) (text string, nameSize int) {
 // that does not match without reading the entry.
 type signature [4]uint64
 
-// signatureOf takes words that each follow a space.
+// signatureOf returns the signature of a text in which each word is preceded by a space.
 func signatureOf(words string) (s signature) {
 	var hash uint64
 	for i := range len(words) {
@@ -119,7 +119,7 @@ type pattern struct {
 	bits     signature
 }
 
-// maxPrefixes is the number of different words in a search.
+// maxPrefixes is the maximum number of distinct words in a search.
 const maxPrefixes = 32
 
 func parsePattern(text string) (p pattern, err error) {
@@ -128,7 +128,7 @@ func parsePattern(text string) (p pattern, err error) {
 	}
 	words := split(nil, Fold(text))
 	if text = strings.TrimSpace(text); len(words) == 0 && text != "" {
-		words = []string{text} // only punctuation, which no word contains
+		words = []string{text} // the text is only punctuation, so this search matches nothing
 	}
 	slices.Sort(words)
 	if words = slices.Compact(words); len(words) > maxPrefixes {

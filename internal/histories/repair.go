@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	repairInterval = 30 * time.Minute // between repair passes while the shard table is unchanged
-	retryInterval  = 30 * time.Second // after a failed pass
+	repairInterval = 30 * time.Minute // the time between repair passes while the shard table is unchanged
+	retryInterval  = 30 * time.Second // the wait after a failed pass
 	restFactor     = 4                // after each page, repair rests this many times as long as the page took
 	pullTimeout    = 5 * time.Second
 )
@@ -34,7 +34,7 @@ func (s *Service) repair(ctx context.Context) {
 	for pause.For(ctx, time.Second) == nil {
 		now := s.cfg.Now()
 		switch current := s.cfg.Node.Table(); {
-		case current != table: // wait one round, so that the others already send their commits here
+		case current != table: // wait one round, so that the other members have begun to send their commits here
 			table, due, since = current, now, 0
 		case now.Before(due):
 		case s.pullAll(ctx, table, since):

@@ -7,7 +7,8 @@ import (
 	"rollcall/internal/directory"
 )
 
-// tooMany reports whether the loss of some entries is more likely a changed filter or access rule than leavers.
+// tooMany reports whether so many entries are missing that a changed LDAP filter or access rule is a likelier cause
+// than people leaving.
 func tooMany(missing, remaining int) bool {
 	const alwaysAllowed, share = 5, 10
 	return missing > 0 && remaining == 0 || missing > alwaysAllowed && missing > (missing+remaining)/share
@@ -31,7 +32,7 @@ func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Ch
 			continue
 		}
 		if l.userNames[strings.ToLower(p.UserName)] {
-			p.UserName = "" // somebody else has it now
+			p.UserName = "" // another person now has this user name
 		}
 		p.Inactive = p.Inactive || !l.report.HeldBack
 		c.People = append(c.People, p)
@@ -46,8 +47,8 @@ func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Ch
 	return c
 }
 
-// missingPeople returns the entries from LDAP that the listing lacks. If somebody else was renamed to such an entry's
-// user id, it makes c delete the entry instead.
+// missingPeople returns the directory's LDAP entries that the server no longer lists. If another person now has such an
+// entry's user id, the entry is added to c's deletions instead.
 func (l *listing) missingPeople(s *directory.Snapshot, c *directory.Change) (missing []directory.Person) {
 	listed := make(map[string]bool, len(l.people))
 	for i := range l.people {

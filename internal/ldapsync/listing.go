@@ -129,7 +129,7 @@ func (l *listing) addPerson(e *ldap.Entry) error {
 		return nil
 	}
 	if name := strings.ToLower(p.UserName); l.userNames[name] {
-		p.UserName = "" // unique in the directory, but not always in LDAP
+		p.UserName = "" // drop a duplicate: user names must be unique in the directory, but need not be in LDAP
 	} else if name != "" {
 		l.userNames[name] = true
 	}

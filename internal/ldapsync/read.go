@@ -26,7 +26,7 @@ const (
 	minInterval    = 10 * time.Second
 )
 
-// Check returns the mistakes in c that show without a connection. The errors name the flags.
+// Check returns the errors in c that can be found without contacting the server. The errors name the flags.
 func (c *Config) Check() error {
 	var all []error
 	require := func(ok bool, format string, args ...any) {
@@ -63,13 +63,13 @@ func (c *Config) password() (string, error) {
 		return "", fmt.Errorf("--ldap-password-file: %w", err)
 	}
 	password := strings.TrimRight(string(data), "\r\n")
-	if password == "" { // a server would take the bind for an anonymous one
+	if password == "" { // a server would treat a bind with an empty password as anonymous
 		return "", fmt.Errorf("--ldap-password-file: %s is empty", c.PasswordFile)
 	}
 	return password, nil
 }
 
-// authorities returns nil for the system's.
+// authorities loads the certificates in CAFile. It returns nil if the system's certificates are to be used.
 func (c *Config) authorities() (*x509.CertPool, error) {
 	if c.CAFile == "" {
 		return nil, nil
@@ -100,7 +100,7 @@ func read(ctx context.Context, c *Config, list *listing) error {
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", c.URL, err)
 	}
-	defer func() { _ = conn.Close() }() // nothing was written
+	defer func() { _ = conn.Close() }() // the connection only reads, so a failed close loses nothing
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	conn.SetTimeout(requestTimeout)
 	if u.Scheme == "ldap" && c.StartTLS {

@@ -30,7 +30,7 @@ type Config struct {
 	Base          string
 	PeopleFilter  string
 	GroupsFilter  string
-	UserAttribute string // has the same value as the user claim of the person's tokens
+	UserAttribute string // the attribute whose value equals the user claim in the person's tokens
 
 	Tenant   string // a GUID or a name; empty for the node's only tenant
 	Interval time.Duration
@@ -64,8 +64,8 @@ type Options struct {
 
 // Report is the result of a sync.
 type Report struct {
-	People   int      `json:"people"` // read from LDAP
-	Groups   int      `json:"groups"` // read from LDAP
+	People   int      `json:"people"` // number of people read from LDAP
+	Groups   int      `json:"groups"` // number of groups read from LDAP
 	Added    int      `json:"added"`
 	Updated  int      `json:"updated"`
 	Deleted  int      `json:"deleted"`
@@ -74,12 +74,12 @@ type Report struct {
 	Missing  int      `json:"missing"`  // people in the directory whom LDAP no longer lists
 	HeldBack bool     `json:"heldBack"` // too many people or groups are missing, so all of them were kept as they are
 	Problems int      `json:"problems"` // entries and attributes that were skipped
-	Warnings []string `json:"warnings"` // the first problems
+	Warnings []string `json:"warnings"` // descriptions of the first few problems
 }
 
 const (
 	syncTimeout   = 10 * time.Minute
-	retryInterval = 15 * time.Second // after a failure, such as a directory that is still off
+	retryInterval = 15 * time.Second // the wait after a failed sync, for example while the directory is still off
 )
 
 // Sync reads the LDAP server once and updates the directory.
@@ -126,7 +126,7 @@ func (s *Syncer) Sync(ctx context.Context, o Options) (report Report, err error)
 // ErrSource is wrapped by the errors that the LDAP server or its settings cause. The directory is then unchanged.
 var ErrSource = errors.New("LDAP could not be read")
 
-// Failing reports whether the last sync failed or held back. It is false for a nil Syncer.
+// Failing reports whether the last sync failed or set Report.HeldBack. It is false for a nil Syncer.
 func (s *Syncer) Failing() bool { return s != nil && s.failing.Load() }
 
 // Run syncs until ctx ends. It waits while ready returns an error, because the node's directory may be incomplete.

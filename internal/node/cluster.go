@@ -37,7 +37,6 @@ type ClusterConfig struct {
 	GossipAdvertise, PeerAdvertise string // host:port at which other nodes reach Gossip and Peer; empty means the listen address
 }
 
-// everyRole is the default set of roles.
 const everyRole = topology.Gateway | topology.Presence
 
 // MetFile returns the path of the file in the data directory dir that lists the other members. A node uses it to find
@@ -216,9 +215,9 @@ func (n *Node) unreachableGateways() (ids []string) {
 // briefSilence is longer than the stall that a one-second network outage causes on a connection.
 const briefSilence = 3 * time.Second
 
-// silenceGrace returns how long a silent member that gossip reports as dead stays in the table. Its
-// removal would copy its shards and start the grace of its devices. Where commits wait for the
-// member and no shard would be copied, it is removed at once, unless it flaps.
+// silenceGrace returns how long a silent member stays in the shard table after gossip has reported it dead. Removing it
+// is costly: its shards are copied, and its devices' sessions begin to expire. There is no wait if commits depend on
+// the member and no shard would be copied, unless the member keeps failing and recovering.
 func (n *Node) silenceGrace(c *Config, id string) time.Duration {
 	node := n.actors.Cluster()
 	t := node.Table()

@@ -8,7 +8,8 @@ import (
 	"rollcall/presence"
 )
 
-// connectSignIns joins tokens and directories: claims fill a directory, and a directory refuses its deactivated people.
+// connectSignIns connects token verification to the directories. Tokens' claims then fill a directory, and the tokens
+// of its deactivated people are refused.
 func (n *Node) connectSignIns(c *Config) {
 	c.Verifier.UseDirectory(n.directory.Of)
 	n.signIns = signins.New(signins.Config{Directory: n.directory, Erased: n.actors.Erased, Log: c.Log, Now: c.Now})

@@ -53,8 +53,9 @@ const (
 	Refuse
 )
 
-// Check decides whether a write may replace an element whose stamp is stored. The write's version must also exceed
-// floor, such as the version of the user's erasure. With Refuse, Check returns a version that it would accept.
+// Check decides whether a write may replace an element, given the stamps of both. The write's version must also exceed
+// the argument floor, such as the version of the user's erasure. With Refuse, Check also returns a version that it
+// would accept.
 //
 // Two writes can have the same stamp, for instance within one batch. For equal stamps Check calls isStored, which
 // reports whether the element already has the written value.
@@ -87,14 +88,13 @@ type Write struct {
 	Client interface{ HungUp() bool }
 
 	first    presence.Version // the version before any Restamp
-	made     time.Time        // the time of first on the gateway's monotonic clock; zero if unknown
+	made     time.Time        // when the write got its first stamp, on the gateway's monotonic clock; zero if unknown
 	byClient bool
 	restamps uint8
 }
 
-// NewWrite returns a write with its first stamp. made is the time of that stamp on the monotonic
-// clock, or zero for a write that another gateway has stamped. byClient reports whether the client
-// has sent that time.
+// NewWrite returns a write with its first stamp. The argument made is the time of that stamp on the monotonic clock, or
+// zero if another gateway stamped the write. byClient is true if the time came from the client.
 func NewWrite(s presence.Stamp, made time.Time, byClient bool) Write {
 	return Write{Stamp: s, first: s.Version, made: made, byClient: byClient}
 }

@@ -22,8 +22,8 @@ var (
 )
 
 var (
-	// isoTime is ISO 8601 as programs and people write it: a blank for the T, no hyphens and
-	// colons, no seconds, a comma before their fraction.
+	// isoTime matches ISO 8601 times. It also allows a space for the T, omitted hyphens, colons or seconds, and a comma
+	// before the fraction of a second.
 	isoTime = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)[Tt ]+(\d\d):?(\d\d)(?::?(\d\d)([.,]\d+)?)? ?([Zz]|(?i:UTC|GMT)|[+-]\d\d(?::?\d\d)?)?$`)
 	// lostPlus matches an offset whose plus sign became a blank in a URL.
 	lostPlus = regexp.MustCompile(`(T\d\d:\d\d[\d:.]*) (\d\d:?\d\d)$`)
@@ -163,7 +163,7 @@ func inYears(t time.Time) (time.Time, error) {
 }
 
 var (
-	// clockText has the groups day, time of day, am or pm, offset, and a day at the end.
+	// clockText matches a time of day. Its groups are a leading day, the time, am or pm, an offset, and a trailing day.
 	clockText = regexp.MustCompile(
 		`^(?:(.+?),? )??(?:at )?(\d{1,2}(?:[:.]\d\d){0,2}) ?(am|pm)? ?(z|utc|gmt|[+-]\d\d(?::?\d\d)?)?(?: (today|yesterday|tomorrow))?$`)
 	clockLayouts = map[string]time.Duration{
@@ -240,9 +240,9 @@ func (r Reference) inNearestYear(date, today time.Time) []time.Time {
 	}
 }
 
-// instants returns the times, in order, at which the clocks of zone show wall, which is given in UTC.
-// There are two in the hour that a clock change repeats. A time that a change skips is read with the
-// offset before the change, as in RFC 5545 section 3.3.5.
+// instants returns, in order, the times at which clocks in zone show the date and time of the argument wall, which is
+// given as if in UTC. There are two in the hour that a clock change repeats. A time that a change skips is read with
+// the offset before the change, as in RFC 5545 section 3.3.5.
 func instants(wall time.Time, zone *time.Location) []time.Time {
 	withOffsetAt := func(shift time.Duration) (time.Time, bool) {
 		_, offset := wall.Add(shift).In(zone).Zone()

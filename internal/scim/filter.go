@@ -12,7 +12,7 @@ import (
 	filter "github.com/scim2/filter-parser/v2"
 )
 
-// The parser backtracks, and its time grows exponentially with the depth of brackets.
+// Limits on a filter. They are needed because the parser's time grows exponentially with the depth of brackets.
 const (
 	maxFilterBytes    = 2048
 	maxFilterBrackets = 6
@@ -109,7 +109,7 @@ func matches(e filter.Expression, o object) bool {
 func extension(p *filter.AttributePath) string {
 	switch uri := p.URI(); {
 	case uri == "" && slices.ContainsFunc(enterpriseAttributes, func(a attribute) bool { return strings.EqualFold(a.Name, p.AttributeName) }):
-		return enterpriseSchema // Entra omits it for manager
+		return enterpriseSchema // Entra omits this URI for the manager attribute
 	case strings.EqualFold(uri, userSchema), strings.EqualFold(uri, groupSchema):
 		return ""
 	default:

@@ -34,7 +34,7 @@ func groupResource(g *directory.Group) object {
 // that lacks the attribute.
 func members(s *directory.Snapshot, group string) []any {
 	list := []any{}
-	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // a group that is gone has none
+	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // a group that no longer exists has no members
 	for i := range page.Items {
 		list = append(list, object{"value": page.Items[i].SourceID, "display": page.Items[i].Name()})
 	}
@@ -80,8 +80,8 @@ func listGroups(r *request) (int, any, error) {
 	return q.response(resources, len(groups))
 }
 
-// selectGroups returns all groups that match the filter. Of a group's members the filter sees only one that it names
-// by eq, which is how senders check a membership.
+// selectGroups returns all groups that match the filter. A filter can test members only with eq on a single member,
+// which is how identity providers check a membership.
 func selectGroups(s *directory.Snapshot, q listQuery) ([]directory.Group, error) {
 	equal := equalities(q.filter)
 	member, asksMember := s.BySourceID(directory.SCIM, cmp.Or(equal.text("members"), equal.text("members.value")))
@@ -148,7 +148,7 @@ func (r *request) putGroup(status int, id func(*directory.Snapshot) (string, err
 	return status, r.presentGroup(r.snapshot(), &g), nil
 }
 
-// group converts a Group resource to a directory entry. Senders find groups by name, so names are unique.
+// group converts a Group resource to a directory entry. Names must be unique, because providers find groups by name.
 func group(s *directory.Snapshot, id string, resource object) (directory.Group, error) {
 	if err := conform(resource, []attribute{{Name: "displayName"}, {Name: "externalId"}}, ""); err != nil {
 		return directory.Group{}, err

@@ -52,7 +52,8 @@ func (q listQuery) response(resources []object, total int) (int, any, error) {
 	}, nil
 }
 
-// wants reports whether the response includes a top-level attribute. A request for a sub-attribute gets the whole.
+// wants reports whether the response includes a top-level attribute. Asking for a sub-attribute selects its whole
+// parent.
 func (r *request) wants(name string) bool {
 	query := r.URL.Query()
 	names := func(parameter string, parts bool) bool {

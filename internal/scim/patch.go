@@ -99,7 +99,7 @@ func (o *operation) apply(resource object) {
 	}
 }
 
-// orNil makes an empty list an absent attribute.
+// orNil returns nil for an empty list, so that the attribute is removed.
 func orNil(list []any) any {
 	if len(list) == 0 {
 		return nil

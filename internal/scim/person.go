@@ -164,7 +164,7 @@ func dictionary(p *directory.Person) []byte {
 // pack encodes a resource for the Extra field of p, which must be clean.
 func pack(resource object, p *directory.Person) string {
 	var packed bytes.Buffer
-	// The level is valid, a Buffer does not fail, and the resource was decoded from JSON.
+	// Errors cannot occur here: the level is valid, a Buffer accepts all writes, and the resource came from JSON.
 	w, _ := flate.NewWriterDict(&packed, flate.BestCompression, dictionary(p))
 	_ = json.NewEncoder(w).Encode(resource)
 	_ = w.Close()
@@ -175,7 +175,7 @@ func pack(resource object, p *directory.Person) string {
 func userResource(p *directory.Person) object {
 	var resource object
 	if json.NewDecoder(flate.NewReaderDict(strings.NewReader(p.Extra), dictionary(p))).Decode(&resource) != nil || resource == nil {
-		// The sender can repair such an entry only if it can still find it.
+		// The stored resource is unreadable. Return the keys, so that the provider can find the entry and rewrite it.
 		resource = object{"userName": p.UserName, "externalId": p.ExternalID, "active": !p.Inactive}
 	}
 	names := []string{userSchema}

@@ -58,7 +58,6 @@ type server struct {
 	large chan struct{} // holds a value for each large body in progress
 }
 
-// request is an authorized request.
 type request struct {
 	*http.Request
 	directory Directory

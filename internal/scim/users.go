@@ -79,7 +79,7 @@ func createUser(r *request) (int, any, error) {
 func replaceUser(r *request) (int, any, error) {
 	return r.putUser(http.StatusOK, func(s *directory.Snapshot) (string, object, error) {
 		old, err := findUser(s, r.PathValue("id"))
-		if r.body.text("externalId") == "" && old.ExternalID != "" { // without it the person would become another user
+		if r.body.text("externalId") == "" && old.ExternalID != "" { // keep the old externalId, from which the user id may be derived
 			r.body.set("externalId", old.ExternalID)
 		}
 		return old.SourceID, r.body, err
@@ -104,7 +104,7 @@ func patchUser(r *request) (int, any, error) {
 	})
 }
 
-// putUser stores the resource that next returns, under the SCIM id that it returns, or under a new one if that is "".
+// putUser stores a User resource. The callback returns the resource and its SCIM id, or "" to get a new id.
 func (r *request) putUser(status int, next func(*directory.Snapshot) (id string, resource object, err error)) (int, any, error) {
 	var p directory.Person
 	err := r.update(func(s *directory.Snapshot) (change directory.Change, err error) {

@@ -22,7 +22,7 @@ const (
 	// maxRefreshToken is the size of the largest refresh token that fits into the parts with the rest of its session.
 	maxRefreshToken = 8 << 10
 
-	// loginTime is how long a user may take at the provider.
+	// loginTime is how long a user may take to sign in at the identity provider.
 	loginTime = 30 * time.Minute
 	// maxLogins is the number of sign-ins that one browser can have in progress, in different tabs.
 	maxLogins = 4
@@ -38,7 +38,7 @@ type sealer interface {
 type cookies struct {
 	keys  sealer
 	name  string // the beginning of every cookie's name
-	scope string // sealed with each value, so that a refresh token is never sent to another provider than its own
+	scope string // sealed into each cookie, so that a refresh token is only ever sent to the provider that issued it
 }
 
 func (c cookies) seal(kind string, m proto.Message) (string, error) {
@@ -49,7 +49,8 @@ func (c cookies) seal(kind string, m proto.Message) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(c.keys.Seal(kind+" "+c.scope, value)), nil
 }
 
-// open decodes a sealed value into m. It returns errSignedOut unless the value is valid or may be so at a later time.
+// open decrypts a cookie's value into m. It returns errSignedOut for an invalid value, and another error if the failure
+// may be temporary.
 func (c cookies) open(kind, text string, m proto.Message) error {
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
@@ -104,7 +105,7 @@ func (c cookies) setSession(w http.ResponseWriter, session *messages.PageSession
 
 func (c cookies) clearSession(w http.ResponseWriter) { c.setParts(w, "") }
 
-// setParts also deletes the parts that text does not need, because an earlier value may have been longer.
+// setParts splits text over the session's cookies. It deletes the unused ones, which a longer value may have left.
 func (c cookies) setParts(w http.ResponseWriter, text string) {
 	for i := range maxParts {
 		n := min(len(text), partSize)
@@ -115,8 +116,8 @@ func (c cookies) setParts(w http.ResponseWriter, text string) {
 
 func (c cookies) loginName(state string) string { return c.name + "-login-" + state }
 
-// addLogin sets the cookie of a new sign-in. It deletes those of the oldest, which browsers send first, so that
-// abandoned sign-ins cannot fill the request's header.
+// addLogin sets the cookie of a new sign-in. It deletes the cookies of the oldest sign-ins, which browsers send first,
+// so that abandoned ones cannot fill the request's header.
 func (c cookies) addLogin(w http.ResponseWriter, r *http.Request, login *messages.PageLogin) error {
 	text, err := c.seal("login", login)
 	if err != nil {

@@ -114,7 +114,7 @@ func (p *provider) oauth(ctx context.Context) (*oauth2.Config, *discovery, error
 			return nil, nil, errUnavailable.With(err.Error())
 		}
 	}
-	// Left to itself, the library tries both styles, and so sends a refused code or refresh token twice.
+	// Choose the style of authentication, or the library would try both and send a refused code or token twice.
 	c.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	if c.ClientSecret != "" && (d.AuthMethods == nil || slices.Contains(d.AuthMethods, "client_secret_basic")) {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
@@ -122,7 +122,8 @@ func (p *provider) oauth(ctx context.Context) (*oauth2.Config, *discovery, error
 	return c, d, nil
 }
 
-// scopes returns the standard scopes that the provider knows, followed by more. Some providers refuse unknown ones.
+// scopes returns the standard scopes that the provider supports, followed by the given ones. Some providers refuse
+// scopes that they do not know.
 func (d *discovery) scopes(more []string) []string {
 	scopes := []string{oidc.ScopeOpenID}
 	for _, scope := range []string{"profile", "email", oidc.ScopeOfflineAccess} {
@@ -179,8 +180,8 @@ func (p *provider) refresh(ctx context.Context, token string) (grant, error) {
 	return p.grantOf(c.TokenSource(oidc.ClientContext(ctx, p.client), &oauth2.Token{RefreshToken: token}).Token())
 }
 
-// lasting lists the errors of the token endpoint that say nothing about the user. Sessions outlast them: when the
-// administrator has replaced an expired secret, nobody has to sign in again.
+// lasting lists the token endpoint's error codes that are not about the user, and so do not end a session. For example,
+// nobody has to sign in again after an expired client secret is replaced.
 var lasting = []string{"", "invalid_client", "unauthorized_client", "unsupported_grant_type", "invalid_scope", "server_error", "temporarily_unavailable"}
 
 func (p *provider) grantOf(t *oauth2.Token, err error) (grant, error) {
@@ -199,7 +200,7 @@ func (p *provider) grantOf(t *oauth2.Token, err error) (grant, error) {
 	return grant{}, errSignedOut.With(text)
 }
 
-// explain words an error of the provider, and adds the remedy for the common mistakes in a client's registration.
+// explain formats an error from the provider, and adds advice for common mistakes in a client's registration.
 func (p *provider) explain(code, description string) string {
 	text := fmt.Sprintf("the provider answers %.60s", code)
 	if description != "" {

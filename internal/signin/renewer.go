@@ -26,8 +26,8 @@ const (
 	// maxRunning limits the sessions that a node works on at once, and maxQueued the waiting requests of each.
 	maxRunning = 256
 	maxQueued  = 32
-	// generation is the least number of recently used sessions whose state a node remembers. It keeps twice as many at
-	// most, of about 4 KiB each.
+	// generation is the minimum number of recently used sessions whose state a node caches. The cache holds at most
+	// twice as many, at about 4 KiB each.
 	generation = 5000
 )
 
@@ -129,7 +129,7 @@ func (r *renewer) work(id string) {
 	}
 }
 
-// run has its own panic guard, so that the session's queue is served further.
+// run answers one request. It recovers a panic, so that the rest of the session's queue is still served.
 func (r *renewer) run(st *state, q request) (answer proto.Message) {
 	answer = messages.StatusOf(messages.ErrInternal)
 	defer r.panics.One("the renewal of a session")

@@ -15,7 +15,7 @@ import (
 
 const (
 	// renewAhead is how long before its expiry a token is replaced, but at most half of its lifetime. The page asks for
-	// the next token later than that, and so never gets the one that it has.
+	// a new token closer to the expiry than this, so it never gets its current token back.
 	renewAhead = 5 * time.Minute
 	// leeway is how long after its expiry the verifier still accepts a token.
 	leeway = time.Minute
@@ -23,7 +23,7 @@ const (
 
 // state is what the renewing node remembers of a session.
 type state struct {
-	session *messages.PageSession // the latest that the node has seen
+	session *messages.PageSession // the newest version of the session that this node has seen
 	token   string
 	renewAt time.Time
 	ended   *messages.Error // not nil once the session has ended
@@ -94,7 +94,8 @@ func (s *Service) renew(ctx context.Context, st *state) (pageToken, error) {
 	if err != nil {
 		return pageToken{}, err
 	}
-	// The old refresh token may be used up, so the new one is kept whatever follows. Earlier answers share the old state.
+	// Keep the new refresh token even if a later step fails, because the old one may be used up. Clone the session
+	// first, because earlier answers still refer to it.
 	st.session = proto.CloneOf(st.session)
 	st.session.Renewals++
 	st.session.RefreshToken = granted.refresh

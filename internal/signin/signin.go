@@ -41,7 +41,7 @@ type Config struct {
 // RedirectURI returns the address that must be registered at the provider.
 func (c *Config) RedirectURI() string { return c.URL + "/session/callback" }
 
-// The reasons why the page gets no token. The session goes on only after errUnavailable.
+// The reasons why the page gets no token. Only errUnavailable is temporary.
 var (
 	errSignedOut   = &messages.Error{Code: "signed_out", Text: "nobody is signed in"}
 	errRefused     = &messages.Error{Code: "refused", Text: "this account has been revoked or deactivated"}
@@ -108,8 +108,8 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Close waits briefly for the renewals in progress, whose results would otherwise be lost.
 func (s *Service) Close() { s.renewer.close() }
 
-// ownPageOnly refuses requests of other origins, including those of the same site, to which browsers do send the
-// cookie. A form cannot set the header, and a script needs a preflight that allows credentials, which no origin gets.
+// ownPageOnly refuses requests from other origins, even same-site ones, for which browsers do send the cookie. It
+// requires a custom header, which a form cannot set and another origin's script cannot send with credentials.
 func ownPageOnly(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if site := r.Header.Get("Sec-Fetch-Site"); r.Header.Get("Rollcall-Page") == "" || site != "" && site != "same-origin" {

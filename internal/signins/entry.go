@@ -14,7 +14,7 @@ import (
 
 // extra is the content of Person.Extra in an entry that was made from claims.
 type extra struct {
-	Issued         int64  `json:"issued"`                   // of the token that last changed the entry, in Unix ms
+	Issued         int64  `json:"issued"`                   // the issue time of the token that last changed the entry, in Unix ms
 	UnverifiedMail string `json:"unverifiedMail,omitempty"` // only for the report of unmatched sign-ins
 }
 
@@ -22,12 +22,12 @@ type extra struct {
 const maxMail = 254
 
 func extraOf(p *directory.Person) (e extra) {
-	_ = json.Unmarshal([]byte(p.Extra), &e) // a new entry has none
+	_ = json.Unmarshal([]byte(p.Extra), &e) // a new entry has no Extra, which leaves e empty
 	return e
 }
 
-// Entry returns the entry of the caller: the stored one or, if there is none, what the claims of raw say. raw must be the
-// token that id was verified from.
+// Entry returns the caller's directory entry. If none is stored, it builds one from the claims of the token raw, which
+// must be the token that id was verified from.
 func Entry(s *directory.Snapshot, id *auth.Identity, raw string) (p directory.Person, stored bool) {
 	if p, ok := s.Person(id.User); ok {
 		return p, true

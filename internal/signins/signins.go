@@ -72,13 +72,13 @@ func New(c Config) *Recorder {
 		if e.Before.Enabled() != e.After.Enabled() || anyListed(e.Before) != anyListed(e.After) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			clear(r.seen) // the same tokens now have another effect
+			clear(r.seen) // forget the recorded tokens, because storing their claims now has a different result
 		}
 	})
 	return r
 }
 
-// Token records the claims of raw, the token that id was verified from. It does not block.
+// Token records the claims of the token that id was verified from. It does not block.
 func (r *Recorder) Token(id *auth.Identity, raw string) {
 	if r.concerns(id) {
 		r.add(id, maphash.String(r.seed, raw), func() auth.Profile { return auth.TokenProfile(id, raw) })
@@ -107,7 +107,7 @@ func (r *Recorder) add(id *auth.Identity, hash uint64, read func() auth.Profile)
 	}
 }
 
-// remember reports whether a token is new to the Recorder.
+// remember records a token's hash and reports whether it was new.
 func (r *Recorder) remember(hash uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,7 +180,7 @@ func (r *Recorder) store(ctx context.Context, t presence.TenantID, list []signIn
 	case err != nil:
 		return append(again, allowed...), err
 	}
-	// An erasure between the check and the write has found no entry to delete.
+	// Check again: an erasure between the first check and the write would have found no entry to delete.
 	_, erased, _, _ := r.sortByErasure(ctx, allowed)
 	return again, cmp.Or(unsure, r.update(ctx, t, func(s *directory.Snapshot) (c directory.Change) {
 		for _, in := range erased {

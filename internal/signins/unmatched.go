@@ -7,7 +7,6 @@ import (
 	"rollcall/internal/directory"
 )
 
-// maxStrangers is the number of people that a Report lists.
 const maxStrangers = 100
 
 // Report lists the people who have signed in but are in no listed source.
@@ -16,8 +15,8 @@ type Report struct {
 	People []Stranger `json:"people"` // the first 100 by name
 }
 
-// Stranger is a person whose token has an id that no listed source has. The other ids are a guess for the operator, and
-// may rest on claims that the provider has not verified.
+// Stranger is a person who has signed in under an id that no listed source (CSV, SCIM or LDAP) has. The suggested match
+// is only a guess for the operator, and may rest on claims that the provider has not verified.
 type Stranger struct {
 	User           string `json:"user"` // the id in the person's tokens
 	Name           string `json:"name"`
@@ -34,7 +33,7 @@ func Unmatched(s *directory.Snapshot) Report {
 	if !anyListed(s) {
 		return report
 	}
-	page, _ := s.People(directory.Query{Source: directory.Claims, Limit: maxStrangers, Count: true}) // only a cursor, group or text can fail
+	page, _ := s.People(directory.Query{Source: directory.Claims, Limit: maxStrangers, Count: true}) // cannot fail without a cursor, group or search text
 	report.Total = page.Total
 	for _, p := range page.Items {
 		one := Stranger{User: p.User.MRI, Name: p.Name(), Mail: cmp.Or(p.Mail, extraOf(&p).UnverifiedMail)}

@@ -16,8 +16,8 @@ import (
 // Tally holds the members of some groups. The zero value is empty and ready for use.
 type Tally struct {
 	people      map[presence.UserID]*person
-	blockers    map[uint64]map[*person]struct{} // by the hash of the blocked viewer's ID
-	unplaced    []*person                       // may have left their last group since Sweep
+	blockers    map[uint64]map[*person]struct{} // the people who have blocked a viewer, by the hash of that viewer's ID
+	unplaced    []*person                       // people who may have left their last group since the last Sweep
 	memberships int
 }
 
@@ -39,7 +39,7 @@ type place struct {
 // only one Tally, and emptied with SetMembers when it is no longer needed.
 type Group struct {
 	members  []*person
-	classes  []class // of members; filters scan this compact copy
+	classes  []class // each member's class, in a compact form for filters to scan
 	counts   Counts
 	pending  int
 	revision uint64
@@ -124,8 +124,8 @@ func (g *Group) put(at int, p *person) {
 	}
 }
 
-// Set records a person's public state, and the hashes of the viewers whom the person has blocked. It keeps blocked,
-// which must not be modified afterwards. An unknown person is ignored.
+// Set records a person's public state, and the hashes of the viewers whom the person has blocked. It retains that
+// slice, which must not be modified afterwards. An unknown person is ignored.
 func (t *Tally) Set(u presence.UserID, state *presence.State, blocked []uint64) {
 	p := t.people[u]
 	if p == nil {

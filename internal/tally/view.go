@@ -16,7 +16,7 @@ const (
 // class is a pair of availability and location type.
 type class uint8
 
-// classOf counts a value of a newer release like a missing one.
+// classOf returns the class of a state. A value that only a newer release knows is treated as missing.
 func classOf(s *presence.State) class {
 	var a, l int
 	if s != nil && int(s.Availability) < Availabilities {
@@ -46,8 +46,8 @@ type Totals struct {
 	Location     [Locations]int32
 }
 
-// Window selects members: Size of them from Offset on, among those that pass both filters. An empty filter lets
-// everybody pass.
+// Window selects part of a group: up to Size members, starting at Offset, of those that pass both filters. An empty
+// filter matches everybody.
 type Window struct {
 	Offset, Size int
 	Availability []presence.Availability

@@ -32,11 +32,12 @@ const (
 	maxNameBytes = 64
 )
 
-// Parts returns the parts of a request that its route does not read: the sorted names of query parameters that are not
-// in read, followed by Body if the request has a body with fields and read does not contain Body.
+// Parts returns the parts of a request that its route ignores. The variadic argument lists the expected parts: names of
+// query parameters, and Body. The result has the sorted names of all other parameters, followed by Body if the request
+// has an unexpected body with fields.
 //
-// A name in read that ends in "..." may be repeated in the query. Any other parameter is reported if it has several
-// different values. The error is non-nil for a malformed query. Unless read contains Body, Parts consumes the beginning
+// An expected name that ends in "..." may be repeated in the query. Any other parameter is reported if it has several
+// different values. The error is non-nil for a malformed query. Unless Body is expected, Parts consumes the beginning
 // of the body.
 func Parts(r *http.Request, read ...string) ([]string, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
@@ -72,8 +73,8 @@ type jsonField struct {
 
 var fieldsByType sync.Map // reflect.Type to []jsonField
 
-// Fields returns the JSON names of the fields that have a value but are not among read. request
-// points to a struct.
+// Fields returns the JSON names of the request's fields that are set but not in the given list. request points to a
+// struct.
 func Fields(request any, read []string) (names []string) {
 	v := reflect.ValueOf(request).Elem()
 	for _, f := range jsonFields(v.Type()) {

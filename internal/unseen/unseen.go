@@ -87,7 +87,6 @@ func Warning(user string) string {
 	return strings.Join(append([]string{text}, ListWarnings(user)...), " ")
 }
 
-// maxListWarnings bounds the result of ListWarnings.
 const maxListWarnings = 16
 
 // ListWarnings returns a warning for each text that was read as one user's name but looks like a list of users. A text

@@ -26,7 +26,7 @@ const (
 	MinLoginRate = 10
 	// HelloPatience is how long an admitted connection that has sent no hello still counts as a login in progress.
 	HelloPatience = time.Second
-	// longLoginWait is the admission delay from which this gateway reports that logins are queued.
+	// longLoginWait is the shortest wait for admission that makes this gateway tell the owners that logins are queued.
 	longLoginWait = time.Second
 )
 

@@ -228,7 +228,7 @@ func (e *endpoint) signOut() {
 	e.signedOut.Store(true)
 	conn, gateway, openedAt := e.client.conn, e.gw.Node.Name, e.client.openedAt
 	var writes []write.Request
-	if e.session.alive || m.id != 0 && !e.key.User.Application() { // even with no session known here, another gateway may have published one
+	if e.session.alive || m.id != 0 && !e.key.User.Application() { // even if this endpoint knows of no session, the device may have published one through another gateway
 		end := e.session.publication(presence.Mutation{Op: presence.Clear, Key: presence.SessionKey(e.key.ID)}, e.gw.Now())
 		writes = append(writes, end.Message)
 	}

@@ -291,7 +291,7 @@ func missingFrom(list, numbers []uint32) (missing []uint32) {
 func (t *Deliverer) relayPart(of *watchedUser, last time.Time) {
 	now := t.env.Now()
 	u, part, more := t.relays.next(of, now.Sub(last))
-	if more { // deferred, so that the relay continues after a panic; later updates depend on it
+	if more { // schedule the next part in a defer, so that a panic cannot stall the relay and the publisher's later updates
 		defer t.env.Node.GoAfterFlushes(func() { t.relayPart(of, now) })
 	}
 	t.post(u, u.Publisher, part)

@@ -67,7 +67,7 @@ type endpoint struct {
 // Messages that are posted to an endpoint from callbacks and timers.
 type (
 	listAnswer struct {
-		watch   *watch // the change that is answered; nil for the read at connection time
+		watch   *watch // the watch list change being answered; nil if the list was only read for a new connection
 		session secret
 		answer  *messages.Subscribed
 		err     error

@@ -271,8 +271,8 @@ func forwardedWrite(m *messages.WriteStamp) order.Write {
 	return order.NewWrite(write.ToStamp(m), time.Time{}, false)
 }
 
-// neverRestamp is the waits function of a forwarded write. Returning false passes a refusal back to the forwarding
-// gateway.
+// neverRestamp is the "is the client still waiting?" callback of a forwarded write. It returns false, so a refused
+// stamp goes back to the forwarding gateway and is not replaced here.
 func neverRestamp() bool { return false }
 
 func (g *Gateway) onEndpointWatch(m *messages.EndpointWatch, reply func(proto.Message)) error {

@@ -348,7 +348,6 @@ func (t *endpoints) count() int {
 	return len(t.byKey)
 }
 
-// keyed returns the endpoint with a key, or nil.
 func (t *endpoints) keyed(k EndpointKey) *endpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -51,7 +51,6 @@ func inspect[T any](ctx context.Context, list []*endpoint, look func(*endpoint) 
 	return all, nil
 }
 
-// matching returns the endpoints for whose keys wanted returns true.
 func (t *endpoints) matching(wanted func(EndpointKey) bool) []*endpoint {
 	return slices.DeleteFunc(t.all(), func(e *endpoint) bool { return !wanted(e.key) })
 }
@@ -239,7 +238,7 @@ const queueClockStep = 100 * time.Millisecond
 // inQueue derives the status from the user's oldest unacknowledged state in the queue. A newer state replaces a pending
 // one there and inherits its age.
 func (c *trackedChange) inQueue(e *endpoint) Progress {
-	behind := false // an older state is unacknowledged, so all later ones are too
+	behind := false // set if an older state of the user is unacknowledged, which means that the change is too
 	for held := range e.queue.All() {
 		switch {
 		case held.Value.of != c.watched:

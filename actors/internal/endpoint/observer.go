@@ -29,13 +29,13 @@ const (
 type Observer struct {
 	gw     *Gateway
 	wake   chan struct{}
-	behind atomic.Bool // registrations wait to be sent
+	behind atomic.Bool // set while registrations are waiting to be sent
 
 	mu    sync.Mutex
 	inbox observerInbox
 
 	users         map[presence.UserID]*observed
-	urgent, queue []*observed // to be registered, urgent first; entries that are no longer queued are skipped
+	urgent, queue []*observed // the users to register with, urgent ones first; entries that are no longer queued are skipped
 	awaited       int         // users whose registration has no answer
 	wave          uint32      // the number of the last wave
 	awaitedOfWave int
@@ -60,8 +60,8 @@ type observation struct {
 type observed struct {
 	of         *watchedUser
 	version    presence.Version
-	askedAt    int64 // unix ms
-	alertedAt  int64 // unix ms
+	askedAt    int64 // when the registration was last sent, in unix ms
+	alertedAt  int64 // when the owner last asked for a new registration, in unix ms
 	wave       uint32
 	retries    uint8
 	registered bool
@@ -182,7 +182,7 @@ func (o *Observer) Poll(now time.Time, set func(u presence.UserID, s *presence.S
 		}
 	}
 	if in.lost.Len() > 0 {
-		o.nextWave = now.Add(env.RegisterAgainWithin / 2) // the other members learn of the loss meanwhile
+		o.nextWave = now.Add(env.RegisterAgainWithin / 2) // give the other members time to learn of the lost shards
 		o.requeue(now, func(x *observed) bool { return in.lost.Has(x.of.shard()) })
 	}
 	if o.awaited > 0 && !now.Before(o.nextRetry) {
@@ -266,7 +266,7 @@ func (o *Observer) sendWave(now time.Time) {
 	o.send(wanted, false)
 }
 
-// send sends registrations, or with over their ends, to the members that are the keys of wanted.
+// send sends each member in wanted the registrations listed for it. If over is true, it cancels them instead.
 func (o *Observer) send(wanted map[string][]*messages.Wanted, over bool) {
 	for to, users := range wanted {
 		m := &messages.Registers{

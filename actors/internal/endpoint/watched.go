@@ -86,7 +86,6 @@ func (s *watchedUserShard) number() uint32 {
 	return s.next
 }
 
-// at returns the watched user with the given number.
 func (p *watchedUsers) at(number uint32) *watchedUser {
 	s := &p.shards[number%watchedUserShards]
 	s.mu.Lock()

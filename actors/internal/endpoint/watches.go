@@ -166,7 +166,7 @@ const (
 	waveSize       = 100
 	waveQueueBytes = 24 << 10        // a wave starts only if the queue holds at most this many bytes
 	WaveTimeout    = 3 * time.Second // the wait for a wave's answers; a shorter one would add load to an owner that is behind
-	// MaxBackoff bounds how often WaveTimeout is doubled for a slow owner.
+	// MaxBackoff is the maximum number of times that WaveTimeout is doubled for a slow owner.
 	MaxBackoff = 3
 )
 

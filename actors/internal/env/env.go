@@ -52,7 +52,7 @@ const ForwardProtocol = 6
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
 	Node     *cluster.Node
-	Seed     uint64 // this node's number in stamps
+	Seed     uint64 // identifies this node in the stamps that order writes
 	Log      *slog.Logger
 	Wheel    *wheel.Wheel
 	Now      func() time.Time
@@ -116,8 +116,8 @@ func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 
 const (
 	stallBeat = 100 * time.Millisecond
-	// StallTime is the gap between two beats that counts as a stall: the process was stopped or starved of CPU, and
-	// other nodes may have taken over its users.
+	// StallTime is the gap between two firings of the Stalls timer that counts as a stall: the process was stopped or
+	// starved of CPU, and other nodes may have taken over its users.
 	StallTime = time.Second
 )
 

@@ -37,12 +37,12 @@ const (
 
 // Limits bound the memory of a gateway's group watches.
 type Limits struct {
-	People      int   // distinct members of the watched groups
-	Memberships int   // members of all watched groups together
-	Rows        int64 // members in all windows; see Request.cost
+	People      int   // the maximum number of distinct members of the watched groups
+	Memberships int   // the maximum sum of the sizes of the watched groups
+	Rows        int64 // the maximum number of members in the windows of all watches; see Request.cost
 }
 
-// DefaultLimits admit the largest directory.
+// DefaultLimits are high enough for the largest directory allowed.
 var DefaultLimits = Limits{People: 2 * directory.MaxPeople, Memberships: 3_000_000, Rows: 1_000_000}
 
 // Config lists the dependencies of a Service.
@@ -70,14 +70,14 @@ type Service struct {
 	tally   tally.Tally
 	tenants map[presence.TenantID]*tenant
 	tick    int64
-	window  []tally.Member // a buffer
+	window  []tally.Member // scratch space for the members in a watch's window
 }
 
 // tenant holds the watched groups of one tenant.
 type tenant struct {
-	directory  *directory.Snapshot // from which the groups' members were read
+	directory  *directory.Snapshot // the snapshot from which the groups' members were read
 	edition    int                 // increases when directory is replaced
-	nextReload int64               // a tick
+	nextReload int64               // the first tick at which the members may be read again
 	groups     map[string]*group
 }
 
@@ -87,7 +87,7 @@ type group struct {
 	id        string
 	tenant    *tenant
 	watches   map[*watch]struct{}
-	grownAt   int64 // the tick at which the group last got pending members after it had none
+	grownAt   int64 // the tick at which the group last began to wait for the states of new members
 	unwatched int64 // the tick at which a watch last ended
 }
 
@@ -132,7 +132,7 @@ func (s *Service) schedule(v *Viewer) {
 	}
 }
 
-// run ticks only while there are groups.
+// run is the Service's goroutine. Its ticker runs only while there are groups to count.
 func (s *Service) run(ctx context.Context) {
 	var ticks <-chan time.Time
 	for {
@@ -305,7 +305,7 @@ func (s *Service) fits(g *group, members []presence.UserID) bool {
 	return people+len(members) <= s.limits.People || people+s.tally.Strangers(members) <= s.limits.People
 }
 
-// dropUnwatched makes room by dropping the groups that only linger, other than keep.
+// dropUnwatched frees memory by dropping every group that has no watch, except keep.
 func (s *Service) dropUnwatched(keep *group) {
 	for _, t := range s.tenants {
 		for _, g := range t.groups {

@@ -19,9 +19,9 @@ const Everybody = "*"
 // The limits of one connection.
 const (
 	MaxWatches = 128
-	MaxWindow  = 200   // members in one window
-	MaxShown   = 2_000 // members in all windows
-	MaxName    = 64    // bytes in the name of a watch
+	MaxWindow  = 200   // the maximum number of members that one watch shows
+	MaxShown   = 2_000 // the maximum number of members that all watches show together
+	MaxName    = 64    // the maximum length of a watch's name, in bytes
 )
 
 // Request starts a watch, or replaces the watch of the same name.
@@ -47,7 +47,7 @@ type Frame struct {
 type Conn interface {
 	// Ready reports whether the connection has room for a frame with MaxFrameBytes of members.
 	Ready() bool
-	// SeesNobody reports whether mutual hiding hides all others from the viewer.
+	// SeesNobody reports whether the presence of all other users is hidden from the viewer.
 	SeesNobody() bool
 	// EncodeMember returns a member in the connection's encoding.
 	EncodeMember(p *messages.PersonJSON, s *presence.State) []byte

@@ -25,20 +25,20 @@ type watch struct {
 	group   *group // nil when the watch has ended
 
 	started    bool // the first frame was sent
-	partial    bool // the last frame was full
+	partial    bool // the last frame was full, so some members are still to be sent
 	seesNobody bool
 	summary    tally.Summary
 	rows       []row
 	sentAt     int64  // the tick of the last frame
-	revision   uint64 // of the group, when the view was last compared
-	edition    int    // of the tenant, when the view was last compared
+	revision   uint64 // the group's revision when the client's view was last checked for changes
+	edition    int    // the edition of the tenant's directory at that check
 }
 
-// row is a member as the client has it.
+// row records what the client was last sent about one member.
 type row struct {
 	mri     string
 	state   *presence.State
-	profile uint64 // the hash of what the client was sent of the directory's entry
+	profile uint64 // the hash of the directory fields that the client was sent
 }
 
 var profileSeed = maphash.MakeSeed()
@@ -105,7 +105,7 @@ func (w *watch) compare(window []tally.Member, f *Frame) []row {
 			encoded := w.viewer.conn.EncodeMember(&p, m.State)
 			f.Members, size, r = append(f.Members, encoded), size+len(encoded), row{m.User.MRI, m.State, profile}
 		case known:
-			w.partial, r.profile = true, 0 // makes the next comparison send it
+			w.partial, r.profile = true, 0 // a zero profile makes the next comparison send this member
 		default:
 			w.partial = true
 			return rows

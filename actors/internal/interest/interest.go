@@ -55,8 +55,8 @@ func (s *Sums) Change(shard uint16, from, to uint64) {
 	}
 }
 
-// Share returns one user's contribution to a checksum. endpoints is the sum of the hashed numbers of the registered
-// endpoints, and v is the newest version sent to the gateway.
+// Share returns one user's contribution to a checksum. The endpoints argument is the sum of the hashed numbers of the
+// registered endpoints, and v is the newest version sent to the gateway.
 func Share(user, endpoints uint64, v presence.Version) uint64 {
 	if endpoints == 0 {
 		return 0

@@ -34,8 +34,8 @@ type tenant struct {
 	policies Store
 	id       presence.TenantID
 	mailbox  *cluster.Mailbox
-	waiting  []request            // the first one is being stored
-	handoff  chan<- handoff.State // set while the shard moves
+	waiting  []request            // the queued policy changes; the first one is being stored
+	handoff  chan<- handoff.State // receives the actor's final state; nil unless the shard is moving to another node
 }
 
 type request struct {
@@ -126,7 +126,7 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	old := t.env.Policies.Of(t.id).Policy
 	p.Version = presence.Version(m.Write.GetVersion())
 	at, repeated, err := t.writes.Check(m.Write, write.Stored{
-		Stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a policy is stored without a node
+		Stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a stored policy has a version but no node number, so use the write's
 		HoldsWrite: func() bool { return reflect.DeepEqual(p, old) },
 	})
 	if !repeated && len(m.IfMatch) > 0 && !slices.Contains(m.IfMatch, uint64(old.Version)) {

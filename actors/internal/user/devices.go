@@ -55,7 +55,7 @@ func (d *devices) movedOn(endpoint, gateway string, attached int64) bool {
 	return h != nil && gateway != "" && h.gateway.name != gateway && attached < h.attachedAt
 }
 
-// outdatedUpkeep reports whether m is a lease renewal or a repeated session that newer information has made obsolete.
+// outdatedUpkeep reports whether m is an obsolete lease renewal or an obsolete re-send of a session by its endpoint.
 // Such a publish is answered without changing the record.
 func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
 	if !m.Again && !onlyLeases(m) {
@@ -215,8 +215,9 @@ func (d *devices) remember(k presence.Key, s presence.Session) {
 	*d.ended = append(ended, endedSession{strings.Clone(endpoint), s})
 }
 
-// aliveSessions returns the live sessions, both local ones and those in theirs, whose gateway is still a member. An
-// owner that was cut off from a gateway may have ended them by mistake, so restoreSessions checks them after a merge.
+// aliveSessions returns the live sessions whose gateway is still a member, from both the local record and another
+// owner's elements (theirs). An owner that was cut off from a gateway may have ended them by mistake, so
+// restoreSessions checks them after a merge.
 func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []presence.Element) {
 	add := func(e presence.Element, gateway string) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) && d.record.env.IsMember(gateway) {

@@ -56,8 +56,8 @@ func (u *user) follow(c persistence.Commit, now time.Time) {
 		switch {
 		case c.Version <= f.version:
 		case f.state.Visible(c.State):
-			u.commit(&pendingCommit{announceAlways: true}) // the states differ, so announce ours again with a version above theirs
-		default: // same state: take their version, or two owners with slow commits would outbid each other forever
+			u.commit(&pendingCommit{announceAlways: true}) // the states differ, so announce this node's again with a version above the other owner's
+		default: // same state: take the other owner's version, or two owners with slow commits would raise it in turn forever
 			f.state, f.version, f.announced = c.State, c.Version, true
 		}
 		return

@@ -11,8 +11,8 @@ import (
 
 // blockList is the user's committed blocks in the form that observers get. It is immutable.
 type blockList struct {
-	hashes  []uint64         // of the blocked users of the same tenant
-	version presence.Version // of the newest block or unblock
+	hashes  []uint64         // the ID hashes of the blocked users who are in the same tenant
+	version presence.Version // the version of the newest block or unblock
 }
 
 var noBlocks blockList
@@ -57,8 +57,8 @@ func (g *gatewayWatchers) observed() bool {
 	return len(g.watchers) > 0 && g.watchers[len(g.watchers)-1].endpoint == interest.Observer
 }
 
-// reportBlocks sends the blocks, which may have changed, to the gateway's observer. While an announcement is deferred
-// the state may be wrong, and the announcement will have the blocks.
+// reportBlocks sends the user's blocks, which may have changed, to the gateway's observer. It sends nothing while an
+// announcement is deferred: the state may be wrong then, and the announcement will include the blocks.
 func (w *watchers) reportBlocks(g *gatewayWatchers) {
 	if !g.observed() || w.deferred != 0 {
 		return

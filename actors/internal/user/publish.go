@@ -15,7 +15,6 @@ import (
 	"rollcall/presence"
 )
 
-// onRemotePublish handles a publish from another node.
 func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish) {
 	m, err := write.FromWire(wire)
 	if err != nil {
@@ -124,8 +123,8 @@ func (r *record) checkWrite(m *messages.WriteStamp, e write.Stored) (at presence
 	return at, repeated, err
 }
 
-// holds reports whether mutations would leave every value as it is. The time at which a session was
-// used does not count, since the owner fills it in.
+// holds reports whether the record already has every value that ms would set. A session's last-used time is ignored,
+// since the owner fills it in.
 func (r *record) holds(ms []presence.Mutation, at presence.Stamp, now time.Time) bool {
 	trial := r.Clone()
 	changed, err := trial.Apply(ms, at, now)

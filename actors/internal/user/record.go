@@ -66,7 +66,6 @@ func (r *record) noteUse() {
 	}
 }
 
-// stampOf returns the stamp of an endpoint's session.
 func (r *record) stampOf(endpoint string) presence.Stamp {
 	e, _ := r.Get(presence.SessionKey(endpoint))
 	return e.Stamp
@@ -220,7 +219,6 @@ type cause struct {
 	trace    string // W3C traceparent; empty if the publish is not traced
 }
 
-// answer builds the answer to the waiter's publish.
 func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messages.Published {
 	if w.refusal != nil {
 		return &messages.Published{Error: w.refusal}
@@ -285,7 +283,7 @@ func (u *user) commit(f *pendingCommit) {
 	}
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
-	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a first version would reveal to everybody that a block was made
+	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a block must not give an unknown user a first version, which would reveal the block to everybody
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
 	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {

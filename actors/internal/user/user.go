@@ -234,7 +234,7 @@ func (u *user) whileLoading(ctx actor.Context) {
 		u.handleList(ctx)
 	case paceTick:
 		u.watchers.onPaceTick()
-	case commitDone: // from a commit that began before the refresh; at most one is in flight, so it needs no limit
+	case commitDone: // the commit began before the refresh; at most one is in flight, so MaxWaiting need not apply
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case cluster.Idle, *messages.Recheck: // discarded, because loading checks for changes anyway
 	case tick:

@@ -26,13 +26,13 @@ type watchers struct {
 
 	gateways  []gatewayWatchers
 	announced presence.Version // the newest version that was sent to watchers without being stored
-	deferred  presence.Version // a watcher's version that must be exceeded by an announcement when the owner's grace period ends; 0 if none
+	deferred  presence.Version // a watcher's version that the owner must exceed in an announcement once its grace period ends; 0 if none
 	// blocksUnknown is set while other replicas may have blocks that this node lacks. Meanwhile only the user's own
 	// endpoints get new states.
 	blocksUnknown bool
 	alertedFor    int64 // the time of the shard move for which alertGateways last ran, in unix ms
 	pace          *pacing
-	blocks        *blockList // for observers; nil until one needs it
+	blocks        *blockList // the cached blocks that are sent to observers; nil until one needs them
 }
 
 // gatewayWatchers holds one gateway's watchers of the user, sorted by endpoint number. They are not stored: if they are
@@ -257,7 +257,7 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 		return presence.Unknown
 	}
 	if v == interest.ObserverID {
-		return presence.Full // its gateway applies the blocks
+		return presence.Full // the observer's gateway applies the user's blocks for each viewer
 	}
 	block := w.record.block(v)
 	blocked := block.Value != nil && block.Live(w.record.env.Now()) // test for a value first, since reading the clock is the most expensive step

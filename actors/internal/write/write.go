@@ -26,7 +26,7 @@ const (
 	// wakeMargin is the period after a stall in which arriving requests are still refused. The
 	// kernel reports only the newest data of a socket, and a large request arrives only as it is read.
 	wakeMargin = 250 * time.Millisecond
-	// BlindWakeMargin replaces wakeMargin where the system does not report when data arrived.
+	// BlindWakeMargin replaces wakeMargin on operating systems that do not report when a socket's data arrived.
 	BlindWakeMargin = time.Second
 )
 
@@ -269,7 +269,7 @@ type Origin struct {
 	Gateway  string         // the process that holds the device's connection
 	Attached int64          // when that connection was opened, in unix ms
 	ID       uint64         // increases per device and gateway; owners of earlier releases order publishes by it
-	Again    bool           // a repeated session, which applies only if the owner has no session or one older than Known
+	Again    bool           // the endpoint is re-sending its session, which applies only if the owner has none or one older than Known
 	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
 }
 
@@ -342,8 +342,8 @@ func FromWire(wire *messages.Publish) (m *Message, err error) {
 	return m, nil
 }
 
-// Snapshot is one user's presence as a viewer may see it. Version is 0 where
-// the viewer may not see it or nothing was ever published.
+// Snapshot is one user's presence as a viewer may see it. Version is 0 if the user is hidden from the viewer or has
+// never published.
 type Snapshot struct {
 	User    presence.UserID
 	Version presence.Version

@@ -41,7 +41,8 @@ const (
 // errFailed is returned when an objective was not met. The verdict has already been printed.
 var errFailed = errors.New("an objective does not hold")
 
-// errInvalid is returned when the figures do not describe the nodes. The reason has already been printed.
+// errInvalid is returned when the measurements are invalid as a measure of the nodes. The reason has already been
+// printed.
 var errInvalid = errors.New("the test is not valid")
 
 // Command is the subcommand under which another program embeds the load tester.

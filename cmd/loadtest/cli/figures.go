@@ -30,7 +30,7 @@ type Figures struct {
 var figureTests = []struct {
 	scenario string
 	flags    []string
-	floor    bool // also run the scenario against the floor server
+	floor    bool // also run the scenario against the minimal baseline server (package floor)
 	once     bool
 }{
 	{scenario: "fanout", floor: true},
@@ -77,7 +77,7 @@ func (f *Figures) Run(ctx context.Context, out io.Writer) (err error) {
 	f.describe(&table, nodes, time.Since(began))
 	writeTable := report.WriteFigures
 	if f.Into != "" {
-		writeTable = report.WriteFigureValues // a manual states figures, not goals
+		writeTable = report.WriteFigureValues // the manual shows only the measured values, without the goals
 	}
 	if err := writeTable(&table, nodes, floors); err != nil {
 		return err

@@ -40,7 +40,6 @@ func (f *Files) failed(name string, err error) error {
 	return errors.Join(err, writeFile(f.JUnit, o.WriteJUnit))
 }
 
-// write writes the HTML and JSON reports.
 func (f *Files) write(out io.Writer, o *report.Outcome) error {
 	if f.Report == "" {
 		return nil
@@ -49,7 +48,7 @@ func (f *Files) write(out io.Writer, o *report.Outcome) error {
 	if o.Part != nil {
 		name += fmt.Sprintf("-part%d", o.Part.Number)
 	}
-	base := strings.ReplaceAll(f.Report, "{scenario}", filepath.Base(name)) // Base, because in a merge the name comes from a file
+	base := strings.ReplaceAll(f.Report, "{scenario}", filepath.Base(name)) // use only the base name, because in a merge the scenario's name comes from a file
 	if err := errors.Join(writeFile(base+".json", o.WriteJSON), writeFile(base+".html", o.WriteHTML)); err != nil {
 		return err
 	}

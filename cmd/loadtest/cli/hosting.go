@@ -56,7 +56,7 @@ func (o *Options) host(ctx context.Context, p *prepared) error {
 		debug.SetGCPercent(gatewayGCPercent)
 	}
 	c := virtual.Config{Users: p.config.Identity.Users()}
-	if people := p.config.People; people.Part.Of > 0 { // a part stores only its share of the users who never log in
+	if people := p.config.People; people.Part.Of > 0 { // one part of a test that several machines share stores only its own offline users
 		from, to := people.Absent()
 		c.Users = slices.Concat(c.Users[:people.Config.Users], c.Users[from:to])
 	}

@@ -153,7 +153,7 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 		return err
 	}
 	if o.Floor || s.Policy.Unlimited {
-		return nil // the floor has no policies, and unlimited ones are already stored
+		return nil // nothing to set: the floor server has no policies, and unlimited policies are already stored
 	}
 	return target.SetPolicies(ctx, p.fleet.Nodes[0].URL, tenants(issuer.Users()),
 		target.Policy{ChangeInterval: s.Policy.ChangeInterval, Grace: s.Policy.Grace}, issuer.Administrator)

@@ -41,7 +41,7 @@ func (s *Show) Run(out io.Writer) error {
 	if _, err := scenario.Load(s.Name); err != nil {
 		return err
 	}
-	text, _ := scenario.Text(s.Name) // Load has found it
+	text, _ := scenario.Text(s.Name) // cannot fail: the scenario was loaded above
 	_, err := out.Write(text)
 	return err
 }

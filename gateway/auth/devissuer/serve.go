@@ -34,8 +34,8 @@ func (i *Issuer) Handler() http.Handler {
 func (i *Issuer) Protect(next http.Handler) http.Handler { return nearOnly(next, i.host) }
 
 // nearOnly refuses requests that another site's page could make a browser send: cross-site requests, and requests to a
-// name that was rebound to this machine. Besides loopback names it accepts own, the host of the issuer's URL, which a
-// proxy may pass on.
+// name that was rebound to this machine. It accepts loopback names and the issuer's host name (own), which a proxy may
+// pass on.
 func nearOnly(next http.Handler, own string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		site := r.Header.Get("Sec-Fetch-Site")

@@ -92,7 +92,7 @@ func (s *Signer) Documents(mux *http.ServeMux, path, issuer, address string, mor
 func serve(mux *http.ServeMux, path string, document any) {
 	text, err := json.Marshal(document)
 	if err != nil {
-		panic(err) // only a caller's mistake in more can cause this
+		panic(err) // happens only if the caller's extra fields cannot be encoded as JSON
 	}
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -25,7 +25,7 @@ import (
 const (
 	MaxDepth  = 16
 	MaxValues = 2000
-	MaxNumber = 32 // characters
+	MaxNumber = 32 // the maximum number of characters in a number
 )
 
 // ErrBadJSON is the error for input that is not JSON of the expected form.

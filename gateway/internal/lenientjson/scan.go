@@ -30,7 +30,7 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 
 func (d *decoder) reset(b []byte) {
 	d.text = *bytes.NewBuffer(b)
-	d.Reset(&d.text, jsontext.AllowDuplicateNames(true)) // the type names detects duplicates instead, ignoring letter case
+	d.Reset(&d.text, jsontext.AllowDuplicateNames(true)) // the scanner detects duplicate names itself, ignoring letter case
 }
 
 // scanner walks a JSON text, enforces the limits, and records unknown names and the values that need conversion.

@@ -22,7 +22,7 @@ type unknownNames struct {
 	names  []string
 }
 
-// Unknown lists the objects of a request that have names without a field.
+// Unknown lists the JSON objects of a request that contain names that match no struct field.
 type Unknown []unknownNames
 
 // Names records the unknown names of a request. Embed it in a request type to find out, with Lost, whether a missing

@@ -64,7 +64,7 @@ func (o *Office) Issue(holder *auth.Identity) string {
 	return text
 }
 
-// Serve answers a node, which may be this one, about a ticket that this node has issued. It does not block.
+// Serve handles a request about a ticket that this node has issued, from this node or another. It does not block.
 func (o *Office) Serve(m *messages.TicketUse) proto.Message {
 	holder, claimed := o.issued.apply(m, o.now())
 	if holder == nil {
@@ -77,7 +77,7 @@ func (o *Office) Serve(m *messages.TicketUse) proto.Message {
 	return &messages.TicketHolder{Identity: identity, Claimed: claimed}
 }
 
-// Claim redeems a ticket for a stream. session is that of the last event that the client has read, or
+// Claim redeems a ticket to open a stream. session is the session id in the last event that the client has read, or
 // empty. The caller must call Bind or Release on the result.
 func (o *Office) Claim(ctx context.Context, ticket, session string) (*Use, error) {
 	return o.ask(ctx, &messages.TicketUse{Operation: messages.TicketUse_OPERATION_CLAIM, Ticket: ticket, Session: session})
@@ -138,18 +138,18 @@ type Use struct {
 	claimed bool
 }
 
-// Bind reports the session of the stream. From now on the ticket is good only together with that
-// session, for as long as the holder's token lasts but at most for a week.
+// Bind tells the issuing node the session id of the stream that the ticket has opened. The ticket is then valid only
+// with that id, until the holder's token expires and for a week at most.
 func (u *Use) Bind(session string) { u.tell(messages.TicketUse_OPERATION_BIND, session) }
 
-// Release reports that the stream has not begun, so that the client may try again.
+// Release tells the issuing node that no stream was opened, so that the client may use the ticket again.
 func (u *Use) Release() {
 	if u != nil && u.claimed {
 		u.tell(messages.TicketUse_OPERATION_RELEASE, "")
 	}
 }
 
-// Revoke ends the ticket.
+// Revoke tells the issuing node to invalidate the ticket.
 func (u *Use) Revoke() { u.tell(messages.TicketUse_OPERATION_REVOKE, "") }
 
 func (u *Use) tell(op messages.TicketUse_Operation, session string) {
@@ -172,8 +172,8 @@ type table struct {
 type ticket struct {
 	holder  *auth.Identity
 	expires time.Time
-	claimed bool   // a stream has begun, or is about to
-	session string // id of that stream's session, once the stream has begun
+	claimed bool   // the ticket has been redeemed for a stream
+	session string // the id of the stream's session; empty until the stream has begun
 }
 
 func (t *table) add(text string, holder *auth.Identity, now time.Time) {
@@ -216,7 +216,7 @@ func (t *table) apply(m *messages.TicketUse, now time.Time) (holder *auth.Identi
 	return nil, false
 }
 
-// admits reports whether the ticket opens a stream for a client that has read session.
+// admits reports whether the ticket may open a stream for a client whose last event had the given session id.
 func (t *ticket) admits(session string, now time.Time) bool {
 	returns := t.session != "" && subtle.ConstantTimeCompare([]byte(session), []byte(t.session)) == 1
 	return now.Before(t.expires) && (!t.claimed || returns)

@@ -20,7 +20,7 @@ func trim(cell string) string {
 	return strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
 }
 
-// placeholders stand for an empty cell. The last two are what Export-Csv writes for any list.
+// placeholders are texts that count as an empty cell. PowerShell's Export-Csv writes the last two in place of a list.
 var placeholders = []string{
 	"-", "NULL", `\N`, "N/A", "n/a", "#N/A", "#NV", "Microsoft.ActiveDirectory.Management.ADPropertyValueCollection", "System.Object[]",
 }

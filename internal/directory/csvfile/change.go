@@ -11,7 +11,7 @@ import (
 	"rollcall/presence"
 )
 
-// Import is the change that a file makes to one state of the directory.
+// Import is the change that importing a file would make to a snapshot of the directory.
 type Import struct {
 	Change      directory.Change
 	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
@@ -20,10 +20,10 @@ type Import struct {
 
 	file    *File
 	before  *directory.Snapshot
-	numbers []int                    // the row of each of Change.People
-	present map[presence.UserID]bool // the users of the rows, and those whose entries move to them
+	numbers []int                    // the file's row number for each entry of Change.People
+	present map[presence.UserID]bool // the users that the file names, and the former users of entries that it moves
 	members map[string]*roster       // by group id
-	order   []string                 // the keys of members, in order of appearance
+	order   []string                 // the ids of the groups in members, in order of appearance
 	ids     map[string]string        // group ids by name
 }
 
@@ -100,9 +100,9 @@ func sourceID(one *row) string {
 	return strings.ToLower(one.person.UserName)
 }
 
-// spelling returns the user of a row. An id is derived from the exact letters of an address, but files and tokens often
-// differ in case. So a user who has signed in with the same address in other letters is preferred. Those letters
-// are returned too, to be kept in the entry for the next import.
+// spelling returns the user of a row. An id is derived from a mail address in its exact letter case, but files and
+// tokens often differ in case. So a user who has signed in with the same address in another case is preferred. That
+// spelling is returned too, to be kept in the entry for the next import.
 func (m *Import) spelling(one *row) (u presence.UserID, letters string) {
 	if !strings.Contains(one.name, "@") {
 		return one.person.User, ""
@@ -156,7 +156,7 @@ func (m *Import) roster(id string) *roster {
 	return r
 }
 
-// setGroups makes u a member of the named groups, and of no others that came from a file.
+// setGroups makes u a member of the named groups, and removes u from all other groups that were imported from a file.
 func (m *Import) setGroups(u presence.UserID, current, names []string) {
 	wanted := make(map[string]bool, len(names))
 	for _, name := range names {
@@ -177,7 +177,8 @@ func (m *Import) setGroups(u presence.UserID, current, names []string) {
 	}
 }
 
-// addGroups adds the groups and their members to the change. It deletes a group from a file when its last member leaves.
+// addGroups adds the groups and their members to the change. A group that was imported from a file is deleted when its
+// last member leaves.
 func (m *Import) addGroups() error {
 	for _, id := range m.order {
 		r := m.members[id]

@@ -28,7 +28,7 @@ const (
 // field is a part of a person that a column can fill.
 type field struct {
 	name    string
-	headers string                          // in the form of headerKey, separated by spaces, the best first
+	headers string                          // the headers that select this field, normalised by headerKey, space-separated, best first
 	text    func(*directory.Person) *string // nil if the field is not plain text
 }
 
@@ -63,7 +63,7 @@ var fields = []field{
 	{fieldGroups, "groups group memberof teams gruppen gruppe mitgliedvon", nil},
 }
 
-// Headers with a meaning of their own, in the form of headerKey.
+// Headers that get special treatment, as normalised by headerKey.
 const (
 	headerOwnID      = "rollcallid"         // the user's id, as Write exports it
 	headerObjectGUID = "objectguid"         // Active Directory's id, which is not the one in Entra's tokens
@@ -84,7 +84,7 @@ func headerKey(header string) string {
 	}, directory.Fold(remark.ReplaceAllString(header, "")))
 }
 
-// knownHeaders has every header that fills a field by itself.
+// knownHeaders holds the headers that are mapped to a field automatically.
 var knownHeaders = func() map[string]bool {
 	known := map[string]bool{headerOwnID: true}
 	for _, f := range fields {
@@ -95,7 +95,7 @@ var knownHeaders = func() map[string]bool {
 	return known
 }()
 
-// claimFields names the field that holds the value of a user claim. Any other claim is taken for an id.
+// claimFields maps a token's user claim to the field that holds its value. Other claims are assumed to hold an id.
 var claimFields = map[string]string{
 	"email": fieldMail, "mail": fieldMail,
 	"upn": fieldUserName, "preferred_username": fieldUserName, "username": fieldUserName, "user_name": fieldUserName,

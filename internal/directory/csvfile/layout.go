@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Options are the operator's choices, and what the node knows of its issuer.
+// Options control how a file is read. They hold the operator's choices and the way the node's tokens name users.
 type Options struct {
 	Columns     map[string]string // headers by field, in place of the recognised ones; an empty header leaves the field out
 	UserColumn  string            // the header of the column that names the user, in place of the recognised one
@@ -43,7 +43,7 @@ type Column struct {
 
 const (
 	separators = ",;\t|"
-	// maxPreamble is the number of lines in which the header must begin. Titles, #TYPE and sep= come before it.
+	// maxPreamble is the number of lines within which the header must begin. Titles, #TYPE and sep= may precede it.
 	maxPreamble = 20
 	// maxHeader bounds the bytes that are read for each guess at the header.
 	maxHeader = 64 << 10
@@ -51,7 +51,7 @@ const (
 
 // header is the row that names the columns.
 type header struct {
-	cells, keys []string // keys are the cells in the form of headerKey
+	cells, keys []string // the header's cells as written, and as normalised by headerKey
 }
 
 func newHeader(cells []string) header {
@@ -62,8 +62,8 @@ func newHeader(cells []string) header {
 	return h
 }
 
-// findHeader tries each of the first lines with each separator. The reading with the most known headers wins. The
-// returned records continue after it.
+// findHeader finds the header row by parsing each of the first lines with each separator. The attempt that yields the
+// most known headers wins. The returned records start after that row.
 func findHeader(text []byte, o *Options) (header, *records, error) {
 	named := map[string]bool{headerKey(o.UserColumn): true, headerKey(o.UserClaim): true}
 	for _, h := range o.Columns {
@@ -123,7 +123,7 @@ func (h header) String() string {
 	return strings.Join(quoted, ", ")
 }
 
-// columns says which cell of a row has what.
+// columns maps the columns of a file to the fields that they fill.
 type columns struct {
 	header
 	byField        map[string]int
@@ -162,7 +162,7 @@ func chooseColumns(h header, o *Options) (*columns, error) {
 	return c, c.chooseGroups(cmp.Or(o.Groups, "auto"))
 }
 
-// takeChosen applies the operator's columns, and returns the fields that they decide.
+// takeChosen applies the operator's mapping from fields to headers, and returns the fields that it covers.
 func (c *columns) takeChosen(headers map[string]string) (map[string]bool, error) {
 	var names []string
 	for _, f := range fields {
@@ -186,7 +186,7 @@ func (c *columns) takeChosen(headers map[string]string) (map[string]bool, error)
 	return chosen, nil
 }
 
-// recognise gives f the best of its headers that no other field has.
+// recognise assigns a column to the field f: the one with f's most preferred header that no other field uses.
 func (c *columns) recognise(f field) error {
 	taken := slices.Collect(maps.Values(c.byField))
 	for key := range strings.FieldsSeq(f.headers) {

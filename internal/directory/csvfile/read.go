@@ -39,13 +39,12 @@ type row struct {
 // People returns the number of people in the file.
 func (f *File) People() int { return len(f.rows) }
 
-// reader holds the state of Read.
 type reader struct {
 	File
 	options  *Options
 	class    int               // the column of objectClass, or -1
 	seen     map[string]int    // the row of each user, by MRI or by address in lower case
-	zones    map[string]string // valid time zones, which are slow to load
+	zones    map[string]string // caches the time zones already validated, because loading one is slow
 	examples map[string]string
 	errs     []error
 }
@@ -91,7 +90,7 @@ func (r *reader) readRows(rows *records) {
 		switch width := len(r.columns.cells); {
 		case errors.Is(err, io.EOF):
 			return
-		case err != nil: // the rows that follow cannot be told apart
+		case err != nil: // after a syntax error, the start of the next row is unknown
 			r.errs = append(r.errs, err)
 			return
 		case isBlank(cells) || r.repeatsHeader(cells):
@@ -195,7 +194,7 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 	return err
 }
 
-// readUser derives the user's id as a token with that value would.
+// readUser derives the user's id from value, in the same way as from a token's user claim.
 func (r *reader) readUser(one *row, value string) (err error) {
 	if i, ok := r.columns.byField[fieldMail]; ok && i == r.columns.user {
 		value = address(value)
@@ -279,10 +278,10 @@ func (r *reader) readGroups() {
 	}
 }
 
-// maxSpellings bounds the different texts for groups in a file. Several may name the same group.
+// maxSpellings limits the distinct group names in a file. It exceeds MaxGroups, since several may name one group.
 const maxSpellings = 2 * directory.MaxGroups
 
-// cleanGroups validates names in place. clean holds the results for earlier names.
+// cleanGroups validates and normalises group names in place. The map caches the results for names seen earlier.
 func cleanGroups(names []string, clean map[string]string) ([]string, error) {
 	if len(names) > directory.MaxGroupsOfPerson {
 		return nil, errManyGroups

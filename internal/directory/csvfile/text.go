@@ -60,7 +60,8 @@ func decode(data []byte) (text []byte, encoding string, err error) {
 	return text, encoding, nil
 }
 
-// fromWindows1252 converts the lines that are not UTF-8. It keeps the others, because files get joined.
+// fromWindows1252 converts the lines that are not UTF-8. It keeps the others, because a file may have been concatenated
+// from files in both encodings.
 func fromWindows1252(text []byte) []byte {
 	out := make([]byte, 0, len(text)+len(text)/16)
 	for line := range bytes.Lines(text) {
@@ -80,7 +81,8 @@ type records struct {
 	text      []byte
 	separator rune
 	csv       *csv.Reader
-	// offset turns a line of text into a row: it adds the lines before text and subtracts the line breaks inside cells.
+	// offset converts a line number in text to a spreadsheet row number. It is the number of lines before text, minus
+	// the line breaks inside cells so far.
 	offset int
 }
 
@@ -106,7 +108,8 @@ func (r *records) next() (cells []string, row int, err error) {
 	case !errors.As(err, &syntax):
 		return nil, 0, io.EOF
 	case errors.Is(err, csv.ErrBareQuote):
-		// People type Robert "Bob" Smith. Only this row is read leniently, or an open quotation would swallow the rest.
+		// Accept stray quotes, as in Robert "Bob" Smith, by rereading this row leniently. Reading the whole file that
+		// way would let an unclosed quote swallow the later rows.
 		lenient := newReader(r.text[start:r.csv.InputOffset()], r.separator)
 		lenient.LazyQuotes, line = true, syntax.StartLine
 		cells, err = lenient.Read()

@@ -31,8 +31,8 @@ const (
 type Clock struct {
 	clock    *clock.Clock
 	log      *slog.Logger
-	joined   func() bool     // see Start
-	withdraw func(bool) bool // see Start
+	joined   func() bool     // reports whether the node takes part in the cluster
+	withdraw func(bool) bool // gives up the node's shards or takes shards again; see Start
 
 	timer     wheel.Timer
 	wheel     *wheel.Wheel

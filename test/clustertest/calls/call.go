@@ -28,7 +28,7 @@ type Call struct {
 	Node      int               `json:"node"`             // index of the node to send it to, from 0
 	Transport Transport         `json:"door"`             // saved plans use the key "door"
 	Tenant    int               `json:"tenant,omitempty"` // the tenant of the user and the application
-	User      int               `json:"user"`             // the user whom it concerns; calls for one user run in order
+	User      int               `json:"user"`             // the number of the user that the call is about; calls for one user run in order
 	App       int               `json:"app,omitempty"`    // the calling application; 0 if the user is the caller
 	Method    string            `json:"method,omitempty"`
 	Path      string            `json:"path,omitempty"`

@@ -18,9 +18,9 @@ const (
 	crowdFirst  = 10_000 // number of the first user
 	crowdSize   = 128
 	muchFirst   = 11_000
-	muchSize    = 350    // their calendars together exceed one storage file
+	muchSize    = 350    // number of users whose calendars together exceed one storage file
 	strictFirst = 1000   // number of the first tenant
-	strictSize  = 180    // their policies together exceed one message between nodes
+	strictSize  = 180    // number of tenants whose policies together exceed one message between nodes
 	churnedUser = 20_000 // the user for whom each call creates a new application session
 	churnTimes  = 60     // more sessions than a user may have
 )

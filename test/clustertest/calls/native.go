@@ -10,7 +10,6 @@ import (
 	"rollcall/presence"
 )
 
-// native holds the generators of native HTTP requests.
 var native = []func(*maker) Call{
 	(*maker).publish, (*maker).publish, (*maker).publish,
 	func(m *maker) Call {
@@ -144,7 +143,6 @@ func (m *maker) policy() Call {
 	return Call{Transport: HTTP, Tenant: 1 + m.IntN(5), App: 1, Method: "PUT", Path: policyPath, Body: encode(m.rules())}
 }
 
-// rules returns a random tenant policy.
 func (m *maker) rules() object {
 	list := make([]string, m.size(0, presence.MaxFederation))
 	for i := range list {

@@ -10,7 +10,6 @@ import (
 // source generates the native JSON of one kind of publish, and the values that must be stored after it.
 type source func(*maker) (says object, keeps map[string]string)
 
-// sources holds a generator for each kind of source.
 var sources = map[string]source{
 	"client": func(m *maker) (object, map[string]string) {
 		s := m.state(presence.CheckClient)

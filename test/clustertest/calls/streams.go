@@ -29,8 +29,8 @@ var frames = map[string]func(*maker) (object, map[string]string){
 	},
 	"token": func(*maker) (object, map[string]string) { return object{"token": "{{token}}"}, nil },
 	"ping":  func(*maker) (object, map[string]string) { return object{}, nil },
-	"hello": nil, // begins a conversation
-	"bye":   nil, // ends one
+	"hello": nil, // sent separately, to begin a connection
+	"bye":   nil, // sent separately, to end a connection
 }
 
 // unanswered is the set of frame types that are sent without an id.
@@ -120,7 +120,7 @@ func (m *maker) events(c Call) []Call {
 		switch m.IntN(3) {
 		case 0:
 			if c.App > 0 {
-				continue // it has no device
+				continue // an application has no device
 			}
 			says, _ := m.source("client")
 			says["endpoint"] = "{{endpoint}}"

@@ -18,7 +18,6 @@ type maker struct {
 
 type object map[string]any
 
-// names returns the names of all values of an enumeration.
 func names[T interface {
 	~uint8
 	String() string
@@ -35,7 +34,6 @@ func names[T interface {
 	return all
 }
 
-// pair is an availability with an activity.
 type pair struct{ availability, activity string }
 
 // pairs returns all pairs that legal accepts.
@@ -55,7 +53,7 @@ func pick[T any](m *maker, list []T) T { return list[m.IntN(len(list))] }
 // often returns true with a probability of ofTen in ten.
 func (m *maker) often(ofTen int) bool { return m.IntN(10) < ofTen }
 
-// size returns least, most, or a random number between them.
+// size returns the minimum, the maximum, or a random number between them.
 func (m *maker) size(least, most int) int {
 	switch m.IntN(4) {
 	case 0:
@@ -117,7 +115,7 @@ const (
 	endpointText = "azAZ09:._-"
 )
 
-// id returns 1 to most random characters from the given alphabet.
+// id returns a random string over the given alphabet, of at least one and at most the given number of characters.
 func (m *maker) id(most int, of string) string {
 	b := make([]byte, m.size(1, most))
 	for i := range b {
@@ -156,7 +154,7 @@ func (m *maker) somebody() string {
 	return MRI(m.IntN(m.users))
 }
 
-// people returns between least and most users, limited to what fits in one message.
+// people returns a random number of users within the given bounds, limited to what fits in one message.
 func (m *maker) people(least, most int) []string {
 	list := []string{}
 	bytes := m.room

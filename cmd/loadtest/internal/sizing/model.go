@@ -29,7 +29,7 @@ type Model struct {
 	Gateway float64 // extra CPU seconds for each other node that has a watcher
 	Device  float64 // CPUs used by one idle connection
 
-	NodeMemory, PersonMemory float64 // resident bytes
+	NodeMemory, PersonMemory float64 // resident bytes per node, and per person
 }
 
 // Fit fits the model to three tests: one node, as many nodes as there are replicas, and more nodes. CPU time is fitted

@@ -14,10 +14,10 @@ const (
 	And Operator = iota
 	Or
 	Not
-	Equals     // one of the values; null is the empty text, and a Boolean is "true" or "false"
-	StartsWith // the only value
-	EndsWith   // the only value
-	Search     // the words of the only value; the property is empty if the search names none
+	Equals     // the property equals one of the values; null is "", and a Boolean is "true" or "false"
+	StartsWith // the property starts with Values[0]
+	EndsWith   // the property ends with Values[0]
+	Search     // the property matches the words of Values[0]; the property's name may be empty
 )
 
 // Condition is a parsed $filter or $search. A comparison on a collection holds if it holds for any element.
