@@ -105,7 +105,7 @@ func TestEveryQueryParameterIsDescribed(t *testing.T) {
 			read = submatches(`Form\.Get\("(\w+)"`, readSource(t, "gateway/auth/devissuer/serve.go"))
 		case pattern == "GET /v1/explain":
 			read = submatches(`"(\w+)\.*"`, submatches(`unread\.Parts\((.*?)\)`, readSource(t, "internal/admin/explain.go"))[0])
-		case strings.Contains(declared, "withQuery"): // its refusal lists the parameters
+		case strings.Contains(declared, "withQuery"), strings.Contains(pattern, "/admin/v1/directory/"): // its refusal lists the parameters
 			refusal := c.call(400, "operator", pattern+"?unknown=1", "")["error"].(object)["message"].(string)
 			_, list, _ := strings.Cut(refusal, "want ")
 			read = strings.Split(list, ", ")

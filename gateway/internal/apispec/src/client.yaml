@@ -240,9 +240,7 @@ paths:
       responses:
         "200":
           description: The keys, without their secrets.
-          content:
-            application/json:
-              schema: {type: object, required: [keys], properties: {keys: {type: array, items: {$ref: "#/components/schemas/PersonalKey"}}}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/PersonalKeys"}}}
         default: *error
     post:
       operationId: createPersonalKey

@@ -82,6 +82,11 @@ components:
         name: {type: string, minLength: 1, maxLength: 64}
         readOnly: {type: boolean, description: The key cannot set the presence.}
         expires: {type: string, format: date-time, description: The default is never.}
+    PersonalKeys:
+      type: object
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/PersonalKey"}}
     PersonalKey:
       type: object
       required: [id, name, scopes, created]
