@@ -19,7 +19,9 @@ const (
 )
 
 // follows tells whether an opening gives what watchers get, a moment after a change.
-func (o *opening) follows() bool { return o.name == namedEvents || o.name == namedChanges }
+func (o *opening) follows() bool {
+	return o.name == namedEvents || o.name == namedChanges || o.name == watchedGroup
+}
 
 func (a *asker) names(people []*someone) (names []string) {
 	for _, p := range people {

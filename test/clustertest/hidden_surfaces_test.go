@@ -153,6 +153,7 @@ var openings = []opening{
 		err := a.get("/v1/explain?user="+url.QueryEscape(people[0].nameFor(a.who)), nil, &answer)
 		return []*shownItem{answer.Presence}, err
 	}},
+	{watchedGroup, true, false, graphReaders, firstGroupView},
 	{namedEvents, false, false, readers, firstEvents},
 	{namedChanges, true, false, []string{"Presence.Changes.Read.All"}, newestChanges},
 }

@@ -31,7 +31,7 @@ func TestClusterHidden(t *testing.T) {
 	began := time.Now()
 	for seed := *anybodySeed; ; seed++ {
 		progress("who sees what, seed %d", seed)
-		c, err := newCluster(net, t.TempDir(), &script{})
+		c, err := newCluster(net, t.TempDir(), &script{stores: true}) // gives the nodes an admin token
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,14 +80,16 @@ func newHidden(t *testing.T, c *cluster, seed uint64) *hidden {
 		h.tenants = append(h.tenants, fmt.Sprintf("55555555-2222-4333-8444-00000000000%x", 10+i))
 	}
 	for i := range people {
-		p := &someone{tenant: h.tenants[i%3], number: i, claims: map[string]any{"scp": "Presence.Read Presence.Read.All Presence.ReadWrite"}}
+		p := &someone{tenant: h.tenants[i%3], number: i, claims: map[string]any{
+			"scp": "Presence.Read Presence.Read.All Presence.ReadWrite", "name": fmt.Sprint("Person ", i),
+		}}
 		h.world.people = append(h.world.people, p)
 	}
 	h.viewers = append(h.viewers, h.world.people...)
 	for i, tenant := range h.tenants {
-		role := []string{"Presence.Read.All", "Presence.ReadWrite.All", "Presence.Changes.Read.All"}[i]
+		roles := [][]string{{"Presence.Read.All", "Directory.Read.All"}, {"Presence.ReadWrite.All"}, {"Presence.Changes.Read.All"}}[i]
 		h.viewers = append(h.viewers,
-			&someone{tenant: tenant, number: appNumber + i, application: true, claims: map[string]any{"idtyp": "app", "roles": []string{role}}},
+			&someone{tenant: tenant, number: appNumber + i, application: true, claims: map[string]any{"idtyp": "app", "roles": roles}},
 			&someone{tenant: tenant, number: 100 + i, claims: map[string]any{"scp": []string{"Presence.Read", "Presence.ReadWrite", "Presence.Read"}[i]}})
 	}
 	return h
@@ -95,6 +97,7 @@ func newHidden(t *testing.T, c *cluster, seed uint64) *hidden {
 
 // play tells the story.
 func (h *hidden) play() {
+	h.turnOnDirectories()
 	for _, tenant := range h.tenants {
 		h.take(h.world.decreeing(tenant, terms{Federation: "open"}))
 	}
