@@ -331,7 +331,7 @@ func (s *socket) next(kind string) object {
 		switch f := s.checkFrame("ServerFrame", text); f["type"] {
 		case kind:
 			return f
-		case "batch", "notice":
+		case "batch", "notice", "group":
 		default:
 			s.t.Fatalf("got %s, want %s", text, kind)
 		}
