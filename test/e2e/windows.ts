@@ -47,7 +47,7 @@ export class Window {
   }
 
   get noteField(): Locator {
-    return this.page.locator('#note');
+    return this.page.getByLabel('Note').and(this.page.locator('input, textarea'));
   }
 
   async openDeveloperTools(): Promise<void> {

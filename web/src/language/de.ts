@@ -245,7 +245,7 @@ export const de: Texts = {
   whatNext: 'Was als Nächstes passiert',
   whatFollowed: 'Was danach kam',
   statusAt: '{status} ab {time}',
-  nothingNext: 'Von selbst ändert sich nichts.',
+  nothingNext: 'Eine weitere Änderung ist nicht absehbar.',
   nothingFollowed: 'Seitdem hat sich nichts geändert.',
   whatCounts: 'Was dabei zählt',
   device_browser: 'Ein anderer Browser',

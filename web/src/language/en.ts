@@ -188,7 +188,7 @@ export const en = {
   whatNext: 'What happens next',
   whatFollowed: 'What followed',
   statusAt: '{status} at {time}',
-  nothingNext: 'Nothing changes by itself.',
+  nothingNext: 'No other change is expected.',
   nothingFollowed: 'Nothing has changed since.',
   whatCounts: 'What goes into it',
   device_browser: 'Another browser',
