@@ -82,7 +82,23 @@ func (s *System) Read(ctx context.Context, viewer, u presence.UserID) (Snapshot,
 // ReadMany reads users concurrently and returns their snapshots in the same order. A user whose owner
 // does not answer in time is PresenceUnknown. ReadMany returns an error only if no owner answers.
 func (s *System) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]Snapshot, error) {
-	return s.users.ReadMany(ctx, viewer, users)
+	return s.users.ReadMany(ctx, viewer, users, false)
+}
+
+// ReadTimes is like ReadMany, but also sets Since and FreeAt.
+func (s *System) ReadTimes(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]Snapshot, error) {
+	return s.users.ReadMany(ctx, viewer, users, true)
+}
+
+// Hiding reports whether the viewer sees nobody else because of the tenant's mutual hiding.
+func (s *System) Hiding(ctx context.Context, viewer presence.UserID) (bool, error) {
+	return s.users.Hiding(ctx, viewer)
+}
+
+// Settings returns a record with the settings and plans of u. It returns messages.ErrOldMember while a member runs a
+// release that ignores them. To change one, publish with its key.
+func (s *System) Settings(ctx context.Context, u presence.UserID) (*presence.Record, error) {
+	return s.users.Settings(ctx, u)
 }
 
 // Blocks returns the users whom u has blocked. To change the list, publish with presence.BlockKey.

@@ -85,6 +85,7 @@ type jsonSource struct {
 	Duration     string      `json:"duration,omitempty"`
 	Note         *string     `json:"note,omitempty"`
 	Pinned       bool        `json:"pinned,omitempty"`
+	ShowEnd      bool        `json:"showEnd,omitempty"`
 	Entries      []jsonEntry `json:"entries,omitempty"`
 	Parties      uint32      `json:"parties,omitempty"`
 	Presenting   bool        `json:"presenting,omitempty"`
@@ -135,7 +136,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 func sourceJSON(p *messages.SourcePublish) *jsonSource {
 	s := &jsonSource{
 		Source: p.Source, Key: p.Key, User: p.User, Clear: p.Clear,
-		Availability: p.Availability, Activity: p.Activity,
+		Availability: p.Availability, Activity: p.Activity, ShowEnd: p.ShowEnd,
 		Parties: p.Call.GetParties(), Presenting: p.Call.GetPresenting(),
 		LocationType: p.LocationType, PlaceID: p.PlaceId, IdleMS: p.IdleMs,
 	}
@@ -247,6 +248,7 @@ func itemOf(j *messages.ItemJSON) (*messages.PresenceItem, error) {
 		User: j.User, Version: v, Availability: j.Availability, Activity: j.Activity, Device: j.Device,
 		LastActive: millis(j.LastActive), UserName: j.UserName,
 	}
+	it.OutsideWorkingHours = j.OutsideWorkingHours
 	if o := j.OutOfOffice; o != nil {
 		it.OutOfOffice, it.OutOfOfficeMessage = true, o.Message
 	}

@@ -13,6 +13,7 @@ import (
 	"rollcall/client"
 	"rollcall/gateway/front"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 func ExampleAPI_Read() {
@@ -84,6 +85,49 @@ func ExampleAPI_SetSettings() {
 	// Output:
 	// true
 	// false
+}
+
+func ExampleAPI_SetPlan() {
+	server, token, stop := exampleNode()
+	defer stop()
+	ctx := context.Background()
+
+	api := must(client.NewAPI(client.Config{Server: server, Token: token("alice")}))
+	must(api.Publish(ctx, client.App{Key: "desk", Availability: presence.Available}))
+	end := time.Now().Add(time.Hour).Truncate(time.Second)
+	check(api.SetPlan(ctx, client.Plan{ID: "audit", End: end, Availability: presence.Busy, ShowEnd: true}))
+	fmt.Println(must(api.Plans(ctx))[0].ID, must(api.Times(ctx, alice)).FreeAt.Equal(end))
+
+	check(api.CancelPlan(ctx, "audit"))
+	fmt.Println(len(must(api.Plans(ctx))))
+	// Output:
+	// audit true
+	// 0
+}
+
+func ExampleAPI_SetWorkingHours() {
+	server, token, stop := exampleNode()
+	defer stop()
+	ctx := context.Background()
+
+	api := must(client.NewAPI(client.Config{Server: server, Token: token("alice")}))
+	inThreeDays := time.Now().AddDate(0, 0, 3).Weekday().String()
+	check(api.SetWorkingHours(ctx, client.WorkingHours{
+		TimeZone: "Europe/Berlin", Periods: []client.Period{{Days: []string{inThreeDays}, Start: "09:00", End: "17:00"}},
+	}))
+	fmt.Println(must(api.WorkingHours(ctx)).TimeZone, must(api.Read(ctx, alice))[0].OutsideWorkingHours)
+	// Output: Europe/Berlin true
+}
+
+func ExampleAPI_Agree() {
+	server, token, stop := exampleNode()
+	defer stop()
+	ctx := context.Background()
+
+	api := must(client.NewAPI(client.Config{Server: server, Token: token("alice")}))
+	check(api.Agree(ctx, true))
+	fmt.Println(must(api.Privacy(ctx)).Agreed)
+	// Output: true
 }
 
 // Fields that the function does not change keep their values.

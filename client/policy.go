@@ -20,6 +20,8 @@ type Policy struct {
 	Tenants        []string            // the GUIDs of the tenants that Federation allows or blocks
 	PrivacyMode    bool                // nobody outside the tenant sees its users
 	LastSeen       bool                // whether others see Presence.LastActive
+	OptIn          bool                // only users who have agreed are shown
+	MutualHiding   bool                // a user who appears offline, or has not agreed, sees nobody else
 	IdleAfter      time.Duration       // inactivity after which Available becomes AvailableIdle
 	AwayAfter      time.Duration       // inactivity after which Available becomes Away
 	Grace          time.Duration       // how long a disconnected device still counts as online
@@ -99,6 +101,11 @@ func (p *Policy) write(fields map[string]any) {
 	fields["grace"], fields["changeInterval"] = presence.FormatDuration(p.Grace), presence.FormatDuration(p.ChangeInterval)
 	if p.History != nil {
 		fields["history"] = presence.FormatDuration(*p.History)
+	}
+	for name, on := range map[string]bool{"optIn": p.OptIn, "mutualHiding": p.MutualHiding} {
+		if delete(fields, name); on { // released nodes refuse these fields
+			fields[name] = true
+		}
 	}
 	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses this field
 		fields["lastSeen"] = p.LastSeen

@@ -23,6 +23,8 @@ type Presence struct {
 	UserName     string    // the identity provider's name, if the user was requested by name
 	Unknown      bool      // set by API.Read for a name of which the cluster has never seen a presence
 	Stale        bool      // set by Client.Presence while disconnected; the state may be out of date
+
+	OutsideWorkingHours bool // the user has set [WorkingHours], and the time is outside them
 }
 
 // OutOfOffice is set in a [Presence] while the user is out of office. Message may be empty.
@@ -47,7 +49,7 @@ type LocationShown struct {
 func shown(it *messages.PresenceItem, now time.Time) Presence {
 	p := Presence{
 		User: it.User, UserName: it.UserName, Version: presence.Version(it.Version),
-		LastActive: fromMillis(it.LastActive), Received: now,
+		LastActive: fromMillis(it.LastActive), Received: now, OutsideWorkingHours: it.OutsideWorkingHours,
 	}
 	p.Availability, _ = presence.ParseAvailability(it.Availability)
 	p.Activity, _ = presence.ParseActivity(it.Activity)

@@ -38,6 +38,7 @@ type Preferred struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 	Duration     time.Duration
+	ShowEnd      bool // viewers get the end as [Times.FreeAt], and so learn that the status was chosen
 }
 
 // Note is a status note of up to 280 characters. A Duration of 0 keeps it until it is replaced.
@@ -100,7 +101,7 @@ func (s App) frame() *messages.SourcePublish {
 
 func (s Preferred) frame() *messages.SourcePublish {
 	return &messages.SourcePublish{
-		Source: "preferred", DurationMs: s.Duration.Milliseconds(),
+		Source: "preferred", DurationMs: s.Duration.Milliseconds(), ShowEnd: s.ShowEnd,
 		Availability: availability(s.Availability), Activity: activity(s.Activity),
 	}
 }

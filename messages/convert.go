@@ -42,7 +42,7 @@ func FromElement(e presence.Element) *Element {
 			App: v.App, Leased: v.Leased, LastActive: v.LastActive, Application: v.Application,
 		}}
 	case presence.Preferred:
-		m.Value = &Element_Preferred{&Preferred{Availability: uint32(v.Availability), Activity: uint32(v.Activity)}}
+		m.Value = &Element_Preferred{fromPreferred(v)}
 	case presence.Note:
 		v.Content = presence.WrittenNote(v.Content)
 		m.Value = &Element_Note{noteOf(v)}
@@ -54,6 +54,10 @@ func FromElement(e presence.Element) *Element {
 		m.Value = &Element_Location{locationOf(v)}
 	case presence.Block:
 		m.Value = &Element_Block{&Block{}}
+	case presence.Plan:
+		m.Value = &Element_Block{&Block{Plan: &Plan{Start: v.Start, Status: fromPreferred(v.Status), Note: v.Note}}}
+	case presence.WorkingHours:
+		m.Value = &Element_Block{&Block{WorkingHours: fromWorkingHours(v)}}
 	case presence.Watch:
 		m.Value = &Element_Watch{&Watch{Targets: FromUsers(v.Targets), Subscription: fromSubscription(v.Subscription)}}
 	}
@@ -76,10 +80,7 @@ func ToElement(m *Element) (presence.Element, error) {
 	case *Element_Session:
 		e.Value = toSession(v.Session)
 	case *Element_Preferred:
-		e.Value = presence.Preferred{
-			Availability: presence.Availability(v.Preferred.GetAvailability()),
-			Activity:     presence.Activity(v.Preferred.GetActivity()),
-		}
+		e.Value = toPreferred(v.Preferred)
 	case *Element_Note:
 		e.Value = ToNote(v.Note)
 	case *Element_Calendar:
@@ -93,7 +94,7 @@ func ToElement(m *Element) (presence.Element, error) {
 			e.Value = l
 		}
 	case *Element_Block:
-		e.Value = presence.Block{}
+		e.Value = toBlock(v.Block)
 	case *Element_Watch:
 		targets, err := ToUsers(v.Watch.GetTargets())
 		if err != nil {
@@ -173,6 +174,7 @@ func FromState(s presence.State) *State {
 		LastActive: s.LastActive, OutOfOffice: s.OutOfOffice, OutOfOfficeMessage: s.OutOfOfficeMessage,
 		Note: FromNote(s.Note), Location: FromLocation(s.Location), LocationSource: uint32(s.LocationSource),
 		Forced: s.Forced, ForcedUntil: s.ForcedUntil,
+		Since: s.Since, OutsideHours: s.OutsideHours, Agreed: s.Agreed, Hiding: s.Hiding,
 	}
 }
 
@@ -185,6 +187,7 @@ func ToState(m *State) presence.State {
 		Note: ToNote(m.GetNote()), Location: ToLocation(m.GetLocation()),
 		LocationSource: presence.Source(m.GetLocationSource()),
 		Forced:         m.GetForced(), ForcedUntil: m.GetForcedUntil(),
+		Since: m.GetSince(), OutsideHours: m.GetOutsideHours(), Agreed: m.GetAgreed(), Hiding: m.GetHiding(),
 	}
 }
 
@@ -215,7 +218,7 @@ func FromPolicy(p presence.Policy) (*Policy, error) {
 		Federation: uint32(p.Federation), Privacy: p.Privacy,
 		IdleAfterMs: p.Rules.IdleAfter.Milliseconds(), AwayAfterMs: p.Rules.AwayAfter.Milliseconds(),
 		GraceMs: p.Grace.Milliseconds(), ChangeIntervalMs: p.ChangeInterval.Milliseconds(), QuotasJson: quotas,
-		Unseen: p.Rules.Unseen,
+		Unseen: p.Rules.Unseen, OptIn: p.Rules.OptIn, Mutual: p.Rules.Mutual,
 	}
 	if p.History != presence.DefaultHistory {
 		m.HistoryMs = new(p.History.Milliseconds())
@@ -234,6 +237,7 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 		Privacy: m.GetPrivacy(), Rules: presence.Rules{IdleAfter: ms(m.GetIdleAfterMs()), AwayAfter: ms(m.GetAwayAfterMs()), Unseen: m.GetUnseen()},
 		Grace: ms(m.GetGraceMs()), ChangeInterval: ms(m.GetChangeIntervalMs()), History: presence.DefaultHistory,
 	}
+	p.Rules.OptIn, p.Rules.Mutual = m.GetOptIn(), m.GetMutual()
 	if m != nil && m.HistoryMs != nil {
 		p.History = ms(*m.HistoryMs)
 	}

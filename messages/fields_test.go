@@ -3,8 +3,10 @@ package messages
 import (
 	"bytes"
 	"maps"
+	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
@@ -41,6 +43,7 @@ func checkAllSet(t *testing.T, m protoreflect.Message) {
 			checkAllSet(t, m.Get(f).Message())
 		case m.Has(f), f.ContainingOneof() != nil && !f.ContainingOneof().IsSynthetic():
 		case f.Name() == "orgids": // a run has either these or an MRI
+		case m.Descriptor().Name() == "Block": // see TestSettingsAreBlocksToReleasedNodes
 		default:
 			t.Errorf("no conversion sets %s", f.FullName())
 		}
@@ -83,8 +86,29 @@ func TestConversionsKeepEveryField(t *testing.T) {
 	}, ToPolicy)
 }
 
+func TestSettingsAreBlocksToReleasedNodes(t *testing.T) {
+	plan, _ := fields.Vary(presence.Plan{})
+	hours := presence.WorkingHours{Zone: "UTC", Location: time.UTC, Shifts: []presence.Shift{{Day: time.Friday, Start: time.Hour, Length: time.Minute}}}
+	for key, value := range map[presence.Key]presence.Value{presence.PlanKey("a-1"): plan, presence.WorkingHoursKey: hours} {
+		want := presence.Element{Key: key, Value: value}
+		m := FromElement(want)
+		if got, err := ToElement(m); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v, want %+v", got, err, want)
+		}
+		m.GetBlock().Reset() // a released node reads no field of a block
+		reduced, err := ToElement(m)
+		if err != nil || reduced.Check() != nil {
+			t.Errorf("%s is no valid block: %v, %v", key, err, reduced.Check())
+		}
+		var r presence.Record
+		if r.Merge(want); r.Merge(reduced) {
+			t.Errorf("the copy of a released node replaces %s", key)
+		}
+	}
+}
+
 func TestItemsShowEveryFieldOfAState(t *testing.T) {
-	full, variants := fields.Vary(presence.State{})
+	full, variants := fields.Vary(presence.State{}, "State.Agreed", "State.Hiding", "State.Since") // routes add these
 	for path, s := range variants {
 		if bytes.Equal(EncodeItemJSON("8:a", 1, s), EncodeItemJSON("8:a", 1, full)) {
 			t.Errorf("Item leaves out %s", path)

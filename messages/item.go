@@ -21,6 +21,8 @@ type ItemJSON struct {
 	Location     *LocationJSON `json:"location,omitempty"`
 	Forced       *ForcedJSON   `json:"forced,omitempty"`
 	UserName     string        `json:"userName,omitempty"` // set if the reader asked for the user by name
+
+	OutsideWorkingHours bool `json:"outsideWorkingHours,omitempty"`
 }
 
 // OOFJSON is present in an item while the user is out of office.
@@ -54,7 +56,7 @@ func Item(user string, v presence.Version, s presence.State) ItemJSON {
 	it := ItemJSON{
 		User: user, Version: v.String(),
 		Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
-		LastActive: rfc3339(s.LastActive),
+		LastActive: TimeJSON(s.LastActive), OutsideWorkingHours: s.OutsideHours,
 	}
 	if s.Device != presence.DeviceUnknown {
 		it.Device = s.Device.String()
@@ -63,18 +65,19 @@ func Item(user string, v presence.Version, s presence.State) ItemJSON {
 		it.OutOfOffice = &OOFJSON{s.OutOfOfficeMessage}
 	}
 	if n := s.Note; n.Content != "" {
-		it.Note = &NoteJSON{n.Content, n.Pinned, rfc3339(n.Published), rfc3339(n.Expiry)}
+		it.Note = &NoteJSON{n.Content, n.Pinned, TimeJSON(n.Published), TimeJSON(n.Expiry)}
 	}
 	if s.LocationSource != presence.SourceNone {
 		it.Location = &LocationJSON{s.Location.Type.String(), s.LocationSource.String(), s.Location.PlaceID}
 	}
 	if s.Forced {
-		it.Forced = &ForcedJSON{rfc3339(s.ForcedUntil)}
+		it.Forced = &ForcedJSON{TimeJSON(s.ForcedUntil)}
 	}
 	return it
 }
 
-func rfc3339(ms int64) string {
+// TimeJSON formats Unix milliseconds as the times of an item. It returns "" for 0.
+func TimeJSON(ms int64) string {
 	if ms == 0 {
 		return ""
 	}
@@ -105,7 +108,7 @@ func ProtoItem(user string, v presence.Version, s presence.State) *PresenceItem 
 	it := &PresenceItem{
 		User: user, Version: uint64(v), Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
 		LastActive: s.LastActive, OutOfOffice: s.OutOfOffice, OutOfOfficeMessage: s.OutOfOfficeMessage,
-		Note: FromNote(s.Note), PlaceId: s.Location.PlaceID,
+		Note: FromNote(s.Note), PlaceId: s.Location.PlaceID, OutsideWorkingHours: s.OutsideHours,
 	}
 	if s.Device != presence.DeviceUnknown {
 		it.Device = s.Device.String()

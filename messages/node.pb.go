@@ -429,6 +429,7 @@ func (x *Published) GetStampNode() uint64 {
 type Read struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Viewer        *User                  `protobuf:"bytes,1,opt,name=viewer,proto3" json:"viewer,omitempty"`
+	Times         bool                   `protobuf:"varint,140,opt,name=times,proto3" json:"times,omitempty"` // asks for Presence.since and Presence.free_at
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -470,12 +471,21 @@ func (x *Read) GetViewer() *User {
 	return nil
 }
 
+func (x *Read) GetTimes() bool {
+	if x != nil {
+		return x.Times
+	}
+	return false
+}
+
 type Presence struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	User          *User                  `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
 	State         *State                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Since         int64                  `protobuf:"varint,140,opt,name=since,proto3" json:"since,omitempty"`                 // Unix ms
+	FreeAt        int64                  `protobuf:"varint,141,opt,name=free_at,json=freeAt,proto3" json:"free_at,omitempty"` // Unix ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -536,6 +546,20 @@ func (x *Presence) GetState() *State {
 		return x.State
 	}
 	return nil
+}
+
+func (x *Presence) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Presence) GetFreeAt() int64 {
+	if x != nil {
+		return x.FreeAt
+	}
+	return 0
 }
 
 // Subscribe changes the durable list of what an endpoint watches. It is sent
@@ -3509,14 +3533,17 @@ const file_node_proto_rawDesc = "" +
 	"\x06copies\x18\x04 \x01(\rR\x06copies\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\x06R\x05stamp\x12\x1d\n" +
 	"\n" +
-	"stamp_node\x18\x06 \x01(\x06R\tstampNode\"1\n" +
+	"stamp_node\x18\x06 \x01(\x06R\tstampNode\"H\n" +
 	"\x04Read\x12)\n" +
-	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\"\xa0\x01\n" +
+	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\x12\x15\n" +
+	"\x05times\x18\x8c\x01 \x01(\bR\x05times\"\xd1\x01\n" +
 	"\bPresence\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12%\n" +
 	"\x04user\x18\x02 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12(\n" +
-	"\x05state\x18\x04 \x01(\v2\x12.rollcall.v1.StateR\x05state\"\x8e\x02\n" +
+	"\x05state\x18\x04 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x15\n" +
+	"\x05since\x18\x8c\x01 \x01(\x03R\x05since\x12\x18\n" +
+	"\afree_at\x18\x8d\x01 \x01(\x03R\x06freeAt\"\x8e\x02\n" +
 	"\tSubscribe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +

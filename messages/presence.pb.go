@@ -500,6 +500,7 @@ type Preferred struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Availability  uint32                 `protobuf:"varint,1,opt,name=availability,proto3" json:"availability,omitempty"`
 	Activity      uint32                 `protobuf:"varint,2,opt,name=activity,proto3" json:"activity,omitempty"`
+	ShowEnd       bool                   `protobuf:"varint,140,opt,name=show_end,json=showEnd,proto3" json:"show_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -546,6 +547,13 @@ func (x *Preferred) GetActivity() uint32 {
 		return x.Activity
 	}
 	return 0
+}
+
+func (x *Preferred) GetShowEnd() bool {
+	if x != nil {
+		return x.ShowEnd
+	}
+	return false
 }
 
 type Note struct {
@@ -840,8 +848,11 @@ func (x *Location) GetPlaceId() string {
 	return ""
 }
 
+// Block is also the stored form of settings. A released node ignores the fields, and keeps a plain block.
 type Block struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Plan          *Plan                  `protobuf:"bytes,140,opt,name=plan,proto3" json:"plan,omitempty"`
+	WorkingHours  *WorkingHours          `protobuf:"bytes,141,opt,name=working_hours,json=workingHours,proto3" json:"working_hours,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -876,6 +887,192 @@ func (*Block) Descriptor() ([]byte, []int) {
 	return file_presence_proto_rawDescGZIP(), []int{11}
 }
 
+func (x *Block) GetPlan() *Plan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *Block) GetWorkingHours() *WorkingHours {
+	if x != nil {
+		return x.WorkingHours
+	}
+	return nil
+}
+
+type Plan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"` // Unix ms; the end is the element's expiry
+	Status        *Preferred             `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	Note          string                 `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Plan) Reset() {
+	*x = Plan{}
+	mi := &file_presence_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Plan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Plan) ProtoMessage() {}
+
+func (x *Plan) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Plan.ProtoReflect.Descriptor instead.
+func (*Plan) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Plan) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Plan) GetStatus() *Preferred {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *Plan) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+type WorkingHours struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"` // the name in the IANA database
+	Shifts        []*Shift               `protobuf:"bytes,2,rep,name=shifts,proto3" json:"shifts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkingHours) Reset() {
+	*x = WorkingHours{}
+	mi := &file_presence_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkingHours) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkingHours) ProtoMessage() {}
+
+func (x *WorkingHours) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkingHours.ProtoReflect.Descriptor instead.
+func (*WorkingHours) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *WorkingHours) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *WorkingHours) GetShifts() []*Shift {
+	if x != nil {
+		return x.Shifts
+	}
+	return nil
+}
+
+type Shift struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Day           uint32                 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"`       // 0 is Sunday
+	Start         uint32                 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`   // minutes after midnight
+	Length        uint32                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"` // minutes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shift) Reset() {
+	*x = Shift{}
+	mi := &file_presence_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shift) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shift) ProtoMessage() {}
+
+func (x *Shift) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shift.ProtoReflect.Descriptor instead.
+func (*Shift) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Shift) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *Shift) GetStart() uint32 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Shift) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
 type Watch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Targets       []*UserRun             `protobuf:"bytes,1,rep,name=targets,proto3" json:"targets,omitempty"`
@@ -886,7 +1083,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +1095,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +1108,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{12}
+	return file_presence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Watch) GetTargets() []*UserRun {
@@ -947,7 +1144,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1156,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1169,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{13}
+	return file_presence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Subscription) GetResource() string {
@@ -1059,13 +1256,17 @@ type State struct {
 	LocationSource     uint32                 `protobuf:"varint,9,opt,name=location_source,json=locationSource,proto3" json:"location_source,omitempty"`
 	Forced             bool                   `protobuf:"varint,10,opt,name=forced,proto3" json:"forced,omitempty"`
 	ForcedUntil        int64                  `protobuf:"varint,11,opt,name=forced_until,json=forcedUntil,proto3" json:"forced_until,omitempty"` // Unix ms
+	Since              int64                  `protobuf:"varint,12,opt,name=since,proto3" json:"since,omitempty"`                                // Unix ms
+	OutsideHours       bool                   `protobuf:"varint,140,opt,name=outside_hours,json=outsideHours,proto3" json:"outside_hours,omitempty"`
+	Agreed             bool                   `protobuf:"varint,141,opt,name=agreed,proto3" json:"agreed,omitempty"`
+	Hiding             bool                   `protobuf:"varint,142,opt,name=hiding,proto3" json:"hiding,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1278,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1291,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{14}
+	return file_presence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *State) GetAvailability() uint32 {
@@ -1170,6 +1371,34 @@ func (x *State) GetForcedUntil() int64 {
 	return 0
 }
 
+func (x *State) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *State) GetOutsideHours() bool {
+	if x != nil {
+		return x.OutsideHours
+	}
+	return false
+}
+
+func (x *State) GetAgreed() bool {
+	if x != nil {
+		return x.Agreed
+	}
+	return false
+}
+
+func (x *State) GetHiding() bool {
+	if x != nil {
+		return x.Hiding
+	}
+	return false
+}
+
 // Stored is the value of one user in the presence store: every element but
 // blocks and watches, and the state that was last announced.
 type Stored struct {
@@ -1185,7 +1414,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1426,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1439,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{15}
+	return file_presence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Stored) GetElements() []*Element {
@@ -1260,7 +1489,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1501,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1514,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{16}
+	return file_presence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Change) GetUser() *User {
@@ -1324,13 +1553,15 @@ type Policy struct {
 	QuotasJson       []byte                 `protobuf:"bytes,11,opt,name=quotas_json,json=quotasJson,proto3" json:"quotas_json,omitempty"`
 	Unseen           bool                   `protobuf:"varint,12,opt,name=unseen,proto3" json:"unseen,omitempty"`                              // hide the "last seen" time of all users
 	HistoryMs        *int64                 `protobuf:"varint,13,opt,name=history_ms,json=historyMs,proto3,oneof" json:"history_ms,omitempty"` // unset means the default
+	OptIn            bool                   `protobuf:"varint,140,opt,name=opt_in,json=optIn,proto3" json:"opt_in,omitempty"`
+	Mutual           bool                   `protobuf:"varint,141,opt,name=mutual,proto3" json:"mutual,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1573,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1586,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{17}
+	return file_presence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Policy) GetTenant() []byte {
@@ -1449,6 +1680,20 @@ func (x *Policy) GetHistoryMs() int64 {
 	return 0
 }
 
+func (x *Policy) GetOptIn() bool {
+	if x != nil {
+		return x.OptIn
+	}
+	return false
+}
+
+func (x *Policy) GetMutual() bool {
+	if x != nil {
+		return x.Mutual
+	}
+	return false
+}
+
 var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
@@ -1488,10 +1733,11 @@ const file_presence_proto_rawDesc = "" +
 	"\x06leased\x18\x05 \x01(\bR\x06leased\x12\x1f\n" +
 	"\vlast_active\x18\x06 \x01(\x03R\n" +
 	"lastActive\x12 \n" +
-	"\vapplication\x18\a \x01(\aR\vapplication\"K\n" +
+	"\vapplication\x18\a \x01(\aR\vapplication\"g\n" +
 	"\tPreferred\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
-	"\bactivity\x18\x02 \x01(\rR\bactivity\"n\n" +
+	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x1a\n" +
+	"\bshow_end\x18\x8c\x01 \x01(\bR\ashowEnd\"n\n" +
 	"\x04Note\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\tR\acontent\x12\x16\n" +
 	"\x06pinned\x18\x02 \x01(\bR\x06pinned\x12\x1c\n" +
@@ -1512,8 +1758,21 @@ const file_presence_proto_rawDesc = "" +
 	"\vapplication\x18\x03 \x01(\aR\vapplication\"9\n" +
 	"\bLocation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x19\n" +
-	"\bplace_id\x18\x02 \x01(\tR\aplaceId\"\a\n" +
-	"\x05Block\"v\n" +
+	"\bplace_id\x18\x02 \x01(\tR\aplaceId\"p\n" +
+	"\x05Block\x12&\n" +
+	"\x04plan\x18\x8c\x01 \x01(\v2\x11.rollcall.v1.PlanR\x04plan\x12?\n" +
+	"\rworking_hours\x18\x8d\x01 \x01(\v2\x19.rollcall.v1.WorkingHoursR\fworkingHours\"`\n" +
+	"\x04Plan\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x03R\x05start\x12.\n" +
+	"\x06status\x18\x02 \x01(\v2\x16.rollcall.v1.PreferredR\x06status\x12\x12\n" +
+	"\x04note\x18\x03 \x01(\tR\x04note\"N\n" +
+	"\fWorkingHours\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12*\n" +
+	"\x06shifts\x18\x02 \x03(\v2\x12.rollcall.v1.ShiftR\x06shifts\"G\n" +
+	"\x05Shift\x12\x10\n" +
+	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\rR\x05start\x12\x16\n" +
+	"\x06length\x18\x03 \x01(\rR\x06length\"v\n" +
 	"\x05Watch\x12.\n" +
 	"\atargets\x18\x01 \x03(\v2\x14.rollcall.v1.UserRunR\atargets\x12=\n" +
 	"\fsubscription\x18\x02 \x01(\v2\x19.rollcall.v1.SubscriptionR\fsubscription\"\xcb\x02\n" +
@@ -1528,7 +1787,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x05known\x18\b \x03(\x06B\x02\x10\x01R\x05known\x12\x16\n" +
 	"\x06states\x18\t \x01(\fR\x06states\x12(\n" +
 	"\x10lower_case_maker\x18\n" +
-	" \x01(\tR\x0elowerCaseMaker\"\x95\x03\n" +
+	" \x01(\tR\x0elowerCaseMaker\"\x83\x04\n" +
 	"\x05State\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x16\n" +
@@ -1542,7 +1801,11 @@ const file_presence_proto_rawDesc = "" +
 	"\x0flocation_source\x18\t \x01(\rR\x0elocationSource\x12\x16\n" +
 	"\x06forced\x18\n" +
 	" \x01(\bR\x06forced\x12!\n" +
-	"\fforced_until\x18\v \x01(\x03R\vforcedUntil\"\xaa\x01\n" +
+	"\fforced_until\x18\v \x01(\x03R\vforcedUntil\x12\x14\n" +
+	"\x05since\x18\f \x01(\x03R\x05since\x12$\n" +
+	"\routside_hours\x18\x8c\x01 \x01(\bR\foutsideHours\x12\x17\n" +
+	"\x06agreed\x18\x8d\x01 \x01(\bR\x06agreed\x12\x17\n" +
+	"\x06hiding\x18\x8e\x01 \x01(\bR\x06hiding\"\xaa\x01\n" +
 	"\x06Stored\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
@@ -1552,7 +1815,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x06Change\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x06R\aversion\"\x97\x03\n" +
+	"\aversion\x18\x03 \x01(\x06R\aversion\"\xc8\x03\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x10\n" +
@@ -1571,7 +1834,9 @@ const file_presence_proto_rawDesc = "" +
 	"quotasJson\x12\x16\n" +
 	"\x06unseen\x18\f \x01(\bR\x06unseen\x12\"\n" +
 	"\n" +
-	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01B\r\n" +
+	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01\x12\x16\n" +
+	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12\x17\n" +
+	"\x06mutual\x18\x8d\x01 \x01(\bR\x06mutualB\r\n" +
 	"\v_history_msB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
@@ -1586,7 +1851,7 @@ func file_presence_proto_rawDescGZIP() []byte {
 	return file_presence_proto_rawDescData
 }
 
-var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_presence_proto_goTypes = []any{
 	(*WriteStamp)(nil),    // 0: rollcall.v1.WriteStamp
 	(*User)(nil),          // 1: rollcall.v1.User
@@ -1600,12 +1865,15 @@ var file_presence_proto_goTypes = []any{
 	(*Call)(nil),          // 9: rollcall.v1.Call
 	(*Location)(nil),      // 10: rollcall.v1.Location
 	(*Block)(nil),         // 11: rollcall.v1.Block
-	(*Watch)(nil),         // 12: rollcall.v1.Watch
-	(*Subscription)(nil),  // 13: rollcall.v1.Subscription
-	(*State)(nil),         // 14: rollcall.v1.State
-	(*Stored)(nil),        // 15: rollcall.v1.Stored
-	(*Change)(nil),        // 16: rollcall.v1.Change
-	(*Policy)(nil),        // 17: rollcall.v1.Policy
+	(*Plan)(nil),          // 12: rollcall.v1.Plan
+	(*WorkingHours)(nil),  // 13: rollcall.v1.WorkingHours
+	(*Shift)(nil),         // 14: rollcall.v1.Shift
+	(*Watch)(nil),         // 15: rollcall.v1.Watch
+	(*Subscription)(nil),  // 16: rollcall.v1.Subscription
+	(*State)(nil),         // 17: rollcall.v1.State
+	(*Stored)(nil),        // 18: rollcall.v1.Stored
+	(*Change)(nil),        // 19: rollcall.v1.Change
+	(*Policy)(nil),        // 20: rollcall.v1.Policy
 }
 var file_presence_proto_depIdxs = []int32{
 	4,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
@@ -1615,21 +1883,25 @@ var file_presence_proto_depIdxs = []int32{
 	9,  // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
 	10, // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
 	11, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
-	12, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
+	15, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
 	8,  // 8: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
-	2,  // 9: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
-	13, // 10: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
-	6,  // 11: rollcall.v1.State.note:type_name -> rollcall.v1.Note
-	10, // 12: rollcall.v1.State.location:type_name -> rollcall.v1.Location
-	3,  // 13: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
-	14, // 14: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
-	1,  // 15: rollcall.v1.Change.user:type_name -> rollcall.v1.User
-	14, // 16: rollcall.v1.Change.state:type_name -> rollcall.v1.State
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	12, // 9: rollcall.v1.Block.plan:type_name -> rollcall.v1.Plan
+	13, // 10: rollcall.v1.Block.working_hours:type_name -> rollcall.v1.WorkingHours
+	5,  // 11: rollcall.v1.Plan.status:type_name -> rollcall.v1.Preferred
+	14, // 12: rollcall.v1.WorkingHours.shifts:type_name -> rollcall.v1.Shift
+	2,  // 13: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
+	16, // 14: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
+	6,  // 15: rollcall.v1.State.note:type_name -> rollcall.v1.Note
+	10, // 16: rollcall.v1.State.location:type_name -> rollcall.v1.Location
+	3,  // 17: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
+	17, // 18: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
+	1,  // 19: rollcall.v1.Change.user:type_name -> rollcall.v1.User
+	17, // 20: rollcall.v1.Change.state:type_name -> rollcall.v1.State
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_presence_proto_init() }
@@ -1647,14 +1919,14 @@ func file_presence_proto_init() {
 		(*Element_Block)(nil),
 		(*Element_Watch)(nil),
 	}
-	file_presence_proto_msgTypes[17].OneofWrappers = []any{}
+	file_presence_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_presence_proto_rawDesc), len(file_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

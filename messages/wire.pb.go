@@ -349,6 +349,7 @@ type SourcePublish struct {
 	PlaceId       string                 `protobuf:"bytes,11,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
 	User          string                 `protobuf:"bytes,12,opt,name=user,proto3" json:"user,omitempty"`                          // the user for whom an application publishes
 	IdleMs        *int64                 `protobuf:"varint,13,opt,name=idle_ms,json=idleMs,proto3,oneof" json:"idle_ms,omitempty"` // for the source client: time since the device was last used; unset means that it is in use now
+	ShowEnd       bool                   `protobuf:"varint,140,opt,name=show_end,json=showEnd,proto3" json:"show_end,omitempty"`   // for the source preferred: viewers may learn when the status ends
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,6 +473,13 @@ func (x *SourcePublish) GetIdleMs() int64 {
 		return *x.IdleMs
 	}
 	return 0
+}
+
+func (x *SourcePublish) GetShowEnd() bool {
+	if x != nil {
+		return x.ShowEnd
+	}
+	return false
 }
 
 type WatchRequest struct {
@@ -1246,22 +1254,23 @@ func (x *Batch) GetItems() []*PresenceItem {
 
 // PresenceItem is one user's presence as a viewer may see it.
 type PresenceItem struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	User               string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // the MRI; "<tenant>/<mri>" for another tenant's user
-	Version            uint64                 `protobuf:"fixed64,2,opt,name=version,proto3" json:"version,omitempty"`
-	Availability       string                 `protobuf:"bytes,3,opt,name=availability,proto3" json:"availability,omitempty"`
-	Activity           string                 `protobuf:"bytes,4,opt,name=activity,proto3" json:"activity,omitempty"`
-	Device             string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`
-	LastActive         int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // Unix ms
-	OutOfOffice        bool                   `protobuf:"varint,7,opt,name=out_of_office,json=outOfOffice,proto3" json:"out_of_office,omitempty"`
-	OutOfOfficeMessage string                 `protobuf:"bytes,8,opt,name=out_of_office_message,json=outOfOfficeMessage,proto3" json:"out_of_office_message,omitempty"`
-	Note               *Note                  `protobuf:"bytes,9,opt,name=note,proto3" json:"note,omitempty"`
-	LocationType       string                 `protobuf:"bytes,10,opt,name=location_type,json=locationType,proto3" json:"location_type,omitempty"`
-	LocationSource     string                 `protobuf:"bytes,11,opt,name=location_source,json=locationSource,proto3" json:"location_source,omitempty"`
-	PlaceId            string                 `protobuf:"bytes,12,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
-	UserName           string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // set if this connection asked for the user by name
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	User                string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // the MRI; "<tenant>/<mri>" for another tenant's user
+	Version             uint64                 `protobuf:"fixed64,2,opt,name=version,proto3" json:"version,omitempty"`
+	Availability        string                 `protobuf:"bytes,3,opt,name=availability,proto3" json:"availability,omitempty"`
+	Activity            string                 `protobuf:"bytes,4,opt,name=activity,proto3" json:"activity,omitempty"`
+	Device              string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`
+	LastActive          int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // Unix ms
+	OutOfOffice         bool                   `protobuf:"varint,7,opt,name=out_of_office,json=outOfOffice,proto3" json:"out_of_office,omitempty"`
+	OutOfOfficeMessage  string                 `protobuf:"bytes,8,opt,name=out_of_office_message,json=outOfOfficeMessage,proto3" json:"out_of_office_message,omitempty"`
+	Note                *Note                  `protobuf:"bytes,9,opt,name=note,proto3" json:"note,omitempty"`
+	LocationType        string                 `protobuf:"bytes,10,opt,name=location_type,json=locationType,proto3" json:"location_type,omitempty"`
+	LocationSource      string                 `protobuf:"bytes,11,opt,name=location_source,json=locationSource,proto3" json:"location_source,omitempty"`
+	PlaceId             string                 `protobuf:"bytes,12,opt,name=place_id,json=placeId,proto3" json:"place_id,omitempty"`
+	UserName            string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // set if this connection asked for the user by name
+	OutsideWorkingHours bool                   `protobuf:"varint,140,opt,name=outside_working_hours,json=outsideWorkingHours,proto3" json:"outside_working_hours,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *PresenceItem) Reset() {
@@ -1383,6 +1392,13 @@ func (x *PresenceItem) GetUserName() string {
 		return x.UserName
 	}
 	return ""
+}
+
+func (x *PresenceItem) GetOutsideWorkingHours() bool {
+	if x != nil {
+		return x.OutsideWorkingHours
+	}
+	return false
 }
 
 // GroupView is the state of a watched group as the viewer may see it. It has all numbers, but only the members that
@@ -1813,7 +1829,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06device\x18\x03 \x01(\tR\x06device\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x10\n" +
 	"\x03ack\x18\x05 \x01(\x04R\x03ack\x12\x1b\n" +
-	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\"\xaf\x03\n" +
+	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\"\xcb\x03\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -1829,7 +1845,8 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\tR\flocationType\x12\x19\n" +
 	"\bplace_id\x18\v \x01(\tR\aplaceId\x12\x12\n" +
 	"\x04user\x18\f \x01(\tR\x04user\x12\x1c\n" +
-	"\aidle_ms\x18\r \x01(\x03H\x00R\x06idleMs\x88\x01\x01B\n" +
+	"\aidle_ms\x18\r \x01(\x03H\x00R\x06idleMs\x88\x01\x01\x12\x1a\n" +
+	"\bshow_end\x18\x8c\x01 \x01(\bR\ashowEndB\n" +
 	"\n" +
 	"\b_idle_ms\"R\n" +
 	"\fWatchRequest\x12\x10\n" +
@@ -1888,7 +1905,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05users\x18\x04 \x03(\tR\x05users\"J\n" +
 	"\x05Batch\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12/\n" +
-	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\xb9\x03\n" +
+	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\xee\x03\n" +
 	"\fPresenceItem\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\"\n" +
@@ -1904,7 +1921,8 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\tR\flocationType\x12'\n" +
 	"\x0flocation_source\x18\v \x01(\tR\x0elocationSource\x12\x19\n" +
 	"\bplace_id\x18\f \x01(\tR\aplaceId\x12\x1b\n" +
-	"\tuser_name\x18\r \x01(\tR\buserName\"\xaa\x04\n" +
+	"\tuser_name\x18\r \x01(\tR\buserName\x123\n" +
+	"\x15outside_working_hours\x18\x8c\x01 \x01(\bR\x13outsideWorkingHours\"\xaa\x04\n" +
 	"\tGroupView\x12\x14\n" +
 	"\x05watch\x18\x01 \x01(\tR\x05watch\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x14.rollcall.v1.FailureR\x05error\x12\x1a\n" +

@@ -415,6 +415,18 @@ func (m *SourcePublish) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ShowEnd {
+		i--
+		if m.ShowEnd {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.IdleMs != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.IdleMs))
 		i--
@@ -1324,6 +1336,18 @@ func (m *PresenceItem) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OutsideWorkingHours {
+		i--
+		if m.OutsideWorkingHours {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.UserName) > 0 {
 		i -= len(m.UserName)
 		copy(dAtA[i:], m.UserName)
@@ -2048,6 +2072,9 @@ func (m *SourcePublish) SizeVT() (n int) {
 	if m.IdleMs != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.IdleMs))
 	}
+	if m.ShowEnd {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2441,6 +2468,9 @@ func (m *PresenceItem) SizeVT() (n int) {
 	l = len(m.UserName)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.OutsideWorkingHours {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3746,6 +3776,26 @@ func (m *SourcePublish) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.IdleMs = &v
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ShowEnd", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ShowEnd = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5895,6 +5945,26 @@ func (m *PresenceItem) UnmarshalVT(dAtA []byte) error {
 			}
 			m.UserName = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OutsideWorkingHours", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OutsideWorkingHours = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -64,7 +64,7 @@ func TestUnknownActivityIsKeptButCannotBePublished(t *testing.T) {
 			return Element{Key: SessionKey("1"), Value: Session{Availability: a, Activity: act, App: true}}
 		},
 		"preferred": func(a Availability, act Activity) Element {
-			return Element{Key: PreferredKey, Value: Preferred{a, act}}
+			return Element{Key: PreferredKey, Value: Preferred{Availability: a, Activity: act}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

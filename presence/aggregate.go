@@ -12,8 +12,12 @@ type State struct {
 	Availability       Availability
 	Activity           Activity
 	Device             Device // the device of the highest-ranked session
-	LastActive         int64  // last activity on any device in Unix milliseconds; 0 if unknown or hidden
 	OutOfOffice        bool
+	OutsideHours       bool  // the time is outside the user's working hours
+	Agreed             bool  // the user has agreed to be shown; not public
+	Hiding             bool  // the user sees nobody else because of [Rules.Mutual]; not public
+	LastActive         int64 // last activity on any device in Unix milliseconds; 0 if unknown or hidden
+	Since              int64 // when the status began, in Unix milliseconds. Aggregate leaves it 0; see [State.Began]. Not public.
 	OutOfOfficeMessage string
 	Note               Note // zero if there is no live note
 	Location           Location
@@ -27,6 +31,7 @@ type State struct {
 func (s State) Public() State {
 	s.Note.Published, s.Note.Expiry = 0, 0
 	s.Forced, s.ForcedUntil = false, 0
+	s.Agreed, s.Hiding, s.Since = false, false, 0
 	if s.Availability == Offline {
 		s.appearOffline()
 	}
@@ -71,6 +76,8 @@ func (s State) Visible(o State) bool {
 type Rules struct {
 	IdleAfter, AwayAfter time.Duration
 	Unseen               bool // hide the "last seen" time of all users
+	OptIn                bool // a user is PresenceUnknown until the record has [AgreedKey]
+	Mutual               bool // a user who appears offline, or has not agreed to be shown, sees nobody else
 }
 
 // DefaultRules are the fade times that Microsoft Graph documents for setPresence.
@@ -108,7 +115,10 @@ func AggregateAfter(r *Record, now time.Time, rules Rules, last State) (s State,
 // blocks, of which there may be many.
 type view struct {
 	sessions, calls, locations []Element
+	settings                   []Element // including the plans
 	preferred, note, calendar  Element
+	hours                      WorkingHours
+	agreed                     bool
 	rules                      Rules
 	last                       Device // the device of the previous state
 	seen                       int64  // "last seen" time in Unix milliseconds; see lastSeen
@@ -133,8 +143,12 @@ func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
 	v.preferred, _ = r.Get(PreferredKey)
 	v.note, _ = r.Get(NoteKey)
 	v.calendar, _ = r.Get(CalendarKey)
-	hidden, _ := r.Get(LastSeenKey)
-	v.unseen = v.rules.Unseen || hidden.Value != nil
+	v.unseen = v.rules.Unseen || r.Has(LastSeenKey)
+	if v.settings = r.Settings(); len(v.settings) > 0 {
+		hours, _ := r.Get(WorkingHoursKey)
+		v.hours, _ = hours.Value.(WorkingHours)
+		v.agreed = r.Has(AgreedKey)
+	}
 	v.devices.until, v.call.until = math.MinInt64, math.MinInt64
 	c, _ := v.calendar.Value.(Calendar)
 	entries := c.sorted().Entries
@@ -155,19 +169,27 @@ func (v *view) live(e *Element) bool {
 }
 
 func (v *view) state() State {
+	if v.rules.OptIn && !v.agreed {
+		v.until, v.rule = math.MaxInt64, RuleNotAgreed
+		return State{Hiding: v.rules.Mutual}
+	}
 	s := v.all()
 	if v.unseen {
 		s.LastActive = 0
 	}
+	if v.hours.Location != nil {
+		var until int64
+		s.OutsideHours, until = v.hours.outside(v.ms)
+		v.holds(until)
+	}
+	s.Agreed, s.Hiding = v.agreed, v.rules.Mutual && v.appearsOffline()
 	return s
 }
 
 func (v *view) all() State {
 	s := State{LastActive: v.seen}
 	v.until = math.MaxInt64
-	if n, ok := v.note.Value.(Note); ok && v.live(&v.note) {
-		s.Note = n
-	}
+	s.Note, _ = v.currentNote()
 	v.fillLocation(&s)
 	planned := v.live(&v.calendar)
 	if planned {
@@ -186,8 +208,8 @@ func (v *view) all() State {
 	}
 	v.holds(d.end)
 	best := d.pair
-	if p, ok := v.preferred.Value.(Preferred); ok && v.live(&v.preferred) {
-		s.Forced, s.ForcedUntil = true, v.preferred.Expires
+	if p, e := v.chosen(); e != nil {
+		s.Forced, s.ForcedUntil = true, e.Expires
 		best, v.rule = pair{p.Availability, p.Activity}, RulePreferred
 	} else {
 		v.holds(d.until)

@@ -132,9 +132,9 @@ var automaticKey = LocationKey(Automatic)
 // hides reports whether the user has chosen to appear offline. Automatic locations are then ignored, because a changing
 // place would reveal that the user is online.
 func (b *batch) hides() bool {
-	e, _ := b.rec.Get(PreferredKey)
-	p, ok := e.Value.(Preferred)
-	return ok && e.Live(b.now) && p.Availability == Offline
+	v := view{settings: b.rec.Settings(), ms: b.now.UnixMilli()}
+	v.preferred, _ = b.rec.Get(PreferredKey)
+	return v.appearsOffline()
 }
 
 // repeated returns v with the LastActive of old, if v is a session that repeats old's state without a time of activity.

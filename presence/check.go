@@ -45,6 +45,10 @@ func checked(m Mutation, ms int64) (Element, error) {
 		}
 		v.Expiry = e.Expires
 		e.Value = v
+	case Plan:
+		if e.Expires <= v.Start {
+			return e, fmt.Errorf("a plan must end after its start: %w", ErrDuration)
+		}
 	}
 	if e.Expires != 0 && e.Expires <= ms {
 		return e, fmt.Errorf("%s expires in the past: %w", m.Key, ErrDuration)
@@ -91,6 +95,14 @@ func checkKey(k Key, v Value) error {
 		want = KindLocation
 	case Block:
 		want = KindBlock
+	case Plan:
+		if id, ok := k.PlanID(); ok {
+			return CheckPlanID(id)
+		}
+	case WorkingHours:
+		if k == WorkingHoursKey {
+			return nil
+		}
 	case Watch:
 		want = KindWatch
 	}
@@ -131,6 +143,10 @@ func checkValue(value Value) error {
 		return checkStoredPair(pairIn(value))
 	case Note:
 		return CheckNote(v.Content)
+	case Plan:
+		return v.check()
+	case WorkingHours:
+		return v.check()
 	case Calendar:
 		return checkEntries(v.Entries)
 	case Call:

@@ -54,10 +54,17 @@ func TestConceptsPageRanksEveryStateInOrder(t *testing.T) {
 	}
 }
 
-func TestConceptsPageTimeline(t *testing.T) {
+func TestConceptsPageTimelines(t *testing.T) {
+	for _, title := range []string{"time", "when"} {
+		checkTimeline(t, title)
+	}
+}
+
+func checkTimeline(t *testing.T, title string) {
+	t.Helper()
 	var alice conceptsUser
 	var next time.Time // of the next change without an event
-	for _, row := range conceptsTable(t, "time") {
+	for _, row := range conceptsTable(t, title) {
 		now := clockTime(t, row[0])
 		if row[1] == "" && !next.Equal(now) || !next.IsZero() && next.Before(now) {
 			t.Errorf("%s: the next change by itself is at %s", row[0], next.Format("15:04"))
@@ -67,6 +74,35 @@ func TestConceptsPageTimeline(t *testing.T) {
 		state, next = presence.Aggregate(&alice.record, now, presence.DefaultRules)
 		if got := stateText(state.Public()); got != row[2] {
 			t.Errorf("%s: got %s, the page has %s", row[0], got, row[2])
+		}
+	}
+}
+
+func TestConceptsPageFreeAt(t *testing.T) {
+	for _, row := range conceptsTable(t, "her sources at 09:00") {
+		var alice conceptsUser
+		now := clockTime(t, "09:00")
+		alice.publish(t, row[0], now)
+		state, _ := presence.Aggregate(&alice.record, now, presence.DefaultRules)
+		free := ""
+		if ms := alice.record.FreeAt(state, now); ms != 0 {
+			free = time.UnixMilli(ms).UTC().Format("15:04")
+		}
+		if got := stateText(state.Public()); got != row[1] || free != row[2] {
+			t.Errorf("%s: got %s, free at %q; the page has %q", row[0], got, free, row[1:3])
+		}
+	}
+}
+
+func TestConceptsPagePrivacy(t *testing.T) {
+	for _, row := range conceptsTable(t, "policy") {
+		var alice conceptsUser
+		now, rules := clockTime(t, "09:00"), presence.DefaultRules
+		rules.OptIn, rules.Mutual = strings.Contains(row[0], "optIn"), strings.Contains(row[0], "mutualHiding")
+		alice.publish(t, row[1], now)
+		state, _ := presence.Aggregate(&alice.record, now, rules)
+		if got := stateText(state.Public()); got != row[2] || state.Hiding != (row[3] == "no") {
+			t.Errorf("%q: got %s, hiding %t", row, got, state.Hiding)
 		}
 	}
 }
@@ -113,7 +149,7 @@ func conceptsTable(t *testing.T, title string) (rows [][]string) {
 	}
 	_, table, _ := strings.Cut(string(page), "\n| "+title+" |")
 	table, _, _ = strings.Cut(table, "\n\n")
-	lines := strings.Split(strings.ReplaceAll(table, "`", ""), "\n")
+	lines := strings.Split(strings.ReplaceAll(strings.TrimSuffix(table, "\n"), "`", ""), "\n")
 	if len(lines) < 3 {
 		t.Fatalf("the page has no table %q", title)
 	}
@@ -160,6 +196,7 @@ func (u *conceptsUser) publish(t *testing.T, events string, now time.Time) {
 
 func (u *conceptsUser) mutation(t *testing.T, event string, now time.Time) presence.Mutation {
 	t.Helper()
+	event, showEnd := strings.CutSuffix(event, " showEnd")
 	kind, rest, _ := strings.Cut(event, " ")
 	value, option, _ := strings.Cut(rest, " ")
 	m := presence.Mutation{Op: presence.Put, Expires: now.Add(4 * time.Hour).UnixMilli()}
@@ -175,10 +212,19 @@ func (u *conceptsUser) mutation(t *testing.T, event string, now time.Time) prese
 		m.Op, m.Key = presence.Clear, presence.SessionKey(strconv.Itoa(u.sessions))
 	case "preferred":
 		a, act := parseState(t, value)
-		m.Key, m.Value = presence.PreferredKey, presence.Preferred{Availability: a, Activity: act}
+		m.Key, m.Value = presence.PreferredKey, presence.Preferred{Availability: a, Activity: act, ShowEnd: showEnd}
 		if option != "" {
 			m.Expires = now.Add(parsed(t, presence.ParseDuration, option)).UnixMilli()
 		}
+	case "reset":
+		m.Op, m.Key = presence.Clear, presence.PreferredKey
+	case "agreed":
+		m.Key, m.Value = presence.AgreedKey, presence.Block{}
+	case "plan":
+		a, act := parseState(t, value)
+		start, end, _ := strings.Cut(option, "-")
+		m.Key, m.Expires = presence.PlanKey(strings.ReplaceAll(option, ":", "")), clockTime(t, end).UnixMilli()
+		m.Value = presence.Plan{Start: clockTime(t, start).UnixMilli(), Status: presence.Preferred{Availability: a, Activity: act, ShowEnd: showEnd}}
 	case "call":
 		m.Key, m.Value = presence.CallKey("1"), presence.Call{Parties: parsed(t, strconv.Atoi, value), Presenting: option == "presenting"}
 	default:

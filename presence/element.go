@@ -94,7 +94,7 @@ func (l Layer) String() string {
 }
 
 // Value is the content of an element. It is one of [Session], [Preferred], [Note], [Calendar], [Call], [Location],
-// [Block] and [Watch], never a pointer. A value, including its slices, must not be modified once it is in a record.
+// [Block], [Watch], [Plan] and [WorkingHours], never a pointer. A value, including its slices, must not be modified once it is in a record.
 type Value interface{ value() }
 
 // Session is one live client or application of the user.
@@ -114,6 +114,7 @@ type Session struct {
 type Preferred struct {
 	Availability Availability
 	Activity     Activity
+	ShowEnd      bool // viewers may learn when the status ends, and so that it was chosen; see [Record.FreeAt]
 }
 
 // Note is the user's status message. Times are in Unix milliseconds. Expiry equals the element's expiry, and 0 means
@@ -347,7 +348,11 @@ func compareValues(a, b Value) int {
 		return compareSessions(a, b.(Session))
 	case Preferred:
 		o := b.(Preferred)
-		return cmp.Or(cmp.Compare(a.Availability, o.Availability), cmp.Compare(a.Activity, o.Activity))
+		return cmp.Or(cmp.Compare(a.Availability, o.Availability), cmp.Compare(a.Activity, o.Activity), compareBool(a.ShowEnd, o.ShowEnd))
+	case Plan:
+		return comparePlans(a, b.(Plan))
+	case WorkingHours:
+		return compareHours(a, b.(WorkingHours))
 	case Note:
 		return compareNotes(a, b.(Note))
 	case Calendar:
@@ -385,6 +390,10 @@ func typeRank(v Value) int {
 		return 7
 	case Watch:
 		return 8
+	case Plan: // above Block, to which a released node reduces it
+		return 9
+	case WorkingHours:
+		return 10
 	}
 	return 0
 }

@@ -12,11 +12,12 @@ const (
 	RuleCall
 	RuleFocus
 	RuleMeeting
-	RuleSession // the highest-ranked session is shown as published
-	RuleIdle    // the highest-ranked session is shown as idle or away after inactivity
+	RuleSession   // the highest-ranked session is shown as published
+	RuleIdle      // the highest-ranked session is shown as idle or away after inactivity
+	RuleNotAgreed // the tenant shows only users who have agreed, and this one has not
 )
 
-var ruleNames = []string{"noSession", "preferred", "call", "focus", "meeting", "session", "idle"}
+var ruleNames = []string{"noSession", "preferred", "call", "focus", "meeting", "session", "idle", "notAgreed"}
 
 // String returns the name that is used on the wire.
 func (r Rule) String() string { return name(ruleNames, uint8(r)) }
@@ -48,7 +49,7 @@ type Input struct {
 }
 
 // Explanation is a state together with the effect of each source on it. Exactly one input has [OutcomeWon], unless Rule
-// is [RuleNoSession].
+// is [RuleNoSession] or [RuleNotAgreed].
 type Explanation struct {
 	State  State
 	Rule   Rule
@@ -61,9 +62,12 @@ func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
 	var v view
 	v.read(r, now, rules, last)
 	x := Explanation{State: v.state()}
-	x.Rule = v.rule
+	if x.Rule = v.rule; x.Rule == RuleNotAgreed {
+		return x
+	}
 	for _, e := range r.Elements() {
-		if kind, _ := e.Key.Split(); kind == KindBlock || kind == KindWatch {
+		_, planned := e.Value.(Plan)
+		if kind, _ := e.Key.Split(); kind == KindBlock && !planned || kind == KindWatch {
 			continue
 		}
 		c, ok := e.Value.(Calendar)
@@ -116,16 +120,28 @@ func (v *view) input(e Element, state *State) Input {
 		return Input{Element: e, Outcome: OutcomeEnded}
 	}
 	in := Input{Element: e, Outcome: OutcomeLost}
+	_, chosen := v.chosen()
+	_, note := v.currentNote()
+	is := func(o *Element) bool { return o != nil && o.Key == e.Key }
 	switch value := e.Value.(type) {
 	case Session:
 		g := v.sessionView(&value, end(e.Expires))
 		in.offers(g.pair, v.rule == RuleSession && g.pair == v.devices.pair && g.device == v.devices.device)
 	case Preferred:
-		in.offers(pair{value.Availability, value.Activity}, v.rule == RulePreferred)
+		in.offers(pair{value.Availability, value.Activity}, v.rule == RulePreferred && is(chosen))
+	case Plan:
+		if value.Start > v.ms {
+			in.Outcome = OutcomeUpcoming
+		} else if is(note) {
+			in.Outcome = OutcomeShown
+		}
+		in.offers(pair{value.Status.Availability, value.Status.Activity}, v.rule == RulePreferred && is(chosen))
 	case Call:
 		in.offers(value.pair(), v.rule == RuleCall && value.pair() == v.call.pair)
 	case Note:
-		in.Outcome = OutcomeShown
+		if is(note) {
+			in.Outcome = OutcomeShown
+		}
 	case Location:
 		for i, layer := range layers {
 			if layer.source == state.LocationSource && e.Key == LocationKey(Layer(i)) {

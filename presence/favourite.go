@@ -19,3 +19,8 @@ func FavouriteOf(blocked UserID) (UserID, bool) {
 	u, err := ParseTarget(strings.Replace(id, ":", "/", 1), TenantID{})
 	return u, err == nil
 }
+
+var favouriteKeys = string(BlockKey(UserID{Tenant: reservedTenant, MRI: favouritePrefix}))
+
+// Favourite reports whether k is the key of a favourite. Favourites explain no presence, so the history leaves them out.
+func (k Key) Favourite() bool { return strings.HasPrefix(string(k), favouriteKeys) }

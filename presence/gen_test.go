@@ -42,7 +42,7 @@ func genValue(t *rapid.T) Element {
 	switch rapid.IntRange(0, 11).Draw(t, "kind") {
 	case 0:
 		p := genPair(t, byPreference.pairs())
-		return Element{Key: PreferredKey, Value: Preferred{p.availability, p.activity}}
+		return Element{Key: PreferredKey, Value: Preferred{Availability: p.availability, Activity: p.activity}}
 	case 1:
 		return Element{Key: NoteKey, Value: Note{Content: id, Pinned: id == "2"}}
 	case 2, 3:

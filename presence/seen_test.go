@@ -25,7 +25,7 @@ func TestLastSeen(t *testing.T) {
 	}
 	used := left.now.Add(-time.Minute).UnixMilli()
 	left.must(Mutation{Op: Clear, Key: SessionKey("1")})
-	hides.must(Mutation{Op: Put, Key: PreferredKey, Value: Preferred{Offline, ActOffWork}})
+	hides.must(Mutation{Op: Put, Key: PreferredKey, Value: Preferred{Availability: Offline, Activity: ActOffWork}})
 	for range 5 {
 		if a, b := left.seen(), hides.seen(); a != b || a.Availability != Offline || a.LastActive != used {
 			t.Fatalf("who left is shown as %+v, who hides as %+v, both were last active at %d", a, b, used)

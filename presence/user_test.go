@@ -90,7 +90,7 @@ func (u *user) prefer(pair string, d time.Duration) Mutation {
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	return Mutation{Op: Put, Key: PreferredKey, Expires: u.ends(d), Value: Preferred{a, act}}
+	return Mutation{Op: Put, Key: PreferredKey, Expires: u.ends(d), Value: Preferred{Availability: a, Activity: act}}
 }
 
 // calendar has one entry that runs for an hour from now.

@@ -169,6 +169,9 @@ func (b *builder) addViewer(state presence.State) {
 	if b.Viewer == b.User {
 		seen, rule, because = state, "self", "people see all of themselves"
 	}
+	if theirs.Rules.Mutual && b.Viewer != b.User && !b.Viewer.Application() {
+		b.warn("The viewer's organisation has mutual hiding: a viewer who appears offline or has not agreed to be shown sees nobody.")
+	}
 	reason := "The viewer " + b.tense("sees ", "saw ", "would see ") + stateText(seen.Availability, seen.Activity) + " because " + because + "."
 	if access.View() != presence.Full {
 		version, b.report.Summary = 0, reason+" To others: "+lowerFirst(b.report.Summary)
@@ -236,7 +239,7 @@ func (b *builder) without(source string) error {
 	var others []string
 	dropped := b.moment.record.Drop(func(e presence.Element) bool {
 		kind, id := e.Key.Split()
-		if kind == presence.KindBlock || !e.Live(b.moment.at) {
+		if kind == presence.KindBlock && !isPlan(e.Key) || !e.Live(b.moment.at) {
 			return false
 		}
 		s, _ := e.Value.(presence.Session)

@@ -48,6 +48,8 @@ func (b *builder) because(x *presence.Explanation) string {
 	switch x.Rule {
 	case presence.RuleNoSession:
 		return b.whyNoSession()
+	case presence.RuleNotAgreed:
+		return "the organisation shows only people who have agreed, and the user " + has + " not"
 	case presence.RulePreferred:
 		text := "the user chose that status at " + b.clock(timeOf(w.Stamp.Version.Millis()))
 		if w.Expires != 0 {
@@ -126,8 +128,15 @@ var (
 	entryNames  = map[presence.EntryKind]string{presence.Meeting: "a meeting", presence.Focus: "focus time", presence.OutOfOffice: "out of office"}
 )
 
+func isPlan(k presence.Key) bool {
+	_, ok := k.PlanID()
+	return ok
+}
+
 func sourceKind(k presence.Key) string {
 	switch kind, id := k.Split(); {
+	case isPlan(k):
+		return "plan"
 	case kind != presence.KindSession:
 		return kind
 	case strings.HasPrefix(id, "@"):
@@ -146,6 +155,8 @@ func sourceName(e presence.Element) string {
 		return "application " + id[1:]
 	case presence.KindPreferred:
 		return "preferred status"
+	case "plan":
+		return "plan"
 	case presence.KindLocation:
 		return id + " location"
 	default:
@@ -159,6 +170,11 @@ func saidText(v presence.Value) string {
 		return stateText(v.Availability, v.Activity)
 	case presence.Preferred:
 		return stateText(v.Availability, v.Activity)
+	case presence.Plan:
+		if v.Status == (presence.Preferred{}) {
+			return v.Note
+		}
+		return saidText(v.Status)
 	case presence.Call:
 		switch {
 		case v.Presenting:
@@ -311,6 +327,8 @@ func reason(in presence.Input, x *presence.Explanation) string {
 	switch w := x.Winner(); {
 	case sourceKind(in.Key) == presence.KindLocation:
 		return "the " + lowerFirst(x.State.LocationSource.String()) + " location goes first"
+	case in.Availability == presence.PresenceUnknown && (in.Key == presence.NoteKey || isPlan(in.Key)):
+		return "a later decision about the note goes first"
 	case w == nil:
 		return "shows nothing without a device or application"
 	case x.Rule == presence.RulePreferred:

@@ -67,7 +67,7 @@ func (b *builder) causes(i int) (list []cause) {
 
 // causeOf describes an element that changed between the snapshots was and is.
 func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
-	if kind, _ := e.Key.Split(); kind == presence.KindBlock {
+	if kind, _ := e.Key.Split(); kind == presence.KindBlock && !isPlan(e.Key) {
 		return b.causeOfBlock(e)
 	}
 	old, _ := was.record.Get(e.Key)
@@ -123,6 +123,10 @@ func (b *builder) causeOfBlock(e presence.Element) cause {
 		return cause{"erase", "the user's data is erased"}
 	case e.Key == presence.LastSeenKey:
 		return cause{"block", "the user sets lastSeen to " + strconv.FormatBool(e.Value == nil)}
+	case e.Key == presence.AgreedKey:
+		return cause{"block", "the user sets agreed to " + strconv.FormatBool(e.Value != nil)}
+	case e.Key == presence.WorkingHoursKey:
+		return cause{"publish", "the user changes the working hours"}
 	case e.Value == nil:
 		return cause{"block", "the user unblocks " + who}
 	}
@@ -142,13 +146,29 @@ func causesByTime(was, is *snapshot) (list []cause) {
 			list = append(list, cause{"expiry", sourceName(old) + " expires"})
 		}
 	}
-	list = append(list, calendarCauses(was, is)...)
+	list = slices.Concat(list, calendarCauses(was, is), scheduleCauses(was, is))
 	if x := is.explain(); len(list) == 0 && was.state.Visible(is.state) {
 		for _, in := range x.Inputs {
 			if s, ok := in.Value.(presence.Session); ok && in.Live(is.at) && isIdle(s, is) {
 				list = append(list, idleCause(in.Element, s, is))
 			}
 		}
+	}
+	return list
+}
+
+// scheduleCauses returns the plans that began between two snapshots, and the boundary of the working hours.
+func scheduleCauses(was, is *snapshot) (list []cause) {
+	for _, e := range is.record.Settings() {
+		if p, ok := e.Value.(presence.Plan); ok && p.Start > was.at.UnixMilli() && p.Start <= is.at.UnixMilli() {
+			list = append(list, cause{"calendar", "a plan begins"})
+		}
+	}
+	switch {
+	case is.state.OutsideHours && !was.state.OutsideHours:
+		list = append(list, cause{"calendar", "the working hours end"})
+	case was.state.OutsideHours && !is.state.OutsideHours:
+		list = append(list, cause{"calendar", "the working hours begin"})
 	}
 	return list
 }
@@ -197,6 +217,7 @@ func changedFields(a, b *presence.Policy) (names []string) {
 		"federation": a.Federation == b.Federation, "tenants": slices.Equal(a.List, b.List), "privacyMode": a.Privacy == b.Privacy,
 		"lastSeen": a.Rules.Unseen == b.Rules.Unseen, "idleAfter": a.Rules.IdleAfter == b.Rules.IdleAfter,
 		"awayAfter": a.Rules.AwayAfter == b.Rules.AwayAfter, "grace": a.Grace == b.Grace, "history": a.History == b.History,
+		"optIn": a.Rules.OptIn == b.Rules.OptIn, "mutualHiding": a.Rules.Mutual == b.Rules.Mutual,
 	} {
 		if !same {
 			names = append(names, name)

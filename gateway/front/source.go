@@ -24,6 +24,7 @@ type Source struct {
 	Availability string  `json:"availability"`
 	Activity     string  `json:"activity"`
 	Duration     string  `json:"duration"`
+	ShowEnd      bool    `json:"showEnd"`
 	Note         string  `json:"note"`
 	Pinned       bool    `json:"pinned"`
 	Entries      []Entry `json:"entries"`
@@ -75,7 +76,7 @@ type source struct {
 var sources = map[string]source{
 	"client":    {0, (*reading).client, "availability activity endpoint device idleMs"},
 	"app":       {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).app, "key availability activity duration"},
-	"preferred": {auth.PresenceReadWriteAll, (*reading).preferred, "availability activity duration"},
+	"preferred": {auth.PresenceReadWriteAll, (*reading).preferred, "availability activity duration showEnd"},
 	"note":      {auth.PresenceReadWriteAll, (*reading).note, "note pinned duration"},
 	"calendar":  {auth.SourcesWriteAll, (*reading).calendar, "entries"},
 	"call":      {auth.SourcesWriteAll, (*reading).call, "key parties presenting duration"},
@@ -298,7 +299,7 @@ func (r *reading) preferred() (presence.Mutation, error) {
 	if err == nil {
 		d, err = presence.PreferredDuration(a, d)
 	}
-	m.Value = presence.Preferred{Availability: a, Activity: act}
+	m.Value = presence.Preferred{Availability: a, Activity: act, ShowEnd: r.ShowEnd}
 	m.Expires = r.now.Add(d).UnixMilli()
 	return m, err
 }

@@ -33,7 +33,7 @@ const feedType = "application/x-ndjson"
 // serveChanges writes a tenant's change feed, one change per line. With follow=true it keeps the response open and
 // sends new changes as they happen.
 func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
-	lines := &lines{w: w, meter: usage.From(r.Context()), rc: http.NewResponseController(w), now: a.front.Now}
+	lines := &lines{w: w, meter: usage.From(r.Context()), rc: http.NewResponseController(w), now: a.front.Now, policy: a.front.Actors.Policy}
 	id, f, err := a.follow(r)
 	if err == nil {
 		lines.checkpoints, err = boolParameter(r.URL.Query(), "checkpoints")
@@ -175,6 +175,7 @@ type lines struct {
 	w           http.ResponseWriter
 	rc          *http.ResponseController
 	now         func() time.Time
+	policy      func(presence.TenantID) presence.Policy
 	users       map[presence.UserID]string // the requested users and the names the reader used for them; nil means all users
 	checkpoints bool                       // send the feed's position even when there is no change to send
 
@@ -233,7 +234,7 @@ func (l *lines) write(changes []changefeed.Change) error {
 func (l *lines) appendChanges(b []byte, changes []changefeed.Change) []byte {
 	for _, c := range changes {
 		name, wanted := l.users[c.User]
-		if l.users != nil && !wanted {
+		if l.users != nil && !wanted || l.withholds(c) {
 			continue
 		}
 		item := messages.Item(c.User.MRI, c.Version, c.State.Public())
@@ -252,6 +253,11 @@ func (l *lines) appendChanges(b []byte, changes []changefeed.Change) []byte {
 		l.reached = &last
 	}
 	return b
+}
+
+// withholds reports whether c was recorded before its tenant turned opt-in on, of a user who had not agreed.
+func (l *lines) withholds(c changefeed.Change) bool {
+	return !c.State.Agreed && c.State.Availability != presence.PresenceUnknown && l.policy(c.User.Tenant).Rules.OptIn
 }
 
 // appendCheckpoint appends a line that holds only the feed's position, if the reader asked for checkpoints and has not

@@ -20,8 +20,8 @@ var routeReads = map[string][]string{
 	"POST /v1/publish":    {unread.Body},
 	"POST /v1/watch":      {unread.Body},
 	"POST /trouter/":      {unread.Body},
-	"GET /v1/presence":    {"user..."},
-	"POST /v1/presence":   {unread.Body},
+	"GET /v1/presence":    {"user...", "times"},
+	"POST /v1/presence":   {"times", unread.Body},
 	"POST /v1/ids":        {unread.Body},
 	"PUT /v1/me/settings": {unread.Body},
 	"POST /v1/me/keys":    {unread.Body},
@@ -32,6 +32,9 @@ var routeReads = map[string][]string{
 	"GET /v1/people/{user}/photo": {"v"},
 	"GET /v1/groups":              {"q", "cursor", "limit"},
 	"GET /v1/groups/{id}/members": {"q", "cursor", "limit"},
+
+	"PUT /v1/me/working-hours": {unread.Body},
+	"PUT /v1/me/plans/{id}":    {unread.Body},
 }
 
 // reportIgnored sets a response header that lists the parts of the request that the route ignores. It rejects a

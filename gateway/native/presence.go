@@ -28,7 +28,9 @@ func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
 // readItem is a user's presence in the answer to a read.
 type readItem struct {
 	messages.ItemJSON
-	Unknown bool `json:"unknown,omitempty"` // the user was requested by name and has never been seen
+	Unknown bool   `json:"unknown,omitempty"` // the user was requested by name and has never been seen
+	Since   string `json:"since,omitempty"`
+	FreeAt  string `json:"freeAt,omitempty"`
 }
 
 func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
@@ -43,19 +45,28 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	if err := readable(id, users); err != nil {
 		return nil, err
 	}
+	read := a.front.Actors.ReadMany
+	if times, err := boolParameter(r.URL.Query(), "times"); err != nil {
+		return nil, err
+	} else if times {
+		read = a.front.Actors.ReadTimes
+	}
 	if err := a.front.TakeQuery(id); err != nil {
 		return nil, err
 	}
 	ctx, cancel := a.context(r)
 	defer cancel()
-	snapshots, err := a.front.Actors.ReadMany(ctx, front.Viewer(id), users)
+	snapshots, err := read(ctx, front.Viewer(id), users)
 	if err != nil {
 		return nil, err
 	}
 	names, unknown := front.UserNames(id, list), unseen.Names(ctx, a.front.Actors, id, list, snapshots...)
 	items := make([]readItem, len(snapshots))
 	for i, s := range snapshots {
-		items[i] = readItem{messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), unknown[s.User] != ""}
+		items[i] = readItem{
+			ItemJSON: messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), Unknown: unknown[s.User] != "",
+			Since: messages.TimeJSON(s.Since), FreeAt: messages.TimeJSON(s.FreeAt),
+		}
 		items[i].UserName = names[s.User]
 		if names[s.User] != "" { // the list may have several addresses of one user
 			_, written, _ := id.ParseUser(list[i])

@@ -63,7 +63,7 @@ const maxDuration = 10_000 * 24 * time.Hour
 func source(m *messages.SourcePublish) front.Source {
 	s := front.Source{
 		Source: m.GetSource(), Key: m.GetKey(), Clear: m.GetClear(),
-		Availability: m.GetAvailability(), Activity: m.GetActivity(),
+		Availability: m.GetAvailability(), Activity: m.GetActivity(), ShowEnd: m.GetShowEnd(),
 		Note: m.GetNote().GetContent(), Pinned: m.GetNote().GetPinned(),
 		Parties: int(m.GetCall().GetParties()), Presenting: m.GetCall().GetPresenting(),
 		LocationType: m.GetLocationType(), PlaceID: m.GetPlaceId(), User: m.GetUser(), IdleMS: m.IdleMs,

@@ -45,6 +45,10 @@ func (s *Service) Evidence(ctx context.Context, u, viewer presence.UserID) (*Evi
 	if e.Now, err = s.readSources(ctx, u, viewer); err != nil {
 		return nil, err
 	}
+	if s.cfg.Policies.Get(u.Tenant).Rules.OptIn && !slices.ContainsFunc(e.Now.Elements, isAgreement) {
+		e.Now = NewSources(e.Now.Node, s.cfg.Policies.Get(u.Tenant).Rules, presence.State{}, 0, time.UnixMilli(e.Now.At))
+		return e, nil // nothing is explained of a user who has not agreed to be shown
+	}
 	for _, m := range s.cfg.Node.Table().ReplicaSet(u.Shard()) {
 		if !s.SupportedBy(m) {
 			e.Older = append(e.Older, m.ID)
@@ -74,6 +78,10 @@ func erasureOf(m *messages.Sources) presence.Version {
 		}
 	}
 	return 0
+}
+
+func isAgreement(e *messages.Element) bool {
+	return e.Key == string(presence.AgreedKey) && e.Value != nil
 }
 
 // readSources asks the user's actor. If that fails, it returns the newest copy that a replica has stored.

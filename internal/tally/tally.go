@@ -127,6 +127,9 @@ func (g *Group) put(at int, p *person) {
 // Set records a person's public state, and the hashes of the viewers whom the person has blocked. It retains that
 // slice, which must not be modified afterwards. An unknown person is ignored.
 func (t *Tally) Set(u presence.UserID, state *presence.State, blocked []uint64) {
+	if state.Availability == presence.PresenceUnknown {
+		blocked = nil // all viewers see the same of a person who is withheld, or a block would show
+	}
 	p := t.people[u]
 	if p == nil {
 		return

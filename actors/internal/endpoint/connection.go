@@ -75,8 +75,10 @@ func (e *endpoint) onAttach(m *attach) {
 		e.begin()
 		e.watches.clientVersions = m.Have
 	}
+	e.followPolicy()
+	e.reportHiding()
 	e.client.conn.Welcome(Attached{
-		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: cmp.Or(len(e.watches.list), m.inherited), LazyAcks: m.LazyAcks,
+		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: cmp.Or(e.watches.count(), m.inherited), LazyAcks: m.LazyAcks,
 	})
 	e.client.unwritten = true
 	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
@@ -117,6 +119,9 @@ func (e *endpoint) begin() {
 	e.resumeToken, e.postedAck = newSecret(), 0
 	e.queue = trouter.Queue[*Update]{}
 	e.watches.wave = registrationWave{}
+	if e.mutual != nil {
+		e.mutual.known = false // the client may have got higher versions at another gateway
+	}
 	for i := range e.watches.list {
 		e.watches.list[i].setVersion(0)
 	}

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,13 +22,17 @@ type Update struct {
 	Publisher presence.UserID
 	Version   presence.Version
 	State     presence.State
-	received  int64         // when the front end received the publish, in unix ns; 0 if no publish caused the update
-	due       int64         // received plus the delay added by pacing; 0 if unknown
-	span      *tracing.Span // traces the delivery by this gateway
-	arrived   time.Time     // when the update reached this gateway; zero for a snapshot
+	received  int64            // when the front end received the publish, in unix ns; 0 if no publish caused the update
+	due       int64            // received plus the delay added by pacing; 0 if unknown
+	span      *tracing.Span    // traces the delivery by this gateway
+	arrived   time.Time        // when the update reached this gateway; zero for a snapshot
+	replaces  presence.Version // the owner's version if an endpoint has given the update its own; see mutualHiding
 	of        *watchedUser
 	renders   [4]render
 }
+
+// ownerVersion returns the version with which the publisher's owner sent the update.
+func (u *Update) ownerVersion() presence.Version { return cmp.Or(u.replaces, u.Version) }
 
 // render caches one encoding of an Update.
 type render struct{ b atomic.Pointer[[]byte] }

@@ -55,6 +55,7 @@ type endpoint struct {
 	client  connection
 	session deviceSession
 	watches endpointWatches
+	mutual  *mutualHiding // nil unless the tenant has mutual hiding
 
 	limits  *trouter.Limits
 	queue   trouter.Queue[*Update]
@@ -171,6 +172,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.onTick()
 	case registrationLost:
 		e.watches.onRegistrationLost(m.publisher)
+	case policyChanged:
+		e.followPolicy()
 	case registrationTurn:
 		e.watches.onRegistrationTurn()
 	case *shardsLost:
@@ -204,14 +207,19 @@ func (e *endpoint) onUpdate(u *Update) {
 		return
 	}
 	w := &e.watches.list[i]
+	if e.mutual != nil {
+		if u = e.admit(u, w); u == nil {
+			return
+		}
+	}
 	if w.version() == 0 {
 		e.watches.wave.answered()
 	}
-	if u.Version <= w.version() {
+	if u.ownerVersion() <= w.version() {
 		e.gw.Metrics.Stale.Inc()
 		return
 	}
-	w.setVersion(u.Version)
+	w.setVersion(u.ownerVersion())
 	if e.due == 0 {
 		e.due = u.due
 	}
@@ -308,7 +316,7 @@ func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 		e.gw.Metrics.Resends.Inc()
 		b.Items = slices.DeleteFunc(slices.Clone(b.Items), func(it trouter.Item[*Update]) bool {
 			i, ok := e.watches.find(it.Value.of)
-			return !ok || e.watches.list[i].version() != it.Value.Version
+			return !ok || e.watches.list[i].version() != it.Value.ownerVersion()
 		})
 		e.send(b)
 	}

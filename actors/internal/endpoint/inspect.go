@@ -75,7 +75,7 @@ type WatchStatus struct {
 }
 
 func (e *endpoint) status() *EndpointStatus {
-	s := &EndpointStatus{Key: e.key, Device: e.client.device, Lost: e.client.lostAt, Watching: len(e.watches.list)}
+	s := &EndpointStatus{Key: e.key, Device: e.client.device, Lost: e.client.lostAt, Watching: e.watches.count()}
 	for held := range e.queue.All() {
 		if s.Queue++; s.Queue == 1 {
 			s.Lag = max(e.gw.Now().Sub(held.Since), 0)

@@ -15,7 +15,7 @@ import (
 // never calls two methods at once, except LastHeard. No method may block: output is buffered, and the connection closes
 // itself if the buffer overflows.
 type Conn interface {
-	// Welcome queues the answer to the hello. It is called once, before any other method.
+	// Welcome queues the answer to the hello. It is called once, before any other method of this interface.
 	Welcome(a Attached)
 	// SendBatch queues one batch. updates are shared and must not be changed.
 	SendBatch(seq uint64, updates []*Update)

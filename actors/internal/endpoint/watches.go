@@ -78,6 +78,14 @@ func (ws *endpointWatches) search(number uint32) int {
 // apply makes the endpoint watch exactly the targets, which must be sorted. New targets are queued for registration; if
 // all is true, so are the existing ones.
 func (ws *endpointWatches) apply(targets []presence.UserID, all bool) {
+	if ws.endpoint.mutual != nil {
+		ws.applyWithOwnUser(targets, all)
+		return
+	}
+	ws.setTargets(targets, all)
+}
+
+func (ws *endpointWatches) setTargets(targets []presence.UserID, all bool) {
 	e := ws.endpoint
 	had := make([]bool, len(targets))
 	kept := make([]watchEntry, 0, len(targets))
@@ -113,6 +121,9 @@ func (ws *endpointWatches) apply(targets []presence.UserID, all bool) {
 // seedVersions copies the versions from the client's hello into the watch list, so that states the client already has
 // are not sent again.
 func (ws *endpointWatches) seedVersions() {
+	if ws.endpoint.mutual != nil { // the client's versions may be those of hidden states
+		ws.clientVersions = nil
+	}
 	for i := range ws.list {
 		if w := &ws.list[i]; w.version() == 0 {
 			w.setVersion(ws.clientVersions[ws.endpoint.gw.watched.at(w.number).id])

@@ -16,6 +16,7 @@ import (
 	"rollcall/internal/policy"
 	"rollcall/messages"
 	"rollcall/panics"
+	"rollcall/presence"
 	"rollcall/tracing"
 	"rollcall/wheel"
 )
@@ -78,6 +79,19 @@ func (e *Env) HasMemberBefore(version uint32) bool {
 	return slices.ContainsFunc(e.Node.Table().Members, func(m topology.Member) bool {
 		return m.Protocol < version && m.ID != e.Node.ID
 	})
+}
+
+// RequireSettings returns an error while a member would ignore opt-in, mutual hiding, plans and working hours.
+func (e *Env) RequireSettings() error {
+	if e.HasMemberBefore(cluster.DirectoryProtocol) {
+		return messages.ErrOldMember.With("a node of an earlier release would ignore this setting: upgrade all nodes first")
+	}
+	return nil
+}
+
+// HidesMutually reports whether the viewer is a person whose tenant has mutual hiding.
+func (e *Env) HidesMutually(viewer presence.UserID) bool {
+	return e.Policies.Of(viewer.Tenant).Rules.Mutual && !viewer.Application()
 }
 
 // retries bounds the attempts of a request that fails because its user has just moved to another node.

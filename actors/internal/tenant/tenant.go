@@ -198,6 +198,11 @@ func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []
 }
 
 func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uint64) (presence.Policy, error) {
+	if p.Rules.OptIn || p.Rules.Mutual {
+		if err := c.Env.RequireSettings(); err != nil {
+			return p, err
+		}
+	}
 	wire, err := messages.FromPolicy(p)
 	if err != nil {
 		return p, err

@@ -26,6 +26,11 @@ type Client struct {
 
 // Publish sends a stamped publish and waits until it is stored.
 func (c *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, p write.Publish) (write.Snapshot, error) {
+	if slices.ContainsFunc(p.Mutations, changesNewSetting) {
+		if err := c.Env.RequireSettings(); err != nil {
+			return write.Snapshot{}, err
+		}
+	}
 	out := write.Outgoing{Publish: p}
 	out.Trace(ctx, c.Env.Tracer, u)
 	a, err := write.SendStamped[*messages.Published](ctx, c.Writes, &w, cluster.User(u), out.Message)
@@ -36,8 +41,18 @@ func (c *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, 
 	return write.PublishedAs(u, a), nil
 }
 
+// changesNewSetting reports whether m sets something that released nodes would ignore.
+func changesNewSetting(m presence.Mutation) bool {
+	return m.Op == presence.Put && m.Key.Setting()
+}
+
 // Read returns the presence of u as viewer may see it.
 func (c *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Snapshot, error) {
+	if u != viewer {
+		if hiding, err := c.Hiding(ctx, viewer); hiding || err != nil {
+			return write.Snapshot{User: u}, err
+		}
+	}
 	a, err := env.Ask[*messages.Presence](ctx, c.Env, cluster.User(u), &messages.Read{Viewer: messages.FromUser(viewer)})
 	if err == nil {
 		err = a.Error.Err()
@@ -48,17 +63,33 @@ func (c *Client) Read(ctx context.Context, viewer, u presence.UserID) (write.Sna
 	return write.Snapshot{User: u, Version: presence.Version(a.Version), State: messages.ToState(a.State)}, nil
 }
 
-// ReadMany reads users concurrently. It returns an error only if no owner answers.
-func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
+// Hiding reports whether the viewer sees nobody else. It sends a request only if the tenant has mutual hiding.
+func (c *Client) Hiding(ctx context.Context, viewer presence.UserID) (bool, error) {
+	if !c.Env.HidesMutually(viewer) {
+		return false, nil
+	}
+	own, err := c.Read(ctx, viewer, viewer)
+	return own.State.Hiding, err
+}
+
+// ReadMany reads users concurrently, with Since and FreeAt if times is set. It returns an error only if no owner
+// answers, or if it is unknown whether the viewer is hiding.
+func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID, times bool) ([]write.Snapshot, error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
+	hiding, err := c.Hiding(ctx, viewer)
+	if err != nil {
+		return nil, err
+	}
 	out := make([]write.Snapshot, len(users))
 	errs := make([]error, len(users))
-	msg := &messages.Read{Viewer: messages.FromUser(viewer)}
+	msg := &messages.Read{Viewer: messages.FromUser(viewer), Times: times}
 	deadline, _ := ctx.Deadline()
 	var wg sync.WaitGroup
 	for i, u := range users {
-		out[i].User = u
+		if out[i].User = u; hiding && u != viewer {
+			continue
+		}
 		wg.Add(1)
 		c.Env.Node.Ask(cluster.User(u), msg, time.Until(deadline), func(a any, err error) {
 			defer wg.Done()
@@ -68,6 +99,7 @@ func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 				return
 			}
 			out[i].Version, out[i].State = presence.Version(p.Version), messages.ToState(p.State)
+			out[i].Since, out[i].FreeAt = p.Since, p.FreeAt
 		})
 	}
 	wg.Wait()
@@ -84,7 +116,7 @@ func (c *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.User
 	all, err := c.blocks(ctx, u)
 	return slices.DeleteFunc(all, func(blocked presence.UserID) bool {
 		_, favourite := presence.FavouriteOf(blocked)
-		return favourite || hidesLastSeen(blocked)
+		return favourite || hidesLastSeen(blocked) || presence.BlockKey(blocked).Setting()
 	}), err
 }
 
@@ -103,6 +135,24 @@ func (c *Client) Favourites(ctx context.Context, u presence.UserID) (favourites 
 func (c *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, error) {
 	all, err := c.blocks(ctx, u)
 	return !slices.ContainsFunc(all, hidesLastSeen), err
+}
+
+// Settings returns a record with the settings and plans of u.
+func (c *Client) Settings(ctx context.Context, u presence.UserID) (*presence.Record, error) {
+	if err := c.Env.RequireSettings(); err != nil {
+		return nil, err
+	}
+	m, err := env.Ask[*messages.Sources](ctx, c.Env, cluster.User(u), &messages.ReadSources{User: messages.FromUser(u)})
+	if err != nil {
+		return nil, err
+	}
+	r := new(presence.Record)
+	for _, x := range m.Elements {
+		if e, err := messages.ToElement(x); err == nil && (e.Key.Setting() || e.Key == presence.LastSeenKey) {
+			r.Merge(e)
+		}
+	}
+	return r, nil
 }
 
 func hidesLastSeen(u presence.UserID) bool { return presence.BlockKey(u) == presence.LastSeenKey }

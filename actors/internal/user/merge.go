@@ -62,7 +62,7 @@ func (u *user) follow(c persistence.Commit, now time.Time) {
 		}
 		return
 	}
-	state, _ := presence.AggregateAfter(&r.Record, now, r.policy().Rules, c.State)
+	state, _ := presence.AggregateAfter(&r.Record, now, r.rules(), c.State)
 	if state.Visible(c.State) {
 		return // the states differ; settle announces the merged one
 	}

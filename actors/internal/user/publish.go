@@ -69,7 +69,7 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	if repeated {
 		return &pendingCommit{elements: r.leaveStamp(ms, at, nil), replaced: r.blocks(ms)}, nil
 	}
-	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now)); err != nil {
+	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now), r.admitPlans(ms, now)); err != nil {
 		return nil, err
 	}
 	u.devices.complete(m, ms)
@@ -207,10 +207,10 @@ func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 			continue
 		}
 		e, known := r.Get(ms[i].Key)
-		if !known {
+		if _, plan := ms[i].Key.PlanID(); !known && (plan || !ms[i].Key.Setting()) {
 			keys++
 		}
-		if ms[i].Op == presence.Put && !e.Live(now) {
+		if ms[i].Op == presence.Put && !e.Live(now) && !ms[i].Key.Setting() {
 			more++
 		}
 	}
@@ -219,7 +219,7 @@ func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 	}
 	blocks, live := r.Kind(presence.KindBlock), 0
 	for i := range blocks {
-		if blocks[i].Live(now) {
+		if blocks[i].Live(now) && !blocks[i].Key.Setting() {
 			live++
 		}
 	}

@@ -47,7 +47,7 @@ func (r *record) policy() *presence.Policy { return &r.env.Policies.Of(r.id.Tena
 
 // aggregate returns the user's state at now, and the time of its next time-driven change.
 func (r *record) aggregate(now time.Time) (presence.State, time.Time) {
-	return presence.AggregateAfter(&r.Record, now, r.policy().Rules, r.state)
+	return presence.AggregateAfter(&r.Record, now, r.rules(), r.state)
 }
 
 // catchUp makes a pending time-driven change visible before it is stored. Otherwise the first reader after loading
@@ -108,6 +108,7 @@ func (r *record) endSurplus(now time.Time) []presence.Element {
 // time-driven change.
 func (u *user) settle(now time.Time) {
 	r := &u.record
+	u.followPolicy()
 	u.keepErased()
 	u.endLeases(now)
 	if ended := r.endSurplus(now); len(ended) > 0 { // a merge with another node's data can exceed the limit
@@ -115,6 +116,7 @@ func (u *user) settle(now time.Time) {
 	}
 	u.endActivity(now)
 	state, next := r.aggregate(now)
+	u.watchers.setHiding(state.Hiding)
 	if fade := r.NextFade(now, r.policy().Rules.IdleAfter); !fade.IsZero() && (next.IsZero() || fade.Before(next)) {
 		next = fade
 	}
@@ -223,6 +225,7 @@ func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messa
 	if w.refusal != nil {
 		return &messages.Published{Error: w.refusal}
 	}
+	s.Since = 0
 	return &messages.Published{
 		Version: uint64(v), State: messages.FromState(s), Copies: uint32(copies),
 		Stamp: uint64(w.stamp.Version), StampNode: w.stamp.Node,
@@ -279,8 +282,9 @@ func (u *user) commit(f *pendingCommit) {
 	}
 	state, next := r.aggregate(now)
 	if f.erases {
-		state, next = presence.Aggregate(&r.Record, now, r.policy().Rules)
+		state, next = presence.Aggregate(&r.Record, now, r.rules())
 	}
+	state.Since = state.Began(r.state, now)
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
 	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a block must not give an unknown user a first version, which would reveal the block to everybody
@@ -365,8 +369,16 @@ const maxCauses = 32
 func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.Time) history.Record {
 	r := &u.record
 	id := f.version
+	if len(f.blocks) > 0 {
+		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool { return e.Key.Favourite() })
+	}
 	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && len(changed) == 0 {
 		return nil
+	}
+	if r.withheld() { // record only that the user is no longer shown
+		if changed = nil; !f.announced {
+			return nil
+		}
 	}
 	if id == r.version {
 		id = r.clock.Next(now)
@@ -378,15 +390,14 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 	changed = changed[max(len(changed)-maxCauses, 0):]
 	state := f.state
 	state.Note, state.OutOfOfficeMessage = presence.Note{}, ""
-	m := histories.NewSources(u.owner.Node.ID, r.policy().Rules, state, f.version, now)
+	m := histories.NewSources(u.owner.Node.ID, r.rules(), state, f.version, now)
 	m.Previous, m.Changed = uint64(r.version), uint32(len(changed))
-	hidden, _ := r.Get(presence.LastSeenKey)
-	m.Unseen = m.Unseen || hidden.Value != nil
+	m.Unseen = m.Unseen || r.Has(presence.LastSeenKey)
 	for _, e := range changed {
 		u.addSource(m, withoutTexts(e, now))
 	}
-	for _, e := range r.Elements()[len(r.Kind(presence.KindBlock)):] { // blocks sort first
-		if e.Live(now) && !slices.ContainsFunc(changed, func(c presence.Element) bool { return c.Key == e.Key && c.Stamp == e.Stamp }) {
+	for e := range r.Sources(now, r.rules()) {
+		if !slices.ContainsFunc(changed, func(c presence.Element) bool { return c.Key == e.Key && c.Stamp == e.Stamp }) {
 			u.addSource(m, withoutTexts(e, now))
 		}
 	}
@@ -397,6 +408,11 @@ func withoutTexts(e presence.Element, now time.Time) presence.Element {
 	switch v := e.Value.(type) {
 	case presence.Note:
 		e.Value = presence.Note{Expiry: v.Expiry}
+	case presence.Plan:
+		if v.Note != "" {
+			v.Note = "(its text is not kept)"
+		}
+		e.Value = v
 	case presence.Calendar:
 		v = v.Around(now)
 		for i := range v.Entries {

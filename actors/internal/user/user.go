@@ -190,7 +190,7 @@ func (u *user) onRegister(m *messages.Register) {
 		u.owner.Metrics.ClockAhead.Inc()
 	}
 	switch {
-	case view == presence.Full && u.awaitDevices(now):
+	case view == presence.Full && u.awaitDevices(now) && !u.record.withheld():
 		w.deferred = max(w.deferred, have)
 		u.settle(now)
 		return
@@ -287,7 +287,7 @@ func (u *user) become(l persistence.Loaded, now time.Time) {
 	before := r.version
 	r.Record, r.state, r.version = l.Record, l.State, l.Version
 	if r.version == 0 { // nothing was ever stored
-		r.state = presence.State{Availability: presence.Offline, Activity: presence.ActOffline}
+		r.state = r.unpublished()
 	}
 	r.maybeLost = r.maybeLost || u.owner.Strict()
 	until := u.devices.leaseGrace(now)

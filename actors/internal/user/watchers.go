@@ -30,6 +30,7 @@ type watchers struct {
 	// blocksUnknown is set while other replicas may have blocks that this node lacks. Meanwhile only the user's own
 	// endpoints get new states.
 	blocksUnknown bool
+	hiding        bool  // the user sees nobody else; see setHiding
 	alertedFor    int64 // the time of the shard move for which alertGateways last ran, in unix ms
 	pace          *pacing
 	blocks        *blockList // the cached blocks that are sent to observers; nil until one needs them
@@ -49,6 +50,7 @@ type gatewayWatchers struct {
 type watcher struct {
 	endpoint uint32
 	view     presence.View
+	own      bool // the endpoint is the user's own
 }
 
 func (w *watchers) of(name string) *gatewayWatchers {
@@ -124,11 +126,14 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
 	}
 	view = w.decide(viewer)
-	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view}
+	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view, own: viewer == r.id}
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
 	if have == version && m.Endpoint == interest.Observer && !w.blocksUnknown {
 		have = 0 // an observer always gets an answer, which paces its registrations
+	}
+	if have == version && viewer == r.id && r.policy().Rules.Mutual {
+		have = 0 // w.hiding may have changed without a new version
 	}
 	if have == version || w.blocksUnknown && have != 0 && viewer != r.id {
 		return nil, 0, 0
@@ -261,6 +266,9 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 	}
 	block := w.record.block(v)
 	blocked := block.Value != nil && block.Live(w.record.env.Now()) // test for a value first, since reading the clock is the most expensive step
+	if blocked && w.record.withheld() {
+		return presence.Unknown // what all others see, so that the block does not show
+	}
 	return presence.Decide(v, w.record.id, w.record.env.Policies.Trust(v.Tenant), w.record.env.Policies.Trust(w.record.id.Tenant), blocked)
 }
 
@@ -273,6 +281,9 @@ func viewerID(m *messages.User) (id presence.UserID) {
 
 // seen returns the committed state as it appears in the given view.
 func (w *watchers) seen(v presence.View) presence.State {
+	if w.record.withheld() {
+		v = presence.Unknown
+	}
 	return w.record.state.Public().Seen(v)
 }
 
@@ -333,9 +344,12 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 			state = w.record.state
 		}
 	}
-	if view != presence.Full {
+	if view != presence.Full || w.record.withheld() {
 		a.Version = 0 // a version would reveal when a hidden user last changed
+	} else if m.Times {
+		w.record.addTimes(a, w.record.env.Now())
 	}
+	state.Since, state.Hiding = 0, w.hiding && viewerID(m.Viewer) == w.record.id
 	a.State = messages.FromState(state)
 	return a
 }
@@ -343,6 +357,10 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 // send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
+	if w.hiding {
+		i, found := g.find(endpoint)
+		s.Hiding = found && g.watchers[i].own
+	}
 	if g.gateway.name != w.record.env.Node.Name || endpoint == interest.Observer {
 		c := interest.Change{Publisher: w.record.id, Version: v, State: s, Blocked: w.blockedFor(endpoint)}
 		w.processes.deliver(g.gateway.name, &update{Change: c}, []uint32{endpoint})
@@ -373,8 +391,10 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 		g := &w.gateways[i]
 		to := make([]uint32, 0, len(g.watchers))
 		for j := range g.watchers {
-			if g.watchers[j].view == presence.Full {
-				to = append(to, g.watchers[j].endpoint)
+			if one := &g.watchers[j]; w.hiding && one.own {
+				w.send(g, one.endpoint, up.Version, up.State)
+			} else if one.view == presence.Full {
+				to = append(to, one.endpoint)
 			}
 		}
 		if len(to) > 0 {

@@ -349,11 +349,15 @@ type Snapshot struct {
 	Version presence.Version
 	State   presence.State
 	Copies  int // after a publish, the number of nodes that had stored it; 0 if nothing had to be stored
+
+	// Since is when the status began, and FreeAt is when the user will be free, in Unix milliseconds. Only ReadTimes
+	// sets them. They are 0 if they are unknown or hidden from the viewer.
+	Since, FreeAt int64
 }
 
 // PublishedAs converts the answer to a publish of user u.
 func PublishedAs(u presence.UserID, a *messages.Published) Snapshot {
-	return Snapshot{u, presence.Version(a.GetVersion()), messages.ToState(a.GetState()), int(a.GetCopies())}
+	return Snapshot{User: u, Version: presence.Version(a.GetVersion()), State: messages.ToState(a.GetState()), Copies: int(a.GetCopies())}
 }
 
 // The names of the trace spans of a publish. Each span is the parent of the next.

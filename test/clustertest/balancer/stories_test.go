@@ -27,6 +27,7 @@ var stories = []struct {
 	{"feed", feed},
 	{"blocks and settings", blocksAndSettings},
 	{"favourites", favourites},
+	{"plans and working hours", schedules},
 	{"personal key", personalKey},
 	{"SCIM", provisioning},
 	{"policy", policy},
@@ -198,6 +199,14 @@ func blocksAndSettings(c *client) {
 	c.find(c.guid, c.call(200, "user", "POST", "/v1/ids", `{"users":["`+c.guid+`"]}`))
 	c.find(c.note(), c.call(200, "user", "POST", "/v1/presence", `{"users":["`+c.guid+`"]}`))
 	c.find(`"summary"`, c.call(200, "user", "GET", "/v1/explain", ""))
+}
+
+func schedules(c *client) {
+	c.call(200, "user", "PUT", "/v1/me/working-hours", `{"timeZone":"Asia/Tokyo","periods":[{"days":["monday"],"start":"09:00","end":"17:00"}]}`)
+	c.find("Asia/Tokyo", c.call(200, "user", "GET", "/v1/me/working-hours", ""))
+	c.call(200, "user", "PUT", "/v1/me/plans/a", `{"availability":"Busy","end":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`"}`)
+	c.find(`"id":"a"`, c.call(200, "user", "GET", "/v1/me/plans", ""))
+	c.call(204, "user", "DELETE", "/v1/me/plans/a", "")
 }
 
 func favourites(c *client) {

@@ -37,6 +37,20 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return m.somebodys(Call{Transport: HTTP, Method: "POST", Path: "/v1/ids", Body: encode(object{"users": m.colleagues(650)})})
 	},
+	func(m *maker) Call { return m.own("PUT", "settings", object{"agreed": m.often(2)}) },
+	func(m *maker) Call { return m.own("GET", "working-hours", nil) },
+	func(m *maker) Call {
+		period := object{"days": []string{time.Weekday(m.IntN(7)).String()}, "start": pick(m, []string{"00:00", "22:30"}), "end": pick(m, []string{"06:00", "24:00"})}
+		return m.own("PUT", "working-hours", object{"timeZone": pick(m, []string{"UTC", "Europe/Berlin"}), "periods": []object{period}[:m.IntN(2)]})
+	},
+	func(m *maker) Call { return m.own("GET", "plans", nil) },
+	func(m *maker) Call { // it does not begin during the run, which checks the stored status and note
+		return m.own("PUT", "plans/a", object{"id": "a", "start": "P2D", "end": "P3D", "availability": "Busy", "showEnd": m.often(2), "note": "planned"})
+	},
+	func(m *maker) Call { return m.own("DELETE", "plans/a", nil) },
+	func(m *maker) Call {
+		return m.somebodys(Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?times=true&user={{user}}"})
+	},
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
 	func(m *maker) Call { return m.favourites("GET", "") },
@@ -153,6 +167,8 @@ func (m *maker) rules() object {
 	m.maybe(p, "tenants", list)
 	m.maybe(p, "privacyMode", m.often(5))
 	m.maybe(p, "lastSeen", m.often(2))
+	m.maybe(p, "optIn", false) // the run reads what users have published
+	m.maybe(p, "mutualHiding", m.often(3))
 	m.maybe(p, "org", m.id(presence.MaxOrg, "azAZ09.-"))
 	m.maybe(p, "grace", m.lasting(5*time.Second, 2*time.Minute))
 	m.maybe(p, "history", m.lasting(time.Second, presence.MaxHistory))
@@ -183,4 +199,13 @@ func (m *maker) rules() object {
 	}
 	m.maybe(p, "quotas", quotas)
 	return p
+}
+
+// own returns a request of some user about their own settings.
+func (m *maker) own(method, path string, body object) Call {
+	c := Call{Transport: HTTP, User: m.IntN(m.users), Method: method, Path: "/v1/me/" + path}
+	if body != nil {
+		c.Body = encode(body)
+	}
+	return c
 }

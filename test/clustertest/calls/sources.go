@@ -25,6 +25,7 @@ var sources = map[string]source{
 	"preferred": func(m *maker) (object, map[string]string) {
 		s := m.state(presence.CheckPreferred)
 		m.duration(s, time.Hour, presence.MaxPreferred)
+		m.maybe(s, "showEnd", m.often(2))
 		return s, hides(s)
 	},
 	"note": func(m *maker) (object, map[string]string) {

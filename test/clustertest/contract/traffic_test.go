@@ -100,12 +100,34 @@ func publishAndRead(c *client) {
 	c.call(200, "alice", "GET /v1/explain?offsets=7200", "")
 	c.call(200, "alice", "PUT /v1/me/settings", `{"lastSeen":true}`)
 	c.call(200, "alice", "GET /v1/me/settings", "")
+	schedules(c)
 	key := c.call(201, "alice", "POST /v1/me/keys", `{"name":"Lamp","readOnly":true,"expires":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`"}`)
 	c.call(200, "alice", "GET /v1/me/keys", "")
 	c.call(204, "alice", "DELETE /v1/me/keys/"+key["id"].(string), "")
 	for _, path := range []string{"/livez", "/readyz", "/v1/openapi.json", "/v1/frames.schema.json", "/dev/token?user=bob", "/dev/token?app=1"} {
 		c.call(200, "", "GET "+path, "")
 	}
+}
+
+// schedules uses a user of its own, because settings count against a user's rate of publishes.
+func schedules(c *client) {
+	policy, now := "PUT /admin/v1/tenants/"+devissuer.HomeTenant.String()+"/policy", time.Now().UTC()
+	carol, _ := devissuer.Find("carol")
+	c.call(200, "app", policy, `{"optIn":true,"mutualHiding":true}`)
+	c.call(200, "carol", "GET /v1/me/settings", "")
+	c.call(200, "app", policy, `{}`)
+	c.call(200, "carol", "PUT /v1/me/settings", `{"agreed":true}`)
+	c.call(200, "carol", "POST /v1/publish", `{"source":"app","key":"k","availability":"Available"}`)
+	c.call(200, "carol", "POST /v1/publish", `{"source":"preferred","availability":"Away","showEnd":true}`)
+	c.call(200, "carol", "PUT /v1/me/working-hours",
+		`{"timeZone":"UTC","periods":[{"days":["`+now.AddDate(0, 0, 3).Weekday().String()+`"],"start":"09:00","end":"17:00"}]}`)
+	c.call(200, "carol", "GET /v1/me/working-hours", "")
+	c.call(200, "carol", "PUT /v1/me/plans/a", `{"id":"a","start":"`+now.Format(time.RFC3339)+`","end":"`+now.Add(time.Hour).Format(time.RFC3339)+
+		`","availability":"Busy","showEnd":true,"note":"Audit"}`)
+	c.call(200, "carol", "GET /v1/me/plans", "")
+	c.call(200, "bob", "GET /v1/presence?times=true&user=8:orgid:"+carol.ID, "")
+	c.call(200, "bob", "POST /v1/presence?times=true", `{"users":["8:orgid:`+carol.ID+`"]}`)
+	c.call(204, "carol", "DELETE /v1/me/plans/a", "")
 }
 
 func frames(c *client) {

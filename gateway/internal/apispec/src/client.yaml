@@ -38,6 +38,7 @@ paths:
       summary: Read the presence of some users.
       parameters:
         - {name: user, in: query, required: true, description: "About 200 users fit into a URL. For more, use POST.", schema: &users {type: array, items: {type: string}}}
+        - &times {name: times, in: query, description: Adds since and freeAt to the items., schema: {type: boolean}}
       responses: &presences
         "200": {description: "One item for each user, in their order.", content: {application/json: {schema: {$ref: "#/components/schemas/PresenceList"}}}}
         default: *error
@@ -45,6 +46,7 @@ paths:
       operationId: readPresence
       tags: [presence]
       summary: Read the presence of up to 650 users.
+      parameters: [*times]
       requestBody: &userList {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/UserList"}}}}
       responses: *presences
   /v1/ids:
@@ -228,10 +230,55 @@ paths:
     put:
       operationId: setSettings
       tags: [me]
-      summary: Replace the caller's settings.
+      summary: Change the caller's settings.
       parameters: [*sentAt]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Settings"}}}}
       responses: *settings
+  /v1/me/working-hours:
+    get:
+      operationId: getWorkingHours
+      tags: [me]
+      summary: Read the caller's working hours.
+      responses: &workingHours
+        "200": {description: The working hours., content: &workingHoursBody {application/json: {schema: {$ref: "#/components/schemas/WorkingHours"}}}}
+        default: *error
+    put:
+      operationId: setWorkingHours
+      tags: [me]
+      summary: Replace the caller's working hours. An empty list of periods removes them.
+      parameters: [*sentAt]
+      requestBody: {required: true, content: *workingHoursBody}
+      responses: *workingHours
+  /v1/me/plans:
+    get:
+      operationId: listPlans
+      tags: [me]
+      summary: List the caller's plans that have not ended, by their start.
+      responses:
+        "200":
+          description: The plans.
+          content:
+            application/json:
+              schema: {type: object, required: [plans], properties: {plans: {type: array, items: {$ref: "#/components/schemas/Plan"}}}}
+        default: *error
+  /v1/me/plans/{id}:
+    put:
+      operationId: setPlan
+      tags: [me]
+      summary: Plan a status or a note, or replace the plan with this id.
+      parameters: &planWrite [{name: id, in: path, required: true, description: "Up to 40 letters, digits and hyphens.", schema: {type: string}}, *sentAt]
+      requestBody: {required: true, content: &planBody {application/json: {schema: {$ref: "#/components/schemas/Plan"}}}}
+      responses:
+        "200": {description: The plan as stored., content: *planBody}
+        default: *error
+    delete:
+      operationId: cancelPlan
+      tags: [me]
+      summary: Cancel a plan.
+      parameters: *planWrite
+      responses:
+        "204": {description: The plan does not exist any more.}
+        default: *error
   /v1/me/keys:
     get:
       operationId: listPersonalKeys

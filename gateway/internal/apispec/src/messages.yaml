@@ -46,6 +46,9 @@ components:
         outOfOffice: {$ref: "#/components/schemas/OutOfOffice"}
         location: {$ref: "#/components/schemas/Location"}
         forced: {$ref: "#/components/schemas/Forced"}
+        outsideWorkingHours: {type: boolean, description: The user has working hours and the time is outside them.}
+        since: {<<: *time, description: In a read with times only. When the status began.}
+        freeAt: {<<: *time, description: In a read with times only. When the running chain of meetings ends.}
         unknown: {type: boolean, description: In a read only. The name has never had a presence.}
     Note:
       type: object
@@ -100,8 +103,36 @@ components:
         secret: {type: string, description: The bearer token of a new key.}
     Settings:
       type: object
-      required: [lastSeen]
-      properties: {lastSeen: {type: boolean, description: Others are shown when the user was last active.}}
+      description: A request needs lastSeen or agreed, and changes only what it has. An answer always has lastSeen.
+      properties:
+        lastSeen: {type: boolean, description: Others are shown when the user was last active.}
+        agreed: {type: boolean, description: The user has agreed to be shown.}
+        optIn: {type: boolean, readOnly: true, description: The tenant shows only users who have agreed.}
+        mutualHiding: {type: boolean, readOnly: true, description: In the tenant a user who hides sees nobody else.}
+        seesNobody: {type: boolean, readOnly: true, description: Mutual hiding applies to the user now.}
+    Plan:
+      type: object
+      required: [end]
+      properties:
+        id: {type: string}
+        start: *time
+        end: *time
+        availability: {type: string, description: As for the source preferred. A plan needs this or a note.}
+        showEnd: {type: boolean, description: Viewers get the end as freeAt.}
+        note: {type: string}
+    WorkingHours:
+      type: object
+      required: [periods]
+      properties:
+        timeZone: {type: string, description: "An IANA name, such as Europe/Berlin."}
+        periods: {type: array, items: {$ref: "#/components/schemas/WorkingPeriod"}}
+    WorkingPeriod:
+      type: object
+      required: [days, start, end]
+      properties:
+        days: {type: array, items: {type: string}, description: Such as monday.}
+        start: {type: string, description: "Such as 09:00."}
+        end: {type: string, description: On the next day if it is before the start.}
     ClusterTime: {type: object, required: [time], properties: {time: &micros {$ref: "#/components/schemas/Microseconds"}}}
     Ticket:
       type: object
@@ -157,6 +188,7 @@ components:
           idleMs: {<<: *long, description: For client. The time since the device was last used.}
           note: {type: string, description: For note. Up to 280 characters. An empty text removes the note.}
           pinned: {type: boolean, description: For note.}
+          showEnd: {type: boolean, description: For preferred. Viewers get the end as freeAt.}
           entries: {type: array, maxItems: 256, items: {$ref: "#/components/schemas/CalendarEntry"}, description: For calendar. Replaces all entries.}
           parties: {type: integer, minimum: 0, maximum: 10000, description: For call.}
           presenting: {type: boolean, description: For call.}

@@ -11,6 +11,8 @@ components:
         tenants: {type: array, items: {type: string}, description: The GUIDs on the allow list or block list.}
         privacyMode: {type: boolean, description: Hides the tenant's users from everyone outside.}
         lastSeen: {type: boolean, description: Others are shown when a user was last active.}
+        optIn: {type: boolean, description: Only users who have agreed are shown.}
+        mutualHiding: {type: boolean, description: A person who appears offline or has not agreed sees nobody else.}
         idleAfter: &string {type: string}
         awayAfter: *string
         grace: {type: string, description: How long a device that lost its connection still counts.}
@@ -42,7 +44,7 @@ components:
         at: *time
         since: *time
         presence: &presence {$ref: "#/components/schemas/Presence"}
-        rule: {type: string, x-extensible-enum: [noSession, preferred, call, focus, meeting, session, idle]}
+        rule: {type: string, x-extensible-enum: [noSession, preferred, call, focus, meeting, session, idle, notAgreed]}
         sources: {type: array, items: {$ref: "#/components/schemas/ExplainedSource"}}
         next: &change {$ref: "#/components/schemas/ExplainedChange"}
         viewer: {$ref: "#/components/schemas/ExplainedViewer"}
@@ -56,7 +58,7 @@ components:
       required: [key, kind, name, said, saidAt, outcome, reason]
       properties:
         key: *string
-        kind: {type: string, x-extensible-enum: [device, app, preferred, note, calendar, call, location]}
+        kind: {type: string, x-extensible-enum: [device, app, preferred, note, calendar, call, location, plan]}
         name: *string
         said: *string
         saidAt: *time
