@@ -3,6 +3,7 @@ package native_test
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -131,4 +132,42 @@ func crossGroupWatches(t *testing.T, n *clocked) {
 	if m := c.askGroup(nil); m.Type != "done" {
 		t.Errorf("after one has ended: %+v", m)
 	}
+}
+
+func TestGroupFollowsOptInAndMutualHiding(t *testing.T) {
+	t.Parallel()
+	n := startClocked(t, front.Limits{})
+	p := presence.DefaultPolicy(devissuer.HomeTenant)
+	p.Rules.OptIn, p.Rules.Mutual = true, true
+	if _, err := n.Front.Actors.SetPolicy(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+	agree := func(login string, agreed bool) {
+		t.Helper()
+		if r := call(t, http.MethodPut, n.URL+"/v1/me/settings", n.User(t, login), fmt.Sprintf(`{"agreed":%t}`, agreed)); r.status != http.StatusOK {
+			t.Fatalf("%+v", r)
+		}
+	}
+	alice, bob := connect(t, n.Node, "alice", "e"), connect(t, n.Node, "bob", "e")
+	counts := func(unknown, busy int) {
+		t.Helper()
+		bob.until(fmt.Sprint(unknown, " unknown and ", busy, " busy"), func(m message) bool {
+			if busy == 0 && m.Counts["Busy"] > 0 {
+				t.Fatalf("a hidden member is counted: %v", m.Counts)
+			}
+			return m.Total == 2 && m.Pending == 0 && m.Counts["PresenceUnknown"] == unknown && m.Counts["Busy"] == busy
+		})
+	}
+	alice.publish(1, "Busy", "Busy")
+	agree("alice", true)
+	bob.send(map[string]any{"type": "watchGroup", "watch": "a", "group": "*"})
+	counts(2, 0) // bob has not agreed, so he sees nobody
+	agree("bob", true)
+	counts(0, 1)
+	agree("alice", false)
+	counts(1, 0)
+	agree("alice", true)
+	counts(0, 1)
+	bob.send(map[string]any{"type": "publish", "source": "preferred", "availability": "Offline"})
+	counts(1, 0)
 }
