@@ -153,8 +153,8 @@ func (h *WorkingHours) Mutation() (presence.Mutation, error) {
 
 // shifts returns a shift for each day of p, or a description of its first invalid field.
 func (p *Period) shifts() (shifts []presence.Shift, problem string) {
-	start, startOK := timeOfDay(p.Start)
-	end, endOK := timeOfDay(p.End)
+	start, startOK := parse.TimeOfDay(p.Start)
+	end, endOK := parse.TimeOfDay(p.End)
 	switch {
 	case !startOK || start == day:
 		return nil, "start: must be a time from 00:00 to 23:59"
@@ -168,33 +168,13 @@ func (p *Period) shifts() (shifts []presence.Shift, problem string) {
 		end += day
 	}
 	for _, name := range p.Days {
-		d, ok := weekday(name)
+		d, ok := parse.Weekday(name)
 		if !ok {
 			return nil, fmt.Sprintf("days: %.20q is not a day of the week, such as monday", name)
 		}
 		shifts = append(shifts, presence.Shift{Day: d, Start: start, Length: end - start})
 	}
 	return shifts, ""
-}
-
-// timeOfDay reads hours and minutes, as 9:00 or 09:00.
-func timeOfDay(text string) (time.Duration, bool) {
-	if text = strings.TrimSpace(text); text == "24:00" {
-		return day, true
-	}
-	t, err := time.Parse("15:04", text)
-	return time.Duration(t.Hour()*60+t.Minute()) * time.Minute, err == nil
-}
-
-// weekday reads the English name of a day, or its first three letters, in any letter case.
-func weekday(text string) (time.Weekday, bool) {
-	text = strings.TrimSpace(text)
-	for d := time.Sunday; d <= time.Saturday; d++ {
-		if strings.EqualFold(text, d.String()) || strings.EqualFold(text, d.String()[:3]) {
-			return d, true
-		}
-	}
-	return 0, false
 }
 
 // WorkingHoursOf returns the JSON form of the value of [presence.WorkingHoursKey], which may be nil.

@@ -24,7 +24,7 @@ func (m *model) view(group int, viewer Viewer, w *Window) (s Summary, members []
 		if !answered {
 			s.Pending++
 		}
-		if !answered || viewer.SeesNobody && u != viewer.ID {
+		if !answered || state.Availability == presence.PresenceUnknown || viewer.SeesNobody && u != viewer.ID {
 			view = presence.Unknown
 		}
 		state = state.Seen(view)

@@ -255,11 +255,7 @@ paths:
       tags: [me]
       summary: List the caller's plans that have not ended, by their start.
       responses:
-        "200":
-          description: The plans.
-          content:
-            application/json:
-              schema: {type: object, required: [plans], properties: {plans: {type: array, items: {$ref: "#/components/schemas/Plan"}}}}
+        "200": {description: The plans., content: {application/json: {schema: {$ref: "#/components/schemas/PlanList"}}}}
         default: *error
   /v1/me/plans/{id}:
     put:

@@ -120,6 +120,7 @@ components:
         availability: {type: string, description: As for the source preferred. A plan needs this or a note.}
         showEnd: {type: boolean, description: Viewers get the end as freeAt.}
         note: {type: string}
+    PlanList: {type: object, required: [plans], properties: {plans: {type: array, items: {$ref: "#/components/schemas/Plan"}}}}
     WorkingHours:
       type: object
       required: [periods]
