@@ -20,11 +20,11 @@ type model struct {
 func (m *model) view(group int, viewer Viewer, w *Window) (s Summary, members []Member) {
 	for _, u := range m.groups[group] {
 		state, answered := m.states[u]
-		view := presence.Decide(viewer.ID, u, nil, nil, slices.Contains(m.blocked[u], viewer.ID))
+		view := presence.Decide(viewer.ID, u, nil, nil, state.Availability != presence.PresenceUnknown && slices.Contains(m.blocked[u], viewer.ID))
 		if !answered {
 			s.Pending++
 		}
-		if !answered || state.Availability == presence.PresenceUnknown || viewer.SeesNobody && u != viewer.ID {
+		if !answered || viewer.SeesNobody && u != viewer.ID {
 			view = presence.Unknown
 		}
 		state = state.Seen(view)
