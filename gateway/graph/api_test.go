@@ -223,10 +223,10 @@ func TestDirectory(t *testing.T) {
 	refused(t, alice.with("User.Read").get("/v1.0/me"), http.StatusForbidden, "Authorization_RequestDenied", "")
 }
 
-func TestNoDirectoryOutsideDevelopment(t *testing.T) {
+func TestDirectoryIsOffOutsideDevelopment(t *testing.T) {
 	w := startWith(t, false)
 	alice := w.user("alice")
-	for _, path := range []string{"/v1.0/me", "/v1.0/users", "/v1.0/users/" + alice.user} {
+	for _, path := range []string{"/v1.0/groups", "/v1.0/users", "/v1.0/users/" + person(t, "bob").ID} {
 		refused(t, alice.get(path), http.StatusNotImplemented, "NotImplemented", "directory")
 	}
 	presenceOf(t, alice.get("/v1.0/me/presence"))

@@ -28,25 +28,28 @@ type directoryRoute struct {
 var listOptions = []string{"$select", "$filter", "$search", "$orderby", "$top", "$skip", "$skiptoken", "$count"}
 
 func directoryRoutes() map[string]directoryRoute {
-	all := map[string]directoryRoute{
-		"users":       {(*directoryCall).listUsers, listOptions},
-		"me/people":   {(*directoryCall).listPeople, listOptions},
-		"groups":      {(*directoryCall).listGroups, listOptions},
-		"groups/{id}": {(*directoryCall).getGroup, entityOptions},
+	return map[string]directoryRoute{
+		"me":                                  {(*directoryCall).getUser, entityOptions},
+		"me/photo":                            {(*directoryCall).describePhoto, nil},
+		"me/photo/$value":                     {(*directoryCall).getPhoto, nil},
+		"me/photos/{size}":                    {(*directoryCall).describePhoto, nil},
+		"me/photos/{size}/$value":             {(*directoryCall).getPhoto, nil},
+		"users/{id}":                          {(*directoryCall).getUser, entityOptions},
+		"users/{id}/photo":                    {(*directoryCall).describePhoto, nil},
+		"users/{id}/photo/$value":             {(*directoryCall).getPhoto, nil},
+		"users/{id}/photos/{size}":            {(*directoryCall).describePhoto, nil},
+		"users/{id}/photos/{size}/$value":     {(*directoryCall).getPhoto, nil},
+		"me/people":                           {(*directoryCall).listPeople, listOptions},
+		"users":                               {(*directoryCall).listUsers, listOptions},
+		"groups":                              {(*directoryCall).listGroups, listOptions},
+		"groups/{id}":                         {(*directoryCall).getGroup, entityOptions},
+		"groups/{id}/members":                 {(*directoryCall).listMembers, listOptions},
+		"groups/{id}/members/user":            {(*directoryCall).listMembers, listOptions},
+		"groups/{id}/members/group":           {(*directoryCall).listMemberGroups, listOptions},
+		"groups/{id}/transitivemembers":       {(*directoryCall).listMembers, listOptions},
+		"groups/{id}/transitivemembers/user":  {(*directoryCall).listMembers, listOptions},
+		"groups/{id}/transitivemembers/group": {(*directoryCall).listMemberGroups, listOptions},
 	}
-	for _, user := range []string{"me", "users/{id}"} {
-		all[user] = directoryRoute{(*directoryCall).getUser, entityOptions}
-		for _, photo := range []string{"/photo", "/photos/{size}"} {
-			all[user+photo] = directoryRoute{read: (*directoryCall).describePhoto}
-			all[user+photo+"/$value"] = directoryRoute{read: (*directoryCall).getPhoto}
-		}
-	}
-	for _, members := range []string{"groups/{id}/members", "groups/{id}/transitivemembers"} {
-		all[members] = directoryRoute{(*directoryCall).listMembers, listOptions}
-		all[members+"/user"] = all[members]
-		all[members+"/group"] = directoryRoute{(*directoryCall).listMemberGroups, listOptions}
-	}
-	return all
 }
 
 // withDirectoryOptions adds the query options of the directory's routes to those of the other routes.

@@ -152,13 +152,17 @@ func TestNoQueryOptionIsDropped(t *testing.T) {
 		},
 		"$top=0":      func(a object) bool { return a["value"] != nil && len(a["value"].([]any)) == 0 },
 		"$skip=1000":  func(a object) bool { return a["value"] != nil && len(a["value"].([]any)) == 0 },
+		"$search=x":   func(a object) bool { return a["value"] != nil && len(a["value"].([]any)) == 0 },
 		"$count=true": func(a object) bool { return a["value"] != nil && a["@odata.count"] == float64(len(a["value"].([]any))) },
 	}
-	refusable := []string{"$filter=x", "$search=x", "$apply=x", "$format=atom", "$top=-1", "$skip=x", "$count=3"}
+	refusable := []string{"$filter=x", "$search=x", "$apply=x", "$format=atom", "$top=-1", "$skip=x", "$count=3", "$skiptoken=x"}
 	options := append([]string{
-		"$select=id", "$top=0", "$skip=1000", "$count=true", "$orderby=id", "$expand=x", "$skiptoken=x", "$deltatoken=x", "$compute=x",
+		"$select=id", "$top=0", "$skip=1000", "$count=true", "$orderby=id", "$expand=x", "$deltatoken=x", "$compute=x",
 	}, refusable...)
 	for _, route := range graph.Routes() {
+		if strings.HasPrefix(route, "GET groups") { // the demo directory has none; test/people sends them options
+			continue
+		}
 		t.Run(route, func(t *testing.T) {
 			for _, option := range options {
 				name, value, _ := strings.Cut(option, "=")
@@ -204,8 +208,8 @@ func TestPagesOfACollection(t *testing.T) {
 		}
 	}
 	// The Graph Toolkit selects properties that the demo directory does not have.
-	got := alice.get("/v1.0/me?$select=mail,department")
-	if me := decoded[object](t, got); len(me) != 2 || me["mail"] == nil || got.header.Get("Rollcall-Ignored") != "$select.department" {
+	got := alice.get("/v1.0/me?$select=mail,companyName")
+	if me := decoded[object](t, got); len(me) != 2 || me["mail"] == nil || got.header.Get("Rollcall-Ignored") != "$select.companyName" {
 		t.Errorf("%s, ignored: %q", got.body, got.header.Get("Rollcall-Ignored"))
 	}
 }

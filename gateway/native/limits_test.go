@@ -312,6 +312,16 @@ var limitRows = map[string]limitRow{
 		}
 		expect(t, read(651), 400, "too_many_ids")
 	}},
+	"directory-reads": {cross: func(t *testing.T, n *clocked) {
+		token, served := n.User(t, "alice"), 0
+		for served < 5000 && call(t, http.MethodGet, n.URL+"/v1/me", token, "").status == http.StatusOK {
+			served++
+		}
+		if served != 500 {
+			t.Errorf("%d reads were served at once", served)
+		}
+		expect(t, call(t, http.MethodGet, n.URL+"/v1/people", token, ""), 429, "rate_limited")
+	}},
 	"query-rate": {limits: front.Limits{Queries: limit.Rate{Count: 1, Per: time.Minute, Burst: 10}}, cross: func(t *testing.T, n *clocked) {
 		url := n.URL + "/v1/presence?user=8:x"
 		for range 10 {

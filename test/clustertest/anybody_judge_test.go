@@ -106,6 +106,8 @@ func wrong(c *calls.Call, got answer, faulty bool) breach {
 	case got.status < http.StatusBadRequest || slices.Contains(expected, got.code):
 	case got.status == http.StatusFailedDependency && c.Depends:
 	case got.status == http.StatusNotFound && strings.Contains(c.Path, "/photo"):
+	case got.status == http.StatusNotFound && strings.Contains(c.Path, "/groups"):
+	case got.status == http.StatusNotFound && strings.HasPrefix(c.Path, "/v1/people"): // the directory may be off, or lack the user
 	default:
 		return refusedLegal
 	}

@@ -1,4 +1,5 @@
 // The person component of npm @microsoft/mgt-components, unmodified, in a page of another origin: each state has its badge.
+// Its people picker and person card find people in the stored directory.
 import { expect, test } from '@playwright/test';
 import { build } from 'esbuild';
 import { once } from 'node:events';
@@ -63,3 +64,22 @@ for (const { state, name = state, become } of [
     expect(shown).toBe(drawn);
   });
 }
+
+test("the Graph Toolkit's people picker and person card", async ({ page }) => {
+  expect((await fetch(`${node.url}/dev/company`, { method: 'POST' })).ok).toBe(true);
+  await page.goto(`${origin}/?${new URLSearchParams({ node: node.url, as: 'alice' })}`);
+  const [input, options] = [page.locator('mgt-people-picker input'), page.getByRole('option')];
+  await input.pressSequentially('okaf');
+  await expect(options).toHaveText([/Amara Okafor/]);
+  await options.click();
+
+  const card = page.locator('body > mgt-person-card');
+  for (const text of ['Amara Okafor', 'Head of Engineering', '@simulated.example']) await expect(card.getByText(text).first()).toBeVisible();
+  await expect(card.locator('img').first()).toHaveJSProperty('naturalWidth', 128);
+
+  const { access_token: token } = await (await fetch(`${node.url}/dev/token?user=alice`)).json();
+  const groups = await fetch(`${node.url}/v1.0/groups?$filter=displayName eq 'Design'`, { headers: { Authorization: `Bearer ${token}` } });
+  await page.goto(`${origin}/?${new URLSearchParams({ node: node.url, as: 'alice', group: (await groups.json()).value[0].id })}`);
+  await input.pressSequentially('o'); // Okafor is in another group
+  await expect(options).toHaveText([/Oskar Brandt/]);
+});

@@ -107,7 +107,7 @@ func graphRoute(path string) string {
 	if version != "v1.0" && version != "beta" {
 		return ""
 	}
-	return guid.ReplaceAllString(rest, "{id}")
+	return guid.ReplaceAllString(strings.Replace(rest, "48x48", "{size}", 1), "{id}")
 }
 
 // graphMethods asks a node for the methods of each of Graph's routes that a story has sent.

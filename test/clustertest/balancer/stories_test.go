@@ -56,6 +56,21 @@ func (c *client) shows(pattern string) {
 func fictionalCompany(c *client) {
 	c.find(`"login":"alice"`, c.call(200, "", "GET", "/session/config", ""))
 	c.call(204, "", "POST", "/dev/company", "")
+	c.find(`"directory":true`, c.call(200, "user", "GET", "/v1/me", ""))
+	amara := c.field("user", c.call(200, "alice", "GET", "/v1/people?q=amara", ""))
+	c.call(200, "alice", "GET", "/v1/people/"+amara+"/photo", "")
+	team := "/groups/" + c.field("id", c.call(200, "alice", "GET", "/v1/groups?q=engineering", ""))
+	for _, path := range []string{"/v1/people/" + amara, "/v1" + team, "/v1.0/groups", "/v1.0" + team} {
+		c.find("Engineering", c.call(200, "alice", "GET", path, ""))
+	}
+	for _, path := range []string{"/v1" + team + "/members", "/v1.0/me/people"} {
+		c.find("Amara", c.call(200, "alice", "GET", path, ""))
+	}
+	for _, members := range []string{"/v1.0" + team + "/members", "/v1.0" + team + "/transitiveMembers"} {
+		c.find("Amara", c.call(200, "alice", "GET", members, ""))
+		c.find("Amara", c.call(200, "alice", "GET", members+"/user", ""))
+		c.find(`"value":\[\]`, c.call(200, "alice", "GET", members+"/group", ""))
+	}
 }
 
 func page(c *client) {
@@ -254,8 +269,9 @@ func graphDirectory(c *client) {
 	for _, path := range []string{"me", "users", "users/" + c.guid} {
 		c.find(c.guid, c.call(200, "user", "GET", "/v1.0/"+path, ""))
 	}
-	for _, path := range []string{"me/photo", "me/photo/$value", "users/" + c.guid + "/photo", "users/" + c.guid + "/photo/$value"} {
-		c.find("no photo", c.call(404, "user", "GET", "/v1.0/"+path, ""))
+	for _, path := range []string{"/photo", "/photo/$value", "/photos/48x48", "/photos/48x48/$value"} {
+		c.find("no photo", c.call(404, "user", "GET", "/v1.0/me"+path, ""))
+		c.find("no photo", c.call(404, "user", "GET", "/v1.0/users/"+c.guid+path, ""))
 	}
 }
 

@@ -106,6 +106,9 @@ func (m *maker) presence(c *Call) string {
 // directory lists the paths that need a user directory, which a node may lack.
 var directory = []string{
 	"me", "me/photo", "me/photo/$value", "users", "users/{{guid}}", "users/{{guid}}/photo", "users/{{guid}}/photo/$value",
+	"me/photos/48x48", "me/photos/48x48/$value", "users/{{guid}}/photos/48x48", "users/{{guid}}/photos/48x48/$value", "me/people",
+	"groups", "groups/{{guid}}", "groups/{{guid}}/members", "groups/{{guid}}/members/user", "groups/{{guid}}/members/group",
+	"groups/{{guid}}/transitiveMembers", "groups/{{guid}}/transitiveMembers/user", "groups/{{guid}}/transitiveMembers/group",
 }
 
 // graph holds a generator for each kind of Graph request.

@@ -51,6 +51,11 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return m.somebodys(Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?times=true&user={{user}}"})
 	},
+	func(m *maker) Call {
+		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/" + pick(m, []string{
+			"me", "people?q=a", "people/{{guid}}", "people/{{guid}}/photo", "groups", "groups/{{guid}}", "groups/{{guid}}/members",
+		})}
+	},
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
 	func(m *maker) Call { return m.favourites("GET", "") },

@@ -180,7 +180,7 @@ func (s *sent) request(c *Call) {
 	if name := method + " " + path; s.requests[name] == nil {
 		s.requests[name] = httptest.NewRequest(method, path, nil)
 		path = bracketed.ReplaceAllString(strings.ToLower(path), "/$1")
-		s.paths[guid.ReplaceAllString(path, "/{id}")] = true
+		s.paths[guid.ReplaceAllString(strings.Replace(path, "48x48", "{size}", 1), "/{id}")] = true
 	}
 }
 

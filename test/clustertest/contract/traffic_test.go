@@ -3,6 +3,7 @@ package contract
 import (
 	"fmt"
 	"net/url"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ func TestTrafficIsAsDescribed(t *testing.T) {
 	ldap := ldaptest.Start(t, "", "dn: uid=ada,"+ldaptest.Base+"\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n")
 	c := newClient(t, dir, append(ldap.Flags(), "--cluster=contract", "--gossip-listen=127.0.0.1:0")...)
 	c.await("the node is ready", func() bool { return !strings.Contains(string(c.download("/readyz")), "not ready") })
-	for _, story := range []func(*client){publishAndRead, frames, eventStreams, tenantRoutes, refusals, operatorRoutes} {
+	for _, story := range []func(*client){publishAndRead, frames, eventStreams, tenantRoutes, refusals, readDirectory, operatorRoutes} {
 		story(c)
 	}
 	secondMember(c, dir)
@@ -63,6 +64,24 @@ func (c *client) await(what string, holds func() bool) {
 			c.t.Fatal("timed out waiting until", what)
 		}
 	}
+}
+
+// readDirectory reads the fictional company, which has groups and photos.
+func readDirectory(c *client) {
+	req, err := http.NewRequestWithContext(c.ctx, http.MethodPost, c.node.URL+"/dev/company", nil)
+	must(c.t, err)
+	c.roundTrip(req) //nolint:bodyclose // it is closed when the test ends
+	first := func(page object) object { return page["items"].([]any)[0].(object) }
+	c.call(200, "alice", "GET /v1/me", "")
+	team := first(c.call(200, "alice", "GET /v1/groups?q=engineering&limit=1", ""))["id"].(string)
+	c.call(200, "alice", "GET /v1/groups/"+team, "")
+	next := c.call(200, "alice", "GET /v1/groups/"+team+"/members?limit=1", "")["next"].(string)
+	c.call(200, "alice", "GET /v1/people?group="+team+"&cursor="+next, "")
+	amara := first(c.call(200, "alice", "GET /v1/people?q=amara", ""))
+	c.call(200, "alice", "GET /v1/people/"+amara["mail"].(string), "")
+	photo := "GET /v1/people/" + amara["user"].(string) + "/photo?v=" + amara["photo"].(string)
+	c.call(200, "alice", photo, "")
+	c.call(304, "alice", photo, "", "If-None-Match", `"`+amara["photo"].(string)+`"`)
 }
 
 func (c *client) now() string { return number(c.call(200, "", "GET /v1/time", "")["time"]) }

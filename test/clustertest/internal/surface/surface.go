@@ -131,7 +131,8 @@ func (r *reader) look(info *types.Info, n ast.Node) {
 			return
 		}
 		tables := map[string]map[string]string{
-			"gateway/graph.route": r.Graph, "gateway/graph.handler": r.Graph, "gateway/front.source": r.Sources,
+			"gateway/graph.route": r.Graph, "gateway/graph.handler": r.Graph, "gateway/graph.directoryRoute": r.Graph,
+			"gateway/front.source": r.Sources,
 		}
 		if table := tables[strings.TrimPrefix(m.Elem().String(), module)]; table != nil {
 			for _, e := range n.Elts {
