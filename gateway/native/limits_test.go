@@ -313,14 +313,21 @@ var limitRows = map[string]limitRow{
 		expect(t, read(651), 400, "too_many_ids")
 	}},
 	"directory-reads": {cross: func(t *testing.T, n *clocked) {
-		token, served := n.User(t, "alice"), 0
-		for served < 5000 && call(t, http.MethodGet, n.URL+"/v1/me", token, "").status == http.StatusOK {
-			served++
+		token, taken := n.User(t, "alice"), 0
+		id, err := n.Front.Identify(t.Context(), token)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if served != 500 {
-			t.Errorf("%d reads were served at once", served)
+		r := reply{status: http.StatusOK}
+		for tries := 0; r.status == http.StatusOK && tries < 100; tries++ { // the allowance grows while a request travels
+			for taken < 10_000 && n.Front.TakeDirectoryRead(id) == nil {
+				taken++
+			}
+			r = call(t, http.MethodGet, n.URL+"/v1/people", token, "")
 		}
-		expect(t, call(t, http.MethodGet, n.URL+"/v1/people", token, ""), 429, "rate_limited")
+		if expect(t, r, 429, "rate_limited"); taken < 500 {
+			t.Errorf("only %d reads were allowed at once", taken)
+		}
 	}},
 	"query-rate": {limits: front.Limits{Queries: limit.Rate{Count: 1, Per: time.Minute, Burst: 10}}, cross: func(t *testing.T, n *clocked) {
 		url := n.URL + "/v1/presence?user=8:x"

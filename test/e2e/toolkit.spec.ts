@@ -74,8 +74,10 @@ test("the Graph Toolkit's people picker and person card", async ({ page }) => {
   await options.click();
 
   const card = page.locator('body > mgt-person-card');
-  for (const text of ['Amara Okafor', 'Head of Engineering', '@simulated.example']) await expect(card.getByText(text).first()).toBeVisible();
+  for (const text of ['Amara Okafor', 'Head of Engineering']) await expect(card.getByText(text).first()).toBeVisible();
   await expect(card.locator('img').first()).toHaveJSProperty('naturalWidth', 128);
+  await card.getByRole('button', { name: 'Expand details' }).click();
+  await expect(card.getByText('@simulated.example').first()).toBeVisible();
 
   const { access_token: token } = await (await fetch(`${node.url}/dev/token?user=alice`)).json();
   const groups = await fetch(`${node.url}/v1.0/groups?$filter=displayName eq 'Design'`, { headers: { Authorization: `Bearer ${token}` } });
