@@ -31,6 +31,8 @@ function pick(): void {
     const card = document.createElement('mgt-person-card');
     card.setAttribute('user-id', picker.selectedPeople[0].id!);
     card.setAttribute('show-presence', '');
+    // The Toolkit draws the contact section only beside a second one.
+    card.innerHTML = '<template data-type="additional-details"><p></p></template>';
     document.body.append(card);
   });
   document.body.append(picker);

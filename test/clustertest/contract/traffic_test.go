@@ -2,8 +2,8 @@ package contract
 
 import (
 	"fmt"
-	"net/url"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
