@@ -219,6 +219,7 @@ func blocksAndSettings(c *client) {
 func schedules(c *client) {
 	c.call(200, "user", "PUT", "/v1/me/working-hours", `{"timeZone":"Asia/Tokyo","periods":[{"days":["monday"],"start":"09:00","end":"17:00"}]}`)
 	c.find("Asia/Tokyo", c.call(200, "user", "GET", "/v1/me/working-hours", ""))
+	c.call(200, "user", "PUT", "/v1/me/working-hours", `{"timeZone":"Asia/Tokyo","periods":[]}`) // or later stories depend on the time of day
 	c.call(200, "user", "PUT", "/v1/me/plans/a", `{"availability":"Busy","end":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`"}`)
 	c.find(`"id":"a"`, c.call(200, "user", "GET", "/v1/me/plans", ""))
 	c.call(204, "user", "DELETE", "/v1/me/plans/a", "")

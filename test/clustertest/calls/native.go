@@ -51,11 +51,8 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return m.somebodys(Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?times=true&user={{user}}"})
 	},
-	func(m *maker) Call {
-		return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: "/v1/" + pick(m, []string{
-			"me", "people?q=a", "people/{{guid}}", "people/{{guid}}/photo", "groups", "groups/{{guid}}", "groups/{{guid}}/members",
-		})}
-	},
+	read("/v1/me"), read("/v1/people?q=a"), read("/v1/people/{{guid}}"), read("/v1/people/{{guid}}/photo"),
+	read("/v1/groups"), read("/v1/groups/{{guid}}"), read("/v1/groups/{{guid}}/members"),
 	func(m *maker) Call { return m.block("PUT", "true") },
 	func(m *maker) Call { return m.block("DELETE", "") },
 	func(m *maker) Call { return m.favourites("GET", "") },
@@ -213,4 +210,9 @@ func (m *maker) own(method, path string, body object) Call {
 		c.Body = encode(body)
 	}
 	return c
+}
+
+// read returns a generator of a user's GET of a path.
+func read(path string) func(*maker) Call {
+	return func(m *maker) Call { return Call{Transport: HTTP, User: m.IntN(m.users), Method: "GET", Path: path} }
 }
