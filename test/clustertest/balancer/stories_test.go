@@ -35,8 +35,8 @@ var stories = []struct {
 	{"Graph's presence", graphPresence},
 	{"Graph's subscriptions", graphSubscriptions},
 	{"erasure", erasure},
+	{"fictional company", fictionalCompany}, // late, because its people publish from then on
 	{"revocation", revocation},
-	{"fictional company", fictionalCompany}, // last, because its people publish from then on
 }
 
 // note publishes a new note of the story's user, and returns it.
