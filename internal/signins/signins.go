@@ -33,18 +33,22 @@ const (
 	stepTimeout = 5 * time.Second
 )
 
-// Config configures a Recorder. All fields are required.
+// Config configures a Recorder. Only DemoApp is optional.
 type Config struct {
 	Directory *directories.Service
 	Erased    func(context.Context, presence.UserID) (presence.Version, error) // the user's latest erasure, or 0
 	Log       *slog.Logger
 	Now       func() time.Time
+	// DemoApp is the application of development mode's tokens. They are recorded only once a source has listed people, so
+	// that a development node stores no more than a program has sent to it.
+	DemoApp string
 }
 
 // Recorder stores the claims of sign-ins. It is safe for concurrent use. A nil Recorder stores nothing.
 type Recorder struct {
 	directory *directories.Service
 	erased    func(context.Context, presence.UserID) (presence.Version, error)
+	demoApp   string
 	log       *ratelog.Log
 	waiting   chan signIn
 	seed      maphash.Seed
@@ -65,7 +69,7 @@ type signIn struct {
 // New returns a Recorder. It stores nothing until Run is called.
 func New(c Config) *Recorder {
 	r := &Recorder{
-		directory: c.Directory, erased: c.Erased, log: ratelog.New(c.Log, c.Now),
+		directory: c.Directory, erased: c.Erased, demoApp: c.DemoApp, log: ratelog.New(c.Log, c.Now),
 		waiting: make(chan signIn, maxWaiting), seed: maphash.MakeSeed(), seen: map[uint64]struct{}{},
 	}
 	c.Directory.OnChange(func(e directory.Event) {
@@ -93,7 +97,11 @@ func (r *Recorder) Claims(id *auth.Identity, payload []byte) {
 }
 
 func (r *Recorder) concerns(id *auth.Identity) bool {
-	return r != nil && !id.Application && !id.IsKey() && r.directory.Of(id.Tenant).Enabled()
+	if r == nil || id.Application || id.IsKey() {
+		return false
+	}
+	s := r.directory.Of(id.Tenant)
+	return s.Enabled() && (r.demoApp == "" || id.App != r.demoApp || anyListed(s))
 }
 
 func (r *Recorder) add(id *auth.Identity, hash uint64, read func() auth.Profile) {
