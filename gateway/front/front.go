@@ -14,8 +14,8 @@ import (
 	"rollcall/gateway/internal/applications"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
+	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
-	"rollcall/internal/signins"
 	"rollcall/limit"
 	"rollcall/panics"
 	"rollcall/presence"
@@ -29,8 +29,8 @@ type Config struct {
 	Directory  *directories.Service // if nil, every directory is off
 	Usage      *usage.Ledger        // if nil, New creates a ledger that is never collected
 	Verifier   *auth.Verifier
-	SignIns    *signins.Recorder // if nil, claims do not fill the directory
-	Base       string            // the node's public URL, without a trailing slash
+	SignIns    *claimsync.Recorder // if nil, claims do not fill the directory
+	Base       string              // the node's public URL, without a trailing slash
 	Now        func() time.Time
 	Wheel      *wheel.Wheel
 	Log        *slog.Logger

@@ -5,24 +5,24 @@ import (
 	"fmt"
 	"slices"
 
+	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
 	"rollcall/internal/directory"
 	"rollcall/internal/parse"
-	"rollcall/internal/signins"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 // DirectoryReport is the response to GET and PUT /admin/v1/directory.
 type DirectoryReport struct {
-	Tenant      string         `json:"tenant"`
-	Enabled     bool           `json:"enabled"`
-	People      int            `json:"people"` // number of active people
-	Inactive    int            `json:"inactive"`
-	Groups      int            `json:"groups"`
-	Memberships int            `json:"memberships"`
-	Sources     []SourceReport `json:"sources"`
-	Unmatched   signins.Report `json:"unmatched"` // people who have signed in but match no listed entry
+	Tenant      string           `json:"tenant"`
+	Enabled     bool             `json:"enabled"`
+	People      int              `json:"people"` // number of active people
+	Inactive    int              `json:"inactive"`
+	Groups      int              `json:"groups"`
+	Memberships int              `json:"memberships"`
+	Sources     []SourceReport   `json:"sources"`
+	Unmatched   claimsync.Report `json:"unmatched"` // people who have signed in but match no listed entry
 }
 
 // SourceReport counts the entries from one source.
@@ -66,7 +66,7 @@ func (a *API) directoryReport(tenant presence.TenantID) (*DirectoryReport, error
 	s := a.front.Directory.Of(tenant)
 	counts := s.Counts()
 	report := &DirectoryReport{
-		Tenant: tenant.String(), Enabled: s.Enabled(), Unmatched: signins.Unmatched(s),
+		Tenant: tenant.String(), Enabled: s.Enabled(), Unmatched: claimsync.Unmatched(s),
 		People: counts.People, Inactive: counts.Inactive, Groups: counts.Groups, Memberships: counts.Memberships,
 	}
 	for source := directory.Claims; source <= directory.LDAP; source++ {

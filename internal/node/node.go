@@ -40,11 +40,11 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
+	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
 	"rollcall/internal/ldapsync"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/signin"
-	"rollcall/internal/signins"
 	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/replication"
@@ -119,7 +119,7 @@ type Node struct {
 	actors     *actors.System
 	directory  *directories.Service
 	ldap       *ldapsync.Syncer // nil without an LDAP server
-	signIns    *signins.Recorder
+	signIns    *claimsync.Recorder
 	native     *native.API
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server

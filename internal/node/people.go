@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/claimsync"
 	"rollcall/internal/directory"
-	"rollcall/internal/signins"
 	"rollcall/presence"
 )
 
@@ -13,11 +13,11 @@ import (
 // of its deactivated people are refused.
 func (n *Node) connectSignIns(c *Config) {
 	c.Verifier.UseDirectory(n.directory.Of)
-	recording := signins.Config{Directory: n.directory, Erased: n.actors.Erased, Log: c.Log, Now: c.Now}
+	recording := claimsync.Config{Directory: n.directory, Erased: n.actors.Erased, Log: c.Log, Now: c.Now}
 	if c.Issuer != nil {
 		recording.DemoApp = devissuer.DemoApp
 	}
-	n.signIns = signins.New(recording)
+	n.signIns = claimsync.New(recording)
 	n.deactivations = make(chan struct{}, 1)
 	n.directory.OnChange(func(e directory.Event) {
 		if len(e.Deactivated()) == 0 {

@@ -129,7 +129,7 @@ func (n *node) events(path, token string) lines {
 	req, err := http.NewRequestWithContext(n.t.Context(), "GET", n.url+path, nil)
 	must(n.t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
-	res, err := web.Do(req)
+	res, err := web.Do(req) //nolint:bodyclose // the goroutine closes it
 	must(n.t, err)
 	l := lines{n.t, make(chan string, 1000)}
 	go func() {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/claimsync"
 	"rollcall/internal/directory"
-	"rollcall/internal/signins"
 )
 
 // settle returns when the node has dealt with all earlier sign-ins, which it stores in order.
@@ -117,7 +117,7 @@ func TestUnmatchedSignInsAreReportedWithBothIDs(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	n.apply(home, directory.Change{})
-	report := func() signins.Report { return signins.Unmatched(n.Front.Directory.Of(home)) }
+	report := func() claimsync.Report { return claimsync.Unmatched(n.Front.Directory.Of(home)) }
 	n.eventually("/v1/me", token(11, claims{"name": "A. L.", "email": "ada@EXAMPLE.com"}), `"listed":true`)
 	if r := report(); r.Total != 0 {
 		t.Errorf("without a listed source: %+v", r)

@@ -1,10 +1,10 @@
-// Package signins fills the directories from the claims of the people who sign in, and reports those whom no listed
+// Package claimsync fills the directories from the claims of the people who sign in, and reports those whom no listed
 // source knows.
 //
 // It never delays a request, never changes an entry of a listed source, and writes only what has changed. A token that
 // was issued before its user was erased creates no entry. A sign-in may be dropped under overload; the person's next
 // request then brings it again.
-package signins
+package claimsync
 
 import (
 	"cmp"
