@@ -217,7 +217,8 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	n.socket("?client=a%C2%9B%E2%80%AE", alice, "welcome")
 	n.says("ok$", "backup", "-o", backup)
 	lines := [][]string{
-		{"ready", "--wait", "1 minute"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
+		{"ready", "--wait", "1 minute"}, {"keys", "create", "wall", "--scope", "read"}, {"keys", "list"}, {"keys", "revoke", "wall"},
+		{"directory", "on"}, {"directory", "status"}, {"directory", "off", "--yes"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
 		{"publish", "--server", n.url, "--token", alice, "--note", "x"}, {"explain", aliceAddress}, {"delivery", aliceAddress, "-n", "1"},
 		{"devices", aliceAddress}, {"connections", "--max-age", "P1D"}, {"disconnect", aliceAddress},
 		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"drain"},
@@ -240,6 +241,9 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	// These commands produce a running node, a file, a token or a script, so they have no --json.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
+		if command.Name == "keys" || command.Name == "directory" {
+			continue // their subcommands have the flag, and are run above
+		}
 		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value per line." })
 		tested := slices.ContainsFunc(lines, func(args []string) bool { return args[0] == command.Name }) || slices.Contains(elsewhere, command.Name)
 		if has != tested || has == slices.Contains(without, command.Name) {

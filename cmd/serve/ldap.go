@@ -16,7 +16,7 @@ type LDAPFlags struct {
 	LDAPPasswordFile  string        `name:"ldap-password-file" placeholder:"FILE" help:"File with that account's password."`
 	LDAPBase          string        `name:"ldap-base" placeholder:"NAME" help:"Entry below which people and groups are read, as dc=example,dc=com."`
 	LDAPUserAttribute string        `name:"ldap-user-attribute" placeholder:"NAME" help:"Attribute that has the same value as the user claim of a person's tokens, such as uid, mail or objectGUID."`
-	LDAPPeopleFilter  string        `name:"ldap-people-filter" default:"(&(objectClass=person)(!(objectClass=computer)))" help:"Filter for people."`
+	LDAPPeopleFilter  string        `name:"ldap-people-filter" default:"(|(objectClass=inetOrgPerson)(&(objectCategory=person)(objectClass=user)))" help:"Filter for people. The default suits OpenLDAP and Active Directory."`
 	LDAPGroupsFilter  string        `name:"ldap-groups-filter" default:"(|(objectClass=group)(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup))" help:"Filter for groups."`
 	LDAPTenant        string        `name:"ldap-tenant" placeholder:"TENANT" help:"Tenant whose directory is filled. Default: the node's only tenant."`
 	LDAPInterval      time.Duration `name:"ldap-interval" default:"10m" help:"Time between two reads of the server."`

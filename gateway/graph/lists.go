@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"rollcall/gateway/graph/internal/odata"
 	"rollcall/internal/directories"
 	"rollcall/internal/directory"
 	"rollcall/internal/parse"
@@ -76,7 +77,8 @@ func (l *listing[T]) answer(c *directoryCall, kind string, page directory.Page[T
 		out.Count = &page.Total
 	}
 	if l.top > 0 && page.Next != "" {
-		next := maps.Clone(c.options)
+		next := odata.Options{}
+		maps.Copy(next, c.options) // options is nil for a request without a query
 		delete(next, "$skip")
 		next["$skiptoken"] = page.Next
 		out.Next = c.base + "/" + strings.Trim(c.path, "/") + "?" + next.Encode()

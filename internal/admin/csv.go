@@ -15,6 +15,7 @@ import (
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/csvfile"
 	"rollcall/internal/parse"
+	"rollcall/internal/unread"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -196,6 +197,9 @@ func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s dire
 // exportFile serves GET /admin/v1/directory/export. It cuts the connection if it fails midway.
 func (a *API) exportFile(w http.ResponseWriter, r *http.Request) {
 	q := a.newQuery(r)
+	if unread.HasFields(r) {
+		unread.Report(w, unread.Body)
+	}
 	tenant, separator := q.tenant(), map[string]rune{"": ',', "comma": ',', "semicolon": ';'}[q.text("separator")]
 	if separator == 0 {
 		q.fail("separator", "want comma or semicolon")

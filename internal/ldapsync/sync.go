@@ -107,6 +107,9 @@ func (s *Syncer) Sync(ctx context.Context, o Options) (report Report, err error)
 	if err := read(ctx, &s.config, list); err != nil {
 		return report, fmt.Errorf("%w: %w", ErrSource, err)
 	}
+	if list.report.People == 0 {
+		list.warn(s.config.Base, "no entry matches --ldap-people-filter, or the account may read none")
+	}
 	var sum directory.Summary
 	if o.DryRun {
 		var plan *directory.Plan

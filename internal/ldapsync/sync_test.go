@@ -184,7 +184,7 @@ func TestLeaversAreDeactivatedUnlessTooManyAreMissing(t *testing.T) {
 	}
 	for _, filter := range []string{"(uid=p1*)", "(uid=nobody)"} {
 		s.config.PeopleFilter = filter
-		if r := s.sync(Options{}); !r.HeldBack || s.memory.Counts().People != 19 || len(s.members("team")) != 2 {
+		if r := s.sync(Options{}); !r.HeldBack || (r.People == 0) != (r.Problems == 1) || s.memory.Counts().People != 19 || len(s.members("team")) != 2 {
 			t.Errorf("%s: %+v, %+v", filter, r, s.memory.Counts())
 		}
 	}

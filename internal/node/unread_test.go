@@ -42,22 +42,28 @@ func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
 	for _, route := range routesIn(t, "../admin/api.go", "/admin/v1/") {
 		method, url := route[0], n.Admin+route[1]
 		reads := method == http.MethodGet || route[1] == "/admin/v1/token"
-		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations"}, path.Base(route[1]))
+		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations", "keys", "directory", "people", "export"}, path.Base(route[1]))
 		requests := [][4]string{{"?dryRun=true", "", "dryRun", "dryRun"}, {"?user=%zz", "", "query", ""}}
 		if filters { // a misspelled filter would show other rows
 			requests[0][3] = ""
 		}
-		if route[1] != "/admin/v1/token" {
+		if name := path.Base(route[1]); name == "sync" || name == "import" { // these have dryRun
+			requests[0] = [4]string{"?dry_run=true", "", "dry_run", ""}
+		}
+		if route[1] != "/admin/v1/token" && route[1] != "/admin/v1/directory/import" {
 			requests = append(requests, [4]string{"", `{"user":"bob"}`, "reads no body", "(body)"})
 		}
 		for _, c := range requests {
 			if route[1] == "/admin/v1/diagnose" {
 				c[0] = cmp.Or(c[0], "?") + "&seconds=0"
 			}
+			if route[1] == "/admin/v1/directory/people" && c[0] == "" {
+				c[0] = "?user=alice"
+			}
 			r := call(t, method, url+c[0], "", c[1])
 			refused := r.status == http.StatusBadRequest && strings.Contains(r.body, c[2])
 			if named := reads && c[3] != ""; refused == named || named && r.header.Get("Rollcall-Ignored") != c[3] {
-				t.Fatalf("%s %s%s %s: %d %.200s", method, route[1], c[0], c[1], r.status, r.body)
+				t.Errorf("%s %s%s %s: %d %.200s", method, route[1], c[0], c[1], r.status, r.body)
 			}
 		}
 	}

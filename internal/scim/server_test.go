@@ -225,6 +225,19 @@ func TestCorrectedExternalIDKeepsTheIDAndTheGroups(t *testing.T) {
 	}
 }
 
+func TestDeletedUserStaysSignedOutUntilCreatedAgain(t *testing.T) {
+	s := newSender(t)
+	user := s.create("Users", entraUser)
+	s.expect(http.StatusNoContent, "DELETE", user, "")
+	s.expect(http.StatusNotFound, "GET", user, "")
+	if p := s.person(adaGUID); !p.Inactive || p.DisplayName+p.Mail+p.Extra != "" || len(s.find("Users", "")) != 0 {
+		t.Errorf("got %+v, want an inactive entry without content that SCIM does not list", p)
+	}
+	if s.create("Users", entraUser); s.person(adaGUID).Inactive {
+		t.Error("the person is still signed out")
+	}
+}
+
 func TestAddressChoosesTheAttributeThatIdentifiesUsers(t *testing.T) {
 	s := newSender(t)
 	s.expect(http.StatusCreated, "POST", "/by-username/Users/", `{"userName":"bob","externalId":"00u1"}`)

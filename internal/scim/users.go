@@ -143,9 +143,14 @@ func newID(t presence.TenantID, key string, used func(id string) bool) string {
 	return id
 }
 
+// deleteUser leaves an inactive entry that has only the user id. Without it, deleting a person whom the provider has
+// deactivated would make their tokens valid again.
 func deleteUser(r *request) (int, any, error) {
 	return http.StatusNoContent, nil, r.update(func(s *directory.Snapshot) (directory.Change, error) {
 		p, err := findUser(s, r.PathValue("id"))
-		return directory.Change{DeletePeople: []presence.UserID{p.User}}, err
+		return directory.Change{
+			DeletePeople: []presence.UserID{p.User},
+			People:       []directory.Person{{User: p.User, Source: directory.Claims, Inactive: true}},
+		}, err
 	})
 }

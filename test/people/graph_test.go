@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"rollcall/internal/directory"
 )
 
 func TestGraphQueries(t *testing.T) {
@@ -69,4 +71,15 @@ func TestGraphPagesAlsoInABatch(t *testing.T) {
 		}
 	}
 	n.has(inBatch("me/photo/$value", me), `"Content-Type":"image/png".*"ETag".*"body":"`+base64.StdEncoding.EncodeToString([]byte(png)))
+}
+
+func TestGraphPagesWithoutAQuery(t *testing.T) {
+	t.Parallel()
+	n, me := start(t, nil), token(1)
+	var change directory.Change
+	for i := range 101 { // one more than a default page
+		change.People = append(change.People, directory.Person{User: user(i + 1), Source: directory.CSV})
+	}
+	n.apply(home, change)
+	n.has(n.get(field(n.get("/v1.0/users", me), "@odata.nextLink"), me), "^200.*"+guid(101))
 }
