@@ -10,6 +10,7 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
 	"rollcall/presence"
 )
@@ -147,6 +148,14 @@ func TestGroupFollowsOptInAndMutualHiding(t *testing.T) {
 		if r := call(t, http.MethodPut, n.URL+"/v1/me/settings", n.User(t, login), fmt.Sprintf(`{"agreed":%t}`, agreed)); r.status != http.StatusOK {
 			t.Fatalf("%+v", r)
 		}
+	}
+	var listed directory.Change
+	for _, login := range []string{"alice", "bob"} {
+		u := presence.UserID{Tenant: devissuer.HomeTenant, MRI: gatewaytest.MRI(t, login)}
+		listed.People = append(listed.People, directory.Person{User: u, Source: directory.CSV})
+	}
+	if _, err := n.Front.Directory.Apply(t.Context(), devissuer.HomeTenant, listed); err != nil {
+		t.Fatal(err)
 	}
 	alice, bob := connect(t, n.Node, "alice", "e"), connect(t, n.Node, "bob", "e")
 	counts := func(unknown, busy int) {
