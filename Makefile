@@ -60,7 +60,7 @@ quick: build lint bin/dex bin/slapd ## the daily round: build, linter with vet, 
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
-test: build bin/slapd ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
+test: build bin/slapd tools/oidc/node_modules/.package-lock.json ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
 	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
@@ -272,6 +272,10 @@ NPM_CI := ../tools/retry npm ci --ignore-scripts --no-fund --no-audit
 
 tools/node_modules/.package-lock.json: tools/package.json tools/package-lock.json
 	@cd tools && ../$(STEP) "npm packages of tools" $(NPM_CI)
+	@touch $@
+
+tools/oidc/node_modules/.package-lock.json: tools/oidc/package.json tools/oidc/package-lock.json
+	@cd tools/oidc && ../../$(STEP) "npm packages of oidc" ../$(NPM_CI)
 	@touch $@
 
 test/e2e/node_modules/.package-lock.json: test/e2e/package.json test/e2e/package-lock.json

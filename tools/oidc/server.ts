@@ -1,11 +1,11 @@
 // oidc-provider with these clients: "page" signs users in, "service" acts for itself, and "rollcall" is a node's page.
 // The last exists only with --redirect-uri. Its refresh tokens rotate, and one that is used twice ends its grant.
-import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
+import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { parseArgs } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import Provider, { type AsymmetricSigningAlgorithm, type JWKS } from 'oidc-provider';
 
 const { values: options } = parseArgs({
@@ -19,19 +19,22 @@ const userScopes = 'Presence.Read Presence.Read.All Presence.ReadWrite';
 const serviceScopes =
   'Presence.Read.All Presence.ReadWrite.All Presence.Sources.ReadWrite.All Presence.Changes.Read.All Presence.Policy.ReadWrite.All';
 
-function keys(file?: string): JWKS {
+// Not generateKeyPairSync: in Node.js 20, exporting its key can deadlock with the garbage collector.
+const generate = promisify(generateKeyPair);
+
+async function keys(file?: string): Promise<JWKS> {
   if (file && existsSync(file)) return JSON.parse(readFileSync(file, 'utf8')) as JWKS;
-  const pairs = [
-    generateKeyPairSync('rsa', { modulusLength: 2048 }),
-    generateKeyPairSync('ed25519'),
-    ...['P-256', 'P-384', 'P-521'].map((namedCurve) => generateKeyPairSync('ec', { namedCurve })),
-  ];
+  const pairs = await Promise.all([
+    generate('rsa', { modulusLength: 2048 }),
+    generate('ed25519'),
+    ...['P-256', 'P-384', 'P-521'].map((namedCurve) => generate('ec', { namedCurve })),
+  ]);
   const set = { keys: pairs.map((pair) => pair.privateKey.export({ format: 'jwk' })) };
   if (file) writeFileSync(file, JSON.stringify(set), { mode: 0o600 });
   return set;
 }
 
-const jwks = keys(options.keys);
+const jwks = await keys(options.keys);
 const server = createServer().listen(Number(options.port), '127.0.0.1');
 await once(server, 'listening');
 const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
