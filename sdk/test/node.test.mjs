@@ -46,7 +46,7 @@ test('a name where users have none is an error, and the others are watched', asy
   const alice = client('alice');
   alice.watch(['bob', ids.carol], () => {});
   const { code, message } = await new Promise((resolve) => alice.on('error', resolve));
-  assert.match(`${code} ${message}`, /^bad_id "bob" names no user/);
+  assert.match(`${code} ${message}`, /^bad_id "bob" is not a user id: .* by GUID, not by name/);
   await until(() => alice.get(ids.carol));
 });
 

@@ -6,6 +6,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { activities, Api, availabilities, closeCodes, nodeErrors } from '../dist/index.js';
+import { Schedule } from '../dist/schedule.js';
 import { ids, Node } from './node.mjs';
 import { endingIn, makeKey } from './tokens.mjs';
 
@@ -16,6 +17,7 @@ let key;
 before(async () => {
   key = await makeKey();
   node = await Node.start('--dev-key', key.file);
+  assert.ok((await fetch(`${node.url}/dev/company`, { method: 'POST' })).ok);
 });
 after(async () => {
   await node?.stop();
@@ -74,7 +76,7 @@ const sources = [
   { source: 'app', key: 'a', clear: true },
   { source: 'location', key: 'manual', locationType: 'office', placeId: 'b1', duration: 'PT1H' },
   { source: 'note', note: 'back at 3', pinned: true, duration: 'PT1H' },
-  { source: 'preferred', availability: 'Busy', activity: 'Busy', duration: 'PT1H' },
+  { source: 'preferred', availability: 'Busy', activity: 'Busy', duration: 'PT1H', showEnd: true },
 ];
 
 // The node takes a token for a minute after its end, and warns half a minute before that.
@@ -104,6 +106,8 @@ async function play() {
   wire.received.push({ type, watch, error: { code: 'not_found', message: 'no group can be deleted here' } });
   await wire.ask({ type: 'unwatchGroup', watch: 'a' });
   const api = new Api({ server: node.url, token: () => token });
+  const days = [new Date(hour(72)).toLocaleDateString('en', { weekday: 'long', timeZone: 'UTC' }).toLowerCase()];
+  await new Schedule(api).setWorkingHours({ timeZone: 'UTC', periods: [{ days, start: '09:00', end: '17:00' }] });
   wire.own = await api.read([ids.alice]);
   wire.why = await api.explain({ viewer: ids.bob, if: ['blocked'] });
   assert.equal(wire.why.viewer.rule, 'block');

@@ -133,6 +133,7 @@ test('input is told to the node at once, then twice a minute at most, and nothin
 });
 
 test('a tab watches a group through the leader, and through the next one', async () => {
+  assert.ok((await fetch(`${at.node.url}/dev/company`, { method: 'POST' })).ok);
   const context = await at.browser.newContext();
   const tabs = [];
   for (let i = 0; i < 3; i++) await connected((tabs[i] = await open(context)));

@@ -89,7 +89,8 @@ test('consent, last seen, blocks and personal keys', async ({ node, open }) => {
 });
 
 test('work in another window counts as activity, and a locked screen is away', async ({ node, open }) => {
-  await new Application(node.url).setPolicy({ idleAfter: 'PT2S', awayAfter: 'PT1H' });
+  // Pacing would skip an Available that fades before the next turn.
+  await new Application(node.url).setPolicy({ idleAfter: 'PT4S', awayAfter: 'PT1H', changeInterval: 'PT0S' });
   const { page, status } = await open('alice', { prepare: (tab) => tab.clock.install() });
   const [browser, tab] = await Promise.all([page.context().browser()!.newBrowserCDPSession(), page.context().newCDPSession(page)]);
   const computer = (isUserActive: boolean, isScreenUnlocked: boolean) => tab.send('Emulation.setIdleOverride', { isUserActive, isScreenUnlocked });
