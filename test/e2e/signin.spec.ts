@@ -84,7 +84,8 @@ test('a session works at every node, in two tabs, until the user signs out', asy
     await test.step('a second tab is signed in, and the tokens are renewed at different nodes', async () => {
       await second.goto(`${url}/`);
       await signedIn(second);
-      await expect.poll(() => new Set(balancer.renewals).size).toBeGreaterThan(1);
+      // The SDK waits between its requests for a token, and two renewals in a row may reach the same node.
+      await expect.poll(() => new Set(balancer.renewals).size, { timeout: 75_000 }).toBeGreaterThan(1);
     });
 
     await test.step('both tabs ask at once when the token is due, without taking turns', async () => {
