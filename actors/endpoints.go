@@ -64,8 +64,8 @@ type (
 	Hint           = endpoint.Hint           // where and when a client should reconnect
 	EndpointStatus = endpoint.EndpointStatus // an endpoint's connection and queue
 	WatchStatus    = endpoint.WatchStatus    // the delivery state of one watch
-	Delivery       = endpoint.Delivery       // the Progress of a change towards one endpoint
-	Progress       = endpoint.Progress       // a DeliveryStatus with its reason
+	Delivery       = endpoint.Delivery       // how far one change has got on its way to one endpoint
+	Progress       = endpoint.Progress       // a delivery's status and the reason for it
 	DeliveryStatus = endpoint.DeliveryStatus // whether a device has received a change
 )
 

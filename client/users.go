@@ -46,7 +46,7 @@ func parseUser(user string, home presence.TenantID) (userRef, error) {
 	return userRef{id, name, text}, nil
 }
 
-// canonical returns the node's id for a user.
+// canonical returns a user's id in the form that the server uses in its responses.
 func canonical(user string, home presence.TenantID) (string, error) {
 	u, err := parseUser(user, home)
 	return u.id, err

@@ -357,7 +357,7 @@ func isBreak(c rune) bool {
 	return c >= '\t' && c <= '\r' || c == 0x85 || c == 0x2028 || c == 0x2029
 }
 
-// breaks escapes the line breaks and tabs that the first release refuses in a text; that release would reject the whole
+// breaks encodes line breaks and tabs in users' text for compatibility with the first release, which rejects a whole
 // message that contains one. On disk and between nodes, each is replaced by a Unicode noncharacter. That keeps the
 // number of characters the same, and users' text may not contain these noncharacters.
 type breaks struct {

@@ -18,8 +18,8 @@ import (
 // Values of commit.write. They track whether the disk's callback ran before or after Disk.Commit returned.
 const (
 	calling  int32 = iota // Disk.Commit has not returned
-	answered              // the disk answered before Disk.Commit returned
-	returned              // Disk.Commit has returned; the disk answers from another goroutine
+	answered              // Disk.Commit called its callback before it returned
+	returned              // Disk.Commit has returned and will call its callback from another goroutine
 )
 
 // errBacklogged refuses a commit for a user whose earlier writes are still queued for the disk.

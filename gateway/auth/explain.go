@@ -332,7 +332,8 @@ type Proposal struct {
 	Note     string `json:"note"`               // the side effects of the setting
 }
 
-// draft is a copy of the configuration with the proposals made so far. All proposals concern the issuer of one token.
+// draft is a copy of the configuration in which Explain tries out changes of settings that would make a refused token
+// valid. All changes concern that token's issuer.
 type draft struct {
 	config    Config
 	issuer    string

@@ -77,7 +77,8 @@ type API struct {
 	importing sync.Mutex // held while a CSV file is imported
 }
 
-// New returns an API that already answers the surveys of other nodes. Call it before the node joins a cluster.
+// New returns an API and registers its handler for surveys, the questions that an operator's request sends to all
+// nodes. Call it before the node joins a cluster.
 func New(c Config) *API {
 	f := c.Front
 	a := &API{

@@ -24,7 +24,8 @@ type Failure struct {
 
 func NewFailure(fatal func(error)) *Failure { return &Failure{fatal: fatal, done: make(chan struct{})} }
 
-// Set fails the store and returns the error for the callers of the failed operation.
+// Set marks the store as failed because of cause. It returns the error that the operation which hit the cause should
+// return.
 func (f *Failure) Set(cause error) error {
 	err := fmt.Errorf("%w: %w", kv.ErrFailed, withAdvice(cause))
 	if f.err.CompareAndSwap(nil, &err) {
