@@ -102,7 +102,7 @@ func (a *anybody) relieve() {
 	a.begin(c.Node, false)
 	err := n.free()
 	if err == nil {
-		err = poll(lowTime, n.saying("disk space is back"))
+		err = poll(lowTime, n.saying("disk space has recovered"))
 	}
 	if err != nil {
 		a.stuck(n, c, err)

@@ -214,7 +214,7 @@ func (p *scene) free(n *node) error {
 	if err := n.free(); err != nil {
 		return err
 	}
-	err := poll(lowTime, n.saying("disk space is back"))
+	err := poll(lowTime, n.saying("disk space has recovered"))
 	p.undone(n)
 	return err
 }
