@@ -75,6 +75,7 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 			config := root + "/etc/rollcall/rollcall.yaml"
 			write(t, config, regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(read(t, config), "$1"))
 			run(t, "chroot", root, "sh", "-ec", `cd /etc/rollcall; rollcall certs --dir . secrets tls; cd tls; mv node.pem chain.pem; mv node-key.pem key.pem`)
+			write(t, root+"/etc/rollcall/page-secret", "the client's secret\n")
 			shell(t, tt.install, root, built(t, tt.file))
 			run(t, "chroot", root, "rollcall", "config", "check")
 

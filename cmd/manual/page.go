@@ -67,7 +67,8 @@ func spellings(f *kong.Flag) (names []string) {
 	return names
 }
 
-var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, `"`, `\(dq`, "'", `\(aq`, "\n", " ")
+// roff escapes text. It also lets a line break between the terms of an LDAP filter, which has no spaces.
+var roff = strings.NewReplacer(")(", `)\:(`, `\`, `\e`, "-", `\-`, `"`, `\(dq`, "'", `\(aq`, "\n", " ")
 
 // escape keeps roff from reading text as a request.
 func escape(text string) string { return `\&` + roff.Replace(text) }

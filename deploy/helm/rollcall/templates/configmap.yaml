@@ -12,7 +12,7 @@
 }}
 {{- $reserved := concat (keys $own) (list "data" "name" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "page-client-secret-file") }}
 {{- $numbers := list "ack" "expect" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
-{{- $switches := list "dev" "fsync" "log-requests" "page" "proxy-protocol" "reset-data" }}
+{{- $switches := list "dev" "fsync" "ldap-starttls" "log-requests" "page" "proxy-protocol" "reset-data" }}
 {{- $config := dict }}
 {{- range $key, $value := .Values.config }}
   {{- $name := $key | trim | lower | replace "_" "-" }}
