@@ -26,6 +26,9 @@ func kinds(t *testing.T) []protoreflect.MessageType {
 	var add func(protoreflect.MessageDescriptors)
 	add = func(ms protoreflect.MessageDescriptors) {
 		for i := range ms.Len() {
+			if ms.Get(i).IsMapEntry() {
+				continue // it has no type of its own
+			}
 			kind, err := protoregistry.GlobalTypes.FindMessageByName(ms.Get(i).FullName())
 			if err != nil {
 				t.Fatal(err)

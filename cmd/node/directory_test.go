@@ -29,7 +29,6 @@ func saveCSV(t testing.TB, text string) string {
 }
 
 func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	const head = "Objekt-ID;Anzeigename;E-Mail;Abteilung;Telefon;Aktiv\n"
@@ -73,7 +72,6 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 }
 
 func TestImportTakesTheColumnOfTheIssuersUserClaim(t *testing.T) {
-	t.Parallel()
 	n := startNamed(t)
 	n.says("is on.*ok", "directory", "on")
 	n.says(`no column is known to hold the claim "email".*"Name", "Login".*failed`, "directory", "import", saveCSV(t, "Name,Login\nAda,ada\n"))

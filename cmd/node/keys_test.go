@@ -70,7 +70,6 @@ func (o operated) restored() (operated, []byte) {
 }
 
 func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
-	t.Parallel()
 	one := clusterOf(t)
 	early := one.newKey("early --scope read")
 	edge := one.joinGateway()
@@ -113,7 +112,6 @@ func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
 }
 
 func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
-	t.Parallel()
 	o := operate(t, "", nil)
 	note := `{"source":"note","user":"` + devissuer.HomeTenant.String() + "/" + aliceID + `","note":"x"}`
 	home, guest := o.newKey("phones --scope Write"), o.newKey("phones --scope write --tenant "+devissuer.GuestTenant.String())
@@ -146,7 +144,6 @@ func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
 }
 
 func TestPersonalKeyServesOnlyItsOwnersPresenceAndEndsWithTheOwner(t *testing.T) {
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	bobID := gatewaytest.MRI(t, "bob")

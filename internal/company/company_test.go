@@ -153,7 +153,6 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 }
 
 func TestCompanyInACluster(t *testing.T) {
-	t.Parallel()
 	first := start(t, nil, &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
 	seed, _ := first.Membership()
 	second := start(t, nil, &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{seed.Gossip}})

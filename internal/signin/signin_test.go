@@ -239,7 +239,6 @@ func TestNamesReachTheDirectory(t *testing.T) {
 }
 
 func TestSessionsInACluster(t *testing.T) {
-	t.Parallel()
 	p := newProvider(t, quirks{life: time.Nanosecond}) // every request is a renewal
 	members := join(t, p, join(t, p, nil, setup{}), setup{})
 	members = join(t, p, members, setup{noPage: true})

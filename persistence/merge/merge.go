@@ -125,6 +125,10 @@ func compareStates(a, b presence.State) int {
 		cmp.Compare(a.Location.Type, b.Location.Type),
 		cmp.Compare(a.Location.PlaceID, b.Location.PlaceID),
 		cmp.Compare(a.LocationSource, b.LocationSource),
+		cmp.Compare(truth(a.OutsideHours), truth(b.OutsideHours)),
+		cmp.Compare(truth(a.Agreed), truth(b.Agreed)),
+		cmp.Compare(truth(a.Hiding), truth(b.Hiding)),
+		cmp.Compare(a.Since, b.Since),
 	)
 }
 

@@ -199,8 +199,8 @@ func TestRefusalsNameTheCause(t *testing.T) {
 var limitRows = map[string]func(*testing.T){
 	"import-rows": func(t *testing.T) {
 		for text, want := range map[string]string{
-			"Email\na@example.com" + strings.Repeat(",", 999) + "\n":  "",
-			"Email\na@example.com" + strings.Repeat(",", 1000) + "\n": "row 2 has more than 1000 cells",
+			"Email\na@example.com" + strings.Repeat(",", 999) + "\n":   "",
+			"Email\na@example.com" + strings.Repeat(",", 1000) + "\n":  "row 2 has more than 1000 cells",
 			"Email,Notes\na@example.com," + strings.Repeat("x", 1<<20): "line 2 is longer",
 		} {
 			if _, err := Read([]byte(text), tenant, byMail); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {

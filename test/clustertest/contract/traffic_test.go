@@ -45,7 +45,9 @@ func (c *client) described() (names []string) {
 	}
 	for _, schema := range sent {
 		for name := range c.api.get(schema.at("properties")) {
-			names = append(names, string(schema.at(name)))
+			if c.api.get(schema.at("properties", name))["readOnly"] != true { // such a field is never part of a request
+				names = append(names, string(schema.at(name)))
+			}
 		}
 	}
 	for _, ref := range c.api.get(schemas.at("ServerFrame", "discriminator", "mapping")) {
@@ -176,6 +178,7 @@ func frames(c *client) {
 	for i, source := range sources() { // of several users, to stay within the rate of each
 		s.do(fmt.Sprintf(`{"type":"publish","id":1,"user":"8:orgid:00000000-0000-4000-8000-00000000010%d",%s}`, i, source))
 	}
+	s.do(`{"type":"publish","id":2,"user":"8:orgid:00000000-0000-4000-8000-000000000200","source":"preferred","availability":"Away","showEnd":true}`)
 }
 
 func eventStreams(c *client) {
