@@ -123,6 +123,9 @@ func random(rnd *rand.Rand, m protoreflect.Message, depth int) protoreflect.Mess
 		f := fields.Get(i)
 		switch {
 		case rnd.IntN(2) == 0 || f.Message() != nil && depth == 0:
+		case f.IsMap(): // one entry, because the order of several on the wire is not defined
+			entries := m.Mutable(f).Map()
+			entries.Set(randomValue(rnd, f.MapKey(), nil, depth).MapKey(), randomValue(rnd, f.MapValue(), entries.NewValue, depth))
 		case f.IsList():
 			l := m.Mutable(f).List()
 			for range rnd.IntN(3) {
