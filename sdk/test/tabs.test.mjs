@@ -73,6 +73,11 @@ test('a tab that is frozen hands over; the last one tells the node, and is back 
   await until(async () => (await last(first)) === 'Presenting');
   assert.equal(first.sockets, 1, 'it comes back as one of the others');
   await first.close();
+  // The leader learns that a tab is gone from that tab's lock. Only its own lock and the hub's must remain.
+  await until(() => second.evaluate(async () => {
+    const { held, pending } = await navigator.locks.query();
+    return held.length === 2 && !pending.length;
+  }));
   await until(async () => (await bob.read([ids.carol]))[0].availability === 'Available');
   second.on('websocket', () => frames.push('again'));
   await second.evaluate(() => document.dispatchEvent(new Event('freeze')));
