@@ -41,6 +41,61 @@ type answer struct {
 	skipped error    // the reason why a watch request was resent without some users
 }
 
+// callQueue holds the unanswered requests of one connection. The client's mutex guards it.
+type callQueue struct {
+	calls  []*call // oldest first
+	lastID uint64
+}
+
+// number gives k a new id.
+func (q *callQueue) number(k *call) {
+	q.lastID++
+	k.id, k.frame.Id = q.lastID, q.lastID
+}
+
+// failAll fails every waiting call with err.
+func (q *callQueue) failAll(err error) {
+	for _, k := range q.calls {
+		if k.done != nil {
+			k.done <- answer{err: err}
+		}
+	}
+	q.calls = nil
+}
+
+// next returns the oldest call that is ready to be sent. If there is none, it returns the time at which a postponed
+// call becomes ready. The device's state is not repeated while a newer publish is unanswered, nor after SignOut, which
+// it would undo.
+func (q *callQueue) next(now time.Time, signedOut bool) (next *call, later time.Time) {
+	newer := signedOut || slices.ContainsFunc(q.calls, func(k *call) bool { return !k.link && k.tellsDevice() })
+	for _, k := range q.calls {
+		if k.sent || newer && k.repeatsDevice() {
+			continue
+		}
+		if !k.after.After(now) {
+			return k, time.Time{}
+		}
+		if later.IsZero() || k.after.Before(later) {
+			later = k.after
+		}
+		if k.holds {
+			break
+		}
+	}
+	return nil, later
+}
+
+// repeatAfter requeues the later calls that a retry of k would undo. They get new ids, so that answers already in
+// flight are ignored.
+func (q *callQueue) repeatAfter(k *call) {
+	for _, later := range q.calls[slices.Index(q.calls, k)+1:] {
+		if k.overlaps(later) {
+			q.number(later)
+			later.sent, later.answer = false, nil
+		}
+	}
+}
+
 // do sends a request and waits for its answer.
 func (c *Client) do(ctx context.Context, f *messages.ClientFrame) (*messages.Done, error) {
 	k := &call{frame: f}
@@ -67,22 +122,17 @@ func (c *Client) add(k *call) error {
 	if c.state.Status == Ended {
 		return c.ended()
 	}
-	if len(c.calls) >= maxCalls && !k.link {
+	if len(c.queue.calls) >= maxCalls && !k.link {
 		return messages.ErrOverloaded.With("too many requests are waiting for the node, try again shortly")
 	}
-	c.number(k)
+	c.queue.number(k)
 	k.done = make(chan answer, 1)
-	c.calls = append(c.calls, k)
+	c.queue.calls = append(c.queue.calls, k)
 	if k.tellsDevice() && !k.link {
 		c.used = time.Now()
 	}
 	nudge(c.wake)
 	return nil
-}
-
-func (c *Client) number(k *call) {
-	c.lastCall++
-	k.id, k.frame.Id = c.lastCall, c.lastCall
 }
 
 // ended returns the error for calls on a client that has ended. c.mu must be held.
@@ -112,7 +162,7 @@ func (c *Client) abandon(k *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k.left = true
-	c.calls = slices.DeleteFunc(c.calls, func(x *call) bool {
+	c.queue.calls = slices.DeleteFunc(c.queue.calls, func(x *call) bool {
 		if k.tellsDevice() {
 			return x.left && !x.sent && x.id < k.id && x.tellsDevice()
 		}
@@ -124,11 +174,11 @@ func (c *Client) abandon(k *call) {
 
 // answered handles the answer to the call with the given id. c.mu must be held.
 func (c *Client) answered(id uint64, a answer, now time.Time) {
-	i := slices.IndexFunc(c.calls, func(k *call) bool { return k.id == id && k.sent })
+	i := slices.IndexFunc(c.queue.calls, func(k *call) bool { return k.id == id && k.sent })
 	if i < 0 {
 		return
 	}
-	c.calls[i].answer = &a
+	c.queue.calls[i].answer = &a
 	c.settleAnswered(now)
 }
 
@@ -136,9 +186,9 @@ func (c *Client) answered(id uint64, a answer, now time.Time) {
 // overlapping call is in flight. The earlier call may be resent with a newer timestamp, and would undo the later one
 // unless that is resent too. c.mu must be held.
 func (c *Client) settleAnswered(now time.Time) {
-	for i := 0; i < len(c.calls); i++ {
-		k := c.calls[i]
-		if k.answer == nil || slices.ContainsFunc(c.calls[:i], func(x *call) bool { return x.sent && x.overlaps(k) }) {
+	for i := 0; i < len(c.queue.calls); i++ {
+		k := c.queue.calls[i]
+		if k.answer == nil || slices.ContainsFunc(c.queue.calls[:i], func(x *call) bool { return x.sent && x.overlaps(k) }) {
 			continue
 		}
 		a := *k.answer
@@ -146,7 +196,7 @@ func (c *Client) settleAnswered(now time.Time) {
 		if c.skipRefused(k, a) || c.again(k, a.err, now) {
 			continue
 		}
-		c.calls = slices.Delete(c.calls, i, i+1)
+		c.queue.calls = slices.Delete(c.queue.calls, i, i+1)
 		c.settle(k, &a)
 		a.skipped = k.skipped
 		k.done <- a
@@ -165,7 +215,7 @@ func (c *Client) settle(k *call, a *answer) {
 			if f.Publish.Clear {
 				c.device = nil
 			}
-			c.calls = slices.DeleteFunc(c.calls, (*call).repeatsDevice) // queued repetitions carry an older state
+			c.queue.calls = slices.DeleteFunc(c.queue.calls, (*call).repeatsDevice) // queued repetitions carry an older state
 		}
 	case *messages.ClientFrame_WatchGroup:
 		c.settleGroup(k, a.err)
@@ -179,11 +229,11 @@ func (c *Client) settle(k *call, a *answer) {
 			return
 		}
 		for address, id := range a.done.GetIds() {
-			c.learnID(address, id)
+			c.list.learnID(address, id)
 		}
 		c.session.synced = c.session.synced || k.syncs
 		c.session.inherits = c.session.inherits && !f.Watch.Replace
-		if refused := c.asked(a.done.Refused); len(refused) > 0 {
+		if refused := c.list.asked(a.done.Refused); len(refused) > 0 {
 			c.forget(refused)
 			a.err, c.capacity = &Refused{refused}, int(a.done.Watching)
 		}
@@ -192,16 +242,6 @@ func (c *Client) settle(k *call, a *answer) {
 
 // perhapsDone reports whether a request that ended with err was, or may have been, carried out.
 func perhapsDone(err error) bool { return err == nil || errors.Is(err, messages.ErrTimeout) }
-
-// failAll fails every waiting call. c.mu must be held.
-func (c *Client) failAll() {
-	for _, k := range c.calls {
-		if k.done != nil {
-			k.done <- answer{err: c.ended()}
-		}
-	}
-	c.calls = nil
-}
 
 // isWrite reports whether a call changes what the cluster stores, and so carries a timestamp.
 func (k *call) isWrite() bool {
@@ -212,28 +252,6 @@ func (k *call) isWrite() bool {
 // repetition by the client.
 func (k *call) tellsDevice() bool   { return k.frame.GetPublish().GetSource() == "client" }
 func (k *call) repeatsDevice() bool { return k.link && k.tellsDevice() }
-
-// nextCall returns the oldest call that is ready to be sent. If there is none, it returns the time at which a postponed
-// call becomes ready. The device's state is not repeated while a newer publish is unanswered, nor after SignOut, which
-// it would undo. c.mu must be held.
-func (c *Client) nextCall(now time.Time) (next *call, later time.Time) {
-	newer := c.signOut || slices.ContainsFunc(c.calls, func(k *call) bool { return !k.link && k.tellsDevice() })
-	for _, k := range c.calls {
-		if k.sent || newer && k.repeatsDevice() {
-			continue
-		}
-		if !k.after.After(now) {
-			return k, time.Time{}
-		}
-		if later.IsZero() || k.after.Before(later) {
-			later = k.after
-		}
-		if k.holds {
-			break
-		}
-	}
-	return nil, later
-}
 
 // A request for a user who has moved to another node is retried after 0.1 s, 0.2 s and so on, up to 3.2 s.
 const (
@@ -267,7 +285,7 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 	}
 	k.sent, k.after = false, now.Add(wait)
 	if k.holds {
-		c.repeatAfter(k)
+		c.queue.repeatAfter(k)
 	}
 	return true
 }
@@ -282,19 +300,8 @@ func (c *Client) skipRefused(k *call, a answer) bool {
 	c.forget(a.users)
 	k.skipped = errors.Join(k.skipped, fmt.Errorf("not watched: %s: %w", someUsers(a.users), a.err))
 	k.wish, k.frame.GetWatch().Add, k.sent = rest, rest, false
-	c.repeatAfter(k)
+	c.queue.repeatAfter(k)
 	return true
-}
-
-// repeatAfter requeues the later calls that a retry of k would undo. They get new ids, so that answers already in
-// flight are ignored.
-func (c *Client) repeatAfter(k *call) {
-	for _, later := range c.calls[slices.Index(c.calls, k)+1:] {
-		if k.overlaps(later) {
-			c.number(later)
-			later.sent, later.answer = false, nil
-		}
-	}
 }
 
 // overlaps reports whether k and a later call may change the same thing: the watch list, or one user's source of one

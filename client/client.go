@@ -73,14 +73,10 @@ type Client struct {
 	state    State
 	moved    chan struct{} // closed and replaced when state changes
 	failures int           // number of attempts and connections that have ended
-	home     presence.TenantID
 	session  session
-	watched  map[string]userRef  // the users to watch, by id
-	latest   map[string]Presence // the newest presence of each watched user, by id
-	aliases  map[string]string   // maps the id derived from a watched mail address to the id that the directory has for it
-	capacity int                 // the number of users that the node lets this endpoint watch
-	calls    []*call             // unanswered requests, oldest first
-	lastCall uint64
+	list     watchList
+	capacity int // the number of users that the node lets this endpoint watch
+	queue    callQueue
 	device   *messages.SourcePublish // the device's state, republished after a reconnect
 	used     time.Time               // time of the user's last activity on this device
 	active   time.Time               // time at which activity was last reported to the node
@@ -208,7 +204,7 @@ func (c *Client) Presence(user string) (Presence, bool) {
 func (c *Client) newest(user string) (Presence, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, ok := c.latest[c.idOf(user)]
+	p, ok := c.list.latest[c.list.idOf(user)]
 	p.Stale = ok && c.state.Status != Connected
 	return p, ok
 }
@@ -278,7 +274,7 @@ func (c *Client) Active() {
 		return
 	}
 	c.active = now
-	c.calls = append(c.calls, &call{frame: activityFrame(&messages.Activity{Active: true}), link: true})
+	c.queue.calls = append(c.queue.calls, &call{frame: activityFrame(&messages.Activity{Active: true}), link: true})
 	nudge(c.wake)
 }
 
@@ -390,7 +386,7 @@ func (c *Client) Wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state.Status == Connected {
-		c.calls = append(c.calls, &call{frame: activityFrame(&messages.Activity{}), link: true})
+		c.queue.calls = append(c.queue.calls, &call{frame: activityFrame(&messages.Activity{}), link: true})
 		nudge(c.wake)
 	}
 }

@@ -145,7 +145,7 @@ func (w *GroupWatch) end() {
 }
 
 func (w *GroupWatch) dropCalls(which func(*call) bool) {
-	w.c.calls = slices.DeleteFunc(w.c.calls, func(k *call) bool {
+	w.c.queue.calls = slices.DeleteFunc(w.c.queue.calls, func(k *call) bool {
 		drop := k.frame.GetWatchGroup().GetWatch() == w.request.Watch && which(k)
 		if drop {
 			k.done <- answer{err: ErrClosed}

@@ -121,7 +121,7 @@ func (l *link) welcome(w *messages.Welcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.reply(time.Now())
-	c.settleHome(w.Url)
+	c.list.settleHome(w.Url)
 	s := &c.session
 	s.receiver.SetLazy(w.LazyAcks)
 	if w.Resumed {
@@ -274,16 +274,16 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 		return
 	}
 	for _, it := range b.Items {
-		if _, ok := c.watched[it.User]; !ok && it.UserName != "" { // the batch may arrive before the answer to the watch
-			c.learnID(it.UserName, it.User)
+		if _, ok := c.list.users[it.User]; !ok && it.UserName != "" { // the batch may arrive before the answer to the watch
+			c.list.learnID(it.UserName, it.User)
 		}
-		u, watched := c.watched[it.User]
+		u, watched := c.list.users[it.User]
 		if !watched || !r.Apply(it.User, it.Version) {
 			continue
 		}
 		p := shown(it, now)
 		p.UserName = cmp.Or(u.name, p.UserName) // the node forgets names when the connection ends
-		c.latest[it.User] = p
+		c.list.latest[it.User] = p
 		c.feed.put(p)
 	}
 }

@@ -37,8 +37,8 @@ type pool struct {
 func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 	c := &Client{
 		pool: p, cfg: cfg, gateways: to, first: len(p.members) == 0, wake: make(chan struct{}, 1), over: make(chan struct{}),
-		state: State{Status: Connecting, Since: time.Now()}, moved: make(chan struct{}), home: home, capacity: presence.MaxTargets,
-		session: session{inherits: cfg.named}, watched: map[string]userRef{}, latest: map[string]Presence{},
+		state: State{Status: Connecting, Since: time.Now()}, moved: make(chan struct{}), capacity: presence.MaxTargets,
+		session: session{inherits: cfg.named}, list: watchList{home: home, users: map[string]userRef{}, latest: map[string]Presence{}},
 	}
 	p.members = append(p.members, c)
 	p.wg.Go(func() {
@@ -71,27 +71,28 @@ func (p *pool) connections() []*Client {
 }
 
 // grow adds a connection if Config.Connections allows it. The new endpoint id is derived from the first one, so it is
-// stable across restarts. c.lists must be held.
-func (c *Client) grow() bool {
-	if len(c.members) >= c.cfg.Connections || c.ctx.Err() != nil {
+// stable across restarts. p.lists must be held.
+func (p *pool) grow() bool {
+	first := p.members[0]
+	if len(p.members) >= first.cfg.Connections || p.ctx.Err() != nil {
 		return false
 	}
-	cfg := c.cfg
-	cfg.Endpoint = fmt.Sprintf("go-%.16x-%d", sha256.Sum256([]byte(cfg.Endpoint)), len(c.members))
+	cfg := first.cfg
+	cfg.Endpoint = fmt.Sprintf("go-%.16x-%d", sha256.Sum256([]byte(cfg.Endpoint)), len(p.members))
 	to, _ := cfg.gateways() // cannot fail: New has validated the same addresses
-	c.start(cfg, to, c.homeTenant())
+	p.start(cfg, to, first.homeTenant())
 	return true
 }
 
-// place assigns users to connections that have room, and returns the users that did not fit. c.lists must be held.
-func (c *Client) place(users []string, w *watchCalls) (rest []string) {
-	for _, m := range c.members {
+// place assigns users to connections that have room, and returns the users that did not fit. p.lists must be held.
+func (p *pool) place(users []string, w *watchCalls) (rest []string) {
+	for _, m := range p.members {
 		_, users = m.split(users)
 	}
-	for i := 0; len(users) > 0 && (i < len(c.members) || c.grow()); i++ {
-		m := c.members[i]
+	for i := 0; len(users) > 0 && (i < len(p.members) || p.grow()); i++ {
+		m := p.members[i]
 		m.mu.Lock()
-		n := min(max(m.capacity-len(m.watched), 0), len(users))
+		n := min(max(m.capacity-len(m.list.users), 0), len(users))
 		m.mu.Unlock()
 		m.addUsers(users[:n], w)
 		users = users[n:]
@@ -105,8 +106,8 @@ func (c *Client) split(users []string) (own, others []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, u := range users {
-		if c.watched[c.idOf(u)].id != "" {
-			c.want(u)
+		if c.list.users[c.list.idOf(u)].id != "" {
+			c.list.want(u)
 			own = append(own, u)
 		} else {
 			others = append(others, u)
@@ -118,5 +119,5 @@ func (c *Client) split(users []string) (own, others []string) {
 func (c *Client) homeTenant() presence.TenantID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.home
+	return c.list.home
 }

@@ -102,7 +102,7 @@ func (c *Client) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.move(State{Status: Ended, Err: err})
-	c.failAll()
+	c.queue.failAll(c.ended())
 	for _, w := range c.groups {
 		w.end()
 	}

@@ -19,6 +19,72 @@ const (
 	watchBytes = 12 << 10
 )
 
+// watchList holds the users that one connection watches, and their newest presence. The client's mutex guards it.
+type watchList struct {
+	home    presence.TenantID   // the tenant of the client's user; zero until the first connection
+	users   map[string]userRef  // the users to watch, by id
+	latest  map[string]Presence // the newest presence of each watched user, by id
+	aliases map[string]string   // maps the id derived from a watched mail address to the id that the directory has for it
+}
+
+// want adds a valid user to the list. It keeps a name that is already known.
+func (l *watchList) want(user string) {
+	u, _ := parseUser(user, l.home)
+	u.id = cmp.Or(l.aliases[u.id], u.id)
+	if l.users[u.id].name != "" {
+		return
+	}
+	l.users[u.id] = u
+	if p, ok := l.latest[u.id]; ok && p.UserName == "" && u.name != "" {
+		p.UserName = u.name
+		l.latest[u.id] = p
+	}
+}
+
+// idOf returns the id under which a user is watched, or "" for an invalid user.
+func (l *watchList) idOf(user string) string {
+	id, _ := canonical(user, l.home)
+	return cmp.Or(l.aliases[id], id)
+}
+
+// learnID records the id that the node has found for a watched mail address.
+func (l *watchList) learnID(address, id string) {
+	derived, _ := canonical(address, l.home)
+	u, watched := l.users[derived]
+	if !watched || derived == id {
+		return
+	}
+	if l.aliases == nil {
+		l.aliases = map[string]string{}
+	}
+	l.aliases[derived] = id
+	delete(l.users, derived)
+	l.want(u.text)
+}
+
+// asked converts the ids of watched users to the form in which the caller gave them.
+func (l *watchList) asked(ids []string) []string {
+	users := make([]string, len(ids))
+	for i, id := range ids {
+		users[i] = cmp.Or(l.users[id].text, id)
+	}
+	return users
+}
+
+// settleHome takes the home tenant from the endpoint's URL, and recomputes the ids of the watched users with it.
+func (l *watchList) settleHome(endpointURL string) {
+	home := tenantOf(endpointURL)
+	if l.home != (presence.TenantID{}) || home == (presence.TenantID{}) {
+		return
+	}
+	l.home = home
+	before := l.users
+	l.users = make(map[string]userRef, len(before))
+	for _, u := range before {
+		l.want(u.text)
+	}
+}
+
 // Watch starts watching users. Each user's current presence is delivered as a change, followed by later changes. Users
 // who are already watched are not affected. To watch more than 1,000 users, set Config.Connections.
 //
@@ -52,61 +118,17 @@ func (c *Client) Watch(ctx context.Context, users ...string) error {
 func (c *Client) addUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	users, _ = distinct(users, c.home) // already validated; repeated because the home tenant may be known by now
+	users, _ = distinct(users, c.list.home) // already validated; repeated because the home tenant may be known by now
 	if len(users) > 0 && c.session.synced && c.session.inherits {
 		c.sync(nil) // replace the node's list first, or it would send no state for users that are still on it
 	}
 	for _, u := range users {
-		c.want(u)
+		c.list.want(u)
 	}
 	calls, err := c.addAll(users, func(part []string) *call {
 		return &call{frame: watchFrame(&messages.WatchRequest{Add: part}), wish: part}
 	})
 	w.add(c, calls, err)
-}
-
-// want adds a valid user to c.watched. It keeps a name that is already known. c.mu must be held.
-func (c *Client) want(user string) {
-	u, _ := parseUser(user, c.home)
-	u.id = cmp.Or(c.aliases[u.id], u.id)
-	if c.watched[u.id].name != "" {
-		return
-	}
-	c.watched[u.id] = u
-	if p, ok := c.latest[u.id]; ok && p.UserName == "" && u.name != "" {
-		p.UserName = u.name
-		c.latest[u.id] = p
-	}
-}
-
-// idOf returns the id under which a user is watched, or "" for an invalid user. c.mu must be held.
-func (c *Client) idOf(user string) string {
-	id, _ := canonical(user, c.home)
-	return cmp.Or(c.aliases[id], id)
-}
-
-// learnID records the id that the node has found for a watched mail address. c.mu must be held.
-func (c *Client) learnID(address, id string) {
-	derived, _ := canonical(address, c.home)
-	u, watched := c.watched[derived]
-	if !watched || derived == id {
-		return
-	}
-	if c.aliases == nil {
-		c.aliases = map[string]string{}
-	}
-	c.aliases[derived] = id
-	delete(c.watched, derived)
-	c.want(u.text)
-}
-
-// asked converts the ids of watched users to the form in which the caller gave them. c.mu must be held.
-func (c *Client) asked(ids []string) []string {
-	users := make([]string, len(ids))
-	for i, id := range ids {
-		users[i] = cmp.Or(c.watched[id].text, id)
-	}
-	return users
 }
 
 // Unwatch stops watching users. No further changes of theirs are delivered, except one whose delivery is already in
@@ -132,8 +154,8 @@ func (c *Client) removeUsers(users []string, w *watchCalls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, user := range users {
-		if id, _ := canonical(user, c.home); c.aliases[id] != "" { // use the recorded id: the mail address may since have been reassigned or removed
-			users[i] = c.aliases[id]
+		if id, _ := canonical(user, c.list.home); c.list.aliases[id] != "" { // use the recorded id: the mail address may since have been reassigned or removed
+			users[i] = c.list.aliases[id]
 		}
 	}
 	calls, err := c.addAll(users, func(part []string) *call {
@@ -150,7 +172,7 @@ func (c *Client) Watching() []string {
 	users := []string{}
 	for _, m := range c.connections() {
 		m.mu.Lock()
-		for _, u := range m.watched {
+		for _, u := range m.list.users {
 			users = append(users, u.text)
 		}
 		m.mu.Unlock()
@@ -210,13 +232,13 @@ func (c *Client) addAll(users []string, make func([]string) *call) ([]*call, err
 // forget removes users from the client's own state, without notifying the node. c.mu must be held.
 func (c *Client) forget(users []string) {
 	for _, u := range users {
-		u = cmp.Or(c.idOf(u), u)
-		delete(c.watched, u)
-		delete(c.latest, u)
+		u = cmp.Or(c.list.idOf(u), u)
+		delete(c.list.users, u)
+		delete(c.list.latest, u)
 		c.session.receiver.Forget(u)
 		c.feed.drop(u)
 	}
-	maps.DeleteFunc(c.aliases, func(_, id string) bool { return c.watched[id].id == "" })
+	maps.DeleteFunc(c.list.aliases, func(_, id string) bool { return c.list.users[id].id == "" })
 }
 
 // parts splits users into lists that each fit into one watch frame.
@@ -224,21 +246,6 @@ func parts(users []string) [][]string { return chunks(users, watchUsers, watchBy
 
 func watchFrame(r *messages.WatchRequest) *messages.ClientFrame {
 	return &messages.ClientFrame{Frame: &messages.ClientFrame_Watch{Watch: r}}
-}
-
-// settleHome takes the home tenant from the endpoint's URL, and recomputes the ids of the watched users with it. c.mu
-// must be held.
-func (c *Client) settleHome(endpointURL string) {
-	home := tenantOf(endpointURL)
-	if c.home != (presence.TenantID{}) || home == (presence.TenantID{}) {
-		return
-	}
-	c.home = home
-	before := c.watched
-	c.watched = make(map[string]userRef, len(before))
-	for _, u := range before {
-		c.want(u.text)
-	}
 }
 
 // tenantOf returns the tenant in an endpoint's URL, or zero if the URL has another form.

@@ -111,7 +111,7 @@ func (l *link) nextAck(now time.Time) ([]byte, time.Time, error) {
 func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 	c := l.c
 	for {
-		k, later := c.nextCall(now)
+		k, later := c.queue.next(now, c.signOut)
 		if k == nil {
 			return nil, later, nil
 		}
@@ -124,7 +124,7 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 			k.frame.SentAt = uint64(c.clock.next(now))
 		}
 		if user := k.frame.GetPublish().GetUser(); user != "" {
-			k.user, _ = canonical(user, c.home) // an invalid user is refused by the node
+			k.user, _ = canonical(user, c.list.home) // an invalid user is refused by the node
 		}
 		b, err := c.codec.encode(k.frame)
 		if err != nil {
@@ -138,7 +138,7 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 			return nil, now.Add(wait), nil
 		}
 		if k.sending() == 0 {
-			c.calls = slices.DeleteFunc(c.calls, func(x *call) bool { return x == k })
+			c.queue.calls = slices.DeleteFunc(c.queue.calls, func(x *call) bool { return x == k })
 		}
 		return b, now, nil
 	}
@@ -171,13 +171,13 @@ func tooLarge(size, most int) *Error {
 // have lost. It also queues the device's state, if the argument device is true or the last automatic re-send of that
 // state got no answer. c.mu must be held.
 func (c *Client) repeat(device bool) {
-	device = device || slices.ContainsFunc(c.calls, (*call).repeatsDevice)
-	c.calls = slices.DeleteFunc(c.calls, func(k *call) bool { return k.link })
-	for _, k := range c.calls {
+	device = device || slices.ContainsFunc(c.queue.calls, (*call).repeatsDevice)
+	c.queue.calls = slices.DeleteFunc(c.queue.calls, func(k *call) bool { return k.link })
+	for _, k := range c.queue.calls {
 		k.sent, k.answer = false, nil
 	}
-	waiting := c.calls
-	c.calls = nil
+	waiting := c.queue.calls
+	c.queue.calls = nil
 	if !c.session.synced {
 		c.sync(waiting)
 	}
@@ -185,7 +185,7 @@ func (c *Client) repeat(device bool) {
 		_ = c.add(c.deviceCall()) // cannot fail: the client's own calls are not limited
 	}
 	c.repeatGroups()
-	c.calls = append(c.calls, waiting...)
+	c.queue.calls = append(c.queue.calls, waiting...)
 }
 
 // sync sends the watch list to the node, except for the users that the waiting calls will add. If the node's list may
@@ -194,11 +194,11 @@ func (c *Client) sync(waiting []*call) {
 	told := map[string]bool{}
 	for _, k := range waiting {
 		for _, u := range k.wish {
-			told[c.idOf(u)] = true
+			told[c.list.idOf(u)] = true
 		}
 	}
-	users := make([]string, 0, len(c.watched))
-	for u := range c.watched {
+	users := make([]string, 0, len(c.list.users))
+	for u := range c.list.users {
 		if !told[u] {
 			users = append(users, u)
 		}
