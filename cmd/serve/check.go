@@ -143,7 +143,7 @@ func (s *Flags) checkData() error {
 func (s *Flags) checkCluster(ctx context.Context) error {
 	all := []error{errorOf(s.ClusterFlags.Config(ctx))}
 	if s.wanted() && s.hasRole(topology.Gateway) && s.PublicURL == "" && everyAddress(s.Listen) {
-		all = append(all, s.errPublicURL())
+		all = append(all, errPublicURL(s.Listen))
 	}
 	if s.wanted() && s.Secrets != "" && s.checkSecretFiles() == nil {
 		_, err := peers.LoadCredentials(s.Secrets, s.Cluster, slog.New(slog.DiscardHandler), time.Now)
@@ -173,14 +173,14 @@ func (s *Flags) clusterWarnings() (warnings []string) {
 			}
 		}
 	}
-	if !s.wanted() && s.wasMember() {
+	if !s.wanted() && wasMember(s.Data) {
 		warnings = append(warnings, fmt.Sprintf("--data %s belongs to a member of a cluster, but without --gossip-listen or --join the node "+
 			"serves alone: restore these settings, or delete %s", s.Data, gateway.MetFile(s.Data)))
 	}
 	return warnings
 }
 
-func (s *Flags) wasMember() bool { return len(gossip.Met(gateway.MetFile(s.Data))) > 0 }
+func wasMember(dataDir string) bool { return len(gossip.Met(gateway.MetFile(dataDir))) > 0 }
 
 // Warnings returns warnings about settings that are valid but probably unintended.
 func (s *Flags) Warnings() []string {

@@ -91,7 +91,7 @@ func (s *Flags) dangerOfBlank(name string) string {
 	switch {
 	case name == "data":
 		return "the node would use the store in ./data"
-	case name == "join" && s.Expect < 2 && !(s.wanted() && s.wasMember()):
+	case name == "join" && s.Expect < 2 && !(s.wanted() && wasMember(s.Data)):
 		return "the node would serve alone"
 	case name == "gossip-listen" && !s.wanted():
 		return "the node would be part of no cluster"

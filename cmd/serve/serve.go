@@ -203,9 +203,9 @@ func (s *Flags) requirePublicURL(c *gateway.Config) error {
 	if c.Cluster == nil || c.Cluster.Roles&topology.Gateway == 0 || s.PublicURL != "" || !net.ParseIP(host).IsUnspecified() {
 		return nil
 	}
-	return s.errPublicURL()
+	return errPublicURL(s.Listen)
 }
 
-func (s *Flags) errPublicURL() error {
-	return fmt.Errorf("--public-url is needed in a cluster with --listen %s: other nodes send clients here", s.Listen)
+func errPublicURL(listen string) error {
+	return fmt.Errorf("--public-url is needed in a cluster with --listen %s: other nodes send clients here", listen)
 }

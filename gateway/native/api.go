@@ -61,24 +61,9 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("GET /v1/presence", a.servePresence)
 	a.mux.HandleFunc("POST /v1/presence", a.servePresence)
 	a.mux.HandleFunc("POST /v1/ids", a.serveIDs)
-	a.mux.HandleFunc("GET /v1/me/blocks", a.serveBlocks)
-	a.mux.HandleFunc("PUT /v1/me/blocks/{user}", a.serveBlock)
-	a.mux.HandleFunc("DELETE /v1/me/blocks/{user}", a.serveBlock)
-	a.mux.HandleFunc("GET /v1/me/favourites", a.serveFavourites)
-	a.mux.HandleFunc("PUT /v1/me/favourites/{user}", a.serveFavourite)
-	a.mux.HandleFunc("DELETE /v1/me/favourites/{user}", a.serveFavourite)
-	a.mux.HandleFunc("GET /v1/me/settings", a.own(a.getSettings))
-	a.mux.HandleFunc("PUT /v1/me/settings", a.own(a.putSettings))
-	a.mux.HandleFunc("GET /v1/me/working-hours", a.own(a.getWorkingHours))
-	a.mux.HandleFunc("PUT /v1/me/working-hours", a.own(a.putWorkingHours))
-	a.mux.HandleFunc("GET /v1/me/plans", a.own(a.getPlans))
-	a.mux.HandleFunc("PUT /v1/me/plans/{id}", a.own(a.putPlan))
-	a.mux.HandleFunc("DELETE /v1/me/plans/{id}", a.own(a.deletePlan))
-	a.mux.HandleFunc("GET /v1/me/keys", a.serveKeys)
-	a.mux.HandleFunc("POST /v1/me/keys", a.serveNewKey)
-	a.mux.HandleFunc("DELETE /v1/me/keys/{id}", a.serveKeyRevocation)
 	a.mux.HandleFunc("GET /v1/changes", a.serveChanges)
 	a.mux.HandleFunc("POST /v1/changes", a.serveChanges)
+	routeMe(a.mux, f)
 	routeDirectory(a.mux, f)
 	return a
 }
@@ -200,7 +185,7 @@ func (a *API) Panics() uint64 { return a.sockets.Panics() }
 // requestTimeout limits how long an HTTP request waits for actors.
 const requestTimeout = 10 * time.Second
 
-func (a *API) context(r *http.Request) (context.Context, context.CancelFunc) {
+func requestContext(r *http.Request) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(r.Context(), requestTimeout)
 }
 

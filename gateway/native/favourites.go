@@ -10,12 +10,12 @@ import (
 	"rollcall/presence"
 )
 
-func (a *API) serveFavourites(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveFavourites(w http.ResponseWriter, r *http.Request) {
 	a.serveUserList(w, r, a.front.Actors.Favourites)
 }
 
 // serveFavourite adds a user to the caller's favourites, or removes one. It does not tell whether that user exists.
-func (a *API) serveFavourite(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveFavourite(w http.ResponseWriter, r *http.Request) {
 	if err := a.favourite(r); err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
@@ -23,7 +23,7 @@ func (a *API) serveFavourite(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (a *API) favourite(r *http.Request) error {
+func (a *meRoutes) favourite(r *http.Request) error {
 	id, err := a.user(r, auth.PresenceReadWrite)
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (a *API) favourite(r *http.Request) error {
 	if r.Method == http.MethodDelete {
 		m = presence.Mutation{Op: presence.Clear, Key: m.Key}
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	_, err = a.front.Actors.Publish(ctx, id.User, actors.Publish{Device: "favourites", Mutations: []presence.Mutation{m}, Received: a.front.Now()})
 	return err

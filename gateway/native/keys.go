@@ -32,7 +32,7 @@ func describeKey(key *messages.APIKey) personalKey {
 }
 
 // keyOwner authenticates a request about the caller's keys and counts it as a read, which bounds the rate of changes.
-func (a *API) keyOwner(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
+func (a *meRoutes) keyOwner(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
 	id, err := a.user(r, scopes)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (a *API) keyOwner(r *http.Request, scopes auth.Scope) (*auth.Identity, erro
 }
 
 // serveKeys lists the caller's valid keys, the newest first.
-func (a *API) serveKeys(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveKeys(w http.ResponseWriter, r *http.Request) {
 	id, err := a.keyOwner(r, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
 	if err != nil {
 		front.WriteError(w, err)
@@ -60,13 +60,13 @@ func (a *API) serveKeys(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveNewKey creates a personal key for the caller.
-func (a *API) serveNewKey(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveNewKey(w http.ResponseWriter, r *http.Request) {
 	spec, err := a.readKeySpec(w, r)
 	if err != nil {
 		front.WriteError(w, err)
 		return
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	key, secret, err := a.front.Actors.Keys().Create(ctx, spec)
 	if err != nil {
@@ -80,7 +80,7 @@ func (a *API) serveNewKey(w http.ResponseWriter, r *http.Request) {
 }
 
 // readKeySpec reads the request for a new key. The key gets no permission that the caller's token lacks.
-func (a *API) readKeySpec(w http.ResponseWriter, r *http.Request) (spec apikey.Spec, err error) {
+func (a *meRoutes) readKeySpec(w http.ResponseWriter, r *http.Request) (spec apikey.Spec, err error) {
 	id, err := a.keyOwner(r, auth.PresenceReadWrite)
 	if err != nil {
 		return spec, err
@@ -110,7 +110,7 @@ func (a *API) readKeySpec(w http.ResponseWriter, r *http.Request) (spec apikey.S
 }
 
 // serveKeyRevocation revokes one of the caller's keys. Repeating the request is harmless.
-func (a *API) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
 	id, err := a.keyOwner(r, auth.PresenceReadWrite)
 	if err != nil {
 		front.WriteError(w, err)
@@ -122,7 +122,7 @@ func (a *API) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, front.ErrNotFound.With("the user has no key with this id"))
 		return
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	err = keys.Revoke(ctx, key)
 	a.auditKey(r, "key revoked", key) // log even after an error, because the revocation is in force anyway
@@ -133,6 +133,6 @@ func (a *API) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (a *API) auditKey(r *http.Request, what string, key *messages.APIKey) {
+func (a *meRoutes) auditKey(r *http.Request, what string, key *messages.APIKey) {
 	a.front.Log.Info("audit: "+what, "key", key.Id, "scopes", key.Scopes, "by", key.Holder().String(), "remote", r.RemoteAddr)
 }

@@ -13,19 +13,42 @@ import (
 	"rollcall/presence"
 )
 
+// meRoutes serves the routes under /v1/me/, with which people manage their own blocks, favourites, settings and keys.
+type meRoutes struct{ front *front.Front }
+
+func routeMe(mux *http.ServeMux, f *front.Front) {
+	a := &meRoutes{f}
+	mux.HandleFunc("GET /v1/me/blocks", a.serveBlocks)
+	mux.HandleFunc("PUT /v1/me/blocks/{user}", a.serveBlock)
+	mux.HandleFunc("DELETE /v1/me/blocks/{user}", a.serveBlock)
+	mux.HandleFunc("GET /v1/me/favourites", a.serveFavourites)
+	mux.HandleFunc("PUT /v1/me/favourites/{user}", a.serveFavourite)
+	mux.HandleFunc("DELETE /v1/me/favourites/{user}", a.serveFavourite)
+	mux.HandleFunc("GET /v1/me/settings", a.own(a.getSettings))
+	mux.HandleFunc("PUT /v1/me/settings", a.own(a.putSettings))
+	mux.HandleFunc("GET /v1/me/working-hours", a.own(a.getWorkingHours))
+	mux.HandleFunc("PUT /v1/me/working-hours", a.own(a.putWorkingHours))
+	mux.HandleFunc("GET /v1/me/plans", a.own(a.getPlans))
+	mux.HandleFunc("PUT /v1/me/plans/{id}", a.own(a.putPlan))
+	mux.HandleFunc("DELETE /v1/me/plans/{id}", a.own(a.deletePlan))
+	mux.HandleFunc("GET /v1/me/keys", a.serveKeys)
+	mux.HandleFunc("POST /v1/me/keys", a.serveNewKey)
+	mux.HandleFunc("DELETE /v1/me/keys/{id}", a.serveKeyRevocation)
+}
+
 // serveBlocks lists the users whom the caller has blocked.
-func (a *API) serveBlocks(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveBlocks(w http.ResponseWriter, r *http.Request) {
 	a.serveUserList(w, r, a.front.Actors.Blocks)
 }
 
 // serveUserList answers with the users that list returns for the caller.
-func (a *API) serveUserList(w http.ResponseWriter, r *http.Request, list func(context.Context, presence.UserID) ([]presence.UserID, error)) {
+func (a *meRoutes) serveUserList(w http.ResponseWriter, r *http.Request, list func(context.Context, presence.UserID) ([]presence.UserID, error)) {
 	id, err := a.user(r, auth.PresenceRead|auth.PresenceReadAll|auth.PresenceReadWrite)
 	if err != nil {
 		front.WriteError(w, err)
 		return
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	users, err := list(ctx, id.User)
 	if err != nil {
@@ -43,7 +66,7 @@ func (a *API) serveUserList(w http.ResponseWriter, r *http.Request, list func(co
 
 // serveBlock adds a user to the caller's block list, or removes one. A name that the service has never seen can be
 // blocked too, since that user may sign in later, but the response then has a warning.
-func (a *API) serveBlock(w http.ResponseWriter, r *http.Request) {
+func (a *meRoutes) serveBlock(w http.ResponseWriter, r *http.Request) {
 	id, err := a.user(r, auth.PresenceReadWrite)
 	var u presence.UserID
 	if err == nil {
@@ -65,11 +88,11 @@ func (a *API) serveBlock(w http.ResponseWriter, r *http.Request) {
 }
 
 // mayLookUp reports whether the caller could read the user's presence now, and counts that as a read.
-func (a *API) mayLookUp(id *auth.Identity, u presence.UserID) bool {
+func (a *meRoutes) mayLookUp(id *auth.Identity, u presence.UserID) bool {
 	return readsOthers(id) == nil && a.front.TakeTargets(id, []presence.UserID{u}) == nil
 }
 
-func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, err error) {
+func (a *meRoutes) block(r *http.Request, id *auth.Identity) (none presence.UserID, err error) {
 	u, err := pathUser(r, id)
 	switch {
 	case err != nil:
@@ -83,7 +106,7 @@ func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, e
 	} else if u.Application() {
 		return none, messages.ErrBadID.With("applications cannot be blocked: an administrator controls their access")
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	p := actors.Publish{Device: "blocks", Mutations: []presence.Mutation{m}, Received: a.front.Now()}
 	_, err = a.front.Actors.Publish(ctx, id.User, p)
@@ -91,7 +114,7 @@ func (a *API) block(r *http.Request, id *auth.Identity) (none presence.UserID, e
 }
 
 // user authenticates a request that requires a user's token, not an application's or a key, with one of the scopes.
-func (a *API) user(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
+func (a *meRoutes) user(r *http.Request, scopes auth.Scope) (*auth.Identity, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err

@@ -54,7 +54,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	if err := a.front.TakeQuery(id); err != nil {
 		return nil, err
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	snapshots, err := read(ctx, front.Viewer(id), users)
 	if err != nil {

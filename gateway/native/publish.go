@@ -62,7 +62,7 @@ func (a *API) publish(w http.ResponseWriter, r *http.Request, said *remarks) (s 
 	}
 	*said = a.remarksOn(w, r, id, body.User)
 	said.Warnings = body.Warnings
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	usage.From(ctx).Published(user)
 	if endpoint == nil {

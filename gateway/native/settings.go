@@ -16,7 +16,7 @@ import (
 type ownRoute func(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error)
 
 // own returns a handler that authenticates a person and calls serve. Only reading needs no permission to write.
-func (a *API) own(serve ownRoute) http.HandlerFunc {
+func (a *meRoutes) own(serve ownRoute) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		scopes := auth.PresenceReadWrite
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
@@ -25,7 +25,7 @@ func (a *API) own(serve ownRoute) http.HandlerFunc {
 		id, err := a.user(r, scopes)
 		var answer any
 		if err == nil {
-			ctx, cancel := a.context(r)
+			ctx, cancel := requestContext(r)
 			defer cancel()
 			answer, err = serve(ctx, w, r, id.User)
 		}
@@ -41,7 +41,7 @@ func (a *API) own(serve ownRoute) http.HandlerFunc {
 }
 
 // change stores changes of a user's settings, all or none.
-func (a *API) change(ctx context.Context, u presence.UserID, ms ...presence.Mutation) error {
+func (a *meRoutes) change(ctx context.Context, u presence.UserID, ms ...presence.Mutation) error {
 	_, err := a.front.Actors.Publish(ctx, u, actors.Publish{Device: "settings", Mutations: ms, Received: a.front.Now()})
 	return err
 }
@@ -55,7 +55,7 @@ type settings struct {
 	SeesNobody   bool `json:"seesNobody,omitempty"`
 }
 
-func (a *API) getSettings(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) getSettings(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
 	rules := a.front.Actors.Policy(u.Tenant).Rules
 	s := settings{OptIn: rules.OptIn, MutualHiding: rules.Mutual}
 	record, err := a.front.Actors.Settings(ctx, u)
@@ -72,7 +72,7 @@ func (a *API) getSettings(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 }
 
 // putSettings changes the settings that the body names, and returns all.
-func (a *API) putSettings(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) putSettings(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
 	var body struct {
 		LastSeen *bool `json:"lastSeen"`
 		Agreed   *bool `json:"agreed"`
@@ -103,7 +103,7 @@ func setFlag(k presence.Key, on bool) presence.Mutation {
 	return presence.Mutation{Op: presence.Clear, Key: k}
 }
 
-func (a *API) getWorkingHours(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) getWorkingHours(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
 	record, err := a.front.Actors.Settings(ctx, u)
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (a *API) getWorkingHours(ctx context.Context, _ http.ResponseWriter, _ *htt
 	return front.WorkingHoursOf(e.Value), nil
 }
 
-func (a *API) putWorkingHours(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) putWorkingHours(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
 	var body front.WorkingHours
 	if err := front.DecodeJSON(w, r, &body); err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (a *API) putWorkingHours(ctx context.Context, w http.ResponseWriter, r *htt
 	return front.WorkingHoursOf(m.Value), a.change(ctx, u, m)
 }
 
-func (a *API) getPlans(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) getPlans(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
 	record, err := a.front.Actors.Settings(ctx, u)
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (a *API) getPlans(ctx context.Context, _ http.ResponseWriter, _ *http.Reque
 	}{front.PlansOf(record, a.front.Now())}, nil
 }
 
-func (a *API) putPlan(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) putPlan(ctx context.Context, w http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
 	var body front.Plan
 	if err := front.DecodeJSON(w, r, &body); err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (a *API) putPlan(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	return front.PlanOf(m.Key, m.Value.(presence.Plan), m.Expires), a.change(ctx, u, m)
 }
 
-func (a *API) deletePlan(ctx context.Context, _ http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
+func (a *meRoutes) deletePlan(ctx context.Context, _ http.ResponseWriter, r *http.Request, u presence.UserID) (any, error) {
 	key, err := front.PlanKey(r.PathValue("id"))
 	if err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func (a *API) watchByURL(w http.ResponseWriter, r *http.Request, said *remarks) 
 	}
 	*said = a.remarksOn(w, r, id, parse.List(body.Add...)...)
 	said.IDs = front.AddressedUsers(id, parse.List(body.Add...))
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	return a.front.Actors.WatchAt(ctx, front.EndpointOwner(id), address, c)
 }
@@ -155,7 +155,7 @@ func (a *API) ack(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := a.context(r)
+	ctx, cancel := requestContext(r)
 	defer cancel()
 	return a.front.Actors.AckAt(ctx, front.EndpointOwner(id), address, body.Seq)
 }

@@ -16,7 +16,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/pprof"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,8 +72,6 @@ type API struct {
 	surveyor *surveyor
 	surveys  *surveyServer
 	policies *policies
-
-	importing sync.Mutex // held while a CSV file is imported
 }
 
 // New returns an API and registers its handler for surveys, the questions that an operator's request sends to all
@@ -126,13 +123,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/keys", withQuery(a, a.listKeys))
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
-	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, a.syncLDAP))
-	mux.HandleFunc("GET /admin/v1/directory", withQuery(a, a.directoryStatus))
-	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, a.switchDirectory))
-	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, a.showPerson))
-	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, a.removePerson))
-	mux.HandleFunc("POST /admin/v1/directory/import", a.importFile)
-	mux.HandleFunc("GET /admin/v1/directory/export", a.exportFile)
+	routeDirectory(mux, a)
 	store := &storeRoutes{store: a.config.Store, actors: a.actors, directories: a.front.Directory, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))

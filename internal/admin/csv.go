@@ -67,7 +67,7 @@ type importRequest struct {
 	maxRemovals int
 }
 
-func (a *API) readImportRequest(q *query) (importRequest, error) {
+func (a *directoryRoutes) readImportRequest(q *query) (importRequest, error) {
 	r := importRequest{
 		tenant: q.tenant(), dryRun: parameter(q, "dryRun", parse.Bool), maxRemovals: q.number("removeMissing", directory.MaxPeople),
 		options: csvfile.Options{
@@ -75,7 +75,7 @@ func (a *API) readImportRequest(q *query) (importRequest, error) {
 			Columns: map[string]string{}, Names: true,
 		},
 	}
-	if !a.config.Demo { // development mode has no provider whose ids a file could have
+	if !a.demo { // development mode has no provider whose ids a file could have
 		r.options.Names, r.options.UserClaim = a.front.Verifier.HasNames(r.tenant), a.front.Verifier.UserClaim(r.tenant)
 	}
 	q.known["column"] = true
@@ -90,13 +90,13 @@ func (a *API) readImportRequest(q *query) (importRequest, error) {
 }
 
 // importFile serves POST /admin/v1/directory/import. The file is held in memory, so a node takes one at a time.
-func (a *API) importFile(w http.ResponseWriter, r *http.Request) {
+func (a *directoryRoutes) importFile(w http.ResponseWriter, q *query) {
+	r := q.request
 	if !a.importing.TryLock() {
 		front.WriteError(w, errImportRunning)
 		return
 	}
 	defer a.importing.Unlock()
-	q := a.newQuery(r)
 	data, readErr := readFile(w, r) // read the body first: a client that is still sending would miss an error response
 	request, err := a.readImportRequest(q)
 	if err = cmp.Or(readErr, err); err != nil {
@@ -108,7 +108,7 @@ func (a *API) importFile(w http.ResponseWriter, r *http.Request) {
 		q.audit("directory imported", "tenant", request.tenant.String(), "outcome", outcomeOf(err),
 			"added", report.Added, "updated", report.Updated, "removed", report.Removed)
 	}
-	a.writeReport(w, report, err)
+	writeReport(w, a.front, report, err)
 }
 
 func readFile(w http.ResponseWriter, r *http.Request) ([]byte, error) {
@@ -136,7 +136,7 @@ func refusedFile(err error) error {
 }
 
 // runImport applies a file, or only plans that. The report is never nil.
-func (a *API) runImport(ctx context.Context, r *importRequest, data []byte) (*ImportReport, error) {
+func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data []byte) (*ImportReport, error) {
 	report := &ImportReport{Tenant: r.tenant.String(), DryRun: r.dryRun, UserClaim: r.options.UserClaim, MissingNames: []string{}}
 	file, err := csvfile.Read(data, r.tenant, r.options)
 	if err != nil {
@@ -165,7 +165,7 @@ func (a *API) runImport(ctx context.Context, r *importRequest, data []byte) (*Im
 }
 
 // planImport is a dry run. It works while the directory is off, so that an operator can try a file first.
-func (a *API) planImport(tenant presence.TenantID, derive func(*directory.Snapshot) (directory.Change, error)) (none directory.Summary, warnings []string, err error) {
+func (a *directoryRoutes) planImport(tenant presence.TenantID, derive func(*directory.Snapshot) (directory.Change, error)) (none directory.Summary, warnings []string, err error) {
 	if err := a.front.Directory.Ready(); err != nil {
 		return none, nil, err
 	}
@@ -195,8 +195,8 @@ func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s dire
 }
 
 // exportFile serves GET /admin/v1/directory/export. It cuts the connection if it fails midway.
-func (a *API) exportFile(w http.ResponseWriter, r *http.Request) {
-	q := a.newQuery(r)
+func (a *directoryRoutes) exportFile(w http.ResponseWriter, q *query) {
+	r := q.request
 	if unread.HasFields(r) {
 		unread.Report(w, unread.Body)
 	}

@@ -3,11 +3,16 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
+	"net/http"
 	"slices"
+	"sync"
 
+	"rollcall/gateway/front"
 	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
 	"rollcall/internal/directory"
+	"rollcall/internal/ldapsync"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -53,8 +58,30 @@ type PersonReport struct {
 	Groups     []string `json:"groups"` // the names of the person's groups
 }
 
+// directoryRoutes serves the routes under /admin/v1/directory.
+type directoryRoutes struct {
+	front *front.Front
+	names resolver
+	log   *slog.Logger
+	ldap  *ldapsync.Syncer // nil if the node has no LDAP server
+	demo  bool             // the node runs in development mode
+
+	importing sync.Mutex // held while a CSV file is imported
+}
+
+func routeDirectory(mux *http.ServeMux, a *API) {
+	d := &directoryRoutes{front: a.front, names: a.names, log: a.log, ldap: a.config.LDAP, demo: a.config.Demo}
+	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, d.syncLDAP))
+	mux.HandleFunc("GET /admin/v1/directory", withQuery(a, d.directoryStatus))
+	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, d.switchDirectory))
+	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, d.showPerson))
+	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, d.removePerson))
+	mux.HandleFunc("POST /admin/v1/directory/import", func(w http.ResponseWriter, r *http.Request) { d.importFile(w, a.newQuery(r)) })
+	mux.HandleFunc("GET /admin/v1/directory/export", func(w http.ResponseWriter, r *http.Request) { d.exportFile(w, a.newQuery(r)) })
+}
+
 // directoryStatus serves GET /admin/v1/directory.
-func (a *API) directoryStatus(q *query) (*DirectoryReport, error) {
+func (a *directoryRoutes) directoryStatus(q *query) (*DirectoryReport, error) {
 	tenant := q.tenant()
 	if err := cmp.Or(q.check(), a.front.Directory.Ready()); err != nil {
 		return nil, err
@@ -62,7 +89,7 @@ func (a *API) directoryStatus(q *query) (*DirectoryReport, error) {
 	return a.directoryReport(tenant)
 }
 
-func (a *API) directoryReport(tenant presence.TenantID) (*DirectoryReport, error) {
+func (a *directoryRoutes) directoryReport(tenant presence.TenantID) (*DirectoryReport, error) {
 	s := a.front.Directory.Of(tenant)
 	counts := s.Counts()
 	report := &DirectoryReport{
@@ -80,7 +107,7 @@ func (a *API) directoryReport(tenant presence.TenantID) (*DirectoryReport, error
 }
 
 // switchDirectory serves PUT /admin/v1/directory. Turning a directory off deletes its entries.
-func (a *API) switchDirectory(q *query) (*DirectoryReport, error) {
+func (a *directoryRoutes) switchDirectory(q *query) (*DirectoryReport, error) {
 	tenant, on := q.tenant(), parameter(q, "enabled", parse.Bool)
 	if err := q.check("enabled"); err != nil {
 		return nil, err
@@ -94,13 +121,13 @@ func (a *API) switchDirectory(q *query) (*DirectoryReport, error) {
 }
 
 // showPerson serves GET /admin/v1/directory/people.
-func (a *API) showPerson(q *query) (*PersonReport, error) {
+func (a *directoryRoutes) showPerson(q *query) (*PersonReport, error) {
 	report, _, err := a.findPerson(q)
 	return report, err
 }
 
 // removePerson serves DELETE /admin/v1/directory/people. It leaves the user's presence, keys and connections alone.
-func (a *API) removePerson(q *query) (*PersonReport, error) {
+func (a *directoryRoutes) removePerson(q *query) (*PersonReport, error) {
 	report, u, err := a.findPerson(q)
 	if err != nil {
 		return nil, err
@@ -113,7 +140,7 @@ func (a *API) removePerson(q *query) (*PersonReport, error) {
 
 // findPerson returns the entry that the parameter user names: by a mail address or user name in the directory, or in any
 // form that names a user elsewhere.
-func (a *API) findPerson(q *query) (*PersonReport, presence.UserID, error) {
+func (a *directoryRoutes) findPerson(q *query) (*PersonReport, presence.UserID, error) {
 	text, tenantText := q.text("user"), q.text("tenant")
 	if err := cmp.Or(q.check("user"), a.front.Directory.Ready()); err != nil {
 		return nil, presence.UserID{}, err

@@ -41,7 +41,7 @@ func (a *API) eraseForClient(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.auditUser(w, r, "erase", front.Viewer(id).String(), u, err)
-	a.writeReport(w, report, err)
+	writeReport(w, a.front, report, err)
 }
 
 // eraseForOperator serves POST /admin/v1/erase.
@@ -55,7 +55,7 @@ func (a *API) eraseForOperator(w http.ResponseWriter, r *http.Request) {
 		report.Warnings = append(report.Warnings, a.stillConnected(r.Context(), u)...)
 	}
 	a.auditUser(w, r, "erase", "operator", u, err)
-	a.writeReport(w, report, err)
+	writeReport(w, a.front, report, err)
 }
 
 func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {

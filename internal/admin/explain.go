@@ -32,7 +32,7 @@ func (a *API) explainForClient(w http.ResponseWriter, r *http.Request) {
 	if id != nil {
 		a.auditUser(w, r, "explain", front.Viewer(id).String(), q.User, err)
 	}
-	a.writeReport(w, report, err)
+	writeReport(w, a.front, report, err)
 }
 
 // unseenInQuestion returns warnings for the users in q whom the cluster has never seen. An administrator gets them for
@@ -116,7 +116,7 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 		report.Warnings = append(report.Warnings, a.unseenWarnings(r.Context(), users...)...)
 	}
 	a.auditUser(w, r, "explain", "operator", q.User, err)
-	a.writeReport(w, report, err)
+	writeReport(w, a.front, report, err)
 }
 
 // auditUser writes an audit log line for a request about user u, whether or not it was refused.
@@ -132,9 +132,9 @@ func outcomeOf(err error) string {
 	return "ok"
 }
 
-func (a *API) writeReport(w http.ResponseWriter, report any, err error) {
+func writeReport(w http.ResponseWriter, f *front.Front, report any, err error) {
 	if err != nil {
-		front.WriteError(w, a.front.Actor(err))
+		front.WriteError(w, f.Actor(err))
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, report)

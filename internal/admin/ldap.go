@@ -10,15 +10,15 @@ import (
 )
 
 // syncLDAP serves POST /admin/v1/directory/sync.
-func (a *API) syncLDAP(q *query) (*ldapsync.Report, error) {
+func (a *directoryRoutes) syncLDAP(q *query) (*ldapsync.Report, error) {
 	options := ldapsync.Options{DryRun: parameter(q, "dryRun", parse.Bool), RemoveMissing: parameter(q, "removeMissing", parse.Bool)}
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	if a.config.LDAP == nil {
+	if a.ldap == nil {
 		return nil, messages.ErrBadRequest.With("this node has no LDAP server: set ldap-url and restart it")
 	}
-	report, err := a.config.LDAP.Sync(q.request.Context(), options)
+	report, err := a.ldap.Sync(q.request.Context(), options)
 	if errors.Is(err, ldapsync.ErrSource) {
 		return nil, messages.ErrBadRequest.With(err.Error())
 	} else if err != nil {
