@@ -135,7 +135,7 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/company,internal/node,internal/scim,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
           files: [$all, "!${base-path}/{cmd,load/view}/**", "!$test"]

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"rollcall/internal/outbound"
 )
 
 const (
@@ -29,6 +31,16 @@ type answered struct {
 	status int
 	media  string
 	body   string
+}
+
+// checkAddress parses a receiver's URL and rejects it if the policy forbids it. The error text is meant for the
+// subscriber.
+func (n *Notifier) checkAddress(text string) (*url.URL, error) {
+	to, err := n.addresses.Check(text)
+	if errors.Is(err, outbound.ErrPrivate) {
+		return nil, errPrivate
+	}
+	return to, err
 }
 
 // call posts body to a receiver. An error means that there was no response. Canceling ctx ends the wait for a slot, but
@@ -92,7 +104,7 @@ func (n *Notifier) ask(ctx context.Context, to *url.URL) (a answered, err error)
 // Validate checks that the receiver at address wants notifications. As in Graph, the receiver must echo the
 // validationToken query parameter. The error text is meant for the subscriber.
 func (n *Notifier) Validate(ctx context.Context, address string) error {
-	to, err := n.addresses.check(address)
+	to, err := n.checkAddress(address)
 	if err != nil {
 		return err
 	}
@@ -106,8 +118,8 @@ func (n *Notifier) Validate(ctx context.Context, address string) error {
 	switch {
 	case err != nil:
 		n.log.Info("a receiver was not validated", "host", to.Host, "reason", err)
-		if e, ok := errors.AsType[*callError](err); ok {
-			return errors.New(e.summary)
+		if e, ok := errors.AsType[*outbound.Error](err); ok {
+			return errors.New(e.Summary)
 		}
 		return err
 	case a.status != http.StatusOK:

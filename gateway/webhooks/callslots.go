@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	mostCalls  = 256 // maximum concurrent calls to receivers that responded to their last call
-	mostProbes = 128 // maximum concurrent calls to receivers that did not respond to their last call
+	perReceiver = 8   // maximum concurrent calls to one receiver
+	mostCalls   = 256 // maximum concurrent calls to receivers that responded to their last call
+	mostProbes  = 128 // maximum concurrent calls to receivers that did not respond to their last call
 )
 
 // callSlots limits the number of concurrent calls. Unresponsive receivers use a separate pool of slots, one each at

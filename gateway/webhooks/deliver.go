@@ -120,7 +120,7 @@ func (k *subscription) count(waiting int) {
 
 // notify posts a notification. It returns nil if the receiver responds with 2xx.
 func (n *Notifier) notify(ctx context.Context, address string, body []byte) error {
-	to, err := n.addresses.check(address)
+	to, err := n.checkAddress(address)
 	if err != nil {
 		return err
 	}

@@ -1,16 +1,12 @@
 package webhooks
 
 import (
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/outbound"
 )
 
 const (
@@ -20,46 +16,16 @@ const (
 	warnInterval = 5 * time.Minute
 )
 
-// callError describes a call that got no response. It never contains the receiver's path or query, which often hold a
-// secret.
-type callError struct {
-	summary string // for the subscriber, who must learn nothing about the node's network
-	cause   error  // for the operator; may be nil
-}
+// errPrivate is returned for a receiver whose address is neither public nor explicitly allowed.
+var errPrivate = fmt.Errorf("%w: the operator can allow the host with --notify-host", outbound.ErrPrivate)
 
-func (e *callError) Error() string {
-	if e.cause == nil {
-		return e.summary
-	}
-	return e.summary + ": " + e.cause.Error()
-}
-
-func (e *callError) Unwrap() error { return e.cause }
-
-// reason converts an error of the HTTP client. The client's errors quote the URL and parts of the
-// answer, which may repeat the URL, so only errors of the layers below HTTP are kept.
+// reason converts an error of the HTTP client to one that does not contain the receiver's path or query.
 func reason(err error) error {
-	if errors.Is(err, errPrivate) {
+	if errors.Is(err, outbound.ErrPrivate) {
 		return errPrivate
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return &callError{summary: fmt.Sprintf("did not answer within %.0f s", callTime.Seconds())}
-	}
-	if cause, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &callError{"has no certificate that is trusted", cause}
-	}
-	if cause, ok := errors.AsType[*net.OpError](err); ok {
-		return &callError{"was not reached", cause}
-	}
-	for _, cause := range []error{io.EOF, io.ErrUnexpectedEOF, context.Canceled, http.ErrSchemeMismatch} {
-		if errors.Is(err, cause) {
-			return &callError{"was not reached", cause}
-		}
-	}
-	return &callError{"was not reached", errProtocol}
+	return outbound.Describe(err, callTime)
 }
-
-var errProtocol = errors.New("the TLS handshake failed, or the answer is not valid HTTP")
 
 // statusError is a response status other than 2xx.
 type statusError int

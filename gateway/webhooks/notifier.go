@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/usage"
+	"rollcall/internal/outbound"
 	"rollcall/panics"
 	"rollcall/presence"
 )
@@ -37,7 +37,7 @@ type Config struct {
 type Notifier struct {
 	actors      *actors.System
 	deactivated func(presence.UserID) bool
-	addresses   addressPolicy
+	addresses   outbound.Policy
 	client      *http.Client
 	slots       callSlots
 	usage       *usage.Ledger
@@ -59,14 +59,13 @@ type Notifier struct {
 // New returns a Notifier and registers it with c.Actors for all current and future subscriptions of this node.
 func New(c Config) *Notifier {
 	n := &Notifier{
-		actors: c.Actors, addresses: addressPolicy{near: c.Near}, panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
+		actors: c.Actors, addresses: outbound.NewPolicy(c.Hosts, c.Near), panics: c.Panics, log: c.Log, now: c.Now, metrics: newMetrics(c.Registerer),
 		subscriptions: map[actors.EndpointKey]*subscription{}, usage: c.Usage, userNames: c.UserNames, deactivated: c.Deactivated,
 	}
-	for _, host := range c.Hosts {
-		n.addresses.hosts = append(n.addresses.hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), ".")))
-	}
+	transport := n.addresses.Transport()
+	transport.MaxConnsPerHost, transport.MaxIdleConnsPerHost, transport.DisableCompression = perReceiver, 1, true
 	n.client = &http.Client{
-		Transport:     n.addresses.transport(),
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	n.slots.init()

@@ -1,4 +1,8 @@
-package webhooks
+// Package outbound has the rules for HTTP requests to addresses that users choose: webhook receivers and calendar links.
+//
+// It keeps such requests away from the operator's own network, and keeps their URLs, which often hold a secret, out of
+// errors. It sends no request itself.
+package outbound
 
 import (
 	"context"
@@ -17,40 +21,49 @@ import (
 )
 
 const (
-	dialTime     = 5 * time.Second
-	idleTime     = 30 * time.Second
-	maxHeader    = 16 << 10
-	perReceiver  = 8 // maximum concurrent calls to one receiver
-	resolvedText = "has an address that is not public: the operator can allow the host with --notify-host"
+	dialTime  = 5 * time.Second
+	idleTime  = 30 * time.Second
+	maxHeader = 16 << 10
 )
 
-// errPrivate is returned for a receiver whose address is neither public nor explicitly allowed.
-var errPrivate = errors.New(resolvedText)
+// ErrPrivate is returned for a host whose address is neither public nor explicitly allowed.
+var ErrPrivate = errors.New("has an address that is not public")
 
-// addressPolicy decides which receiver addresses may be called.
-type addressPolicy struct {
+// Policy decides which addresses may be called. The zero value allows public addresses over HTTPS.
+type Policy struct {
 	hosts []string // lower-case host names that may have non-public addresses
 	near  bool     // allow loopback addresses, also over plain HTTP
 }
 
-// check parses a receiver's URL and rejects it if the policy forbids it. The error text is meant for the subscriber.
-func (g *addressPolicy) check(text string) (*url.URL, error) {
+// NewPolicy returns a Policy that also allows the given hosts, whatever their addresses. If loopback is true, it allows
+// loopback addresses too, even over plain HTTP.
+func NewPolicy(hosts []string, loopback bool) Policy {
+	p := Policy{near: loopback}
+	for _, host := range hosts {
+		p.hosts = append(p.hosts, strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), ".")))
+	}
+	return p
+}
+
+// Check parses a URL and rejects it if the policy forbids it. The error is a predicate, such as "must begin with
+// https://", that is meant for the user who gave the URL.
+func (p *Policy) Check(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case len(text) > presence.MaxCallbackURL:
 		return nil, fmt.Errorf("is longer than %d bytes", presence.MaxCallbackURL)
 	case err != nil || u.Hostname() == "" || u.Opaque != "":
-		return nil, errors.New("is not a URL such as https://app.example.com/notifications")
+		return nil, errors.New("is not a URL such as https://app.example.com/path")
 	case u.User != nil || u.Fragment != "":
 		return nil, errors.New("must have neither a name and password nor a fragment")
-	case u.Scheme == "http" && g.near && local(u.Hostname()), u.Scheme == "https":
-	case g.near:
+	case u.Scheme == "http" && p.near && local(u.Hostname()), u.Scheme == "https":
+	case p.near:
 		return nil, errors.New("must begin with https://, or with http:// for a loopback address")
 	default:
 		return nil, errors.New("must begin with https://")
 	}
-	if ip, err := netip.ParseAddr(u.Hostname()); err == nil && !g.allowed(u.Hostname(), ip) {
-		return nil, errPrivate
+	if ip, err := netip.ParseAddr(u.Hostname()); err == nil && !p.allowed(u.Hostname(), ip) {
+		return nil, ErrPrivate
 	}
 	return u, nil
 }
@@ -60,9 +73,9 @@ func local(host string) bool {
 	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
 }
 
-func (g *addressPolicy) allowed(host string, ip netip.Addr) bool {
+func (p *Policy) allowed(host string, ip netip.Addr) bool {
 	ip = ip.Unmap()
-	return public(ip) || g.near && ip.IsLoopback() || slices.Contains(g.hosts, strings.ToLower(strings.TrimSuffix(host, ".")))
+	return public(ip) || p.near && ip.IsLoopback() || slices.Contains(p.hosts, strings.ToLower(strings.TrimSuffix(host, ".")))
 }
 
 // reserved lists special-purpose networks that package netip treats as public. They may lead to the operator's own
@@ -88,9 +101,9 @@ func public(ip netip.Addr) bool {
 		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// transport returns the HTTP transport for calls to receivers. It checks the resolved IP address just before each
+// Transport returns an HTTP transport that enforces the policy. It checks the resolved IP address just before each
 // connection, because a name may resolve differently each time.
-func (g *addressPolicy) transport() *http.Transport {
+func (p *Policy) Transport() *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			host, _, err := net.SplitHostPort(address)
@@ -99,14 +112,13 @@ func (g *addressPolicy) transport() *http.Transport {
 			}
 			d := net.Dialer{Timeout: dialTime, Control: func(_, address string, _ syscall.RawConn) error {
 				to, err := netip.ParseAddrPort(address)
-				if err != nil || !g.allowed(host, to.Addr()) {
-					return errPrivate
+				if err != nil || !p.allowed(host, to.Addr()) {
+					return ErrPrivate
 				}
 				return nil
 			}}
 			return d.DialContext(ctx, network, address)
 		},
 		TLSHandshakeTimeout: dialTime, IdleConnTimeout: idleTime, MaxResponseHeaderBytes: maxHeader,
-		MaxConnsPerHost: perReceiver, MaxIdleConnsPerHost: 1, DisableCompression: true,
 	}
 }
