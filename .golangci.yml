@@ -62,6 +62,14 @@ linters:
             rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
             rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
             rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/persistence]
+        # Connectors and the agent reach a node only through the public API and the Go SDK.
+        connectors:
+          files: ["${base-path}/internal/{connectors,agent}/**", "!$test"]
+          list-mode: lax
+          deny: *project
+          allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
+            rollcall/internal/outbound, rollcall/internal/parse, rollcall/internal/pause, rollcall/internal/spelling,
+            rollcall/internal/connectors, rollcall/internal/agent]
         # From here on each rule lists the layers above it.
         replication:
           files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,cookiekeys,directory,directories,replicated,policy,revocation,histories}/**", "!$test"]
@@ -86,7 +94,7 @@ linters:
             - {pkg: rollcall/cmd, desc: imports only point down}
             - {pkg: rollcall/test, desc: imports only point down}
         protocols:
-          files: ["${base-path}/gateway/*/**", "${base-path}/web/**", "${base-path}/internal/**", "!${base-path}/gateway/gatewaytest/**", "!${base-path}/internal/{admin,node}/**", "!$test"]
+          files: ["${base-path}/gateway/*/**", "${base-path}/web/**", "${base-path}/internal/**", "!${base-path}/gateway/gatewaytest/**", "!${base-path}/internal/{admin,agent,connectors,node}/**", "!$test"]
           deny:
             - {pkg: rollcall/gateway$, desc: imports only point down}
             - {pkg: rollcall/internal/admin, desc: imports only point down}
@@ -135,7 +143,7 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
           files: [$all, "!${base-path}/{cmd,load/view}/**", "!$test"]

@@ -2776,14 +2776,15 @@ func (x *PolicyDigest) GetAfter() []byte {
 
 // Policies holds policies that the receiver may lack, ordered by tenant. It has none if the checksums match.
 type Policies struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Policies      []*Policy              `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                  // more pages follow
-	Revocations   uint64                 `protobuf:"fixed64,3,opt,name=revocations,proto3" json:"revocations,omitempty"`                   // checksum of the revocations that the sender knows; 0 if it has none
-	ApiKeys       []uint64               `protobuf:"fixed64,110,rep,packed,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`   // checksum of each partition of the API keys; empty if the sender has none
-	CookieKeys    uint64                 `protobuf:"fixed64,150,opt,name=cookie_keys,json=cookieKeys,proto3" json:"cookie_keys,omitempty"` // checksum of the keys of the page's cookies; 0 if the sender has none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Policies        []*Policy              `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	More            bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`                                                        // more pages follow
+	Revocations     uint64                 `protobuf:"fixed64,3,opt,name=revocations,proto3" json:"revocations,omitempty"`                                         // checksum of the revocations that the sender knows; 0 if it has none
+	ApiKeys         []uint64               `protobuf:"fixed64,110,rep,packed,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`                         // checksum of each partition of the API keys; empty if the sender has none
+	CookieKeys      uint64                 `protobuf:"fixed64,150,opt,name=cookie_keys,json=cookieKeys,proto3" json:"cookie_keys,omitempty"`                       // checksum of the keys of the page's cookies; 0 if the sender has none
+	ConnectorTables []uint64               `protobuf:"fixed64,170,rep,packed,name=connector_tables,json=connectorTables,proto3" json:"connector_tables,omitempty"` // checksum of each table of links and reports; empty if the sender has no rows
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Policies) Reset() {
@@ -2849,6 +2850,13 @@ func (x *Policies) GetCookieKeys() uint64 {
 		return x.CookieKeys
 	}
 	return 0
+}
+
+func (x *Policies) GetConnectorTables() []uint64 {
+	if x != nil {
+		return x.ConnectorTables
+	}
+	return nil
 }
 
 // PoliciesStored acknowledges Policies that were pushed to a node.
@@ -3711,14 +3719,15 @@ const file_node_proto_rawDesc = "" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\"6\n" +
 	"\fPolicyDigest\x12\x10\n" +
 	"\x03sum\x18\x01 \x01(\x06R\x03sum\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\fR\x05after\"\xae\x01\n" +
+	"\x05after\x18\x02 \x01(\fR\x05after\"\xda\x01\n" +
 	"\bPolicies\x12/\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x13.rollcall.v1.PolicyR\bpolicies\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12 \n" +
 	"\vrevocations\x18\x03 \x01(\x06R\vrevocations\x12\x19\n" +
 	"\bapi_keys\x18n \x03(\x06R\aapiKeys\x12 \n" +
 	"\vcookie_keys\x18\x96\x01 \x01(\x06R\n" +
-	"cookieKeys\";\n" +
+	"cookieKeys\x12*\n" +
+	"\x10connector_tables\x18\xaa\x01 \x03(\x06R\x0fconnectorTables\";\n" +
 	"\x0ePoliciesStored\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\"\xf7\x01\n" +
 	"\rEndpointWatch\x12%\n" +

@@ -1,0 +1,209 @@
+package connectors
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"rollcall/client"
+	"rollcall/messages"
+)
+
+// minOutage is the smallest number of people whose problems count as a failure of the connector. They must also be half
+// of those whom it covers.
+const minOutage = 10
+
+// Status collects what a connector reports about itself and about single people. Its methods are cheap and safe for
+// concurrent use, and the zero value is ready to use.
+//
+// People and operators read the texts of the errors. A text should be short, should not change between attempts, and
+// must not contain a link, a title or a secret.
+type Status struct {
+	mu       sync.Mutex
+	people   int
+	failures map[string]fault        // by part
+	problems map[subject]fault       // by person and link
+	snapshot *client.ConnectorReport // nil after a change
+}
+
+type subject struct{ user, link string }
+
+type cause struct {
+	text    string
+	partial bool
+}
+
+type fault struct {
+	cause
+	since time.Time
+}
+
+type partialError struct{ error }
+
+func (e partialError) Unwrap() error { return e.error }
+
+// Partial marks an error for [Status.Report] as one after which the source was still published, such as a skipped event.
+// It returns nil if err is nil.
+func Partial(err error) error {
+	if err == nil {
+		return nil
+	}
+	return partialError{err}
+}
+
+// Fail records that a part of the connector, such as "server", does not work. A nil error clears the failure.
+func (s *Status) Fail(part string, err error) { record(s, &s.failures, part, err) }
+
+// Report records a problem of one person. link is the id of a calendar link, or empty. A nil error clears the problem;
+// pass one also when the person or link is no longer covered.
+func (s *Status) Report(user, link string, err error) {
+	record(s, &s.problems, subject{user, link}, err)
+}
+
+// Serving records the number of people whom the connector covers.
+func (s *Status) Serving(people int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.people != people {
+		s.people, s.snapshot = people, nil
+	}
+}
+
+func record[K comparable](s *Status, faults *map[K]fault, key K, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old, had := (*faults)[key]
+	if err == nil {
+		if had {
+			delete(*faults, key)
+			s.snapshot = nil
+		}
+		return
+	}
+	next := fault{cause{shorten(err.Error()), errors.As(err, new(partialError))}, old.since}
+	if had && next.cause == old.cause {
+		return
+	}
+	if !had || next.partial != old.partial {
+		next.since = time.Now().UTC().Truncate(time.Second)
+	}
+	if *faults == nil {
+		*faults = map[K]fault{}
+	}
+	(*faults)[key], s.snapshot = next, nil
+}
+
+// shorten returns text as one line of valid UTF-8 that a report may contain.
+func shorten(text string) string {
+	const ellipsis = "…"
+	text = strings.Join(strings.Fields(strings.ToValidUTF8(text, "?")), " ")
+	if len(text) > messages.MaxConnectorText {
+		text = strings.ToValidUTF8(text[:messages.MaxConnectorText-len(ellipsis)], "") + ellipsis
+	}
+	return cmp.Or(text, "unknown error")
+}
+
+// Snapshot returns the fields of a report that describe the current state. The caller must not modify its problems.
+func (s *Status) Snapshot() client.ConnectorReport {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.snapshot == nil {
+		s.snapshot = s.summarize()
+	}
+	return *s.snapshot
+}
+
+func (s *Status) summarize() *client.ConnectorReport {
+	r := &client.ConnectorReport{People: s.people}
+	groups := s.groups()
+	r.Problems = s.fold(groups)
+	if len(r.Problems) > 0 {
+		r.ProblemsTag = fmt.Sprintf("%.12x", sha256.Sum256(fmt.Append(nil, r.Problems)))
+	}
+	var texts []string
+	fail := func(text string, since time.Time) {
+		if texts = append(texts, text); len(texts) == 1 || since.Before(r.FailingSince) {
+			r.FailingSince = since
+		}
+	}
+	for _, part := range slices.Sorted(maps.Keys(s.failures)) {
+		fail(part+": "+s.failures[part].text, s.failures[part].since)
+	}
+	affected := map[string]bool{}
+	for key, f := range s.problems {
+		if !f.partial {
+			affected[key.user] = true
+		}
+	}
+	if s.widespread(len(affected)) {
+		largest := groups[slices.IndexFunc(groups, func(g []client.ConnectorProblem) bool { return !g[0].Partial })]
+		fail(fmt.Sprintf("%d people are affected, most often by: %s", len(affected), largest[0].Text), merge(largest).Since)
+	}
+	if len(texts) > 0 {
+		r.Failure = shorten(strings.Join(texts, "; "))
+	}
+	return r
+}
+
+func (s *Status) widespread(people int) bool { return people >= minOutage && 2*people >= s.people }
+
+// groups returns the problems grouped by their cause. Full failures come before partial ones, and large groups before
+// small ones.
+func (s *Status) groups() [][]client.ConnectorProblem {
+	byCause := map[cause][]client.ConnectorProblem{}
+	for key, f := range s.problems {
+		byCause[f.cause] = append(byCause[f.cause], client.ConnectorProblem{User: key.user, Link: key.link, Text: f.text, Partial: f.partial, Since: f.since})
+	}
+	for _, group := range byCause {
+		slices.SortFunc(group, func(a, b client.ConnectorProblem) int {
+			return cmp.Or(strings.Compare(a.User, b.User), strings.Compare(a.Link, b.Link))
+		})
+	}
+	return slices.SortedFunc(maps.Values(byCause), func(a, b []client.ConnectorProblem) int {
+		switch {
+		case a[0].Partial == b[0].Partial:
+			return cmp.Or(cmp.Compare(len(b), len(a)), strings.Compare(a[0].Text, b[0].Text))
+		case a[0].Partial:
+			return 1
+		}
+		return -1
+	})
+}
+
+// fold lists the problems within the limit of a report. A group becomes one row if it is an outage or does not fit, and
+// the last row stands for all groups that find no room at all.
+func (s *Status) fold(groups [][]client.ConnectorProblem) (rows []client.ConnectorProblem) {
+	for i, group := range groups {
+		room := messages.MaxConnectorProblems - len(rows) - 1
+		switch {
+		case room == 0:
+			rest := merge(slices.Concat(groups[i:]...))
+			rest.Text = "other problems"
+			return append(rows, rest)
+		case len(group) > room || !group[0].Partial && s.widespread(len(group)):
+			rows = append(rows, merge(group))
+		default:
+			rows = append(rows, group...)
+		}
+	}
+	return rows
+}
+
+// merge returns the row that stands for a group of problems.
+func merge(group []client.ConnectorProblem) client.ConnectorProblem {
+	row := client.ConnectorProblem{Text: group[0].Text, Partial: group[0].Partial, Since: group[0].Since}
+	people := map[string]bool{}
+	for _, p := range group {
+		if people[p.User] = true; p.Since.Before(row.Since) {
+			row.Since = p.Since
+		}
+	}
+	row.People = len(people)
+	return row
+}

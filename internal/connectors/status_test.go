@@ -1,0 +1,70 @@
+package connectors
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+
+	"rollcall/messages"
+)
+
+func TestAProblemKeepsItsStartUntilItIsCleared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Status
+		start := time.Now()
+		s.Report("ann", "link-a", errors.New("401"))
+		first := s.Snapshot()
+		time.Sleep(time.Hour)
+		if s.Report("ann", "link-a", errors.New("401")); s.Snapshot().ProblemsTag != first.ProblemsTag {
+			t.Error("the same problem has changed the tag")
+		}
+		s.Report("ann", "link-a", errors.New("404"))
+		if r := s.Snapshot(); r.ProblemsTag == first.ProblemsTag || r.Problems[0].Text != "404" || !r.Problems[0].Since.Equal(start) || r.Failure != "" {
+			t.Errorf("after another error: %+v", r)
+		}
+		s.Report("ann", "link-a", Partial(errors.New("1 event was skipped")))
+		if p := s.Snapshot().Problems[0]; !p.Partial || !p.Since.Equal(time.Now()) {
+			t.Errorf("after a partial read: %+v", p)
+		}
+		if s.Report("ann", "link-a", Partial(nil)); s.Snapshot().ProblemsTag != "" || len(s.Snapshot().Problems) != 0 {
+			t.Errorf("after a success: %+v", s.Snapshot())
+		}
+	})
+}
+
+func TestAnOutageIsOneRow(t *testing.T) {
+	var s Status
+	s.Serving(10_000)
+	for i := range 9_999 {
+		s.Report(fmt.Sprint(i), "", errors.New("503"))
+	}
+	s.Report("ann", "", errors.New("404"))
+	r := s.Snapshot()
+	if len(r.Problems) != 2 || r.Problems[0].People != 9_999 || r.Problems[0].User != "" || r.Problems[1].User != "ann" {
+		t.Errorf("%d rows, the first %+v", len(r.Problems), r.Problems[0])
+	}
+	if r.Failure != "10000 people are affected, most often by: 503" || r.FailingSince.IsZero() {
+		t.Errorf("failure %q since %v", r.Failure, r.FailingSince)
+	}
+}
+
+func TestAReportStaysWithinItsLimits(t *testing.T) {
+	var s Status
+	s.Serving(10_000)
+	for i := range 3000 {
+		s.Report(fmt.Sprint(i), "", Partial(fmt.Errorf("event %d\nwas skipped \xff%s", i, strings.Repeat("ä", 300))))
+	}
+	s.Report("ann", "", errors.New("401"))
+	r := s.Snapshot()
+	last := r.Problems[len(r.Problems)-1]
+	if len(r.Problems) != messages.MaxConnectorProblems || r.Problems[0].User != "ann" || last.People != 3001-999 || r.Failure != "" {
+		t.Errorf("%d rows from %+v to %+v, failure %q", len(r.Problems), r.Problems[0], last, r.Failure)
+	}
+	if text := r.Problems[1].Text; len(text) > messages.MaxConnectorText || !utf8.ValidString(text) || strings.Contains(text, "\n") {
+		t.Errorf("text %q", text)
+	}
+}

@@ -1,0 +1,102 @@
+package messages
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// The limits of a connector's report.
+const (
+	MaxConnectorName     = 32   // characters in a connector's name
+	MaxConnectorProblems = 1000 // problems in one report
+	MaxConnectorText     = 200  // bytes in the text of a failure or problem
+)
+
+// ConnectorHeartbeat is the longest time between two reports of a running connector.
+const ConnectorHeartbeat = 30 * time.Second
+
+// The subjects of connectors: what a connector reads about a person.
+const (
+	SubjectCalendar = "calendar"
+	SubjectPhone    = "phone"
+)
+
+// CheckConnectorName returns an error unless name is valid for a connector. A valid name is also a valid source key.
+func CheckConnectorName(name string) error {
+	const alphanumeric = "abcdefghijklmnopqrstuvwxyz0123456789"
+	if name == "" || len(name) > MaxConnectorName || !strings.Contains(alphanumeric, name[:1]) || strings.Trim(name, alphanumeric+"._-") != "" {
+		return ErrBadRequest.With(fmt.Sprintf("want 1 to %d characters of a-z 0-9 . _ -, beginning with a letter or digit", MaxConnectorName))
+	}
+	return nil
+}
+
+// ConnectorReportJSON is what one process reports about a connector that it runs.
+type ConnectorReportJSON struct {
+	Process string    `json:"process"` // tells apart the processes that run the same connector
+	Started time.Time `json:"started,omitzero"`
+	Type    string    `json:"type,omitempty"`
+	Subject string    `json:"subject"`           // SubjectCalendar or SubjectPhone
+	Links   bool      `json:"links,omitempty"`   // the connector reads the links that people paste
+	People  int       `json:"people,omitempty"`  // the number of people whom the connector covers
+	Stopped bool      `json:"stopped,omitempty"` // this is the last report of a process that shuts down
+
+	Failure      string    `json:"failure,omitempty"` // why the connector does not work; empty if it does
+	FailingSince time.Time `json:"failingSince,omitzero"`
+
+	// ProblemsTag identifies the current list of problems, and is empty if there are none. A report may leave out
+	// Problems if the cluster has the list with this tag.
+	ProblemsTag string                 `json:"problemsTag,omitempty"`
+	Problems    []ConnectorProblemJSON `json:"problems,omitempty"`
+}
+
+// ConnectorProblemJSON is a problem of one person or, if User is empty, of several people.
+type ConnectorProblemJSON struct {
+	User    string    `json:"user,omitempty"`
+	Link    string    `json:"link,omitempty"`   // the id of the calendar link that has the problem, if any
+	People  int       `json:"people,omitempty"` // the number of people that a problem without User stands for
+	Text    string    `json:"text"`
+	Partial bool      `json:"partial,omitempty"` // the source was read, but a part of it was skipped
+	Since   time.Time `json:"since"`
+}
+
+// The states of a connector, and of a process that runs it.
+const (
+	ConnectorOK      = "ok"
+	ConnectorFailing = "failing"
+	ConnectorSilent  = "silent"  // reports have ceased without notice
+	ConnectorStopped = "stopped" // the process was shut down
+)
+
+// OwnConnectorJSON describes a connector to one person.
+type OwnConnectorJSON struct {
+	Name     string                 `json:"name"`
+	Subject  string                 `json:"subject"`
+	Links    bool                   `json:"links"` // the connector reads the links that people paste
+	State    string                 `json:"state"`
+	Since    time.Time              `json:"since,omitzero"` // when a state other than ConnectorOK began
+	Problems []ConnectorProblemJSON `json:"problems"`       // the person's own problems
+}
+
+// OwnLinkJSON describes a calendar link to the person who has added it. The link is a secret, so only its host is shown.
+type OwnLinkJSON struct {
+	ID    string    `json:"id"`
+	Host  string    `json:"host"`
+	Added time.Time `json:"added"`
+}
+
+// CalendarLinkJSON is a calendar link as a connector gets it.
+type CalendarLinkJSON struct {
+	ID       string `json:"id"` // also the key under which the link's calendar is published
+	User     string `json:"user"`
+	Mail     string `json:"mail,omitempty"`     // from the directory
+	TimeZone string `json:"timeZone,omitempty"` // from the directory
+	URL      string `json:"url"`
+}
+
+// LinkPartJSON is one of the parts into which a tenant's calendar links are divided.
+type LinkPartJSON struct {
+	Tag string `json:"tag"` // changes whenever Links does
+	// Links is omitted if the caller knows the tag, or if the response is full.
+	Links []CalendarLinkJSON `json:"links,omitempty"`
+}
