@@ -172,6 +172,9 @@ linters:
         ldap:
           files: [$all, "!${base-path}/internal/ldapsync/**", "!$test"]
           deny: [{pkg: github.com/go-ldap}]
+        recurrence-rules:
+          files: [$all, "!${base-path}/internal/connectors/ical/**", "!$test"]
+          deny: [{pkg: github.com/teambition/rrule-go}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
           deny: [{pkg: github.com/go-jose}]
