@@ -208,7 +208,7 @@ linters:
         linters: [forbidigo]
       - path: _test\.go$
         linters: [funlen]
-      - path: (^cmd/|apicheck/)
+      - path: (^cmd/|apicheck/|licenses/)
         text: only the programs under cmd print
         linters: [forbidigo]
       - path: (_test\.go|^actors/testnet/.*)$ # the network of tests, in virtual time

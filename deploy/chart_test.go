@@ -3,6 +3,7 @@
 package deploy_test
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -61,6 +62,19 @@ func TestChart(t *testing.T) {
 	}
 }
 
+func TestChartShipsTheAlertsAndTheDashboard(t *testing.T) {
+	begin(t)
+	objects := render(t, "fullnameOverride=presence,prometheusRule.enabled=true,prometheusRule.labels.release=monitoring,dashboard.enabled=true")
+	rule := objects["PrometheusRule/presence"]
+	if want := parse(t, read(t, "monitoring/alerts.yaml")); !reflect.DeepEqual(rule.at("spec"), want) {
+		t.Errorf("the rules are not those of alerts.yaml:\n%v", rule)
+	}
+	has(t, rule.text("metadata.labels"), "release:monitoring")
+	if objects["ConfigMap/presence-dashboard"].at("data").fields()["rollcall.json"] != read(t, "monitoring/dashboard.json") {
+		t.Error("the ConfigMap does not hold dashboard.json")
+	}
+}
+
 func TestChartGivesThePageItsSecret(t *testing.T) {
 	begin(t)
 	objects := render(t, "config.page=true,config.page-client-id=rollcall,pageSecret=client")
@@ -83,15 +97,17 @@ func selects(selector, set doc) bool {
 func TestChartRefusesWrongValues(t *testing.T) {
 	begin(t)
 	for values, says := range map[string]string{
-		"config.issuer=":             "config.issuer is required",
-		"image.repository=":          "image.repository is required",
-		"config.listen=:80":          "set by the chart",
-		"config.expect=3":            "less than replicas",
-		"config.expect=2,replicas=1": "less than replicas",
-		"config.Admin_Listen=:80":    "set by the chart",
-		"config.Audience=b":          "two spellings",
-		"config.tenant=false":        "quote it",
-		"replicaCount=5":             "replicaCount",
+		"config.issuer=":               "config.issuer is required",
+		"image.repository=":            "image.repository is required",
+		"config.listen=:80":            "set by the chart",
+		"config.expect=3":              "less than replicas",
+		"config.expect=2,replicas=1":   "less than replicas",
+		"config.Admin_Listen=:80":      "set by the chart",
+		"config.Audience=b":            "two spellings",
+		"config.tenant=false":          "quote it",
+		"image.digest=0123":            "digest",
+		"zoneAware=true,config.zone=a": "set by the chart",
+		"replicaCount=5":               "replicaCount",
 	} {
 		fails(t, says, template(t, values)...)
 	}

@@ -193,6 +193,13 @@ func TestPodThatIsCutOffLeavesTheService(t *testing.T) {
 	r.admit(lone)
 	r.awaitCluster()
 	await(t, "meanwhile", lone.readAlice)
+
+	t.Log("after scaling down to two, one pod stays ready while the other is away")
+	write(t, r.dir+"/configMap/rollcall/expect", render(t, "replicas=2")["ConfigMap/rollcall"].text("data.expect"))
+	r.pods[1].kill()
+	r.pods[2].kill()
+	r.metric(lone, "rollcall_gossip_members 1")
+	await(t, "200 OK", r.probe(lone, "readiness"))
 }
 
 func TestOnePodWithTLS(t *testing.T) {

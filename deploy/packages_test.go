@@ -102,6 +102,7 @@ func TestInstallFromGit(t *testing.T) {
 		export HOME=$1 GIT_ALLOW_PROTOCOL=file:https GOSUMDB=off GOPROXY=file://$GOMODCACHE/cache/download; unset MAKEFLAGS; go telemetry off; cd
 		`
 	has(t, shell(t, user+blocks[0][1]+".local/bin/rollcall loadtest list", dir), "smoke")
+	has(t, run(t, dir+"/.local/bin/rollcall", "--version"), version(t))
 
 	write(t, dir+"/app/main.go", `package main
 		import "rollcall/client"

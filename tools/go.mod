@@ -9,6 +9,7 @@ tool (
 )
 
 require (
+	github.com/google/licensecheck v0.3.1
 	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 	golang.org/x/tools v0.54.0
 )

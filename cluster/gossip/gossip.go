@@ -65,6 +65,7 @@ type Gossip struct {
 	metrics  *metrics
 	list     *memberlist.Memberlist
 
+	expect      atomic.Int64 // the number of live members that Ready requires
 	joined      atomic.Bool
 	forgot      atomic.Bool            // an operator has made this node forget a member
 	lastJoin    atomic.Pointer[string] // the error of the last search for members; nil after a success
@@ -123,6 +124,7 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 		config: c, tuning: t, name: c.Self.Name(), started: c.Now(),
 		dirty: make(chan struct{}, 1), redescribed: make(chan struct{}, 1), announce: make(chan struct{}, 1),
 	}
+	g.SetExpect(c.Expect)
 	for _, s := range c.Join {
 		parsed, err := parseSeed(s)
 		if err != nil {
@@ -366,9 +368,14 @@ type Status struct {
 func (g *Gossip) Status() Status {
 	return Status{
 		Addr: g.Addr(), Members: g.roster.known(), Seeds: slices.Clone(g.config.Join), Joined: g.joined.Load(),
-		LastJoin: g.joinError(), Expect: g.config.Expect, Health: g.health(),
+		LastJoin: g.joinError(), Expect: g.expected(), Health: g.health(),
 	}
 }
+
+// SetExpect changes the number of live members that Ready requires.
+func (g *Gossip) SetExpect(members int) { g.expect.Store(int64(members)) }
+
+func (g *Gossip) expected() int { return int(g.expect.Load()) }
 
 // Ready returns the reason why this node should get no traffic, or nil if it is ready.
 func (g *Gossip) Ready() error {
@@ -383,9 +390,9 @@ func (g *Gossip) Ready() error {
 	case !g.joined.Load():
 		return fmt.Errorf("gossip: joining: no seed of %q was reached yet; a first node is started without seeds: %s",
 			g.config.Join, g.joinError())
-	case visible < g.config.Expect:
+	case visible < g.expected():
 		return fmt.Errorf("gossip: this node sees %d members and expects %d, so the others must start without waiting for it "+
-			"(Kubernetes: podManagementPolicy Parallel): %s", visible, g.config.Expect, g.joinError())
+			"(Kubernetes: podManagementPolicy Parallel): %s", visible, g.expected(), g.joinError())
 	}
 	if newer, ok := g.roster.successor(); ok {
 		return fmt.Errorf("gossip: a newer process of this node's store is a member at %s: stop this one", newer.Addr)

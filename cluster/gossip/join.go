@@ -70,7 +70,7 @@ func (g *Gossip) delay(failures int) time.Duration {
 
 // incomplete reports whether any known or expected member is missing.
 func (g *Gossip) incomplete() bool {
-	return len(g.roster.missing()) > 0 || g.count(Alive)+g.count(Suspect) < g.config.Expect ||
+	return len(g.roster.missing()) > 0 || g.count(Alive)+g.count(Suspect) < g.expected() ||
 		len(g.seeds)+len(g.met) > 0 && g.alone() || g.hasUnknownSeed()
 }
 
@@ -100,7 +100,7 @@ func (g *Gossip) search(paused bool, failures int) int {
 		return failures
 	case reached > 0, err == nil && len(addrs) == 0: // with no addresses and no error, the only seed is this node itself
 		g.lastJoin.Store(nil)
-		if reached == 0 && g.config.Expect == 0 && !g.joined.Load() {
+		if reached == 0 && g.expected() == 0 && !g.joined.Load() {
 			g.config.Log.Warn("the only seed is this node itself, so it serves alone: set --expect 2 to wait for another, or 1 if that is meant")
 		}
 		if !g.joined.Swap(true) {

@@ -29,6 +29,7 @@ type ClusterFlags struct {
 	Zone         string        `help:"Where the node is, as a rack or a data centre; copies of a user go to different zones."`
 	Secrets      string        `placeholder:"DIR" help:"Certificates and gossip keys, as the command certs makes them. Without them a cluster keeps to loopback addresses."`
 	Expect       int           `help:"Minimum number of members, including this one, for the node to be ready, such as 2 of 3. If it is all of them, one dead node makes every other unready. Default: no minimum."`
+	ExpectFile   string        `placeholder:"FILE" help:"File with a number that overrides --expect. It is read again every 2 s, so that a cluster can be resized without a restart."`
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
 	DrainDelay   time.Duration `help:"How long the node keeps serving, with /readyz failing, before it drains. Set it to the time that a load balancer needs to notice, such as 5s."`
 
@@ -64,10 +65,27 @@ func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, erro
 		Name: f.Cluster, Gossip: f.GossipListen, Peer: f.PeerListen, Secrets: f.Secrets, Join: f.Join,
 		Expect: f.Expect, Roles: roles, Zone: f.Zone,
 	}
+	if f.ExpectFile != "" {
+		var errFile error
+		c.Expect, errFile = readExpect(f.ExpectFile)
+		err = errors.Join(err, errFile)
+	}
 	if err = errors.Join(err, f.Check(), f.addresses(ctx, c), f.checkSecretFiles()); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+func readExpect(path string) (int, error) {
+	text, err := readText(path)
+	if err != nil {
+		return 0, fmt.Errorf("--expect-file: %w", err)
+	}
+	members, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil || members < 0 || members > maxExpect {
+		return 0, fmt.Errorf("--expect-file: %s must contain only a number of members from 0 to %d", path, maxExpect)
+	}
+	return members, nil
 }
 
 func (f *ClusterFlags) checkDrain() error {
@@ -92,7 +110,8 @@ func (f *ClusterFlags) alone() error {
 		set  bool
 	}{
 		{"--zone", f.Zone != ""}, {"--secrets", f.Secrets != ""}, {"--gossip-advertise", f.GossipAdvertise != ""},
-		{"--peer-advertise", f.PeerAdvertise != ""}, {"--expect", f.Expect != 0}, {"--roles", len(f.Roles) == 1},
+		{"--peer-advertise", f.PeerAdvertise != ""}, {"--expect", f.Expect != 0}, {"--expect-file", f.ExpectFile != ""},
+		{"--roles", len(f.Roles) == 1},
 	} {
 		if flag.set {
 			all = append(all, fmt.Errorf("%s belongs to a cluster: give --gossip-listen or --join as well", flag.name))

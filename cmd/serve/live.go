@@ -16,7 +16,7 @@ import (
 	"rollcall/panics"
 )
 
-// rereadEvery is how often the certificate and the admin tokens are compared with their files.
+// rereadEvery is how often the files that need no reload are read again.
 const rereadEvery = 2 * time.Second
 
 // live is the part of the configuration that changes while the node runs.
@@ -125,13 +125,14 @@ func (m *Main) watch(ctx context.Context, s *Flags) {
 		case <-s.hangups:
 			_, _ = m.Reload(ctx) // Reload logs the outcome
 		case <-tick.C:
-			m.reread()
+			m.reread(s.ExpectFile)
 		}
 	}
 }
 
-// reread applies changes to the certificate and admin token files. It logs an invalid file only once.
-func (m *Main) reread() {
+// reread applies changes to the files of the certificate, the admin tokens and --expect-file. It logs an invalid file
+// only once.
+func (m *Main) reread(expectFile string) {
 	l := &m.live
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,11 +145,23 @@ func (m *Main) reread() {
 	}
 	before := l.fileError
 	l.fileError = ""
-	if err := errors.Join(errCert, errTokens); err != nil {
+	if err := errors.Join(errCert, errTokens, m.useExpect(expectFile)); err != nil {
 		if l.fileError = err.Error(); l.fileError != before {
 			m.log.Error("a changed file could not be loaded; keeping its previous contents", "error", err)
 		}
 	}
+}
+
+// useExpect gives the node the number of members in the file at path, unless path is empty.
+func (m *Main) useExpect(path string) error {
+	if path == "" {
+		return nil
+	}
+	members, err := readExpect(path)
+	if err == nil {
+		m.node.SetExpect(members)
+	}
+	return err
 }
 
 // useCertificate installs c unless it is nil, and reports whether it did.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/alecthomas/kong"
+	"golang.org/x/mod/module"
 
 	"rollcall/gateway"
 )
@@ -43,12 +44,12 @@ func Build() gateway.Build {
 
 func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 	b := gateway.Build{Version: stamped}
-	module := &info.Main
-	if module.Replace != nil { // built as a dependency with a replace directive
-		module = module.Replace
+	main := &info.Main
+	if main.Replace != nil { // built as a dependency with a replace directive
+		main = main.Replace
 	}
 	if b.Version == "" {
-		b.Version = module.Version
+		b.Version = commitVersion(main.Version)
 	}
 	if b.Version == "" || b.Version == "(devel)" {
 		b.Version = "devel"
@@ -59,6 +60,19 @@ func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 		}
 	}
 	return b
+}
+
+// commitVersion converts the module version that Go records into the version of the same commit's packages: 1.2.3 for a
+// tagged commit, 1.2.3+TIME for a later one, and 0.0.TIME before the first tag. TIME is the commit's, so versions rise.
+func commitVersion(v string) string {
+	if when, err := module.PseudoVersionTime(v); err == nil {
+		base, _ := module.PseudoVersionBase(strings.TrimSuffix(v, "+dirty")) // v is valid, since it has a time
+		if v = base + "+"; base == "" {
+			v = "0.0."
+		}
+		v += when.Format(module.PseudoVersionTimestampFormat)
+	}
+	return strings.TrimPrefix(strings.TrimSuffix(v, "+dirty"), "v")
 }
 
 // Program returns the program's name for help and error texts. It is "rollcall" when installed, because "node" is also

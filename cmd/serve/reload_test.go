@@ -166,7 +166,7 @@ func TestARenewedCertificateIsServed(t *testing.T) {
 		}
 	}
 	save(t, "key.pem", "half")
-	m.reread()
+	m.reread("")
 	reloaded(t, m, file, "c:1: --tls-cert and --tls-key want PEM")
 	if !serves(second) {
 		t.Error("a broken file has replaced the certificate")

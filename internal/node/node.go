@@ -353,6 +353,13 @@ func (n *Node) joined() error {
 // Report returns the cluster as this node sees it.
 func (n *Node) Report() *admin.ClusterReport { return n.admin.Report() }
 
+// SetExpect changes the number of members that the node must see to be ready. It has no effect on a standalone node.
+func (n *Node) SetExpect(members int) {
+	if g := n.gossip.Load(); g != nil {
+		g.SetExpect(members)
+	}
+}
+
 // Reconfigure replaces the connection limits and the allowed origins, and reloads the certificates used between nodes.
 func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	n.Front.Conns.SetLimits(limits)

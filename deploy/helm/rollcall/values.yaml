@@ -1,8 +1,11 @@
 replicas: 3
+fullnameOverride: "" # the name of the objects; default: the release's name, with "rollcall"
+commonLabels: {} # for all objects and pods
 
 image:
   repository: "" # required: where you have pushed the image
   tag: "" # default: the chart's version
+  digest: "" # such as sha256:0123...; used instead of the tag
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -44,10 +47,16 @@ service:
 
 # required: never two pods on one machine. preferred: for a cluster with fewer machines than replicas.
 antiAffinity: required
+# Spreads the pods evenly over the zones and gives each node its zone, so that a user's copies are in different zones.
+# The zone comes from the pod's label topology.kubernetes.io/zone: see "Zones" in deploy/README.md.
+zoneAware: false
+# These replace the constraint that zoneAware adds. One without a labelSelector applies to the chart's nodes.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -55,6 +64,26 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+
+# Added to the node's container and pod as they are, such as {name: HTTPS_PROXY, value: "http://proxy:3128"}.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# A node does not use the Kubernetes API, so the account needs no permissions.
+serviceAccount:
+  create: false
+  name: "" # default: the objects' name if it is created, else the namespace's default account
+  annotations: {}
+  mountToken: false
+
+# Routes the host of config.public-url to the service. Name the controller's addresses in config.trusted-proxy.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  tlsSecret: "" # the controller's certificate for that host
 
 networkPolicy:
   enabled: true
@@ -66,3 +95,10 @@ networkPolicy:
 podMonitor:
   enabled: false
   labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+# A ConfigMap with the dashboard, for Grafana's sidecar.
+dashboard:
+  enabled: false
+  labels: {grafana_dashboard: "1"}

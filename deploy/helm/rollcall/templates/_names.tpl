@@ -1,6 +1,6 @@
 {{/* A StatefulSet's name has at most 52 characters: a label holds it with a hash. */}}
 {{- define "rollcall.name" -}}
-{{ contains "rollcall" .Release.Name | ternary .Release.Name (printf "%s-rollcall" .Release.Name) | trunc 52 | trimSuffix "-" }}
+{{ .Values.fullnameOverride | default (contains "rollcall" .Release.Name | ternary .Release.Name (printf "%s-rollcall" .Release.Name)) | trunc 52 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "rollcall.selector" -}}
@@ -11,4 +11,18 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "rollcall.labels" -}}
 {{ include "rollcall.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- with omit .Values.commonLabels "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/managed-by" }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "rollcall.image" -}}
+{{ required "image.repository is required" .Values.image.repository }}
+{{- if .Values.image.digest }}@{{ .Values.image.digest }}
+{{- else }}:{{ .Values.image.tag | default .Chart.AppVersion | replace "+" "_" }}
+{{- end }}
+{{- end }}
+
+{{- define "rollcall.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "rollcall.name" .) "default" .Values.serviceAccount.create) }}
 {{- end }}

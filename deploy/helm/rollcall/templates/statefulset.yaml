@@ -13,19 +13,31 @@ spec:
     matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "rollcall.labels" . | nindent 8 }}
+      labels: {{- merge (include "rollcall.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        checksum/config: {{ omit (include "rollcall.config" . | fromJson) "expect" | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds .Values.drain.timeoutSeconds 15 }}
-      automountServiceAccountToken: false
+      serviceAccountName: {{ include "rollcall.serviceAccount" . | quote }}
+      automountServiceAccountToken: {{ .Values.serviceAccount.mountToken }}
       enableServiceLinks: false # service variables would start with ROLLCALL_ and be read as settings
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
       priorityClassName: {{ .Values.priorityClassName | quote }}
+      {{- $spread := list }}
+      {{- range .Values.topologySpreadConstraints }}{{ $spread = append $spread . }}{{ end }}
+      {{- if and .Values.zoneAware (not $spread) }}
+        {{- $spread = list (dict "topologyKey" "topology.kubernetes.io/zone" "maxSkew" 1 "whenUnsatisfiable" "DoNotSchedule") }}
+      {{- end }}
+      {{- with $spread }}
+      topologySpreadConstraints:
+        {{- range . }}
+        - {{ merge (deepCopy .) (hasKey . "labelSelector" | ternary dict (dict "labelSelector" (dict "matchLabels" (include "rollcall.selector" $ | fromYaml)))) | toJson }}
+        {{- end }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -44,7 +56,7 @@ spec:
             {{- end }}
       containers:
         - name: rollcall
-          image: "{{ required "image.repository is required" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | replace "+" "_" }}"
+          image: {{ include "rollcall.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve]
           env:
@@ -55,11 +67,18 @@ spec:
             - {name: ROLLCALL_GOSSIP_LISTEN, value: "[$(POD_IP)]:7946"}
             - {name: ROLLCALL_PEER_LISTEN, value: "[$(POD_IP)]:7947"}
             - {name: ROLLCALL_CONFIG, value: /etc/rollcall/config/rollcall.yaml}
+            - {name: ROLLCALL_EXPECT_FILE, value: /etc/rollcall/config/expect}
+            {{- if .Values.zoneAware }}
+            - name: ROLLCALL_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
             # For commands that contact the other pods, such as backup.
             - {name: ROLLCALL_ADMIN_TOKEN_FILE, value: /etc/rollcall/secrets/admin-token}
             {{- if .Values.caConfigMap }}
             - {name: SSL_CERT_DIR, value: /etc/rollcall/ca}
             {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          envFrom: {{- toYaml .Values.extraEnvFrom | nindent 12 }}
           ports:
             - {name: clients, containerPort: 8080}
             - {name: admin, containerPort: 8081}
@@ -101,6 +120,7 @@ spec:
             {{- if .Values.caConfigMap }}
             - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ include "rollcall.name" . }}}
@@ -118,6 +138,7 @@ spec:
         - name: ca
           configMap: {name: {{ quote . }}}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data

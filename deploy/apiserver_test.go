@@ -1,0 +1,171 @@
+//go:build linux
+
+package deploy_test
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// controlPlane is a real etcd, API server, controller manager and scheduler. There is no kubelet, so no container runs.
+type controlPlane struct {
+	t    *testing.T
+	dir  string
+	http *http.Client
+}
+
+const (
+	apiServer = "https://127.0.0.1:16443"
+	apiToken  = "the-token-of-the-test"
+	podsPath  = "/api/v1/namespaces/company/pods"
+	zoneLabel = "topology.kubernetes.io/zone"
+)
+
+func startControlPlane(t *testing.T) *controlPlane {
+	k := &controlPlane{t, t.TempDir(), &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}
+	run(t, "ip", "link", "set", "lo", "up")
+	run(t, "openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", k.dir+"/accounts.key")
+	write(t, k.dir+"/tokens", apiToken+",admin,admin,system:masters\n")
+	write(t, k.dir+"/config", `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+		"clusters": [{"name": "test", "cluster": {"server": "`+apiServer+`", "insecure-skip-tls-verify": true}}],
+		"users": [{"name": "admin", "user": {"token": "`+apiToken+`"}}],
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin", "namespace": "company"}}]}`)
+	k.start("etcd", "--data-dir=etcd", "--unsafe-no-fsync")
+	k.start("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1", "--secure-port=16443", "--cert-dir=.",
+		"--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=192.0.2.0/24",
+		"--token-auth-file=tokens", "--service-account-issuer=test", "--service-account-key-file=accounts.key",
+		"--service-account-signing-key-file=accounts.key", "--feature-gates=PodTopologyLabelsAdmission=true",
+		"--disable-admission-plugins=TaintNodesByCondition")
+	await(t, "200 OK", func() string { status, _ := k.try("GET", "/readyz", ""); return status })
+	shared := []string{"--kubeconfig=config", "--leader-elect=false", "--secure-port=0"}
+	k.start("kube-controller-manager", append(shared, "--controllers=statefulset,serviceaccount,persistentvolume-binder")...)
+	k.start("kube-scheduler", shared...)
+	return k
+}
+
+func (k *controlPlane) start(program string, args ...string) {
+	log, err := os.Create(k.dir + "/" + program + ".log")
+	check(k.t, err)
+	c := exec.Command(program, args...)
+	c.Dir, c.Stdout, c.Stderr, c.SysProcAttr = k.dir, log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	check(k.t, c.Start())
+	k.t.Cleanup(func() {
+		_, _, _ = c.Process.Kill(), c.Wait(), log.Close()
+		if text := read(k.t, log.Name()); k.t.Failed() {
+			k.t.Logf("the end of the log of %s:\n%s", program, text[max(0, len(text)-1500):])
+		}
+	})
+}
+
+// try returns the status and the body of a response, or an error's text as the status.
+func (k *controlPlane) try(method, path, body string) (status, answer string) {
+	r, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
+	check(k.t, err)
+	r.Header.Set("Authorization", "Bearer "+apiToken)
+	r.Header.Set("Content-Type", map[bool]string{false: "application/json", true: "application/merge-patch+json"}[method == "PATCH"])
+	res, err := k.http.Do(r)
+	if err != nil {
+		return err.Error(), ""
+	}
+	defer func() { _ = res.Body.Close() }()
+	text, err := io.ReadAll(res.Body)
+	check(k.t, err)
+	return res.Status, string(text)
+}
+
+func (k *controlPlane) call(method, path, body string) doc {
+	k.t.Helper()
+	status, answer := k.try(method, path, body)
+	if status[0] != '2' {
+		k.t.Fatalf("%s %s: %s %s", method, path, status, answer)
+	}
+	return parse(k.t, answer)
+}
+
+// addMachine adds a node in a zone, and a volume that any pod can claim.
+func (k *controlPlane) addMachine(name, zone string) {
+	k.call("POST", "/api/v1/nodes", fmt.Sprintf(`{"metadata": {"name": %q, "labels": {"kubernetes.io/hostname": %[1]q, %q: %q}},
+		"status": {"allocatable": {"cpu": "8", "memory": "16Gi", "pods": "10"}}}`, name, zoneLabel, zone))
+	k.call("POST", "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata": {"name": %q},
+		"spec": {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}}`, name))
+}
+
+// kubelet reports the scheduled pods as running and ready, and returns each pod's zone or state.
+func (k *controlPlane) kubelet() string {
+	var pods []string
+	for _, pod := range k.call("GET", podsPath, "").at("items").list() {
+		switch name := pod.text("metadata.name"); {
+		case pod.text("metadata.deletionTimestamp") != "":
+			pods = append(pods, name+" ends")
+		case pod.text("spec.nodeName") == "":
+			pods = append(pods, name+" waits")
+		case pod.text("status.phase") != "Running":
+			k.call("PATCH", podsPath+"/"+name+"/status", `{"status": {"phase": "Running",
+				"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}]}}`)
+			pods = append(pods, name+" starts")
+		default:
+			pods = append(pods, fmt.Sprint("runs in ", pod.at("metadata.labels").fields()[zoneLabel]))
+		}
+	}
+	slices.Sort(pods)
+	return "[" + strings.Join(pods, ", ") + "]"
+}
+
+const companyValues = `
+commonLabels: {team: workplace}
+podLabels: {sidecar: "off"}
+image: {digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
+zoneAware: true
+serviceAccount: {create: true, annotations: {example.com/role: presence}}
+ingress: {enabled: true, className: public, tlsSecret: presence}
+dashboard: {enabled: true}
+extraEnv: [{name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}]
+extraEnvFrom: [{secretRef: {name: tracing}}]
+extraVolumes: [{name: ldap, secret: {secretName: ldap}}]
+extraVolumeMounts: [{name: ldap, mountPath: /etc/rollcall/ldap, readOnly: true}]
+`
+
+func TestChartOnAPIServer(t *testing.T) {
+	beginAsRoot(t)
+	k := startControlPlane(t)
+	k.call("POST", "/api/v1/namespaces", `{"metadata": {"name": "company", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`)
+	for i, zone := range []string{"a", "a", "a", "b", "c"} {
+		k.addMachine(fmt.Sprint("machine-", i), zone)
+	}
+	write(t, k.dir+"/values.yaml", companyValues)
+	helm := []string{"helm", "--kubeconfig", k.dir + "/config", "upgrade", "--install", "rollcall", built(t, ".tgz"), "--set", required, "-f", k.dir + "/values.yaml"}
+	run(t, helm...)
+	await(t, "[runs in a, runs in b, runs in c]", k.kubelet)
+
+	pod := k.call("GET", podsPath+"/rollcall-0", "")
+	node := pod.at("spec.containers").named("rollcall")
+	has(t, pod.text("metadata.labels"), "team:workplace", "sidecar:off")
+	has(t, pod.text("spec.serviceAccountName"), "rollcall")
+	has(t, pod.text("spec.topologySpreadConstraints"), zoneLabel, "app.kubernetes.io/instance:rollcall")
+	has(t, node.text("image"), "rollcall@sha256:0123")
+	has(t, node.at("env").named("ROLLCALL_ZONE").text("valueFrom.fieldRef.fieldPath"), "metadata.labels['"+zoneLabel+"']")
+	has(t, node.at("env").named("HTTPS_PROXY").text("value"), "proxy.example.com")
+	has(t, node.text("envFrom"), "tracing")
+	has(t, node.at("volumeMounts").named("ldap").text("mountPath"), "/etc/rollcall/ldap")
+	has(t, k.call("GET", "/apis/networking.k8s.io/v1/namespaces/company/ingresses/rollcall", "").text("spec"),
+		"host:presence.example.com", "secretName:presence", "service:map[name:rollcall port:map[number:8080]]")
+
+	t.Log("going from three replicas to two ends one pod")
+	const set = "/apis/apps/v1/namespaces/company/statefulsets/rollcall"
+	revision := k.call("GET", set, "").text("status.updateRevision")
+	run(t, append(helm, "--set", "replicas=2")...)
+	await(t, "observedGeneration:2", func() string { return k.call("GET", set, "").text("status") })
+	await(t, "[rollcall-2 ends, runs in ", k.kubelet)
+	if now := k.call("GET", set, "").text("status.updateRevision"); now != revision {
+		t.Errorf("scaling has started a rolling update from %s to %s", revision, now)
+	}
+	has(t, k.call("GET", "/api/v1/namespaces/company/configmaps/rollcall", "").text("data.expect"), "1")
+}

@@ -1,0 +1,48 @@
+{{/* The nodes' settings, checked and completed, as JSON. */}}
+{{- define "rollcall.config" -}}
+{{- range list "issuer" "audience" "public-url" }}
+  {{- if not (get $.Values.config .) }}{{ fail (printf "config.%s is required" .) }}{{ end }}
+{{- end }}
+{{- $own := dict
+  "listen" ":8080"
+  "admin-listen" ":8081"
+  "admin-token-file" "/etc/rollcall/secrets/admin-token"
+  "secrets" "/etc/rollcall/secrets"
+  "join" (printf "dns:%s-nodes:7946" (include "rollcall.name" .))
+  "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
+  "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
+}}
+{{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "page-client-secret-file") }}
+{{- if .Values.zoneAware }}{{ $reserved = append $reserved "zone" }}{{ end }}
+{{- $numbers := list "ack" "expect" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
+{{- $switches := list "dev" "fsync" "ldap-starttls" "log-requests" "page" "proxy-protocol" "reset-data" }}
+{{- $config := dict }}
+{{- range $key, $value := .Values.config }}
+  {{- $name := $key | trim | lower | replace "_" "-" }}
+  {{- if has $name $reserved }}{{ fail (printf "config.%s is set by the chart: see values.yaml" $key) }}{{ end }}
+  {{- if hasKey $config $name }}{{ fail (printf "config.%s is given in two spellings: keep one" $name) }}{{ end }}
+  {{- /* Helm has already parsed unquoted values: 0123 became 83, no became false, and long numbers were rounded. */}}
+  {{- range kindIs "slice" $value | ternary $value (list $value) }}
+    {{- if and (has (kindOf .) (list "float64" "bool")) (not (has $name (concat $numbers $switches))) }}
+      {{- fail (printf "config.%s is a text, but Helm has read it as %v: quote it, or use --set-string" $key .) }}
+    {{- end }}
+  {{- end }}
+  {{- /* An empty expect must not turn the chart's default off. */}}
+  {{- if or (ne $name "expect") (not (has (toJson $value) (list "null" "\"\""))) }}{{ $config = set $config $name $value }}{{ end }}
+{{- end }}
+{{- if .Values.tlsSecret }}
+  {{- $own = merge $own (dict "tls-cert" "/etc/rollcall/tls/tls.crt" "tls-key" "/etc/rollcall/tls/tls.key") }}
+{{- end }}
+{{- if .Values.pageSecret }}
+  {{- $own = set $own "page-client-secret-file" "/etc/rollcall/page/client-secret" }}
+{{- end }}
+{{- $replicas := int .Values.replicas }}
+{{- if and (ge $replicas 3) (not (hasKey $config "expect")) }}
+  {{- $own = set $own "expect" 2 }}
+{{- else if not (hasKey $config "expect") }}
+  {{- $own = set $own "expect" 1 }}
+{{- else if and $replicas (gt (int $config.expect) (max 1 (sub $replicas 1))) }}
+  {{- fail "config.expect must be less than replicas: else no pod is ready while one restarts" }}
+{{- end }}
+{{- merge $own $config | toJson }}
+{{- end }}
